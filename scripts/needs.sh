@@ -41,6 +41,13 @@ need_redis() {
     install_without_service redis-server
 }
 
+# PostgreSQL, as binaries.
+need_postgres() {
+    [ -n "$(find /usr/lib/postgresql -name postgres -print -quit 2>/dev/null)" ] && command -v psql >/dev/null && return
+    echo "installing Debian's postgresql (its service isn't started)"
+    install_without_service postgresql
+}
+
 # apt-get with the package lists of Debian's trixie suite, in a folder of their own: apt_of_trixie FOLDER ARGUMENT…
 apt_of_trixie() {
     local folder=$1

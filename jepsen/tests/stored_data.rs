@@ -203,12 +203,11 @@ fn record(programs: Binaries) {
     }
     peers.machines.iter_mut().for_each(peer_care::Machine::kill);
     let archive = Path::new(RECORDED).with_file_name("new.tar.gz");
-    run(Command::new("tar").arg("-czf").arg(&archive).args([
-        "--no-wildcards-match-slash",
-        "--exclude=./*/log",
-        "--exclude=./*/agent.toml",
-        "-C",
-    ])
-    .arg(&folder).arg("."));
+    run(Command::new("tar")
+        .arg("-czf")
+        .arg(&archive)
+        .args(["--no-wildcards-match-slash", "--exclude=./*/log", "--exclude=./*/agent.toml", "-C"])
+        .arg(&folder)
+        .arg("."));
     println!("{}", archive.display());
 }

@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn the_public_id_is_always_the_same_uuid() {
         let public = public_machine_id(SECRET).unwrap();
-        assert_eq!(public, "PUBLIC");
+        assert_eq!(public, "ba0c2cf8-4aa0-44f3-a47a-10a5177b7ca7");
         assert_eq!((&public[14..15], public.len()), ("4", 36));
         for named in ["", "dev-redis-1", "zz1c8a8a2c2e4a0fb5a3a3f0a5d6e7f8", &public] {
             assert_eq!(public_machine_id(named), None, "{named}");

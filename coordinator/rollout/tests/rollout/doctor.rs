@@ -57,12 +57,22 @@ fn the_one(world: &World, later: Millis, check: &str) -> Finding {
 #[test]
 fn a_cluster_that_is_well_has_no_findings() {
     let mut world = world(&["a", "b", "c"], PolicyPatch::default());
+    world.confirms = true;
     assert_eq!(names(&world, DAY), Vec::<&str>::new());
     world.start("2").outcome.unwrap();
     world.run(true);
     assert_eq!(names(&world, Millis(0)), Vec::<&str>::new(), "a rollout that goes on is no finding");
     world.run_to_end(true);
     assert_eq!(names(&world, DAY), Vec::<&str>::new());
+}
+
+#[test]
+fn an_agent_that_does_not_confirm_health_at_the_end_of_a_soak_is_named() {
+    let mut world = world(&["a", "b"], PolicyPatch::default());
+    world.start("2").outcome.unwrap();
+    world.run_to_end(true);
+    let finding = the_one(&world, MINUTE, "health_not_confirmed");
+    assert!(finding.text.contains("the agents of a and b"), "{}", finding.text);
 }
 
 #[test]
