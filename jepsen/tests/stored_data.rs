@@ -2,7 +2,7 @@
 //! under way.
 //!
 //! `RECORD_DATA=FOLDER cargo test -p rollcall-jepsen --test stored_data` writes such data for the release whose programs are in
-//! the folder: `docs/changing-formats.md` says when.
+//! the folder: `docs/internals/formats.md` says when.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
 

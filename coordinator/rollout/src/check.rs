@@ -1,4 +1,4 @@
-//! The linter of the state: whatever breaks an invariant of `docs/invariants.md` is named. It runs after every entry in
+//! The linter of the state: whatever breaks an invariant of `docs/internals/invariants.md` is named. It runs after every entry in
 //! tests and debug builds, and on demand.
 
 use std::fmt;
@@ -14,7 +14,7 @@ use crate::state::{AlarmKey, DeadlineKey, Phase, Rollout, RolloutStatus, State, 
 /// An invariant that doesn't hold, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Its number in `docs/invariants.md`.
+    /// Its number in `docs/internals/invariants.md`.
     pub invariant: &'static str,
     /// Where it is broken.
     pub detail: String,

@@ -6,7 +6,7 @@
 //! - [`ChainHead`] is where the hash chain over all that happened stands.
 //! - [`explain()`] says why something doesn't move, with the checks that `apply` itself uses.
 //! - [`diagnose()`] goes over everything and names what somebody should look at, and what to do.
-//! - [`check()`] is the linter of the state: it names whatever breaks an invariant of `docs/invariants.md`.
+//! - [`check()`] is the linter of the state: it names whatever breaks an invariant of `docs/internals/invariants.md`.
 //!
 //! # Invariants
 //! DETERMINISM: the same log gives the same bytes on every peer. No clock, no randomness, no IO, no hash order: this

@@ -16,7 +16,7 @@ use strum::IntoEnumIterator as _;
 use support::group;
 use support::shared_machines::{self, REBOOTS, etcd};
 
-/// What the model has no words for is found by others: `docs/testing.md` says by whom.
+/// What the model has no words for is found by others: `docs/internals/testing.md` says by whom.
 const NOT_OF_THE_MODEL: [Planted; 6] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,

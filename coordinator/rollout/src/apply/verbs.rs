@@ -1,4 +1,4 @@
-//! What operators say to a rollout. [`allowed`] is the table of `docs/state-machines.md`, which a test keeps true.
+//! What operators say to a rollout. [`allowed`] is the table of `docs/internals/state-machines.md`, which a test keeps true.
 
 use rollcall_ident::{NodeId, RolloutId, WallTime};
 

@@ -2,7 +2,7 @@
 //! the outcomes that version 0.1.0 had.
 //!
 //! `tests/format_1` was recorded by that version and is never edited. A later level gets a folder of its own:
-//! `docs/changing-formats.md` says how.
+//! `docs/internals/formats.md` says how.
 
 #![allow(clippy::disallowed_methods, reason = "the test may read files, the crate may not")]
 

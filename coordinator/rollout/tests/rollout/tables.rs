@@ -1,4 +1,4 @@
-//! The tables of `docs/state-machines.md` that the code can write itself. `UPDATE_GOLDEN=1` writes them.
+//! The tables of `docs/internals/state-machines.md` that the code can write itself. `UPDATE_GOLDEN=1` writes them.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,7 @@ use crate::support;
 
 #[test]
 fn the_documented_phases_are_those_of_the_code() {
-    support::docs::keep("state-machines.md", "phases", &phase_table());
+    support::docs::keep("internals/state-machines.md", "phases", &phase_table());
 }
 
 fn phase_table() -> String {
@@ -27,8 +27,8 @@ fn phase_table() -> String {
 /// Nobody is to meet a reason that the page for the night doesn't name.
 #[test]
 fn the_page_for_a_stuck_rollout_names_every_reason_and_cause() {
-    let page = support::docs::read("stuck.md");
+    let page = support::docs::read("troubleshooting.md");
     for name in WaitingOn::VARIANTS.iter().chain(PauseCause::VARIANTS) {
-        assert!(page.contains(&format!("\n| `{name}` |")), "docs/stuck.md has no row for {name}");
+        assert!(page.contains(&format!("\n| `{name}` |")), "docs/troubleshooting.md has no row for {name}");
     }
 }

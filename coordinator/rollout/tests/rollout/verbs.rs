@@ -1,5 +1,5 @@
 //! Verb by state, and verb by phase: what each does, and what is refused and changes nothing. The tables of
-//! `docs/state-machines.md` are written from here; `UPDATE_GOLDEN=1` writes them.
+//! `docs/internals/state-machines.md` are written from here; `UPDATE_GOLDEN=1` writes them.
 
 use std::fmt::Write as _;
 
@@ -119,7 +119,7 @@ fn every_verb_in_every_state() {
         }
         table.push('\n');
     }
-    support::docs::keep("state-machines.md", "verbs-by-state", &table);
+    support::docs::keep("internals/state-machines.md", "verbs-by-state", &table);
 }
 
 const IN_FLIGHT: [&str; 10] = [
@@ -185,7 +185,7 @@ fn every_verb_in_every_phase() {
         }
         table.push('\n');
     }
-    support::docs::keep("state-machines.md", "verbs-by-phase", &table);
+    support::docs::keep("internals/state-machines.md", "verbs-by-phase", &table);
 }
 
 /// What became of the step, in a word.

@@ -27,7 +27,7 @@ use crate::trace::Trace;
 /// Something that must not happen, and happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// The rule: an invariant's number, or that of an observation from outside (`docs/testing.md`).
+    /// The rule: an invariant's number, or that of an observation from outside (`docs/internals/testing.md`).
     pub rule: String,
     /// What broke it.
     pub detail: String,

@@ -127,7 +127,7 @@ impl Stage {
         self.is_disturbed && !is_back && self.phase != Phase::Skipped
     }
 
-    /// The edges of the picture in `docs/state-machines.md`.
+    /// The edges of the picture in `docs/internals/state-machines.md`.
     pub fn may_become(&self, next: Phase) -> bool {
         use Phase::{
             Draining, Failed, Granted, Installing, Preparing, Queued, Rebooting, Skipped, Starting, Stopping,
