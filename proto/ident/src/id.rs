@@ -31,7 +31,7 @@ number! {
     Fence
 }
 number! {
-    /// A coordinator peer. Given by the log and never used again once its disk is lost.
+    /// A coordinator peer. The log assigns the id and never reuses it.
     PeerId
 }
 number! {
@@ -39,7 +39,7 @@ number! {
     SessionEpoch
 }
 
-/// A number with a letter before it, so that people and programs see what it numbers.
+/// Declares an id that prints with a letter in front to show its kind.
 macro_rules! lettered {
     ($(#[$doc:meta])* $name:ident, $letter:literal, $what:literal, $expected:literal) => {
         $(#[$doc])*
@@ -66,7 +66,7 @@ macro_rules! lettered {
 }
 
 lettered! {
-    /// One movement of a group to one target: the log index of the entry that started it, printed as `r42`. Never reused.
+    /// A rollout: the log index of the entry that started it, printed as `r42`. Never reused.
     RolloutId, 'r', "rollout id", "it looks like r42; `rollcall rollout list` shows them"
 }
 lettered! {
@@ -87,7 +87,7 @@ fn write_hex(f: &mut fmt::Formatter<'_>, bytes: &[u8]) -> fmt::Result {
     bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
 }
 
-/// The bytes behind exactly `2 * N` hexadecimal digits.
+/// Parses exactly `2 * N` hexadecimal digits.
 fn parse_hex<const N: usize>(digits: &str) -> Option<[u8; N]> {
     if digits.len() != 2 * N || !digits.bytes().all(|b| b.is_ascii_hexdigit()) {
         return None;
@@ -105,7 +105,7 @@ macro_rules! uuid {
         #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Encode, Decode)]
         pub struct $name(pub [u8; 16]);
 
-        /// As bytes go, but in one comparison: every map of nodes asks for it at each look.
+        /// Byte order, in a single comparison because every node lookup uses it.
         impl Ord for $name {
             fn cmp(&self, other: &Self) -> Ordering {
                 u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
@@ -157,7 +157,7 @@ uuid! {
     NodeId, "node id"
 }
 uuid! {
-    /// A Raft cluster: made when it is initialised, on every message between its peers.
+    /// A Raft cluster. The id is created at initialisation and sent with every message between peers.
     ClusterId, "cluster id"
 }
 uuid! {

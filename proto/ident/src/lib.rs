@@ -11,6 +11,8 @@
 mod id;
 mod machine;
 mod name;
+mod order;
+mod policy_fields;
 mod release;
 mod text;
 mod time;
@@ -21,6 +23,7 @@ pub use id::{
 };
 pub use machine::{MachineId, is_same_machine, public_machine_id};
 pub use name::{ChannelName, GroupName, NodeName, RequestId};
+pub use order::natural_key;
 pub use release::{PackageName, ReleaseIdent};
 pub use time::{ClusterTime, Millis, WallTime};
 pub use written::{refuse_shell_words, refuse_url};

@@ -1,32 +1,32 @@
-//! Machine ids as they leave a machine.
+//! Machine ids, and the hashed form in which they leave a machine.
 
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 
-/// Ours alone. FORMAT: the log knows machines by what is made with it.
+/// Rollcall's application id. FORMAT: stored machine ids are hashed with it.
 const APPLICATION: [u8; 16] = *b"\x5e\x1d\xa0\x63\x4c\xc5\x47\x6b\x9f\x02\x8e\x77\xd1\x3a\xb8\x24";
 
 /// Bytes of a machine id.
 const ID_BYTES: usize = 16;
 
-/// What a machine is known by.
+/// The id of a machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MachineId {
-    /// By its `/etc/machine-id`; empty where it has none.
+    /// The contents of `/etc/machine-id`; empty if the file is missing.
     System(String),
-    /// By what its config says.
+    /// The `machine_id` from the config.
     Given(String),
 }
 
 impl MachineId {
-    /// As it is on the machine itself.
+    /// The id without hashing.
     #[must_use]
     pub fn as_str(&self) -> &str {
         let (Self::System(id) | Self::Given(id)) = self;
         id
     }
 
-    /// As a cluster at this feature level is told of it. Below level 2 peers compare ids as they are.
+    /// The id to send to a cluster at this feature level. Below level 2, peers compare unhashed ids.
     #[must_use]
     pub fn told_at(&self, feature_level: u32) -> String {
         let public = match self {
@@ -37,8 +37,8 @@ impl MachineId {
     }
 }
 
-/// What other machines may know of an `/etc/machine-id`, which is to be kept secret: a UUID that is made of it and of nothing else,
-/// as `sd_id128_get_machine_app_specific` does it. None: the text isn't such an id, but somebody's own name of the machine.
+/// Hashes the confidential `/etc/machine-id` into a UUID, as `sd_id128_get_machine_app_specific` does. Returns `None`
+/// if the text is not such an id.
 #[must_use]
 pub fn public_machine_id(secret: &str) -> Option<String> {
     if secret.len() != 2 * ID_BYTES || !secret.is_ascii() {
@@ -55,7 +55,7 @@ pub fn public_machine_id(secret: &str) -> Option<String> {
     Some([&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"))
 }
 
-/// Whether two ids are of one machine: one of them may be from before only the public form was told.
+/// Whether two ids name the same machine. Either may be an unhashed id that was stored below level 2.
 #[must_use]
 pub fn is_same_machine(one: &str, other: &str) -> bool {
     let is_public_of = |public: &str, secret: &str| public_machine_id(secret).is_some_and(|made| made == public);
@@ -70,7 +70,7 @@ mod tests {
     const SECRET: &str = "4f1c8a8a2c2e4a0fb5a3a3f0a5d6e7f8";
 
     #[test]
-    fn the_public_id_is_always_the_same_uuid() {
+    fn public_id_is_stable() {
         let public = public_machine_id(SECRET).unwrap();
         assert_eq!(public, "ba0c2cf8-4aa0-44f3-a47a-10a5177b7ca7");
         assert_eq!((&public[14..15], public.len()), ("4", 36));
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_id_is_told_only_where_peers_need_it() {
+    fn unhashed_id_is_sent_only_below_level_2() {
         let (system, given) = (MachineId::System(SECRET.to_owned()), MachineId::Given(SECRET.to_owned()));
         assert_eq!((system.told_at(1), system.told_at(2)), (SECRET.to_owned(), public_machine_id(SECRET).unwrap()));
         assert_eq!(given.told_at(2), SECRET);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn one_machine_is_known_by_both_its_ids() {
+    fn hashed_and_unhashed_ids_match() {
         let public = public_machine_id(SECRET).unwrap();
         for (one, other) in [(SECRET, SECRET), (SECRET, &*public), (&*public, SECRET), (&*public, &*public)] {
             assert!(is_same_machine(one, other), "{one} {other}");

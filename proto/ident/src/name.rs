@@ -1,14 +1,14 @@
-//! Names that people give.
+//! Names that users choose.
 
 use std::fmt;
 use std::str::FromStr;
 
 use bincode::{Decode, Encode};
 
-use crate::ParseError;
 use crate::text::Text;
+use crate::{Millis, ParseError, WallTime};
 
-/// BOUND: names stand in tables, paths and metrics; longer ones help nobody.
+/// BOUND: names appear in tables, paths and metrics.
 const MAX_NAME_BYTES: usize = 100;
 
 fn is_name(text: &str, allowed: impl Fn(char) -> bool) -> bool {
@@ -58,7 +58,7 @@ macro_rules! name {
 }
 
 name! {
-    /// A node's name, for people. Its identity is a [`NodeId`](crate::NodeId).
+    /// A node's display name. Its identity is a [`NodeId`](crate::NodeId).
     NodeName, "node name",
     |text| is_name(text, |c| is_word(c) || c == '.'),
     "letters, digits, '-', '_' and '.', at most 100, beginning with a letter or digit"
@@ -82,6 +82,27 @@ name! {
     "letters, digits, '-', '_', '.' and ':', at most 100, beginning with a letter or digit"
 }
 
+impl RequestId {
+    /// How long the cluster keeps the outcome of a request.
+    pub const RETENTION: Millis = Millis::from_secs(600);
+
+    /// Makes an id that carries its time: `rc:<Unix time in ms>:<32 hex digits>`.
+    ///
+    /// Once the outcome has expired, the cluster refuses such an id as too old instead of applying the request again.
+    #[must_use]
+    pub fn timed(made_at: WallTime, random: u128) -> Self {
+        Self(format!("rc:{}:{random:032x}", made_at.0).as_str().into())
+    }
+
+    /// The time in an id of the form that [`Self::timed`] makes.
+    #[must_use]
+    pub fn made_at(&self) -> Option<WallTime> {
+        let (ms, random) = self.0.strip_prefix("rc:")?.split_once(':')?;
+        let is_random = random.len() == 32 && random.bytes().all(|byte| byte.is_ascii_hexdigit());
+        ms.parse().ok().filter(|_| is_random).map(WallTime)
+    }
+}
+
 impl GroupName {
     /// The service before the dot.
     #[must_use]
@@ -89,7 +110,7 @@ impl GroupName {
         self.0.split_once('.').expect("parsing saw the dot").0
     }
 
-    /// The group behind the dot.
+    /// The group after the dot.
     #[must_use]
     pub fn group(&self) -> &str {
         self.0.split_once('.').expect("parsing saw the dot").1
@@ -99,6 +120,16 @@ impl GroupName {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_timed_request_ids_have_a_time() {
+        let text = RequestId::timed(WallTime(1_795_996_800_000), 0xab).to_string();
+        assert_eq!(text, "rc:1795996800000:000000000000000000000000000000ab");
+        assert_eq!(text.parse::<RequestId>().unwrap().made_at(), Some(WallTime(1_795_996_800_000)));
+        for plain in ["deploy-7", "rc:1:2", "rc:", "0193a1b2-7c3d-7e4f-8a5b-6c7d8e9f0a1b"] {
+            assert_eq!(plain.parse::<RequestId>().unwrap().made_at(), None, "{plain}");
+        }
+    }
 
     #[test]
     fn names_are_checked() {

@@ -1,4 +1,4 @@
-//! Package names and release idents, with the order that Habitat gives them.
+//! Package names and release idents.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,7 +12,7 @@ use bincode::{BorrowDecode, Decode, Encode};
 use crate::text::Text;
 use crate::{ConfigId, ParseError};
 
-/// BOUND: idents stand in paths and tables.
+/// BOUND: idents appear in paths and tables.
 const MAX_PART_BYTES: usize = 100;
 
 /// A package: `origin/name`.
@@ -23,13 +23,13 @@ pub struct PackageName {
 }
 
 impl PackageName {
-    /// Who makes it.
+    /// The publisher, `acme`.
     #[must_use]
     pub fn origin(&self) -> &str {
         &self.origin
     }
 
-    /// What it is called.
+    /// The name, `redis`.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
@@ -53,12 +53,11 @@ impl FromStr for PackageName {
     }
 }
 
-/// A fully qualified release: `origin/name/version/release`, and where its group has a configuration that too:
-/// `origin/name/version/release@c42`. A node is moved to both at once, by the same steps.
+/// A fully qualified release, `origin/name/version/release`, optionally with its group's configuration:
+/// `origin/name/version/release@c42`. One step moves a node to both.
 ///
-/// Releases of one package are ordered by version, then by release: dotted numbers numerically; of equal numbers, one
-/// without a suffix is above one with; then suffixes as strings; then the release as a string;
-/// then the configuration, of which a later one is above an earlier.
+/// [`Ord`] is the order of stored keys and never changes: the leading dotted numbers, then the suffix as a string (none is
+/// highest), then the release stamp, then the configuration. To find the newer release, use [`Self::cmp_by_version`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ReleaseIdent {
     package: PackageName,
@@ -86,7 +85,7 @@ impl ReleaseIdent {
         &self.release
     }
 
-    /// The configuration of its group that goes with it; none: it goes without.
+    /// The group configuration that the release runs with, if any.
     #[must_use]
     pub fn config(&self) -> Option<ConfigId> {
         self.config
@@ -98,14 +97,28 @@ impl ReleaseIdent {
         Self { config, ..self.clone() }
     }
 
-    /// The release alone, as it lies in a depot.
+    /// The release without a configuration, as a depot names it.
     #[must_use]
     pub fn bare(&self) -> Self {
         self.with_config(None)
     }
+
+    /// Compares releases to choose the newer one: by version, then by release stamp.
+    ///
+    /// Digits anywhere in a version are numbers, a missing part counts as 0, and a leading `v` is ignored. A version without a
+    /// suffix is above the same one with a suffix. A version that starts with a word is below all that start with a number.
+    /// [`Ord`] breaks ties, so different idents are never equal.
+    #[must_use]
+    pub fn cmp_by_version(&self, other: &Self) -> Ordering {
+        self.package
+            .cmp(&other.package)
+            .then_with(|| crate::order::compare_versions(&self.version, &other.version))
+            .then_with(|| self.release.cmp(&other.release))
+            .then_with(|| self.cmp(other))
+    }
 }
 
-/// As it was stored before there were configurations, which stand behind the release: `20261130101500@c42`.
+/// Stores the configuration as a suffix of the release stamp: `20261130101500@c42`.
 impl Encode for ReleaseIdent {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
         self.package.encode(encoder)?;
@@ -181,7 +194,7 @@ impl Ord for ReleaseIdent {
             .cmp(&other.package)
             .then_with(|| compare_versions(&self.version, &other.version))
             .then_with(|| self.release.cmp(&other.release))
-            // Versions that only differ in leading zeros are equal by the order above, and yet two releases.
+            // Versions that differ only in leading zeros are still different keys.
             .then_with(|| self.version.cmp(&other.version))
             .then_with(|| self.config.cmp(&other.config))
     }
@@ -234,7 +247,7 @@ fn is_package(text: &str) -> bool {
     is_part(text, |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'))
 }
 
-/// A version is a path component too, so `..` and its like can't be one: it begins with a digit or letter.
+/// A version is also a path component, so it must begin with a digit or letter. That excludes `..`.
 fn is_version(text: &str) -> bool {
     is_part(text, |c| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-' | '+' | '~'))
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -253,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn releases_are_ordered_as_habitat_orders_them() {
+    fn stored_keys_keep_their_order() {
         let ascending = [
             ident("1.2.3", "20250101000000"),
             ident("1.9.0", "20250101000000"),
@@ -269,7 +282,14 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_is_part_of_it() {
+    fn later_stamp_wins_between_equal_versions() {
+        let (earlier, later) = (ident("1.0.0", "20250101000000"), ident("1.0", "20250102000000"));
+        assert!(later.cmp_by_version(&earlier).is_gt() && later < earlier);
+        assert!(earlier.cmp_by_version(&ident("1.0", "20250101000000")).is_ne());
+    }
+
+    #[test]
+    fn configuration_is_part_of_the_ident() {
         let configured: ReleaseIdent = "acme/redis/1.0/20250101000000@c42".parse().unwrap();
         assert_eq!(configured.to_string(), "acme/redis/1.0/20250101000000@c42");
         assert_eq!(configured.config(), Some(ConfigId(42)));

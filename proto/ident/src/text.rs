@@ -1,7 +1,7 @@
 //! The text that names and idents are made of.
 //!
-//! They are copied with every entry that is applied, into events and along the paths of the state's maps. So a short one lies
-//! in the value itself, a longer one is shared, and neither asks for memory.
+//! Every applied entry clones names into events and map nodes. Short texts are inline and long ones are shared, so a
+//! clone never allocates.
 
 use std::fmt;
 use std::ops::Deref;
@@ -46,7 +46,7 @@ impl fmt::Debug for Text {
     }
 }
 
-/// As a string.
+/// Encoded like a `String`.
 impl Encode for Text {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
         str::encode(self, encoder)
@@ -79,9 +79,8 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// Whatever was stored as a string is read as such a text, and the other way round.
         #[test]
-        fn its_bytes_are_those_of_a_string(text in "\\PC{0,60}") {
+        fn text_is_encoded_like_a_string(text in "\\PC{0,60}") {
             let bytes = bincode::encode_to_vec(&text, standard()).unwrap();
             prop_assert_eq!(&bytes, &bincode::encode_to_vec(Text::from(text.as_str()), standard()).unwrap());
             let (read, length): (Text, usize) = bincode::decode_from_slice(&bytes, standard()).unwrap();
@@ -90,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_that_no_name_has_is_damage() {
+    fn invalid_length_or_utf8_is_rejected() {
         for bytes in [vec![251, 0, 1], vec![253, 255, 255, 255, 255, 255, 255, 255, 255], vec![5, b'a'], vec![1, 0xff]]
         {
             assert!(bincode::decode_from_slice::<Text, _>(&bytes, standard()).is_err(), "{bytes:?}");

@@ -1,4 +1,4 @@
-//! Times and durations. Cluster time is what deadlines are measured in; wall time travels along for people.
+//! Times and durations. Deadlines use cluster time; display and calendar rules use wall time.
 
 use std::fmt;
 use std::ops::Add;
@@ -12,7 +12,7 @@ use crate::ParseError;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Encode, Decode)]
 pub struct ClusterTime(pub u64);
 
-/// Milliseconds since the Unix epoch by the leader's wall clock. For people and maintenance windows, never for deadlines.
+/// Milliseconds since the Unix epoch by the leader's wall clock. Never used for deadlines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Encode, Decode)]
 pub struct WallTime(pub u64);
 
@@ -21,7 +21,7 @@ pub struct WallTime(pub u64);
 pub struct Millis(pub u64);
 
 impl ClusterTime {
-    /// How long after `earlier` this is; zero if it isn't.
+    /// The time since `earlier`, or zero if that is later.
     #[must_use]
     pub fn since(self, earlier: Self) -> Millis {
         Millis(self.0.saturating_sub(earlier.0))
