@@ -1,4 +1,5 @@
-//! Moves leadership off a machine whose step is next: the leader's machine goes last, and not as long as it leads.
+//! Transfers leadership when the next step is on the leader's machine. That machine is updated last, and only once its
+//! peer is no longer the leader.
 
 use std::time::Duration;
 
@@ -7,31 +8,31 @@ use tokio::time::sleep;
 
 use crate::raft::Consensus;
 
-/// After a hand-over that came to nothing: the successor wasn't as far as the log said.
-const PAUSE: Duration = Duration::from_secs(1);
+/// Delay after a failed transfer, for example to a successor that lags more than the state records.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Watches for as long as this peer leads; once it doesn't any more, it is ended from outside.
+/// Runs while this peer is the leader. [`super::lead`] aborts it afterwards.
 pub(super) async fn run(consensus: Consensus) {
     let mut applied = consensus.applied();
     let mut view = applied.current();
     loop {
-        let mut came_to_nothing = false;
-        // Until the log knows that this peer leads, it speaks of its predecessor.
-        let knows_me = view.state.leader() == Some(consensus.peer_id());
-        for successor in next_leaders(&view.state).into_iter().filter(|_| knows_me) {
-            tracing::info!(successor = successor.0, "the next step is on this peer's machine: leadership moves away");
+        let mut transfer_failed = false;
+        // Until the state records this peer as the leader, `next_leaders` refers to the previous leader.
+        let is_recorded_leader = view.state.leader() == Some(consensus.peer_id());
+        for successor in next_leaders(&view.state).into_iter().filter(|_| is_recorded_leader) {
+            tracing::info!(successor = successor.0, "the next step is on this peer's machine; transferring leadership");
             match consensus.transfer_leader(successor).await {
                 Ok(()) => {
-                    came_to_nothing = false;
+                    transfer_failed = false;
                     break;
                 }
-                Err(error) => tracing::warn!(%error, successor = successor.0, "leadership can't move there now"),
+                Err(error) => tracing::warn!(%error, successor = successor.0, "leadership transfer failed"),
             }
-            came_to_nothing = true;
+            transfer_failed = true;
         }
         let pause = async {
-            if came_to_nothing {
-                sleep(PAUSE).await;
+            if transfer_failed {
+                sleep(RETRY_DELAY).await;
             } else {
                 std::future::pending().await
             }

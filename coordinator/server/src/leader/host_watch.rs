@@ -1,4 +1,4 @@
-//! Looks after sessions whose host is gone.
+//! Closes the sessions of peers that no longer respond.
 
 use std::time::Duration;
 
@@ -9,38 +9,38 @@ use tokio::time::sleep;
 use super::propose;
 use crate::raft::Consensus;
 
-/// BOUND: silence after which a peer's sessions count as gone; as long as an agent may be silent to its host. A new
-/// leader waits for as long before it looks, so that every session gets its full time.
-const SILENCE: Duration = Duration::from_secs(5);
+/// BOUND: how long a peer may be silent before its sessions are closed. It equals an agent's heartbeat timeout. A new
+/// leader waits this long before its first check, so every session gets the full timeout.
+const HOST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How often the peers are looked at. Nothing is written by looking.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Interval between checks. A check that finds nothing writes nothing to the log.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Watches the hosts for as long as this peer leads.
+/// Checks the peers that host sessions, while this peer is the leader.
 pub(super) async fn run(consensus: Consensus) {
-    sleep(SILENCE).await;
+    sleep(HOST_TIMEOUT).await;
     loop {
         let hosts = consensus.state().state.session_hosts();
         for host in hosts {
             let Some(silent_for) = silent_for(&consensus, host) else { continue };
-            tracing::warn!(peer = host.0, silent_ms = silent_for.0, "a peer is gone; its sessions are closed");
+            tracing::warn!(peer = host.0, silent_ms = silent_for.0, "a peer is not responding; closing its sessions");
             let up_to = SessionEpoch(consensus.state().revision.0);
-            // Where it came to nothing, the next look tries again.
+            // If the proposal fails, the next check retries it.
             propose(&consensus, Command::OrphanSessions { host, silent_for, up_to }).await;
         }
-        sleep(LOOK_EVERY).await;
+        sleep(CHECK_INTERVAL).await;
     }
 }
 
-/// For how long a host has been silent, if that is too long; a peer that was removed is silent for good.
+/// Returns how long `host` has been silent, if that exceeds the timeout. A removed peer always counts as silent.
 fn silent_for(consensus: &Consensus, host: PeerId) -> Option<Millis> {
     if host == consensus.peer_id() {
         return None;
     }
-    let limit = u64::try_from(SILENCE.as_millis()).unwrap_or(u64::MAX);
+    let limit = u64::try_from(HOST_TIMEOUT.as_millis()).unwrap_or(u64::MAX);
     let members = consensus.members_here();
     let member = members.iter().find(|member| member.peer == host);
-    // Never heard of since this peer leads, which is longer than the limit; or no member at all.
+    // `None`: the peer is not a member, or has not responded to this leader, which has led for longer than the timeout.
     let silent_ms = member.and_then(|member| member.last_heard_ms).unwrap_or(limit + 1);
     (silent_ms > limit).then_some(Millis(silent_ms))
 }

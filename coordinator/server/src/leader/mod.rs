@@ -1,10 +1,16 @@
-//! What only the leader does: plan, let deadlines fire, look after sessions whose host is gone, tell how the voters do,
-//! raise the feature level once all peers know the next one, and hand leadership over where its own machine is next.
+//! Background tasks that run only on the leader:
+//!
+//! - `planner` proposes the next grants.
+//! - `ticker` fires deadlines and alarms.
+//! - `host_watch` closes the sessions of unresponsive peers.
+//! - `peer_watch` records the status of the voters.
+//! - `level_watch` raises the feature level.
+//! - `hand_over` transfers leadership before the leader's machine is updated.
 //!
 //! # Invariants
-//! - Nothing here decides: it proposes, and `apply` checks. A leader that has been deposed without knowing can be slow,
-//!   never unsafe.
-//! - An idle cluster writes nothing: proposals follow applied revisions and deadlines, never a timer.
+//! - These tasks only propose, and `apply` checks each proposal. A deposed leader that keeps running them can delay
+//!   progress but cannot break safety.
+//! - An idle cluster writes nothing. Proposals result from changes and deadlines; none is periodic.
 
 mod hand_over;
 mod host_watch;
@@ -23,13 +29,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::raft::{Answer, Consensus, View};
 
-/// After a proposal without an outcome. A leader that lost its majority stops leading within a second or two.
-const PAUSE: Duration = Duration::from_millis(250);
+/// Delay after a failed proposal. A leader that has lost its majority steps down within a second or two.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
-/// BOUND: for what is applied to be seen in the applied state: they are published together.
-const SEEN: Duration = Duration::from_secs(5);
+/// BOUND: the wait for an applied entry to appear in the published state. The two are published together.
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Works whenever this peer leads, until `stopping`.
+/// Runs the leader's tasks whenever this peer is the leader, until `stopping` is cancelled.
 pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
     let mut leadership = consensus.leadership();
     loop {
@@ -37,7 +43,7 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
             leadership.borrow_and_update().filter(|leadership| leadership.is_me).map(|leadership| leadership.term);
         let mut work = JoinSet::new();
         if term.is_some() {
-            let works = [
+            let tasks = [
                 planner::run(consensus.clone()).boxed(),
                 ticker::run(consensus.clone()).boxed(),
                 host_watch::run(consensus.clone()).boxed(),
@@ -45,31 +51,31 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
                 level_watch::run(consensus.clone()).boxed(),
                 hand_over::run(consensus.clone()).boxed(),
             ];
-            for each in works {
-                work.spawn(each);
+            for task in tasks {
+                work.spawn(task);
             }
         }
-        let goes_on = tokio::select! {
+        let keep_running = tokio::select! {
             changed = leadership.changed() => changed.is_ok(),
             () = stopping.cancelled() => false,
         };
         work.shutdown().await;
-        if !goes_on {
+        if !keep_running {
             return;
         }
     }
 }
 
-/// Proposes, and returns once this peer shows what came of it; nothing where there is no outcome, after a pause.
+/// Proposes `command` and waits until the local state includes it. Returns `None`, after a delay, if either fails.
 async fn propose(consensus: &Consensus, command: Command) -> Option<(Answer, View)> {
     match consensus.propose(Proposal::internal(command)).await {
         Ok(applied) => {
-            let seen = consensus.applied().wait_for(applied.revision, Instant::now() + SEEN).await;
+            let seen = consensus.applied().wait_for(applied.revision, Instant::now() + PUBLISH_TIMEOUT).await;
             seen.map(|view| (applied, view))
         }
         Err(error) => {
-            tracing::debug!(%error, "the leader's own proposal has no outcome");
-            sleep(PAUSE).await;
+            tracing::debug!(%error, "a leader task's proposal failed");
+            sleep(RETRY_DELAY).await;
             None
         }
     }

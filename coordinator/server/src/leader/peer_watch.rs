@@ -1,4 +1,4 @@
-//! Tells the log who leads and how the voters do: the quorum guard counts on it.
+//! Records the current leader and each voter's standing in the log, for the quorum guard.
 
 use std::time::Duration;
 
@@ -9,39 +9,42 @@ use tokio::time::sleep;
 use super::propose;
 use crate::raft::{Consensus, MemberStatus};
 
-/// How often the voters are looked at. Nothing is written by looking, and only what has changed is.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Interval between checks. Only changes are written to the log.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// BOUND: silence after which a voter can't be counted on: three elections, one after the other, are over by then. The one
-/// that fell silent is in doubt for as long before a step is refused for it.
+/// BOUND: how long a voter may be silent before it counts as unavailable. This covers three consecutive elections.
+/// Until then the quorum guard still counts the voter.
 const SILENT_MS: u64 = 2_000;
 
-/// BOUND: entries that a voter may miss, in the middle of traffic, and still counts as caught up; and how few it must miss
-/// to count again. As much as lies between two snapshots: one that is further behind takes seconds to decide anything.
+/// BOUND: a caught-up voter counts as lagging once it is more than `LAGGING` entries behind, and as caught up again at
+/// `CAUGHT_UP` or fewer. The gap prevents flapping under load. A lagging voter needs seconds to acknowledge a new
+/// entry.
 const LAGGING: u64 = 5_000;
 const CAUGHT_UP: u64 = 256;
 
-/// Watches the voters for as long as this peer leads.
+/// Checks the voters while this peer is the leader.
 pub(super) async fn run(consensus: Consensus) {
     let me = consensus.peer_id();
     loop {
-        if let Some(standings) = news(&consensus, me) {
-            tracing::debug!(?standings, "the voters do otherwise than the log says");
+        if let Some(standings) = changed_standings(&consensus, me) {
+            tracing::debug!(?standings, "the voters' standings have changed");
             propose(&consensus, Command::NotePeers { leader: me, standings }).await;
         }
-        sleep(LOOK_EVERY).await;
+        sleep(CHECK_INTERVAL).await;
     }
 }
 
-/// How the voters do, where the log says otherwise. The state isn't held for longer: whoever drops an old one frees all that
-/// has changed since, and everybody on this thread waits.
-fn news(consensus: &Consensus, me: PeerId) -> Option<Vec<(PeerId, PeerStanding)>> {
+/// Returns the voters' standings if they or the leader differ from what the state records.
+///
+/// The state is released before the caller awaits. Dropping an old state frees everything that was replaced since,
+/// which blocks the thread.
+fn changed_standings(consensus: &Consensus, me: PeerId) -> Option<Vec<(PeerId, PeerStanding)>> {
     let state = consensus.state().state;
     let standings = standings(&consensus.members_here(), consensus.status().last_log.0, &state, me)?;
-    is_news(&state, me, &standings).then_some(standings)
+    differs_from_state(&state, me, &standings).then_some(standings)
 }
 
-/// How each voter does; none while that isn't known of all of them yet: a new leader has to hear of them first.
+/// Returns each voter's standing, or `None` while a new leader still waits for a voter's first response.
 fn standings(
     members: &[MemberStatus],
     last_log: u64,
@@ -60,9 +63,9 @@ fn standings(
                 _ if is_silent => PeerStanding::Silent,
                 None => return None,
                 Some(matched) => {
-                    let misses = last_log.saturating_sub(matched.0);
+                    let lag = last_log.saturating_sub(matched.0);
                     let limit = if was == Some(PeerStanding::CaughtUp) { LAGGING } else { CAUGHT_UP };
-                    if misses <= limit { PeerStanding::CaughtUp } else { PeerStanding::Lagging }
+                    if lag <= limit { PeerStanding::CaughtUp } else { PeerStanding::Lagging }
                 }
             };
             Some((member.peer, standing))
@@ -70,8 +73,8 @@ fn standings(
         .collect()
 }
 
-/// Whether the log says otherwise.
-fn is_news(state: &State, me: PeerId, standings: &[(PeerId, PeerStanding)]) -> bool {
+/// Whether the state records a different leader or different standings.
+fn differs_from_state(state: &State, me: PeerId, standings: &[(PeerId, PeerStanding)]) -> bool {
     let noted = state.peers().values().map(|peer| (peer.id, peer.standing));
     let named = |id| standings.iter().find(|(peer, _)| *peer == id).map_or(PeerStanding::Learner, |(_, it)| *it);
     state.leader() != Some(me) || noted.into_iter().any(|(peer, standing)| standing != named(peer))
@@ -109,24 +112,24 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_said_before_all_are_known_and_nothing_twice() {
+    fn standings_are_proposed_once_all_are_known_and_only_on_change() {
         let mut state = state_with_peers();
         let at = |members: &[MemberStatus], state: &State| standings(members, 10_000, state, PeerId(1));
         let new_leader = [member(1, Some(0), None), member(3, Some(10), None), member(4, Some(10), Some(10_000))];
         assert_eq!(at(&new_leader, &state), None, "peer 3 hasn't answered yet");
         let known = [member(1, Some(0), None), member(3, Some(2_001), None), member(4, Some(10), Some(9_000))];
-        let said = at(&known, &state).unwrap();
+        let proposed = at(&known, &state).unwrap();
         let expected = [PeerStanding::CaughtUp, PeerStanding::Silent, PeerStanding::Lagging];
-        assert_eq!(said.iter().map(|(_, standing)| *standing).collect::<Vec<_>>(), expected);
-        assert!(is_news(&state, PeerId(1), &said));
-        let note = Command::NotePeers { leader: PeerId(1), standings: said.clone() };
+        assert_eq!(proposed.iter().map(|(_, standing)| *standing).collect::<Vec<_>>(), expected);
+        assert!(differs_from_state(&state, PeerId(1), &proposed));
+        let note = Command::NotePeers { leader: PeerId(1), standings: proposed.clone() };
         state.apply(Revision(9), &LogEntry::new(state.now(), Proposal::internal(note))).outcome.unwrap();
-        assert!(!is_news(&state, PeerId(1), &said), "an idle cluster writes nothing");
-        assert!(is_news(&state, PeerId(3), &said), "another leader says so");
+        assert!(!differs_from_state(&state, PeerId(1), &proposed), "an idle cluster writes nothing");
+        assert!(differs_from_state(&state, PeerId(3), &proposed), "a new leader is a change");
     }
 
     #[test]
-    fn a_voter_in_traffic_is_not_called_lagging_by_turns() {
+    fn standing_does_not_flap_under_load() {
         let mut state = state_with_peers();
         let with = |missing: u64, state: &State| {
             let members = [member(1, Some(0), None), member(3, Some(1), Some(10_000 - missing))];

@@ -1,5 +1,4 @@
-//! Lets time do its work: sleeps until the next deadline in cluster time, or the next alarm of the wall clock, and
-//! proposes that time has come.
+//! Proposes `AdvanceClock` when the next deadline (cluster time) or alarm (wall clock) is due.
 
 use std::time::Duration;
 
@@ -11,18 +10,19 @@ use super::propose;
 use crate::raft::Consensus;
 use crate::world::wall_clock;
 
-/// BOUND: how long it sleeps with an alarm set. A sleep is measured by the monotonic clock, and an alarm is due by the
-/// wall clock: somebody may set that one forward, and a machine that was suspended wakes up with both apart. So the wall
-/// clock is read again after at most this, and whenever something was applied. What people set for a day and an hour
-/// may be late by it; reading a clock writes nothing, and without an alarm nobody wakes up.
+/// BOUND: the longest sleep while an alarm is set, and so the most that an alarm can be late.
+///
+/// Sleeps use the monotonic clock, but alarms use the wall clock. The two diverge when the wall clock is set or the
+/// machine is suspended. The ticker therefore rereads the wall clock after this time and after each state change. That
+/// writes nothing to the log. Without an alarm there is no periodic wake-up.
 const LONGEST_SLEEP: Duration = Duration::from_secs(60);
 
-/// Fires deadlines and rings alarms for as long as this peer leads.
+/// Fires deadlines and alarms while this peer is the leader.
 pub(super) async fn run(consensus: Consensus) {
     let mut applied = consensus.applied();
     let mut view = applied.current();
     loop {
-        // Cluster time runs on the leader.
+        // On the leader, cluster time also advances between entries.
         let changed = match time_left(&view.state, consensus.cluster_time(), wall_clock()) {
             None => applied.changed().await,
             Some(Duration::ZERO) => match propose(&consensus, Command::AdvanceClock).await {
@@ -41,13 +41,12 @@ pub(super) async fn run(consensus: Consensus) {
     }
 }
 
-/// How long to sleep until something is due, or has to be looked at again: zero once it is due, none where nothing will
-/// ever be.
+/// Returns the time until the next check: zero if something is due, `None` if nothing is scheduled.
 fn time_left(state: &State, now: ClusterTime, wall: WallTime) -> Option<Duration> {
     sooner(state.next_deadline().map(|at| at.since(now).0), state.next_alarm().map(|at| at.0.saturating_sub(wall.0)))
 }
 
-/// The sooner of what is left until a deadline and until an alarm, in milliseconds.
+/// Returns the shorter of the two remaining times, which are given in milliseconds. Caps the time until the alarm.
 fn sooner(deadline: Option<u64>, alarm: Option<u64>) -> Option<Duration> {
     let alarm = alarm.map(|left| Duration::from_millis(left).min(LONGEST_SLEEP));
     deadline.map(Duration::from_millis).into_iter().chain(alarm).min()
@@ -58,11 +57,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_is_due_first_wakes_it_and_an_alarm_never_lets_it_sleep_for_long() {
+    fn sleeps_until_the_earliest_due_time_and_caps_the_sleep_for_alarms() {
         let seconds = Duration::from_secs;
-        assert_eq!(sooner(None, None), None, "nothing is due: nobody wakes up");
+        assert_eq!(sooner(None, None), None, "nothing is scheduled");
         assert_eq!(sooner(Some(3_000), None), Some(seconds(3)));
-        assert_eq!(sooner(Some(300_000), None), Some(seconds(300)), "deadlines are kept by the clock that sleeps");
+        assert_eq!(sooner(Some(300_000), None), Some(seconds(300)), "deadlines are not capped");
         assert_eq!(sooner(Some(3_000), Some(1_000)), Some(seconds(1)));
         assert_eq!(sooner(Some(3_000), Some(5_000)), Some(seconds(3)));
         assert_eq!(sooner(Some(3_000), Some(0)), Some(Duration::ZERO));

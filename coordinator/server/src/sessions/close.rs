@@ -1,4 +1,4 @@
-//! Closing sessions in the log whose streams are gone.
+//! Proposes `CloseSession` for sessions whose stream has ended.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,11 +13,11 @@ use tokio_util::sync::CancellationToken;
 use crate::raft::Consensus;
 use crate::task::spawn;
 
-/// BOUND: proposals under way at once, when a switch dies and thousands of streams with it.
-const AT_ONCE: usize = 64;
+/// BOUND: concurrent proposals. A failed network switch can end thousands of streams at once.
+const MAX_IN_FLIGHT: usize = 64;
 
-/// A session stays open in the log while nobody leads; it is closed once somebody does.
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// Delay between attempts. Without a leader, the session stays open in the log until one is elected.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// Closes sessions in the log.
 #[derive(Clone)]
@@ -28,18 +28,18 @@ pub(super) struct Closer {
 struct Inner {
     consensus: Consensus,
     stopping: CancellationToken,
-    /// BOUND: one for each session in the log.
+    /// BOUND: at most one entry per open session.
     closing: Mutex<BTreeSet<(NodeId, SessionEpoch)>>,
     permits: Semaphore,
 }
 
 impl Closer {
     pub fn new(consensus: Consensus, stopping: CancellationToken) -> Self {
-        let permits = Semaphore::new(AT_ONCE);
+        let permits = Semaphore::new(MAX_IN_FLIGHT);
         Self { inner: Arc::new(Inner { consensus, stopping, closing: Mutex::default(), permits }) }
     }
 
-    /// Closes a session that was heard of last at `last_heard`, unless that is under way already.
+    /// Starts to close a session, unless it is already being closed. `last_heard` is when its last message arrived.
     pub fn close(&self, node: NodeId, epoch: SessionEpoch, last_heard: Instant) {
         let is_new = self.inner.closing.lock().unwrap_or_else(PoisonError::into_inner).insert((node, epoch));
         if is_new {
@@ -47,7 +47,7 @@ impl Closer {
             spawn(async move {
                 tokio::select! {
                     () = inner.close_in_log(node, epoch, last_heard) => {}
-                    // Who leads looks after the sessions of a peer that has stopped.
+                    // The leader closes the sessions of a stopped peer.
                     () = inner.stopping.cancelled() => {}
                 }
                 inner.closing.lock().unwrap_or_else(PoisonError::into_inner).remove(&(node, epoch));
@@ -63,16 +63,16 @@ impl Inner {
             let silent_for = Millis(u64::try_from(last_heard.elapsed().as_millis()).unwrap_or(u64::MAX));
             let proposal = Proposal::internal(Command::CloseSession { node, epoch, silent_for });
             match self.consensus.propose(proposal).await {
-                // Refused: a later session has taken its place, or the node is gone. Either way it is closed.
+                // A rejection means that the session was replaced or the node removed. It is closed either way.
                 Ok(applied) => {
-                    let patience = Instant::now() + Duration::from_secs(5);
-                    // So that it isn't found open again in a state from before.
-                    let _ = self.consensus.applied().wait_for(applied.revision, patience).await;
+                    let deadline = Instant::now() + Duration::from_secs(5);
+                    // Wait for the local state, so the dispatcher does not see the session as open and close it again.
+                    let _ = self.consensus.applied().wait_for(applied.revision, deadline).await;
                     return;
                 }
-                Err(error) => tracing::debug!(%node, %epoch, %error, "a session isn't closed yet"),
+                Err(error) => tracing::debug!(%node, %epoch, %error, "could not close a session; retrying"),
             }
-            sleep(RETRY_PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 }

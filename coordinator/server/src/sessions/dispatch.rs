@@ -1,5 +1,8 @@
-//! Orders: after each applied revision, derives what the hosted nodes that it touched should do and pushes what is new;
-//! ends sessions that the log has ended, and has those closed in the log whose streams are gone.
+//! Pushes orders to agents. After each state change, the dispatcher:
+//!
+//! - derives the orders of the affected nodes and sends those that changed,
+//! - ends the streams of sessions that the log has closed or replaced,
+//! - closes sessions in the log that no longer have a stream.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +17,7 @@ use super::registry::{EndedBy, Hosted, Inner, Registry};
 use crate::convert;
 use crate::raft::{StateWatch, View};
 
-/// Keeps the hosted sessions and the log in step.
+/// Keeps the hosted sessions consistent with the replicated state.
 #[derive(Clone)]
 pub(super) struct Dispatcher {
     me: PeerId,
@@ -27,12 +30,12 @@ impl Dispatcher {
         Self { me, registry, closer }
     }
 
-    /// Looks at each applied state, for as long as the peer runs.
+    /// Handles each new state until the peer stops.
     pub async fn run(self, mut applied: StateWatch, stopping: CancellationToken) {
         let mut view = applied.current();
         let mut unhosted: BTreeSet<_> = view.state.sessions_of(self.me).collect();
         let all = self.registry.lock().hosted.keys().copied().collect();
-        self.look(&view, &all, &mut unhosted);
+        self.update_sessions(&view, &all, &mut unhosted);
         loop {
             let next = tokio::select! {
                 next = applied.changed() => next,
@@ -40,47 +43,48 @@ impl Dispatcher {
             };
             let Some(next) = next else { return };
             unhosted.extend(sessions_opened(&view.state, &next.state, self.me));
-            self.look(&next, &orders_changed(&view.state, &next.state), &mut unhosted);
+            self.update_sessions(&next, &orders_changed(&view.state, &next.state), &mut unhosted);
             view = next;
         }
     }
 
-    /// Looks at `nodes`, and at the sessions that the log says are here and that weren't seen to be so yet.
-    fn look(&self, view: &View, nodes: &BTreeSet<NodeId>, unhosted: &mut BTreeSet<(SessionEpoch, NodeId)>) {
+    /// Updates the sessions of `nodes`. Also checks `unhosted`: sessions that the state assigns to this peer and that
+    /// have not yet been seen in the registry.
+    fn update_sessions(&self, view: &View, nodes: &BTreeSet<NodeId>, unhosted: &mut BTreeSet<(SessionEpoch, NodeId)>) {
         let mut inner = self.registry.lock();
         for node in nodes {
-            look_at(&mut inner, self.me, view, *node);
+            update_session(&mut inner, self.me, view, *node);
         }
-        unhosted.retain(|(epoch, node)| match whereabouts(&inner, *node, *epoch) {
-            Whereabouts::Opening => ended_by(&view.state, self.me, *node, *epoch).is_none(),
-            Whereabouts::Here => false,
-            Whereabouts::Gone => {
-                // When it was heard of last isn't known; counting from now makes its deadlines late, never early.
+        unhosted.retain(|(epoch, node)| match stream_status(&inner, *node, *epoch) {
+            StreamStatus::Opening => ended_by(&view.state, self.me, *node, *epoch).is_none(),
+            StreamStatus::Open => false,
+            StreamStatus::Gone => {
+                // The last heartbeat is unknown. Counting from now makes the deadlines late, never early.
                 self.closer.close(*node, *epoch, Instant::now());
                 false
             }
         });
     }
 
-    /// Looks at one node: its session has just begun.
-    pub fn look_at(&self, view: &View, node: NodeId) {
-        look_at(&mut self.registry.lock(), self.me, view, node);
+    /// Updates a session that has just opened, which sends its first orders.
+    pub fn update_session(&self, view: &View, node: NodeId) {
+        update_session(&mut self.registry.lock(), self.me, view, node);
     }
 }
 
-fn look_at(inner: &mut Inner, me: PeerId, view: &View, node: NodeId) {
+fn update_session(inner: &mut Inner, me: PeerId, view: &View, node: NodeId) {
     let Some(hosted) = inner.hosted.get_mut(&node) else { return };
-    // Its beginning may not be applied here yet; and who looks when it has begun may be overtaken by who looks at what
-    // is applied next.
-    if view.revision.0 < hosted.epoch.0 || view.revision < hosted.looked_at {
+    // Skip a state from before the session opened. Also skip one older than the last state used: the session's own
+    // first update races with the dispatcher's loop.
+    if view.revision.0 < hosted.epoch.0 || view.revision < hosted.derived_at {
         return;
     }
-    hosted.looked_at = view.revision;
+    hosted.derived_at = view.revision;
     match ended_by(&view.state, me, node, hosted.epoch) {
         None => push(hosted, &view.state, node),
         Some(ended_by) => {
             if let Some(hosted) = inner.hosted.remove(&node) {
-                // Its stream may have ended by itself.
+                // The stream may already have ended.
                 let _ = hosted.end.send(ended_by);
             }
         }
@@ -104,20 +108,20 @@ fn push(hosted: &mut Hosted, state: &State, node: NodeId) {
     hosted.last = Some(orders.groups);
 }
 
-/// Where the stream of a session is that the log says is here.
-enum Whereabouts {
-    Here,
-    /// Its hello is on its way to the log, or was the last that was known of it.
+/// Status of the stream of a session that the state assigns to this peer.
+enum StreamStatus {
+    Open,
+    /// A hello of this node is being proposed, so the session may still be registered.
     Opening,
     Gone,
 }
 
-fn whereabouts(inner: &Inner, node: NodeId, epoch: SessionEpoch) -> Whereabouts {
+fn stream_status(inner: &Inner, node: NodeId, epoch: SessionEpoch) -> StreamStatus {
     if inner.hosted.get(&node).is_some_and(|hosted| hosted.epoch == epoch) {
-        Whereabouts::Here
+        StreamStatus::Open
     } else if inner.opening.contains_key(&node) {
-        Whereabouts::Opening
+        StreamStatus::Opening
     } else {
-        Whereabouts::Gone
+        StreamStatus::Gone
     }
 }

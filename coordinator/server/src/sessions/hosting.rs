@@ -1,5 +1,5 @@
-//! A peer begins to host, after a start or once it is in touch with its cluster again: whatever it hosted before is over, and
-//! the log is told so first.
+//! Accepts sessions while this peer is connected to its cluster. After a start or a reconnection, the peer first closes
+//! its previous sessions in the log.
 
 use std::time::Duration;
 
@@ -9,18 +9,18 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::connectivity;
 use super::hub::Hub;
-use super::touch;
 use crate::raft::Consensus;
 
-/// BOUND: one try.
-const TRY: Duration = Duration::from_secs(5);
+/// BOUND: timeout of one linearizable read.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Between two tries, unless somebody begins to lead.
-const PAUSE: Duration = Duration::from_secs(1);
+/// Delay between attempts. A change of leader ends it early.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Publishes the hub whenever this peer can host, until `stopping`.
-pub(super) async fn host_while_in_touch(
+/// Publishes the hub whenever this peer can host sessions, until `stopping` is cancelled.
+pub(super) async fn host_while_connected(
     mut running: watch::Receiver<Option<Consensus>>,
     publish: watch::Sender<Option<Hub>>,
     stopping: CancellationToken,
@@ -33,10 +33,10 @@ pub(super) async fn host_while_in_touch(
         let hub = Hub::start(consensus.clone(), &stopping);
         loop {
             publish.send_replace(Some(hub.clone()));
-            touch::lost(&consensus).await;
-            tracing::warn!("this peer is out of touch with its cluster: its agents are sent to others");
+            connectivity::lost(&consensus).await;
+            tracing::warn!("this peer is disconnected from its cluster; sending its agents to other peers");
             publish.send_replace(None);
-            // Again and again, as one may have been about to open.
+            // End all streams before each attempt, because a session may have opened since the last one.
             orphan_earlier_sessions(&consensus, || hub.registry.end_all()).await;
         }
     };
@@ -44,11 +44,11 @@ pub(super) async fn host_while_in_touch(
         () = host => {}
         () = stopping.cancelled() => {}
     }
-    // Whoever waits for the hub waits for as long as the peer runs.
+    // Keep `publish` alive, so its receivers keep waiting until the peer stops.
     stopping.cancelled().await;
 }
 
-/// ORDER: no session is opened before this is through, so that none of the new ones is among the orphans.
+/// ORDER: this completes before any new session opens, so it closes only previous sessions.
 async fn orphan_earlier_sessions(consensus: &Consensus, before_each_try: impl Fn()) {
     let mut leadership = consensus.leadership();
     loop {
@@ -56,12 +56,12 @@ async fn orphan_earlier_sessions(consensus: &Consensus, before_each_try: impl Fn
         before_each_try();
         match try_to_orphan(consensus).await {
             Ok(()) => return,
-            Err(error) => tracing::debug!(error, "the sessions from before aren't put in order yet"),
+            Err(error) => tracing::debug!(error, "could not close this peer's previous sessions; retrying"),
         }
         tokio::select! {
-            () = sleep(PAUSE) => {}
+            () = sleep(RETRY_DELAY) => {}
             changed = leadership.changed() => if changed.is_err() {
-                // This peer has stopped for good, and hosts nobody any more.
+                // Consensus has shut down. Never return, so the hub is not published.
                 std::future::pending::<()>().await;
             },
         }
@@ -70,11 +70,11 @@ async fn orphan_earlier_sessions(consensus: &Consensus, before_each_try: impl Fn
 
 async fn try_to_orphan(consensus: &Consensus) -> Result<(), String> {
     let host = consensus.peer_id();
-    let view = consensus.read(Instant::now() + TRY).await.map_err(|error| error.to_string())?;
+    let view = consensus.read(Instant::now() + READ_TIMEOUT).await.map_err(|error| error.to_string())?;
     if !view.state.session_hosts().contains(&host) {
         return Ok(());
     }
-    // How long they have been silent isn't known; counting from now makes their deadlines late, never early.
+    // Their last heartbeats are unknown. Counting from now makes the deadlines late, never early.
     let command = Command::OrphanSessions { host, silent_for: Millis(0), up_to: SessionEpoch(view.revision.0) };
     let answer = consensus.propose(Proposal::internal(command)).await.map_err(|error| error.to_string())?;
     answer.outcome.map(drop).map_err(|rejection| rejection.to_string())

@@ -1,4 +1,4 @@
-//! What the sessions of a running peer share.
+//! Handles shared by all sessions of a peer.
 
 use std::sync::Arc;
 
@@ -8,25 +8,25 @@ use tokio_util::sync::CancellationToken;
 use super::close::Closer;
 use super::dispatch::Dispatcher;
 use super::registry::Registry;
-use super::reports::{self, Batcher, Queued};
+use super::reports::{self, Batcher, PendingReport};
 use crate::raft::Consensus;
 use crate::task::spawn;
 
-/// What the sessions of a running peer share. Clones are handles on the same.
+/// Handles shared by all sessions of a peer. Clones share the same state.
 #[derive(Clone)]
 pub(super) struct Hub {
     pub consensus: Consensus,
     pub registry: Arc<Registry>,
-    pub reports: mpsc::Sender<Queued>,
+    pub reports: mpsc::Sender<PendingReport>,
     pub closer: Closer,
     pub dispatcher: Dispatcher,
 }
 
 impl Hub {
-    /// Begins to host: from now on the log's word on this peer's sessions and the sessions themselves are kept the same.
+    /// Starts the report batcher and the dispatcher.
     pub fn start(consensus: Consensus, stopping: &CancellationToken) -> Self {
         let registry = Arc::new(Registry::default());
-        let (reports, queue) = mpsc::channel(reports::QUEUE);
+        let (reports, queue) = mpsc::channel(reports::QUEUE_CAPACITY);
         let closer = Closer::new(consensus.clone(), stopping.clone());
         let dispatcher = Dispatcher::new(consensus.peer_id(), registry.clone(), closer.clone());
         spawn(Batcher::new(consensus.clone(), stopping.clone()).run(queue));

@@ -1,28 +1,29 @@
 //! Sessions of agents that are connected to this peer.
 //!
-//! A session is a stream: hello and welcome, then orders one way, reports and heartbeats the other. The log knows that it
-//! is open, who hosts it and its epoch; everything else about it is in the memory of its host.
+//! A session is a bidirectional stream. It opens with the agent's hello and the peer's welcome. Then the peer sends
+//! orders, and the agent sends reports and heartbeats. The log records that the session is open, its host peer and its
+//! epoch. Everything else is in the host's memory.
 //!
 //! # Invariants
-//! - Orders are derived from what this peer has applied, whenever that changes, and pushed where they differ: nothing is
-//!   fired, so a peer that takes a session over has nothing to recover.
-//! - What the log says this peer hosts and what it hosts become the same again after any failure: a session whose stream
-//!   is gone is closed in the log, and a stream whose session the log has given to another ends.
-//! - Reports of one session enter the log in their order, and each is answered once its entry is applied.
+//! - The host derives orders from its applied state and sends them when they change. A peer that takes over a session
+//!   therefore has nothing to recover.
+//! - The log and the open streams converge after any failure. A session without a stream is closed in the log, and the
+//!   stream of a closed or replaced session ends.
+//! - A session's reports enter the log in order. Each is answered after its entry is applied.
 //! - Heartbeats are never logged.
-//! - A peer that is out of touch with its cluster hosts nobody: its agents are served by others, or nobody is.
+//! - A peer that is disconnected from its cluster hosts no sessions, so its agents try other peers.
 //!
 //! # Deliberately absent
-//! Judgement: whether a report fits is the state machine's to say, when a node counts as departed too.
+//! Decisions. The state machine decides whether a report is valid and when a node has departed.
 
 mod close;
+mod connectivity;
 mod dispatch;
 mod hosting;
 mod hub;
 mod registry;
 mod reports;
 mod session;
-mod touch;
 
 use std::time::Duration;
 
@@ -36,41 +37,41 @@ use crate::convert;
 use crate::raft::Consensus;
 use crate::task::spawn;
 use hub::Hub;
-use session::{Call, Outbox};
+use session::{AgentConnection, AgentSenders};
 
-/// How often an agent is to say that it lives.
+/// How often an agent sends a heartbeat.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// BOUND: silence after which a session counts as dead: four heartbeats may be lost.
-const SILENCE: Duration = Duration::from_secs(5);
+/// BOUND: a session ends after this long without a message. Four heartbeats may be lost.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// BOUND: reports of one session that wait for their answers; an agent that says more waits. A node has a handful of
-/// services, and each says little more than one thing at a time.
+/// BOUND: unanswered reports per session. At the limit the peer stops reading from the agent. A node has a few
+/// services, each with about one report in flight.
 const REPORTS_IN_FLIGHT: usize = 64;
 
-/// BOUND: sessions of a peer. A cluster of 5 peers hosts 100,000 nodes, also when one peer is down.
+/// BOUND: sessions per peer. A cluster of 5 peers can host 100,000 nodes with one peer down.
 pub const MAX_SESSIONS: usize = 40_000;
 
-/// What an agent is sent. Boxed: a queue makes room for 32 at once, in each session.
+/// A message to an agent. It is boxed because each session's channel allocates 32 slots at a time.
 type ToAgent = Result<Box<v1::PeerMessage>, Status>;
 
-/// The sessions that this peer hosts. Clones are handles on the same ones.
+/// The sessions that this peer hosts. Clones share the same state.
 #[derive(Clone)]
 pub struct Sessions {
-    /// None while the peer is blank, or out of touch with its cluster, or its earlier sessions aren't put in order yet.
+    /// `None` while the peer has no cluster, is disconnected from it, or is still closing its previous sessions.
     hub: watch::Receiver<Option<Hub>>,
     stopping: CancellationToken,
 }
 
 impl Sessions {
-    /// Hosts sessions as soon as the peer runs, until `stopping`.
+    /// Accepts sessions from when consensus runs until `stopping` is cancelled.
     pub fn start(running: watch::Receiver<Option<Consensus>>, stopping: CancellationToken) -> Self {
         let (publish, hub) = watch::channel(None);
-        spawn(hosting::host_while_in_touch(running, publish, stopping.clone()));
+        spawn(hosting::host_while_connected(running, publish, stopping.clone()));
         Self { hub, stopping }
     }
 
-    /// How many are open here.
+    /// The number of open sessions on this peer.
     pub fn count(&self) -> usize {
         self.hub.borrow().as_ref().map_or(0, |hub| hub.registry.count())
     }
@@ -78,32 +79,33 @@ impl Sessions {
     /// Hosts the session of an agent that connected from `address`.
     ///
     /// # Errors
-    /// This peer has too many.
+    /// This peer has reached its session limit.
     pub fn host(
         &self,
         address: String,
         inbound: Streaming<v1::AgentMessage>,
     ) -> Result<impl Stream<Item = Result<v1::PeerMessage, Status>> + Send + use<>, Status> {
         if self.count() >= MAX_SESSIONS {
-            let message = format!("this peer hosts {MAX_SESSIONS} sessions, the most it takes; connect to another");
+            let message =
+                format!("this peer has reached its limit of {MAX_SESSIONS} sessions; connect to another peer");
             return Err(convert::retry_later("too_many_sessions", message));
         }
         let (messages, to_send) = mpsc::channel(REPORTS_IN_FLIGHT + 2);
         let (orders, latest) = watch::channel(None);
-        let outbox = Outbox { messages, orders };
-        let call = Call { address, inbound };
-        spawn(session::run(self.hub.clone(), self.stopping.clone(), call, outbox));
+        let senders = AgentSenders { messages, orders };
+        let connection = AgentConnection { address, inbound };
+        spawn(session::run(self.hub.clone(), self.stopping.clone(), connection, senders));
         Ok(outbound(to_send, latest))
     }
 }
 
-/// What is to be sent, as the agent takes it: answers in their order, of orders only the latest.
+/// Builds the stream to the agent. It delivers all answers in order, but only the latest orders.
 fn outbound(
     mut messages: mpsc::Receiver<ToAgent>,
     mut orders: watch::Receiver<Option<v1::Orders>>,
 ) -> impl Stream<Item = Result<v1::PeerMessage, Status>> + Send {
     async_stream::stream! {
-        // ORDER: the welcome is sent before the first orders, which may be there earlier: the log has the session by then.
+        // ORDER: send the welcome first. Orders may be ready earlier, because the session is already in the log.
         match messages.recv().await {
             Some(welcome) => yield welcome.map(|message| *message),
             None => return,

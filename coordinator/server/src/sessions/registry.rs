@@ -8,27 +8,27 @@ use rollcall_proto::v1;
 use rollcall_rollout::GroupOrders;
 use tokio::sync::{oneshot, watch};
 
-/// Why a session ends whose stream is alive.
+/// Why the peer ends a session whose stream still works.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum EndedBy {
-    /// The node has a later session.
+    /// The node has opened a newer session.
     Replaced(SessionEpoch),
-    /// The log has closed it: this peer was out of touch, or the node was removed.
+    /// The log closed the session, because this peer was unreachable or the node was removed.
     Closed,
-    /// This peer is out of touch with its cluster.
-    OutOfTouch,
+    /// This peer is disconnected from its cluster.
+    Disconnected,
 }
 
 /// One hosted session.
 pub(super) struct Hosted {
     pub epoch: SessionEpoch,
-    /// Where its orders go.
+    /// Sends orders to the agent.
     pub orders: watch::Sender<Option<v1::Orders>>,
-    /// What it was ordered last.
+    /// The orders that were sent last.
     pub last: Option<Box<[GroupOrders]>>,
-    /// Up to which revision its orders are those of the log.
-    pub looked_at: Revision,
-    /// Ends it.
+    /// The revision that the orders were last derived from.
+    pub derived_at: Revision,
+    /// Ends the session.
     pub end: oneshot::Sender<EndedBy>,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct Registry {
 #[derive(Default)]
 pub(super) struct Inner {
     pub hosted: BTreeMap<NodeId, Hosted>,
-    /// How many hellos of a node are on their way to the log: a session of it that isn't hosted yet is no orphan.
+    /// The number of hellos being proposed for each node. The dispatcher does not close the sessions of these nodes.
     pub opening: BTreeMap<NodeId, usize>,
 }
 
@@ -51,17 +51,17 @@ impl Registry {
     }
 
     pub fn lock(&self) -> MutexGuard<'_, Inner> {
-        // No holder leaves it half-changed.
+        // Poisoning is harmless: no critical section leaves the maps inconsistent.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A hello of `node` is on its way to the log, for as long as the guard lives.
+    /// Marks `node` as opening a session until the guard is dropped.
     pub fn opening(&self, node: NodeId) -> Opening<'_> {
         *self.lock().opening.entry(node).or_default() += 1;
         Opening { registry: self, node }
     }
 
-    /// Hosts a session. One of the same node that is older ends; where there is a newer one, this ends at once.
+    /// Registers a session. If the node already has one here, the older of the two ends.
     pub fn host(&self, node: NodeId, session: Hosted) {
         let mut inner = self.lock();
         let (older, newer) = match inner.hosted.remove(&node) {
@@ -70,21 +70,21 @@ impl Registry {
             Some(other) => (Some(session), other),
         };
         if let Some(older) = older {
-            // Its stream may have ended by itself.
+            // The stream may already have ended.
             let _ = older.end.send(EndedBy::Replaced(newer.epoch));
         }
         inner.hosted.insert(node, newer);
     }
 
-    /// Ends all: this peer can't serve them.
+    /// Ends all sessions, because this peer is disconnected from its cluster.
     pub fn end_all(&self) {
         for (_, hosted) in std::mem::take(&mut self.lock().hosted) {
-            // Its stream may have ended by itself.
-            let _ = hosted.end.send(EndedBy::OutOfTouch);
+            // The stream may already have ended.
+            let _ = hosted.end.send(EndedBy::Disconnected);
         }
     }
 
-    /// The stream of a session has ended.
+    /// Removes a session whose stream has ended.
     pub fn forget(&self, node: NodeId, epoch: SessionEpoch) {
         let mut inner = self.lock();
         if inner.hosted.get(&node).is_some_and(|hosted| hosted.epoch == epoch) {

@@ -1,5 +1,5 @@
-//! Reports of all sessions of this peer, on their way into the log: while one proposal is under way the next batch
-//! gathers, so a lone report waits for nobody and many share one entry.
+//! Batches the reports of all sessions into log entries. The next batch collects while one proposal is in flight, so a
+//! single report is proposed at once and concurrent reports share an entry.
 
 use std::time::Duration;
 
@@ -13,30 +13,30 @@ use super::ToAgent;
 use super::session::message;
 use crate::raft::{Answer, Consensus, NotProposed, ProposeError};
 
-/// BOUND: reports that wait for the batch under way; who has more waits too, and reads nothing more from its agent.
-pub(super) const QUEUE: usize = 4_096;
+/// BOUND: queued reports. When the queue is full, sessions stop reading from their agents.
+pub(super) const QUEUE_CAPACITY: usize = 4_096;
 
-/// BOUND: reports of one entry: applying it must not keep others waiting.
-const BATCH: usize = 1_000;
+/// BOUND: reports per entry, so that applying one entry does not delay the others.
+const MAX_BATCH_REPORTS: usize = 1_000;
 
-/// BOUND: bytes of one entry, half of what consensus takes: a failure carries 4 KiB of output.
-const BATCH_BYTES: usize = 512 << 10;
+/// BOUND: bytes per entry, half of the limit for a proposal. A failure report carries up to 4 KiB of output.
+const MAX_BATCH_BYTES: usize = 512 << 10;
 
-/// Between two tries, unless leadership changes.
+/// Range of the back-off between attempts. A change of leader ends the wait early.
 const RETRY_FIRST: Duration = Duration::from_millis(20);
 const RETRY_LAST: Duration = Duration::from_millis(250);
 
-/// A report that waits.
-pub(super) struct Queued {
+/// A report that waits to be proposed.
+pub(super) struct PendingReport {
     pub number: u64,
     pub report: NodeReport,
-    /// Where its answer goes; there is room for it.
+    /// A slot for the answer, reserved in the session's outbound channel.
     pub answer: mpsc::OwnedPermit<ToAgent>,
-    /// Its session is over: nobody waits for the answer.
-    pub over: CancellationToken,
+    /// Cancelled when the session ends. The report is then dropped.
+    pub session_ended: CancellationToken,
 }
 
-/// Proposes reports, one batch after the other.
+/// Proposes reports, one batch at a time.
 pub(super) struct Batcher {
     consensus: Consensus,
     stopping: CancellationToken,
@@ -47,15 +47,15 @@ impl Batcher {
         Self { consensus, stopping }
     }
 
-    /// Proposes what comes, for as long as the peer runs.
-    pub async fn run(self, mut queue: mpsc::Receiver<Queued>) {
+    /// Proposes queued reports until the peer stops.
+    pub async fn run(self, mut queue: mpsc::Receiver<PendingReport>) {
         let mut waiting = Vec::new();
         loop {
             let work = async {
                 if waiting.is_empty() {
-                    queue.recv_many(&mut waiting, BATCH).await;
+                    queue.recv_many(&mut waiting, MAX_BATCH_REPORTS).await;
                 }
-                let batch = cut(&mut waiting);
+                let batch = take_batch(&mut waiting);
                 self.propose(batch).await;
             };
             tokio::select! {
@@ -68,28 +68,28 @@ impl Batcher {
         }
     }
 
-    /// Proposes a batch until it has an outcome. In doubt it is proposed again: what the log has heard already is
-    /// accepted without effect.
+    /// Proposes a batch and retries until it has an outcome. Retrying is safe: `apply` accepts a duplicate report
+    /// without effect.
     ///
-    /// ORDER: the next batch waits, so reports of one session never overtake each other.
-    async fn propose(&self, mut batch: Vec<Queued>) {
+    /// ORDER: the next batch waits for this one, so a session's reports stay in order.
+    async fn propose(&self, mut batch: Vec<PendingReport>) {
         let mut leadership = self.consensus.leadership();
         let mut pause = RETRY_FIRST;
         loop {
-            batch.retain(|queued| !queued.over.is_cancelled());
+            batch.retain(|pending| !pending.session_ended.is_cancelled());
             if batch.is_empty() {
                 return;
             }
             leadership.mark_unchanged();
-            let reports = batch.iter().map(|queued| queued.report.clone()).collect();
+            let reports = batch.iter().map(|pending| pending.report.clone()).collect();
             match self.consensus.propose(Proposal::internal(Command::Reports { reports })).await {
-                Ok(applied) => return answer(batch, &applied),
+                Ok(applied) => return send_answers(batch, &applied),
                 Err(ProposeError::NotProposed { reason: NotProposed::Stopping }) => return,
-                Err(error) => tracing::debug!(%error, reports = batch.len(), "reports aren't in the log yet"),
+                Err(error) => tracing::debug!(%error, reports = batch.len(), "could not propose reports; retrying"),
             }
             tokio::select! {
                 () = sleep(pause) => {}
-                // This peer has stopped for good.
+                // Consensus has shut down.
                 changed = leadership.changed() => if changed.is_err() { return },
             }
             pause = (pause * 2).min(RETRY_LAST);
@@ -97,34 +97,34 @@ impl Batcher {
     }
 }
 
-/// As many as one entry may carry, the first of them at least.
-fn cut(waiting: &mut Vec<Queued>) -> Vec<Queued> {
+/// Removes and returns as many reports as fit in one entry. The first is taken whatever its size.
+fn take_batch(waiting: &mut Vec<PendingReport>) -> Vec<PendingReport> {
     let mut bytes = 0;
-    let fits = waiting.iter().take_while(|queued| {
-        bytes += bincode::sealed_len(&queued.report);
-        bytes <= BATCH_BYTES
+    let fits = waiting.iter().take_while(|pending| {
+        bytes += bincode::sealed_len(&pending.report);
+        bytes <= MAX_BATCH_BYTES
     });
     let count = fits.count().max(1).min(waiting.len());
     waiting.drain(..count).collect()
 }
 
-/// Each report has its own answer in the reply.
-fn answer(batch: Vec<Queued>, applied: &Answer) {
+/// Sends each report's outcome to its agent.
+fn send_answers(batch: Vec<PendingReport>, applied: &Answer) {
     let outcomes: Vec<Result<(), Rejection>> = match &applied.outcome {
         Ok(Reply::Reported(outcomes)) => outcomes.clone(),
         Ok(other) => {
-            tracing::error!(?other, "the log answers reports with something else");
+            tracing::error!(?other, "unexpected reply to a batch of reports");
             return;
         }
         Err(rejection) => vec![Err(Rejection::clone(rejection)); batch.len()],
     };
-    for (queued, outcome) in batch.into_iter().zip(outcomes) {
+    for (pending, outcome) in batch.into_iter().zip(outcomes) {
         let (refusal, text) = match outcome {
             Ok(()) => (String::new(), String::new()),
             Err(rejection) => (rejection.name().to_owned(), rejection.to_string()),
         };
-        let answer = v1::ReportAnswer { number: queued.number, refusal, message: text, revision: applied.revision.0 };
-        queued.answer.send(Ok(message(v1::peer_message::Kind::Answer(answer))));
+        let answer = v1::ReportAnswer { number: pending.number, refusal, message: text, revision: applied.revision.0 };
+        pending.answer.send(Ok(message(v1::peer_message::Kind::Answer(answer))));
     }
 }
 
@@ -135,9 +135,9 @@ mod tests {
 
     use super::*;
 
-    /// One that consensus refuses would be proposed again for ever.
+    /// Consensus rejects an oversized entry, and the batcher would retry it forever.
     #[tokio::test]
-    async fn the_longest_names_make_no_entry_too_large() {
+    async fn batch_with_the_longest_names_stays_within_the_size_limit() {
         let part = "x".repeat(100);
         let release: ReleaseIdent = format!("{part}/{part}/{part}/20260101000000").parse().unwrap();
         let status = ServiceStatus {
@@ -149,8 +149,8 @@ mod tests {
             primary: false,
             priority: None,
         };
-        let (answers, _agent) = mpsc::channel(BATCH);
-        let queued = |number| Queued {
+        let (answers, _agent) = mpsc::channel(MAX_BATCH_REPORTS);
+        let pending = |number| PendingReport {
             number,
             report: NodeReport {
                 node: NodeId([1; 16]),
@@ -158,11 +158,11 @@ mod tests {
                 report: Report::Status(status.clone()),
             },
             answer: answers.clone().try_reserve_owned().unwrap(),
-            over: CancellationToken::new(),
+            session_ended: CancellationToken::new(),
         };
-        let mut waiting: Vec<_> = (0..BATCH as u64).map(queued).collect();
-        let reports: Vec<_> = cut(&mut waiting).into_iter().map(|queued| queued.report).collect();
+        let mut waiting: Vec<_> = (0..MAX_BATCH_REPORTS as u64).map(pending).collect();
+        let reports: Vec<_> = take_batch(&mut waiting).into_iter().map(|pending| pending.report).collect();
         assert!(!reports.is_empty() && !waiting.is_empty(), "{} and {}", reports.len(), waiting.len());
-        assert!(bincode::sealed_len(&Command::Reports { reports }) <= BATCH_BYTES);
+        assert!(bincode::sealed_len(&Command::Reports { reports }) <= MAX_BATCH_BYTES);
     }
 }

@@ -1,4 +1,4 @@
-//! One session, from the hello to its end.
+//! Opens and serves one agent's session.
 
 use std::time::Duration;
 
@@ -13,104 +13,104 @@ use tonic::{Status, Streaming};
 
 use super::hub::Hub;
 use super::registry::{EndedBy, Hosted};
-use super::reports::Queued;
-use super::{HEARTBEAT_INTERVAL, SILENCE, ToAgent};
+use super::reports::PendingReport;
+use super::{HEARTBEAT_INTERVAL, HEARTBEAT_TIMEOUT, ToAgent};
 use crate::convert;
 use crate::raft::ProposeError;
 
-/// BOUND: for the hello to come, and for this peer to be able to host.
-const HELLO: Duration = Duration::from_secs(5);
+/// BOUND: the wait for the hello, and then the wait until this peer can host sessions.
+const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// BOUND: for the session to be in the log: an election fits.
-const OPEN: Duration = Duration::from_secs(10);
+/// BOUND: the wait for `OpenSession` to commit. It is long enough for an election.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 const OPEN_RETRY: Duration = Duration::from_millis(100);
 
-/// An agent that wants a session.
-pub(super) struct Call {
-    /// Where it connected from.
+/// An agent's incoming connection.
+pub(super) struct AgentConnection {
+    /// The agent's remote address.
     pub address: String,
-    /// What it says.
+    /// Messages from the agent.
     pub inbound: Streaming<v1::AgentMessage>,
 }
 
-/// Where everything for the agent goes.
-pub(super) struct Outbox {
+/// The senders that feed the stream to the agent.
+pub(super) struct AgentSenders {
     pub messages: mpsc::Sender<ToAgent>,
     pub orders: watch::Sender<Option<v1::Orders>>,
 }
 
-/// A message to the agent.
+/// Wraps `kind` in a message to the agent.
 pub(super) fn message(kind: peer_message::Kind) -> Box<v1::PeerMessage> {
     Box::new(v1::PeerMessage { kind: Some(kind) })
 }
 
-/// Why there is no session.
-enum NoSession {
-    /// The agent is told, in its own words.
+/// Why a session was not opened.
+enum OpenError {
+    /// The agent receives a `Refused` message.
     Refused(v1::Refused),
-    /// The call fails.
+    /// The RPC fails with this status.
     Failed(Status),
 }
 
-impl From<Status> for NoSession {
+impl From<Status> for OpenError {
     fn from(status: Status) -> Self {
         Self::Failed(status)
     }
 }
 
-/// Hosts one session, to its end.
+/// Opens a session and serves it until it ends.
 pub(super) async fn run(
     hub: watch::Receiver<Option<Hub>>,
     stopping: CancellationToken,
-    mut call: Call,
-    outbox: Outbox,
+    mut connection: AgentConnection,
+    senders: AgentSenders,
 ) {
-    let Outbox { messages, orders } = outbox;
-    // Boxed, so that what opening takes isn't part of the session for as long as it lasts.
-    let opening = Box::pin(open(hub, &mut call, orders));
+    let AgentSenders { messages, orders } = senders;
+    // Boxed, so that the memory of this large future is freed once the session is open.
+    let opening = Box::pin(open(hub, &mut connection, orders));
     let opened = tokio::select! {
         opened = opening => opened,
         () = stopping.cancelled() => Err(stopping_status().into()),
     };
     let session = match opened {
         Ok(session) => session,
-        Err(NoSession::Refused(refused)) => {
+        Err(OpenError::Refused(refused)) => {
             let v1::Refused { reason, message: why, revision, .. } = &refused;
-            // Told a revision, it says hello again at once: nobody has to know.
+            // A refusal with a revision is routine and not logged: the agent retries at once with that revision.
             if *revision == 0 {
-                tracing::info!(call.address, reason, message = why, "an agent was refused");
+                tracing::info!(call.address = connection.address, reason, message = why, "an agent was refused");
             }
-            // It may have gone.
+            // The agent may have disconnected.
             let _ = messages.send(Ok(message(peer_message::Kind::Refused(refused)))).await;
             return;
         }
-        Err(NoSession::Failed(status)) => {
+        Err(OpenError::Failed(status)) => {
             let _ = messages.send(Err(status)).await;
             return;
         }
     };
-    session.serve(call.inbound, messages, stopping).await;
+    session.serve(connection.inbound, messages, stopping).await;
 }
 
-/// Hello, and what the log says to it.
+/// Reads and validates the hello, opens the session in the log, and registers it.
 async fn open(
     mut hub: watch::Receiver<Option<Hub>>,
-    call: &mut Call,
+    connection: &mut AgentConnection,
     orders: watch::Sender<Option<v1::Orders>>,
-) -> Result<Session, NoSession> {
-    let hello = match timeout(HELLO, call.inbound.message()).await {
+) -> Result<Session, OpenError> {
+    let hello = match timeout(HELLO_TIMEOUT, connection.inbound.message()).await {
         Ok(Ok(Some(v1::AgentMessage { kind: Some(agent_message::Kind::Hello(hello)) }))) => hello,
         Ok(Ok(Some(_))) => return Err(refused("invalid_hello", "the first message must be a hello", false)),
-        Ok(Ok(None)) => return Err(Status::cancelled("the agent has gone").into()),
+        Ok(Ok(None)) => return Err(Status::cancelled("the agent disconnected").into()),
         Ok(Err(status)) => return Err(status.into()),
-        Err(_) => return Err(Status::deadline_exceeded("no hello came").into()),
+        Err(_) => return Err(Status::deadline_exceeded("timed out waiting for the hello").into()),
     };
-    let hub = match timeout(HELLO, hub.wait_for(Option::is_some)).await {
+    let hub = match timeout(HELLO_TIMEOUT, hub.wait_for(Option::is_some)).await {
         Ok(Ok(ready)) => ready.clone(),
         _ => None,
     };
-    let hub = hub.ok_or_else(out_of_touch)?;
-    let greeting = convert::greeting(hello, call.address.clone())
+    let hub = hub.ok_or_else(disconnected_status)?;
+    let greeting = convert::greeting(hello, connection.address.clone())
         .map_err(|error| refused("invalid_hello", &error.to_string(), false))?;
     let ours = hub.consensus.cluster_id();
     let view = hub.consensus.state();
@@ -123,30 +123,32 @@ async fn open(
         return Err(refused("other_cluster", &text, false));
     }
     let node = greeting.hello.node;
-    // Until it is hosted, so that it isn't taken for an orphan.
+    // The guard keeps the dispatcher from closing the session before it is registered.
     let registry = hub.registry.clone();
     let _opening = registry.opening(node);
     let epoch = open_in_log(&hub, greeting.hello, greeting.last).await?;
     if !greeting.left_behind.is_empty() {
-        tell_left_behind(&hub, node, epoch, greeting.left_behind).await;
+        report_left_behind(&hub, node, epoch, greeting.left_behind).await;
     }
     let (end, ended) = oneshot::channel();
-    registry.host(node, Hosted { epoch, orders, last: None, looked_at: Revision(0), end });
+    registry.host(node, Hosted { epoch, orders, last: None, derived_at: Revision(0), end });
     Ok(Session { hub, node, epoch, ended })
 }
 
-/// INVARIANT: a hello counts only if its agent knows of the latest that the log has of the node. It may be on its way for
-/// long, while the agent has died or gone elsewhere, and would pass for the latest news. So in doubt it can be tried again,
-/// too.
-async fn open_in_log(hub: &Hub, hello: Hello, last: SessionEpoch) -> Result<SessionEpoch, NoSession> {
-    let deadline = Instant::now() + OPEN;
+/// Proposes `OpenSession` and returns the new epoch.
+///
+/// INVARIANT: a hello is accepted only if it names the node's latest revision. Otherwise a delayed hello from an agent
+/// that has since died or reconnected would overwrite newer state. The check also makes it safe to retry after an
+/// unknown outcome.
+async fn open_in_log(hub: &Hub, hello: Hello, last: SessionEpoch) -> Result<SessionEpoch, OpenError> {
+    let deadline = Instant::now() + OPEN_TIMEOUT;
     let command = Command::OpenSession { host: hub.consensus.peer_id(), hello };
     let proposal = Proposal { expected_revision: Some(Revision(last.0)), ..Proposal::internal(command) };
     loop {
         let error = match hub.consensus.propose_until(proposal.clone(), deadline).await {
             Ok(applied) => match applied.outcome.map_err(|rejection| *rejection) {
                 Ok(Reply::SessionOpened(epoch)) => return Ok(epoch),
-                Ok(other) => return Err(Status::internal(format!("the log answers a hello with {other:?}")).into()),
+                Ok(other) => return Err(Status::internal(format!("unexpected reply to a hello: {other:?}")).into()),
                 Err(Rejection::RevisionMoved { actual, .. }) => return Err(stale(last, actual)),
                 Err(rejection) => return Err(refused_by_log(&rejection)),
             },
@@ -159,37 +161,41 @@ async fn open_in_log(hub: &Hub, hello: Hello, last: SessionEpoch) -> Result<Sess
     }
 }
 
-/// Only `doctor` looks at it, so a session goes on where it doesn't get into the log.
-async fn tell_left_behind(hub: &Hub, node: NodeId, epoch: SessionEpoch, groups: Vec<GroupName>) {
+/// Reports services that were removed from the agent's config. Only `doctor` uses this, so a failure does not end the
+/// session.
+async fn report_left_behind(hub: &Hub, node: NodeId, epoch: SessionEpoch, groups: Vec<GroupName>) {
     if hub.consensus.state().state.feature_level() < 2 {
         return;
     }
     let reports = vec![NodeReport { node, epoch, report: Report::LeftBehind(groups) }];
-    let told = hub.consensus.propose_until(Proposal::internal(Command::Reports { reports }), Instant::now() + OPEN);
-    if let Err(error) = told.await {
-        tracing::warn!(%node, %error, "services that were left behind aren't in the log");
+    let proposed =
+        hub.consensus.propose_until(Proposal::internal(Command::Reports { reports }), Instant::now() + OPEN_TIMEOUT);
+    if let Err(error) = proposed.await {
+        tracing::warn!(%node, %error, "could not record the services that left the agent's config");
     }
 }
 
-fn refused_by_log(rejection: &Rejection) -> NoSession {
-    // The one who has the identity may be on its way out; everything else needs a person.
+fn refused_by_log(rejection: &Rejection) -> OpenError {
+    // The session that holds the identity may be about to close. Every other rejection needs an operator.
     let retry = matches!(rejection, Rejection::IdentityInUse { .. });
     refused(rejection.name(), &rejection.to_string(), retry)
 }
 
-fn refused(reason: &str, text: &str, retry: bool) -> NoSession {
-    NoSession::Refused(v1::Refused { reason: reason.to_owned(), message: text.to_owned(), retry, revision: 0 })
+fn refused(reason: &str, text: &str, retry: bool) -> OpenError {
+    OpenError::Refused(v1::Refused { reason: reason.to_owned(), message: text.to_owned(), retry, revision: 0 })
 }
 
-/// The agent behind a hello that is current hears it, and names the revision; nobody hears it behind one that was late.
-fn stale(last: SessionEpoch, actual: Revision) -> NoSession {
-    let message =
-        format!("the log has something newer of this node, of revision {actual}, than {last}, which this hello names");
-    NoSession::Refused(v1::Refused { reason: "stale_hello".to_owned(), message, retry: true, revision: actual.0 })
+/// Refuses a stale hello. A live agent retries with the revision in the refusal; a delayed hello is not retried.
+fn stale(last: SessionEpoch, actual: Revision) -> OpenError {
+    let message = format!("this hello names revision {last}, but the node has changed at revision {actual}");
+    OpenError::Refused(v1::Refused { reason: "stale_hello".to_owned(), message, retry: true, revision: actual.0 })
 }
 
-fn out_of_touch() -> Status {
-    convert::retry_later("no_leader", "this peer is out of touch with its cluster, or has none yet; connect to another")
+fn disconnected_status() -> Status {
+    convert::retry_later(
+        "no_leader",
+        "this peer is disconnected from its cluster or has none yet; connect to another peer",
+    )
 }
 
 fn stopping_status() -> Status {
@@ -206,11 +212,11 @@ struct Session {
 
 /// How a session ends.
 enum End {
-    /// The stream is gone, or silent.
+    /// The stream ended or timed out.
     Lost(Status),
-    /// This peer says so.
-    Told(EndedBy),
-    /// The peer stops.
+    /// This peer ended the session.
+    ByPeer(EndedBy),
+    /// This peer is shutting down.
     Stopping,
 }
 
@@ -221,39 +227,39 @@ impl Session {
         messages: mpsc::Sender<ToAgent>,
         stopping: CancellationToken,
     ) {
-        let over = CancellationToken::new();
-        let _tells_the_batcher = over.clone().drop_guard();
-        // It is the first, so there is room.
+        let session_ended = CancellationToken::new();
+        let _cancel_pending_reports = session_ended.clone().drop_guard();
+        // This is the first message, so the channel has room.
         let _ = messages.send(Ok(message(peer_message::Kind::Welcome(self.welcome())))).await;
-        self.hub.dispatcher.look_at(&self.hub.consensus.state(), self.node);
-        let mut reader = Reader { inbound, messages: messages.clone(), over, last_heard: Instant::now() };
+        self.hub.dispatcher.update_session(&self.hub.consensus.state(), self.node);
+        let mut reader = Reader { inbound, messages: messages.clone(), session_ended, last_heard: Instant::now() };
         let end = tokio::select! {
             status = reader.read(&self.hub, self.node, self.epoch) => End::Lost(status),
-            ended = &mut self.ended => End::Told(ended.unwrap_or(EndedBy::Closed)),
+            ended = &mut self.ended => End::ByPeer(ended.unwrap_or(EndedBy::Closed)),
             () = stopping.cancelled() => End::Stopping,
         };
         self.hub.registry.forget(self.node, self.epoch);
         let (node, epoch) = (self.node, self.epoch);
         let status = match end {
             End::Lost(status) => {
-                tracing::debug!(%node, %epoch, %status, "a session is lost");
+                tracing::debug!(%node, %epoch, %status, "session lost");
                 self.hub.closer.close(node, epoch, reader.last_heard);
                 status
             }
-            End::Told(EndedBy::Replaced(by)) => convert::problem(
+            End::ByPeer(EndedBy::Replaced(by)) => convert::problem(
                 tonic::Code::Aborted,
                 "stale_session",
-                format!("session {by} has taken the place of {epoch}"),
+                format!("session {by} has replaced session {epoch}"),
             ),
-            End::Told(EndedBy::Closed) => convert::problem(
+            End::ByPeer(EndedBy::Closed) => convert::problem(
                 tonic::Code::Aborted,
                 "stale_session",
-                format!("session {epoch} is closed; say hello again"),
+                format!("session {epoch} is closed; open a new session"),
             ),
-            End::Told(EndedBy::OutOfTouch) => out_of_touch(),
+            End::ByPeer(EndedBy::Disconnected) => disconnected_status(),
             End::Stopping => stopping_status(),
         };
-        // Nobody may be there to hear it, or to make room for it.
+        // Do not wait: the agent may no longer be reading.
         let _ = messages.try_send(Err(status));
     }
 
@@ -269,64 +275,71 @@ impl Session {
     }
 }
 
-/// Room for the answer to a report.
-type Answer = mpsc::OwnedPermit<ToAgent>;
+/// A reserved channel slot for the answer to a report.
+type AnswerSlot = mpsc::OwnedPermit<ToAgent>;
 
-/// What the agent says.
+/// Reads the agent's messages.
 struct Reader {
     inbound: Streaming<v1::AgentMessage>,
     messages: mpsc::Sender<ToAgent>,
-    over: CancellationToken,
+    session_ended: CancellationToken,
     last_heard: Instant,
 }
 
 impl Reader {
-    /// Reads until the stream ends or is silent for too long.
+    /// Reads until the stream ends or times out, and returns the reason.
     async fn read(&mut self, hub: &Hub, node: NodeId, epoch: SessionEpoch) -> Status {
         loop {
-            let next = match timeout_at(self.last_heard + SILENCE, self.inbound.message()).await {
+            let next = match timeout_at(self.last_heard + HEARTBEAT_TIMEOUT, self.inbound.message()).await {
                 Ok(Ok(Some(next))) => next,
                 Ok(Ok(None)) => return Status::cancelled("the agent has ended the session"),
                 Ok(Err(status)) => return status,
-                Err(_) => return Status::deadline_exceeded(format!("not heard of for {} s", SILENCE.as_secs())),
+                Err(_) => {
+                    return Status::deadline_exceeded(format!("no heartbeat for {} s", HEARTBEAT_TIMEOUT.as_secs()));
+                }
             };
             match next.kind {
-                Some(agent_message::Kind::Report(report)) => match self.room(hub).await {
+                Some(agent_message::Kind::Report(report)) => match self.reserve_slots(hub).await {
                     Ok((answer, queue)) => {
                         let level = hub.consensus.state().state.feature_level();
-                        self.take((node, epoch), level, report, answer, queue);
+                        self.queue_report((node, epoch), level, report, answer, queue);
                     }
                     Err(status) => return status,
                 },
                 Some(agent_message::Kind::Heartbeat(v1::Heartbeat {})) => {}
-                Some(agent_message::Kind::Hello(_)) => return Status::invalid_argument("a session has one hello"),
-                None => return Status::invalid_argument("a message of a newer version"),
+                Some(agent_message::Kind::Hello(_)) => {
+                    return Status::invalid_argument("only the first message may be a hello");
+                }
+                None => return Status::invalid_argument("unknown message; the agent may be newer than this peer"),
             }
-            // Afterwards: while a report waited for room, nothing was read.
+            // Set this last: time spent waiting for room in the queue must not count as the agent's silence.
             self.last_heard = Instant::now();
         }
     }
 
-    /// Waits while too many reports wait already: for room for the answer to one, and for itself.
-    async fn room<'a>(&self, hub: &'a Hub) -> Result<(Answer, mpsc::Permit<'a, Queued>), Status> {
-        let gone = |_| Status::cancelled("the agent has gone");
+    /// Reserves one slot for the answer and one in the report queue. Waits while either channel is full.
+    async fn reserve_slots<'a>(&self, hub: &'a Hub) -> Result<(AnswerSlot, mpsc::Permit<'a, PendingReport>), Status> {
+        let gone = |_| Status::cancelled("the agent disconnected");
         let answer = self.messages.clone().reserve_owned().await.map_err(gone)?;
         let queue = hub.reports.reserve().await.map_err(|_| stopping_status())?;
         Ok((answer, queue))
     }
 
-    /// Queues a report. Nothing here waits: each session would hold room for a whole report while it has none.
-    fn take(
+    /// Converts and queues a report, or refuses an invalid one. This is not async, because the future of every session
+    /// would then include space for a whole report.
+    fn queue_report(
         &self,
         (node, epoch): (NodeId, SessionEpoch),
         feature_level: u32,
         report: v1::Report,
-        answer: Answer,
-        queue: mpsc::Permit<'_, Queued>,
+        answer: AnswerSlot,
+        queue: mpsc::Permit<'_, PendingReport>,
     ) {
         let v1::Report { number, kind } = report;
         match convert::node_report(node, epoch, kind, feature_level) {
-            Ok(report) => queue.send(Queued { number, report, answer, over: self.over.clone() }),
+            Ok(report) => {
+                queue.send(PendingReport { number, report, answer, session_ended: self.session_ended.clone() })
+            }
             Err(error) => {
                 let refusal = v1::ReportAnswer {
                     number,

@@ -1,4 +1,4 @@
-//! How sessions end, and that nothing is lost by it.
+//! Tests that sessions end cleanly and that no report is lost when they do.
 
 use rollcall_proto::v1;
 use rollcall_proto::v1::{agent_message, report, step_report};
@@ -11,7 +11,7 @@ use crate::app_support::follow::Follower;
 const GROUP: &str = "web.default";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_whose_host_is_killed_goes_elsewhere_and_never_departs() {
+async fn agent_of_a_killed_host_reconnects_without_departing() {
     let mut cluster = Cluster::of(3).await;
     declare(&cluster.peers[0], GROUP).await;
     let leader = cluster.leader().await;
@@ -23,16 +23,16 @@ async fn an_agent_whose_host_is_killed_goes_elsewhere_and_never_departs() {
     cluster.peers[host].kill();
     eventually("a session elsewhere", || async { (agent.hosts().len() == 2).then_some(()) }).await;
     assert_eq!(agent.hosts(), peers);
-    let node = eventually("the log knows the new host", || async {
+    let node = eventually("the new host is recorded", || async {
         let node = cluster.peers[leader].node("web-1").await;
         (node.host_peer_id == cluster.peers[other].peer_id()).then_some(node)
     })
     .await;
     assert_eq!(node.presence, "present");
 
-    // The killed peer comes back, and takes nothing away from the session that has moved.
+    // Restarting the killed peer does not affect the session that moved.
     cluster.restart(host).await;
-    eventually("it serves again", || async {
+    eventually("the peer serves again", || async {
         (cluster.peers[host].status().await.condition == "serving").then_some(())
     })
     .await;
@@ -42,14 +42,14 @@ async fn an_agent_whose_host_is_killed_goes_elsewhere_and_never_departs() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restarted_host_closes_the_sessions_it_had() {
+async fn restarted_host_closes_its_previous_sessions() {
     let mut cluster = Cluster::of(3).await;
     let host = (cluster.leader().await + 1) % 3;
     let session = Session::open(&cluster.peers[host].address, Identity::new(1, GROUP).hello()).await.unwrap();
     cluster.peers[host].kill();
     drop(session);
     cluster.restart(host).await;
-    let node = eventually("the log knows that it is away", || async {
+    let node = eventually("the node is away", || async {
         let node = cluster.peers[host].node("web-1").await;
         (node.presence == "away").then_some(node)
     });
@@ -57,21 +57,21 @@ async fn a_restarted_host_closes_the_sessions_it_had() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_leader_closes_the_sessions_of_a_peer_that_stays_away() {
+async fn leader_closes_the_sessions_of_a_dead_peer() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let host = (leader + 1) % 3;
     let session = Session::open(&cluster.peers[host].address, Identity::new(1, GROUP).hello()).await.unwrap();
     cluster.peers[host].kill();
     drop(session);
-    eventually("the log knows that it is away", || async {
+    eventually("the node is away", || async {
         (cluster.peers[leader].node("web-1").await.presence == "away").then_some(())
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_peer_that_is_out_of_touch_sends_its_agents_away_until_it_is_back() {
+async fn disconnected_peer_hosts_no_sessions_until_it_reconnects() {
     let mut cluster = Cluster::of(3).await;
     let host = (cluster.leader().await + 1) % 3;
     let (address, hello) = (cluster.peers[host].address.clone(), Identity::new(1, GROUP).hello());
@@ -89,24 +89,21 @@ async fn a_peer_that_is_out_of_touch_sends_its_agents_away_until_it_is_back() {
     for other in others {
         cluster.restart(other).await;
     }
-    eventually("it hosts again", || async { Session::open(&address, hello.clone()).await.ok() }).await;
+    eventually("the peer accepts sessions again", || async { Session::open(&address, hello.clone()).await.ok() }).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_session_that_falls_silent_or_ends_is_closed() {
+async fn silent_or_ended_session_is_closed() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
-    // Silent: its stream stays open, and no heartbeat comes.
+    // The stream stays open but carries no heartbeats.
     let mut silent = Session::open(&peer.address, Identity::new(1, GROUP).hello()).await.unwrap();
     let status = end_of(&mut silent).await;
     assert_eq!(status.code(), tonic::Code::DeadlineExceeded, "{status:?}");
     let ended = Session::open(&peer.address, Identity::new(2, GROUP).hello()).await.unwrap();
     drop(ended);
     for name in ["web-1", "web-2"] {
-        eventually("the log knows that it is away", || async {
-            (peer.node(name).await.presence == "away").then_some(())
-        })
-        .await;
+        eventually("the node is away", || async { (peer.node(name).await.presence == "away").then_some(()) }).await;
     }
 }
 
@@ -124,9 +121,9 @@ async fn a_second_session_of_the_same_disk_ends_the_first() {
     assert_eq!(cluster.peers[0].node("web-1").await.session_epoch, second.welcome.epoch);
 }
 
-/// It may hang in the network for as long as it likes.
+/// The network can delay a hello for any length of time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_hello_that_was_said_before_the_last_session_is_no_news() {
+async fn hello_from_before_the_latest_session_is_refused() {
     let cluster = Cluster::steady(3).await;
     let identity = Identity::new(1, GROUP);
     let session = Session::open(&cluster.peers[0].address, identity.hello()).await.unwrap();
@@ -135,14 +132,14 @@ async fn a_hello_that_was_said_before_the_last_session_is_no_news() {
     let late = v1::Hello { last_epoch: epoch - 1, ..identity.hello() };
     let Err(NoSession::Refused(refused)) = Session::open_once(address, late.clone()).await else { panic!("welcome") };
     assert_eq!((refused.reason.as_str(), refused.retry, refused.revision), ("stale_hello", true, epoch));
-    assert_eq!(cluster.peers[2].node("web-1").await.session_epoch, epoch, "the session goes on");
-    // Whoever is there to hear that is the node as it is now.
+    assert_eq!(cluster.peers[2].node("web-1").await.session_epoch, epoch, "the session stays open");
+    // A live agent receives the refusal and retries with its revision.
     let current = v1::Hello { last_epoch: refused.revision, ..late };
     assert!(Session::open_once(address, current).await.unwrap().welcome.epoch > epoch);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copied_identity_is_refused_with_both_named() {
+async fn copied_identity_is_refused_and_both_nodes_are_named() {
     let cluster = Cluster::steady(3).await;
     let original = Identity::new(1, GROUP);
     let session = Session::open(&cluster.peers[0].address, original.hello()).await.unwrap();
@@ -151,7 +148,7 @@ async fn a_copied_identity_is_refused_with_both_named() {
     let refused = refusal(&cluster.peers[1].address, copy.hello()).await;
     assert_eq!((refused.reason.as_str(), refused.retry), ("identity_in_use", true));
     assert!(refused.message.contains("web-1") && refused.message.contains("web-9"), "{}", refused.message);
-    assert_eq!(cluster.peers[2].node("web-1").await.session_epoch, session.welcome.epoch, "the first one goes on");
+    assert_eq!(cluster.peers[2].node("web-1").await.session_epoch, session.welcome.epoch, "the first stays open");
 
     let namesake = Identity { name: "web-1".to_owned(), ..Identity::new(2, GROUP) };
     let refused = refusal(&cluster.peers[1].address, namesake.hello()).await;
@@ -176,7 +173,7 @@ async fn refusal(address: &str, hello: v1::Hello) -> v1::Refused {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn reports_with_a_stale_fence_or_of_nonsense_are_refused_and_the_session_goes_on() {
+async fn stale_or_invalid_reports_are_refused_without_ending_the_session() {
     let cluster = Cluster::steady(3).await;
     declare(&cluster.peers[0], GROUP).await;
     let identity = Identity::new(1, GROUP);
@@ -197,12 +194,12 @@ async fn reports_with_a_stale_fence_or_of_nonsense_are_refused_and_the_session_g
     assert_eq!(answer.refusal, "invalid_report");
     assert!(answer.message.contains("release"), "{}", answer.message);
     assert_eq!(session.report(on_step(&orders, accepted())).await.refusal, "");
-    // Said again it is nothing new.
+    // A duplicate is accepted.
     assert_eq!(session.report(on_step(&orders, accepted())).await.refusal, "");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn reports_wait_out_a_change_of_leader_and_are_answered_in_order() {
+async fn reports_survive_a_leader_change_and_are_answered_in_order() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let host = (leader + 1) % 3;
@@ -210,7 +207,7 @@ async fn reports_wait_out_a_change_of_leader_and_are_answered_in_order() {
     let mut session = Session::open(&cluster.peers[host].address, identity.hello()).await.unwrap();
     session.beat();
     cluster.peers[leader].kill();
-    // More than may wait for their answers at once.
+    // Send more reports than may be in flight at once.
     for n in 0..200 {
         let priority = Some(n);
         session.say(report::Kind::Status(v1::ServiceStatus { priority, ..identity.status() })).await;
@@ -223,11 +220,11 @@ async fn reports_wait_out_a_change_of_leader_and_are_answered_in_order() {
         }
     }
     let member = cluster.peers[host].node("web-1").await.services[0].member.clone().unwrap();
-    assert_eq!(member.priority, Some(199), "the last word counts");
+    assert_eq!(member.priority, Some(199), "the last report wins");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_peer_that_stops_hands_over_and_its_agents_go_elsewhere() {
+async fn stopping_leader_transfers_leadership_and_its_agents_reconnect() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let next = (leader + 1) % 3;
@@ -251,12 +248,12 @@ async fn heartbeats_are_not_logged() {
     for _ in 0..50 {
         session.send(to_peer(agent_message::Kind::Heartbeat(v1::Heartbeat {}))).await;
     }
-    // Messages of a session are heard in order: once this one is answered, so are the heartbeats.
+    // Messages are handled in order, so the answer to this report shows that the heartbeats were handled.
     assert_eq!(session.report(report::Kind::Status(node.status())).await.refusal, "");
-    assert_eq!(cluster.peers[0].status().await.revision, before + 1, "the report is an entry, the heartbeats are none");
+    assert_eq!(cluster.peers[0].status().await.revision, before + 1, "only the report is logged");
 }
 
-/// Why the session has ended, once it has.
+/// Waits for the session to end and returns its final status.
 async fn end_of(session: &mut Session) -> tonic::Status {
     loop {
         if let Err(status) = session.next().await {

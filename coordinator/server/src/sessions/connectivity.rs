@@ -1,0 +1,38 @@
+//! Detects that this peer is disconnected from its cluster.
+//!
+//! A peer that is partitioned, or was removed without being told, receives no new entries. Its agents would see a
+//! working session but get no orders, while the cluster counts them as away.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::raft::Consensus;
+
+/// Interval between checks. Each check costs the leader one round of messages.
+const CHECK_INTERVAL: Duration = Duration::from_secs(3);
+
+/// BOUND: timeout of one check.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Delay after a failed check.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+
+/// BOUND: time without a successful check after which the peer counts as disconnected. It covers several elections and
+/// still lets agents reach another peer before their health becomes unknown.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Returns once this peer is disconnected.
+pub(super) async fn lost(consensus: &Consensus) {
+    let mut confirmed_at = Instant::now();
+    while confirmed_at.elapsed() < DISCONNECT_TIMEOUT {
+        // A linearizable read proves that the leader has a majority and that its entries reach this peer.
+        match consensus.read(Instant::now() + READ_TIMEOUT).await {
+            Ok(_) => {
+                confirmed_at = Instant::now();
+                sleep(CHECK_INTERVAL).await;
+            }
+            Err(_) => sleep(RETRY_DELAY).await,
+        }
+    }
+}
