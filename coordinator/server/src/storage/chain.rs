@@ -1,20 +1,20 @@
-//! Walking along the audit chain over records that come from a disk.
+//! Verifies the audit chain of records read from disk.
 
 use rollcall_ident::Revision;
 use rollcall_rollout::{ChainHead, ChainedRecord};
 
-/// The chain over the records taken so far. INVARIANT I-18: each of them is what was chained, and follows the one before.
+/// Verifies records in order. INVARIANT I-18: each accepted record matches its hash and links to the previous record.
 #[derive(Debug, Default)]
 pub(super) struct ChainWalk {
-    /// Where it begins, and where it stands.
+    /// The chain's head before the first accepted record and after the last.
     ends: Option<(ChainHead, ChainHead)>,
 }
 
 impl ChainWalk {
-    /// Goes on by a record.
+    /// Verifies the next record.
     ///
     /// # Errors
-    /// The record's revision, where it isn't what was chained. The walk then begins anew behind it.
+    /// The record's revision if its hash or link is wrong. Verification then restarts after it.
     pub(super) fn take(&mut self, record: &ChainedRecord) -> Result<(), Revision> {
         let (anchor, head) = self.ends.unwrap_or((record.previous, record.previous));
         if record.previous == head && record.is_sound() {
@@ -25,10 +25,10 @@ impl ChainWalk {
         Err(record.record.revision)
     }
 
-    /// Where the chain of the records begins, given where the replicated state says that it ends.
+    /// Returns the start of the verified chain, which must end at `end`, the head in the replicated state.
     ///
     /// # Errors
-    /// The revision of the last record, where it ends elsewhere.
+    /// The revision of the last record, if the chain does not end at `end`.
     pub(super) fn anchor(&self, end: ChainHead) -> Result<ChainHead, Revision> {
         match self.ends {
             None => Ok(end),

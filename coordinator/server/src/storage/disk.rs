@@ -1,7 +1,7 @@
-//! What Raft's own values look like on disk, and between peers.
+//! The stored and wire formats of Raft's own types.
 //!
-//! openraft's types promise no stable format, so each has a twin here that is ours: named with its version, never edited
-//! once released, converted on the way in and out.
+//! openraft does not guarantee a stable format, so each of its types is converted to a versioned type here. A released
+//! version never changes.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use rollcall_rollout::LogEntry;
 
 use super::types::{Entry, LeaderId, LogId, Logged, Membership, Payload, PeerNode, StoredMembership, Vote, log_id};
 
-/// A log id. Its order is that of the log: by term, then by index.
+/// A log id, ordered by term and then by index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct LogIdV1 {
     /// The term of the leader that proposed the entry.
@@ -45,8 +45,8 @@ pub struct VoteV1 {
     pub committed: bool,
 }
 
-/// As Raft orders votes: two uncommitted ones of the same term for different peers have no order, and neither may
-/// replace the other.
+/// Raft's order of votes. Uncommitted votes for different peers in the same term are unordered, so neither replaces the
+/// other.
 impl PartialOrd for VoteV1 {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         match (self.term, self.committed).cmp(&(other.term, other.committed)) {
@@ -71,9 +71,9 @@ impl From<VoteV1> for Vote {
 /// A membership.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MembershipV1 {
-    /// The voters: one set, or the old and the new one while it changes.
+    /// The voters: one set, or the old and the new set during joint consensus.
     pub configs: Vec<BTreeSet<u64>>,
-    /// All peers, learners too.
+    /// All peers, including learners.
     pub nodes: BTreeMap<u64, PeerNode>,
 }
 
@@ -90,7 +90,7 @@ impl TryFrom<MembershipV1> for Membership {
     type Error = String;
 
     fn try_from(membership: MembershipV1) -> Result<Self, String> {
-        Self::new(membership.configs, membership.nodes).map_err(|error| format!("impossible membership: {error}"))
+        Self::new(membership.configs, membership.nodes).map_err(|error| format!("invalid membership: {error}"))
     }
 }
 
@@ -117,10 +117,10 @@ impl TryFrom<StoredMembershipV1> for StoredMembership {
     }
 }
 
-/// What an entry carries.
+/// The payload of a log entry.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
 pub enum PayloadV1 {
-    /// Nothing: a new leader's first entry.
+    /// A new leader's empty first entry.
     Blank,
     /// A command of the state machine.
     Command(LogEntry),
@@ -150,12 +150,12 @@ impl TryFrom<PayloadV1> for Payload {
     }
 }
 
-/// An entry of the log, as it travels between peers; on disk its id and its payload are separate records' fields.
+/// A log entry as sent between peers. On disk, the id and the payload are framed separately.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
 pub struct EntryV1 {
-    /// Its id.
+    /// The entry's id.
     pub log_id: LogIdV1,
-    /// What it carries.
+    /// The entry's payload.
     pub payload: PayloadV1,
 }
 
@@ -166,10 +166,10 @@ impl From<Entry> for EntryV1 {
 }
 
 impl EntryV1 {
-    /// The entry for openraft.
+    /// Converts to openraft's type.
     ///
     /// # Errors
-    /// Says why it can't be one: a membership that is impossible.
+    /// The entry holds an invalid membership.
     pub fn into_entry(self) -> Result<Entry, String> {
         Ok(Entry { log_id: self.log_id.into(), payload: self.payload.try_into()? })
     }

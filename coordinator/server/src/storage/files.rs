@@ -1,4 +1,4 @@
-//! Files and folders that are there after a power cut.
+//! File operations that survive a power cut.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 
 use super::error::{IoContext as _, StorageError};
 
-/// How a file that isn't finished is named: it is never read, and removed at the next start.
+/// The extension of unfinished files. They are never read, and the next start removes them.
 const TEMP_SUFFIX: &str = "tmp";
 
-/// Syncs a folder: new, renamed and removed names in it are durable.
+/// Syncs a folder, which makes creations, renames and removals in it durable.
 pub(super) fn sync_dir(dir: &Path) -> Result<(), StorageError> {
     File::open(dir).and_then(|dir| dir.sync_all()).at("sync the folder", dir)
 }
 
-/// Creates a folder, with those above it that are missing; it is there after a power cut.
+/// Durably creates a folder and its missing parents.
 pub(super) fn create_dir_durable(dir: &Path) -> Result<(), StorageError> {
     if dir.is_dir() {
         return Ok(());
@@ -30,7 +30,7 @@ pub(super) fn create_dir_durable(dir: &Path) -> Result<(), StorageError> {
     sync_dir(parent.unwrap_or(Path::new(".")))
 }
 
-/// The name under which `path` is written before it is whole.
+/// The temporary name under which `path` is written.
 pub(super) fn temp_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".");
@@ -38,16 +38,16 @@ pub(super) fn temp_path(path: &Path) -> PathBuf {
     name.into()
 }
 
-/// Gives a finished temporary file its name. The file must be synced.
+/// Durably renames a finished temporary file. The caller must have synced it.
 ///
-/// CRASH: before the rename the old file, or none, is there under the name; after it the new one. The sync of the folder
-/// decides which of them a power cut leaves, and it has happened when this returns.
+/// CRASH: until the folder is synced, a power cut leaves either the old state or the new file. After this returns, it
+/// leaves the new file.
 pub(super) fn rename_durable(from: &Path, to: &Path) -> Result<(), StorageError> {
     fs::rename(from, to).at("rename a new file to", to)?;
     sync_dir(to.parent().unwrap_or(Path::new(".")))
 }
 
-/// Writes a small file so that, whenever the power fails, either the old or the new content is there.
+/// Replaces a small file atomically. A power cut leaves the old or the new content.
 pub(super) fn write_atomic(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     let temp = temp_path(path);
     let mut file = File::create(&temp).at("create", &temp)?;
@@ -56,13 +56,13 @@ pub(super) fn write_atomic(path: &Path, bytes: &[u8]) -> Result<(), StorageError
     rename_durable(&temp, path)
 }
 
-/// Removes what interrupted writes left in `dir`.
+/// Removes the temporary files of interrupted writes from `dir`.
 pub(super) fn remove_leftovers(dir: &Path) -> Result<(), StorageError> {
     let mut removed = false;
     for entry in fs::read_dir(dir).at("read", dir)? {
         let path = entry.at("read", dir)?.path();
         if path.extension().is_some_and(|extension| extension == TEMP_SUFFIX) {
-            tracing::info!(path = %path.display(), "removing what an interrupted write left");
+            tracing::info!(path = %path.display(), "removing the temporary file of an interrupted write");
             fs::remove_file(&path).at("remove", &path)?;
             removed = true;
         }

@@ -1,13 +1,14 @@
-//! The event history of a peer: what happened, by revision, for watches and for the audit trail.
+//! A peer's event history, indexed by revision. It serves watches and the audit trail.
 //!
-//! It is derived: every event in it follows from the log, and a snapshot carries it along. So whenever its files are in
-//! doubt they are put aside and it is filled again, and no failure of it ever stops the state machine.
+//! The history is derived from the log and included in snapshots. Suspect files are therefore moved aside and rebuilt,
+//! and a failure here never stops the state machine.
 //!
-//! A thread of its own owns the files ([`history_thread`](super::history_thread)); this is the handle that tasks hold.
+//! A dedicated thread owns the files ([`history_thread`](super::history_thread)). This module is the async handle to
+//! it.
 //!
 //! # Invariants
-//! - Between [`floor`](HistoryPage::floor) and [`applied`](HistoryPage::applied) it is complete: a revision that has no
-//!   record there had no events.
+//! - The history is complete between [`floor`](HistoryPage::floor) and [`applied`](HistoryPage::applied). A revision in
+//!   that range without a record had no events.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -17,64 +18,64 @@ use rollcall_rollout::{ChainHead, ChainedRecord};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::history_packs::Sealed;
-use super::history_thread::Keeper;
+use super::history_thread::HistoryWorker;
 
-/// BOUND: how far back watches can resume and the audit trail reaches on a peer, unless it is configured otherwise. At a
-/// few hundred bytes for a revision it keeps the history, which every snapshot carries, at tens of MiB.
+/// BOUND: the default retention, which limits how far back watches and the audit trail reach. At a few hundred bytes
+/// per revision, the history adds tens of MiB to each snapshot.
 pub const RETAINED_REVISIONS: u64 = 100_000;
 
-/// BOUND: records of one page, whatever a reader asks for.
+/// BOUND: records per page, whatever limit the reader requests.
 pub const MAX_PAGE_RECORDS: usize = 1024;
 
-/// BOUND: commands that wait for the thread, most of them batches of applied entries. When the queue is full, applying waits.
+/// BOUND: commands queued for the thread, mostly appends. When the queue is full, the state machine waits.
 pub(super) const QUEUED_COMMANDS: usize = 64;
 
 /// Consecutive records of the history.
 #[derive(Debug, Clone, PartialEq)]
 pub struct HistoryPage {
-    /// The records asked for, in order, each with its place in the audit chain.
+    /// The requested records in order, with their audit chain links.
     pub records: Vec<ChainedRecord>,
-    /// Read on from here: behind the last record, or behind [`applied`](Self::applied) when there is no more.
+    /// The revision to read next: the one after the last record, or after [`applied`](Self::applied) on the last page.
     pub next: Revision,
     /// Everything after this revision is kept.
     pub floor: Revision,
     /// Everything up to this revision has been recorded.
     pub applied: Revision,
-    /// Where the audit chain stands after the last record of all.
+    /// The audit chain's head after the newest record in the history.
     pub head: ChainHead,
 }
 
 /// Why the history can't be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HistoryError {
-    /// What was asked for has been dropped.
+    /// The requested revisions are no longer retained.
     #[error("the history up to revision {floor} has been compacted: restart from a fresh read, or from {floor} + 1")]
     Compacted {
-        /// The last revision that is gone.
+        /// The newest compacted revision.
         floor: Revision,
     },
-    /// The history is out of order on this peer and is being put right.
+    /// This peer's history has failed and is being rebuilt.
     #[error("the history of this peer is being rebuilt ({reason}): ask another peer, or again in a few seconds")]
     Unavailable {
-        /// What happened to it.
+        /// The cause of the failure.
         reason: String,
     },
 }
 
-/// What the thread is asked to do.
+/// A request to the history thread.
 pub(super) enum Command {
-    /// Record what happened.
+    /// Appends records.
     Append(Happened),
-    /// Read records from a revision on.
+    /// Reads records, starting at `from`.
     Read { from: Revision, limit: usize, reply: oneshot::Sender<Result<HistoryPage, HistoryError>> },
-    /// Forget everything and begin again behind `floor`, where the audit chain stands at `anchor`.
+    /// Discards everything and restarts after `floor`, with `anchor` as the audit chain's head.
     Reset { floor: Revision, anchor: ChainHead },
-    /// Put everything on disk.
+    /// Syncs everything to disk.
     Flush { reply: oneshot::Sender<()> },
 }
 
-/// The events of entries up to `applied`, where the audit chain stands at `head`. Records at or below what is there already are
-/// skipped.
+/// The records of entries up to `applied`, and the audit chain's head after them. Revisions that are already recorded
+/// are skipped.
 #[derive(Debug)]
 pub(super) struct Happened {
     pub records: Vec<Sealed>,
@@ -82,20 +83,21 @@ pub(super) struct Happened {
     pub head: ChainHead,
 }
 
-/// How far the history reaches on this peer.
+/// The range of revisions in this peer's history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HistoryBounds {
     /// Everything after this revision is kept.
     pub floor: Revision,
     /// Everything up to this revision has been recorded.
     pub applied: Revision,
-    /// Where the audit chain stands after it.
+    /// The audit chain's head at `applied`.
     pub head: ChainHead,
 }
 
 impl HistoryBounds {
-    /// Moves its end, never back: after a restart entries are applied again that were recorded before. Whether it moved.
-    pub(super) fn reach(&mut self, applied: Revision, head: ChainHead) -> bool {
+    /// Advances the end of the range and returns whether it moved. Ignores older revisions, which are replayed after a
+    /// restart.
+    pub(super) fn advance_to(&mut self, applied: Revision, head: ChainHead) -> bool {
         let is_further = applied > self.applied;
         if is_further {
             (self.applied, self.head) = (applied, head);
@@ -104,31 +106,31 @@ impl HistoryBounds {
     }
 }
 
-/// A handle on the history. Clones share it; dropping the last of them waits until its files are closed.
+/// A shared handle to the history. Dropping the last clone blocks until the files are closed.
 #[derive(Debug, Clone)]
 pub struct History {
-    worker: Arc<Worker>,
+    worker: Arc<Executor>,
     bounds: Arc<watch::Sender<HistoryBounds>>,
 }
 
-/// Who does what the history is asked for.
+/// Executes the commands.
 #[derive(Debug)]
-enum Worker {
-    /// A thread, since sled blocks whoever calls it.
+enum Executor {
+    /// A dedicated thread, because sled blocks.
     Thread {
-        /// `None` only while it is dropped: the thread ends with its queue.
+        /// `None` only during drop. Closing the queue ends the thread.
         commands: Option<mpsc::Sender<Command>>,
         thread: Option<JoinHandle<()>>,
     },
-    /// In a simulation, where nothing may depend on which of two threads is faster: whoever asks, at once.
-    Here(Box<Mutex<Keeper>>),
+    /// The caller executes each command directly. This keeps simulations deterministic.
+    Inline(Box<Mutex<HistoryWorker>>),
 }
 
-impl Drop for Worker {
+impl Drop for Executor {
     fn drop(&mut self) {
         let Self::Thread { commands, thread } = self else { return };
         drop(commands.take());
-        // Whoever opens the folder next, in this process too, must not find it locked.
+        // Wait until the folder is unlocked, so that it can be reopened at once.
         if let Some(thread) = thread.take()
             && thread.join().is_err()
         {
@@ -143,15 +145,15 @@ impl History {
         bounds: Arc<watch::Sender<HistoryBounds>>,
         thread: JoinHandle<()>,
     ) -> Self {
-        Self { worker: Arc::new(Worker::Thread { commands: Some(commands), thread: Some(thread) }), bounds }
+        Self { worker: Arc::new(Executor::Thread { commands: Some(commands), thread: Some(thread) }), bounds }
     }
 
     /// A history without a thread.
-    pub(super) fn simulated(keeper: Keeper, bounds: Arc<watch::Sender<HistoryBounds>>) -> Self {
-        Self { worker: Arc::new(Worker::Here(Box::new(Mutex::new(keeper)))), bounds }
+    pub(super) fn simulated(worker: HistoryWorker, bounds: Arc<watch::Sender<HistoryBounds>>) -> Self {
+        Self { worker: Arc::new(Executor::Inline(Box::new(Mutex::new(worker)))), bounds }
     }
 
-    /// Up to `limit` records from revision `from` on, fewer if they are large.
+    /// Reads up to `limit` records, starting at `from`. Returns fewer if they are large.
     ///
     /// # Errors
     /// [`HistoryError::Compacted`] if events at or after `from` have been dropped.
@@ -166,12 +168,12 @@ impl History {
         self.bounds.borrow().applied
     }
 
-    /// How far the history reaches.
+    /// The range of recorded revisions.
     pub fn bounds(&self) -> HistoryBounds {
         *self.bounds.borrow()
     }
 
-    /// Tells when more has been recorded.
+    /// Subscribes to changes of that range.
     pub fn subscribe(&self) -> watch::Receiver<HistoryBounds> {
         self.bounds.subscribe()
     }
@@ -180,42 +182,43 @@ impl History {
     pub async fn flush(&self) {
         let (reply, answer) = oneshot::channel();
         self.send(Command::Flush { reply }).await;
-        // A history that has ended keeps nothing; it is rebuilt at the next start.
+        // If the thread has ended, there is nothing to flush. The next start rebuilds the history.
         let _ = answer.await;
     }
 
-    /// Forgets everything and begins again behind `floor`, where the audit chain stands at `anchor`.
+    /// Discards everything and restarts after `floor`, with `anchor` as the audit chain's head.
     pub(super) async fn reset(&self, floor: Revision, anchor: ChainHead) {
         self.send(Command::Reset { floor, anchor }).await;
     }
 
-    /// Records what happened: later reads find it. Waits only if the thread is far behind.
+    /// Queues records, which later reads will see. Waits only if the queue is full.
     pub(super) async fn append(&self, happened: Happened) {
         self.send(Command::Append(happened)).await;
     }
 
-    /// If the thread has ended, it has logged why. The state machine goes on: nothing depends on the history.
+    /// Sends a command, or drops it if the thread has ended and logged why. The state machine works without the
+    /// history.
     async fn send(&self, command: Command) {
         match &*self.worker {
-            Worker::Here(keeper) => {
+            Executor::Inline(worker) => {
                 self.announce(&command);
-                // What sled panics with is caught, and nothing else can panic under this lock.
-                keeper.lock().unwrap_or_else(PoisonError::into_inner).obey(command);
+                // sled's panics are caught, and nothing else panics under this lock.
+                worker.lock().unwrap_or_else(PoisonError::into_inner).execute(command);
             }
-            Worker::Thread { commands, .. } => {
+            Executor::Thread { commands, .. } => {
                 let Some(commands) = commands else { return };
-                let Ok(room) = commands.reserve().await else { return };
+                let Ok(permit) = commands.reserve().await else { return };
                 self.announce(&command);
-                room.send(command);
+                permit.send(command);
             }
         }
     }
 
-    /// Readers know of what the command records before the thread has done it. Only a reset moves the end back.
+    /// Publishes the new bounds before the thread executes the command. Only a reset moves the end backwards.
     fn announce(&self, command: &Command) {
         match command {
             Command::Append(happened) => {
-                self.bounds.send_if_modified(|bounds| bounds.reach(happened.applied, happened.head));
+                self.bounds.send_if_modified(|bounds| bounds.advance_to(happened.applied, happened.head));
             }
             &Command::Reset { floor, anchor } => {
                 self.bounds.send_replace(HistoryBounds { floor, applied: floor, head: anchor });

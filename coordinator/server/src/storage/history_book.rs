@@ -1,15 +1,32 @@
-//! The history's files: a sled database, used as `docs/adr/0001` says that sled 0.34 can be.
+//! Stores the event history in a sled database.
 //!
-//! Beside the records, which [`history_packs`] lays out, one key holds what is known about the whole, and one which revisions
-//! were left out; both are written in the same batch as what they speak of.
+//! [`history_packs`] defines the layout of the records. Two more keys hold the metadata and the revisions that
+//! recoveries skipped. Each is written in the same batch as the records that it describes.
+//!
+//! # Rules for sled 0.34.7
+//!
+//! sled can lose flushed data in a power cut and panics on damaged files (`docs/adr/0001`). Keep to these rules:
+//!
+//! 1. Store only data that can be rebuilt. Put each record in a checksummed envelope, and write the applied index in
+//!    the same batch.
+//! 2. Before opening the database, remove `snap.*.generating` and sync the folder.
+//! 3. After a flush that must be durable, call `sync_data` on the `db` file. sled's `flush` only calls
+//!    `sync_file_range`.
+//! 4. Keep values at 4 KiB or less, so that `blobs/` stays empty. sled moves a page to a separate file when its values
+//!    exceed 128 KiB in total, which happens with values of 16 KiB.
+//! 5. Limit a batch to about 512 keys. A batch of 199,000 deletions blocks for 4 s and uses 800 MB.
+//! 6. Set `cache_capacity` to 16 MiB (the default is 1 GiB) and disable the flusher thread.
+//! 7. Call sled from the history thread, never from the async runtime.
+//! 8. Write hundreds of records per batch: each batch costs two writes, two syncs and a wake-up of all sled threads.
+//!    Store about forty records per key, because a key costs more than a record. Compress them, because sled writes
+//!    each byte three times.
+//! 9. Open, use and drop the database inside `catch_unwind`. After a panic, move the folder aside and start a new one.
 //!
 //! # Invariants
-//! - What was recorded last isn't in the files yet: each batch costs sled two writes and two syncs, and wakes all its
-//!   threads, so records go there together. Whoever reads sees no difference, and a crash loses nothing that isn't filled
-//!   again while the log is re-applied.
-//! - Each record names the one before it and the hash of the audit chain there, and the whole names the last: a record
-//!   that was lost is noticed by whoever reads across it, one that was exchanged by whoever verifies the chain.
-//! - Everything here can be deleted: any error makes the caller put the folder aside and begin again.
+//! - The newest records are buffered in memory. Reads include them, and log replay restores them after a crash.
+//! - Each record holds the revision and chain hash of its predecessor, and the metadata names the last record. Reads
+//!   therefore detect a missing record, and chain verification detects a replaced one.
+//! - The database is disposable. After any error the caller moves the folder aside and starts a new one.
 
 use std::fs::{self, File};
 use std::io;
@@ -24,66 +41,66 @@ use super::history::{HistoryBounds, HistoryPage};
 use super::history_gaps::GapsV1;
 use super::history_packs::{self, Packer, Page, Sealed};
 
-/// BOUND: sled's cache; its default is 1 GiB.
+/// BOUND: the size of sled's cache (rule 6).
 const CACHE_BYTES: u64 = 16 << 20;
 
-/// BOUND: keys of a batch. 199,000 deletions in one blocked it for 4 s and took 800 MB.
+/// BOUND: keys per batch (rule 5).
 const BATCH_KEYS: usize = 512;
 
-/// BOUND: bytes that aren't in the files yet; a record has a hundred at least.
+/// BOUND: bytes buffered in memory. A record has at least 100 bytes.
 const TAIL_BYTES: usize = 256 << 10;
 
-/// BOUND: sled never gives space back; a folder that has grown over this is rebuilt at the next start.
+/// BOUND: sled never frees disk space, so a larger folder is rebuilt at the next start.
 const MAX_DISK_BYTES: u64 = 1 << 30;
 
-/// Trimming waits until it is worth a batch: for so many revisions, or for this part of those that are kept.
+/// The minimum number of surplus revisions that starts a trim.
 const TRIM_STEP: u64 = 256;
-/// See above.
+/// With a long retention, trimming waits for a surplus of `retained / TRIM_PART` revisions instead.
 const TRIM_PART: u64 = 128;
 
-/// `m` and `m2` were those of layouts in which each record had a key of its own, and packs weren't compressed: such files are
-/// put aside, and filled again.
+/// Older layouts used `m` (one key per record) and `m2` (uncompressed packs). Such a database is moved aside and
+/// rebuilt.
 const META_KEY: &[u8] = b"m3";
 const GAPS_KEY: &[u8] = b"g";
 
-/// What is known about the whole.
+/// The database's metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 struct MetaV1 {
     floor: Revision,
     applied: Revision,
-    /// The last record, and the audit chain after it.
+    /// The revision and chain hash of the last record.
     last: ChainHead,
 }
 
-/// Why the files can't be used any more.
+/// Why the database is no longer usable.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum BookError {
+pub(super) enum HistoryDbError {
     #[error("sled: {0}")]
     Sled(#[from] sled::Error),
     #[error(transparent)]
     Io(#[from] io::Error),
-    #[error("a value of it is damaged: {0}")]
+    #[error("a stored value is damaged: {0}")]
     Codec(#[from] bincode::CodecError),
     #[error("{0}")]
     Damaged(String),
 }
 
-pub(super) struct Book {
+pub(super) struct HistoryDb {
     db: sled::Db,
-    /// sled's private file: its own `flush` doesn't sync it.
+    /// sled's `db` file, kept open to sync it (rule 3).
     file: File,
-    /// With what isn't in the files yet.
+    /// The metadata including buffered records.
     meta: MetaV1,
-    /// As it is in the files.
+    /// The metadata as written to sled.
     stored: MetaV1,
     tail: Tail,
     packer: Packer,
     gaps: GapsV1,
-    /// BOUND: revisions that are kept.
+    /// BOUND: the number of revisions to keep.
     retained: u64,
 }
 
-/// Records that aren't in the files yet, in order.
+/// Buffered records that are not in sled yet, in order.
 #[derive(Default)]
 struct Tail {
     records: Vec<Sealed>,
@@ -100,56 +117,63 @@ impl Tail {
         self.bytes >= TAIL_BYTES
     }
 
-    /// Those from a revision on.
+    /// The records at or after `from`.
     fn from(&self, from: Revision) -> &[Sealed] {
         &self.records[self.records.partition_point(|record| record.head.revision < from)..]
     }
 }
 
-impl Book {
-    /// Opens the folder. May panic on damage, as sled does.
-    pub(super) fn open(dir: &Path, retained: u64) -> Result<Self, BookError> {
+impl HistoryDb {
+    /// Opens the database. sled may panic if it is damaged.
+    pub(super) fn open(dir: &Path, retained: u64) -> Result<Self, HistoryDbError> {
         create_dir_durable(dir).map_err(io::Error::from)?;
-        remove_half_made_snapshots(dir)?;
+        remove_unfinished_snapshots(dir)?;
         if folder_bytes(dir)? > MAX_DISK_BYTES {
-            return Err(BookError::Damaged(format!("it has grown over {MAX_DISK_BYTES} bytes")));
+            return Err(HistoryDbError::Damaged(format!("it has grown over {MAX_DISK_BYTES} bytes")));
         }
-        // No flusher thread: a panic of it couldn't be caught.
+        // A panic in sled's flusher thread could not be caught, so disable it.
         let db = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES).flush_every_ms(None).open()?;
         let file = File::open(dir.join("db"))?;
         let meta = match db.get(META_KEY)? {
             Some(bytes) => bincode::open(Kind::HISTORY, &bytes)?,
             None if db.is_empty() => MetaV1::default(),
-            None => return Err(BookError::Damaged("another release laid it out, or what describes it is gone".into())),
+            None => return Err(HistoryDbError::Damaged("its metadata is missing or from another release".into())),
         };
         let gaps = db.get(GAPS_KEY)?.map(|bytes| bincode::open(Kind::HISTORY, &bytes)).transpose()?.unwrap_or_default();
         Ok(Self { db, file, meta, stored: meta, tail: Tail::default(), packer: Packer::new()?, gaps, retained })
     }
 
-    /// Makes an empty one that begins behind `floor`, where the audit chain stands at `anchor`.
-    pub(super) fn create(dir: &Path, retained: u64, floor: Revision, anchor: ChainHead) -> Result<Self, BookError> {
+    /// Creates an empty database that starts after `floor`, with `anchor` as the audit chain's head.
+    pub(super) fn create(
+        dir: &Path,
+        retained: u64,
+        floor: Revision,
+        anchor: ChainHead,
+    ) -> Result<Self, HistoryDbError> {
         if dir.exists() {
             fs::remove_dir_all(dir)?;
         }
-        let mut book = Self::open(dir, retained)?;
-        book.meta = MetaV1 { floor, applied: floor, last: anchor };
-        book.flush()?;
-        Ok(book)
+        let mut db = Self::open(dir, retained)?;
+        db.meta = MetaV1 { floor, applied: floor, last: anchor };
+        db.flush()?;
+        Ok(db)
     }
 
     pub(super) fn bounds(&self) -> HistoryBounds {
         HistoryBounds { floor: self.meta.floor, applied: self.meta.applied, head: self.meta.last }
     }
 
-    /// Adds the records behind what is there, and moves `applied`.
-    pub(super) fn append(&mut self, records: Vec<Sealed>, applied: Revision) -> Result<(), BookError> {
+    /// Appends the records that are not stored yet and advances `applied`.
+    pub(super) fn append(&mut self, records: Vec<Sealed>, applied: Revision) -> Result<(), HistoryDbError> {
         for record in records {
             let revision = record.head.revision;
             if revision <= self.meta.applied {
                 continue;
             }
             if record.previous != self.meta.last {
-                return Err(BookError::Damaged(format!("it doesn't lead to what happened at revision {revision}")));
+                return Err(HistoryDbError::Damaged(format!(
+                    "revision {revision} does not link to the last stored record"
+                )));
             }
             (self.meta.last, self.meta.applied) = (record.head, revision);
             self.tail.push(record);
@@ -158,14 +182,14 @@ impl Book {
             }
         }
         self.meta.applied = self.meta.applied.max(applied);
-        match self.surplus() {
+        match self.trim_target() {
             Some(_) => self.store(),
             None => Ok(()),
         }
     }
 
-    /// Writes into the files what isn't there yet, and drops there what is older than is kept.
-    fn store(&mut self) -> Result<(), BookError> {
+    /// Writes the buffered records to sled and trims expired ones.
+    fn store(&mut self) -> Result<(), HistoryDbError> {
         if self.stored == self.meta {
             return self.trim();
         }
@@ -173,7 +197,7 @@ impl Book {
         let tail = std::mem::take(&mut self.tail).records;
         let mut rest = tail.as_slice();
         while !rest.is_empty() {
-            let (pack, behind) = history_packs::next_pack(rest);
+            let (pack, after) = history_packs::next_pack(rest);
             keys += self.packer.insert(&mut batch, pack)?;
             for record in pack {
                 (meta.last, meta.applied) = (record.head, record.head.revision);
@@ -187,14 +211,14 @@ impl Book {
                 self.commit(std::mem::take(&mut batch), meta)?;
                 keys = 0;
             }
-            rest = behind;
+            rest = after;
         }
         self.commit(batch, self.meta)?;
         self.trim()
     }
 
-    /// Up to `limit` records from `from` on. The caller has checked that they are kept.
-    pub(super) fn read(&self, from: Revision, limit: usize) -> Result<HistoryPage, BookError> {
+    /// Reads up to `limit` records, starting at `from`. The caller has checked that `from` is above the floor.
+    pub(super) fn read(&self, from: Revision, limit: usize) -> Result<HistoryPage, HistoryDbError> {
         let mut page = Page::new(from, limit);
         let stored = self.stored.last.revision;
         let mut complete = from > stored || page.take_from(&self.db, stored)?;
@@ -213,30 +237,30 @@ impl Book {
         Ok(HistoryPage { records: page.records, next, floor, applied, head })
     }
 
-    /// Everything appended is on disk when this returns.
-    pub(super) fn flush(&mut self) -> Result<(), BookError> {
+    /// Writes and syncs all appended records.
+    pub(super) fn flush(&mut self) -> Result<(), HistoryDbError> {
         self.store()?;
         self.db.flush()?;
-        // sled asks the system to start writing and doesn't wait for the disk.
+        // sled's `flush` does not make the data durable (rule 3).
         Ok(self.file.sync_data()?)
     }
 
-    fn commit(&mut self, mut batch: sled::Batch, meta: MetaV1) -> Result<(), BookError> {
+    fn commit(&mut self, mut batch: sled::Batch, meta: MetaV1) -> Result<(), HistoryDbError> {
         batch.insert(META_KEY, bincode::seal(Kind::HISTORY, &meta));
         self.db.apply_batch(batch)?;
         self.stored = meta;
         Ok(())
     }
 
-    /// Up to where there is more than is kept, once it is worth a batch.
-    fn surplus(&self) -> Option<Revision> {
+    /// Returns the revision to trim up to, once enough has expired to justify a batch.
+    fn trim_target(&self) -> Option<Revision> {
         let target = self.gaps.before(self.meta.applied, self.retained);
         (target.0 >= self.meta.floor.0 + TRIM_STEP.max(self.retained / TRIM_PART)).then_some(target)
     }
 
-    /// Drops what is older than is kept, a batch of whole packs at a time. Everything has been stored.
-    fn trim(&mut self) -> Result<(), BookError> {
-        let Some(target) = self.surplus() else { return Ok(()) };
+    /// Removes one batch of expired packs. The buffer must be empty.
+    fn trim(&mut self) -> Result<(), HistoryDbError> {
+        let Some(target) = self.trim_target() else { return Ok(()) };
         let mut batch = sled::Batch::default();
         let floor = history_packs::remove(&self.db, &mut batch, target, BATCH_KEYS)?;
         self.meta.floor = floor.max(self.meta.floor);
@@ -244,8 +268,8 @@ impl Book {
     }
 }
 
-/// Half-made snapshots of sled's page table: if one is there, sled 0.34.7 may never open the folder again.
-fn remove_half_made_snapshots(dir: &Path) -> Result<(), BookError> {
+/// Removes unfinished snapshots of sled's page table. They can permanently keep sled 0.34.7 from opening the folder.
+fn remove_unfinished_snapshots(dir: &Path) -> Result<(), HistoryDbError> {
     let mut removed = false;
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();
@@ -261,7 +285,7 @@ fn remove_half_made_snapshots(dir: &Path) -> Result<(), BookError> {
     Ok(())
 }
 
-fn folder_bytes(dir: &Path) -> Result<u64, BookError> {
+fn folder_bytes(dir: &Path) -> Result<u64, HistoryDbError> {
     let (mut folders, mut bytes) = (vec![PathBuf::from(dir)], 0);
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder)? {
@@ -312,7 +336,7 @@ mod tests {
         records.iter().map(Sealed::from).collect()
     }
 
-    /// The bytes of format version 1, for ever.
+    /// These bytes are stored on disks and must never change.
     #[test]
     fn golden_bytes_of_version_1() {
         let before = ChainHead { revision: Revision(298), hash: Digest([0xab; 32]) };
@@ -329,9 +353,9 @@ mod tests {
     }
 
     #[test]
-    fn revisions_that_a_recovery_left_out_cost_no_retention() {
+    fn revisions_skipped_by_a_recovery_do_not_count_towards_retention() {
         let folder = tempfile::tempdir().unwrap();
-        let mut book = Book::create(folder.path(), 1_000, Revision(0), ChainHead::default()).unwrap();
+        let mut db = HistoryDb::create(folder.path(), 1_000, Revision(0), ChainHead::default()).unwrap();
         let recovered = HistoryRecord {
             events: vec![Event::ClusterRecovered {
                 cluster_id: rollcall_ident::ClusterId([1; 16]),
@@ -346,23 +370,23 @@ mod tests {
         let records = chained(before.chain([recovered]).chain(after));
         for (at, part) in records.chunks(100).enumerate() {
             if at == 10 {
-                // It knows after a restart too.
-                book.flush().unwrap();
-                drop(book);
-                book = Book::open(folder.path(), 1_000).unwrap();
+                // The gap survives a restart.
+                db.flush().unwrap();
+                drop(db);
+                db = HistoryDb::open(folder.path(), 1_000).unwrap();
             }
-            book.append(sealed_all(part), part.last().unwrap().record.revision).unwrap();
+            db.append(sealed_all(part), part.last().unwrap().record.revision).unwrap();
         }
-        let floor = book.bounds().floor;
-        assert!((245..=501).contains(&floor.0), "of 900 before and 601 after it keeps the last thousand: {floor}");
-        let page = book.read(Revision(floor.0 + 1), 10).unwrap();
+        let floor = db.bounds().floor;
+        assert!((245..=501).contains(&floor.0), "the newest 1,000 of 1,501 records are kept: {floor}");
+        let page = db.read(Revision(floor.0 + 1), 10).unwrap();
         assert_eq!(page.records[0].record.revision, Revision(floor.0 + 1));
     }
 
-    fn read_all(book: &Book, limit: usize) -> Vec<ChainedRecord> {
+    fn read_all(db: &HistoryDb, limit: usize) -> Vec<ChainedRecord> {
         let (mut found, mut next) = (Vec::new(), Revision(1));
-        while next <= book.bounds().applied {
-            let page = book.read(next, limit).unwrap();
+        while next <= db.bounds().applied {
+            let page = db.read(next, limit).unwrap();
             assert!(page.records.len() <= limit);
             found.extend(page.records);
             next = page.next;
@@ -371,43 +395,43 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_in_the_files_yet_is_read_all_the_same_and_lost_in_a_crash() {
+    fn buffered_records_are_readable_and_replayed_after_a_crash() {
         let folder = tempfile::tempdir().unwrap();
-        let mut book = Book::create(folder.path(), 1_000, Revision(0), ChainHead::default()).unwrap();
+        let mut db = HistoryDb::create(folder.path(), 1_000, Revision(0), ChainHead::default()).unwrap();
         let records = chained((1..=300).map(|n| record(n, "x".repeat(1_000))));
         for part in records.chunks(7) {
-            book.append(sealed_all(part), part.last().unwrap().record.revision).unwrap();
+            db.append(sealed_all(part), part.last().unwrap().record.revision).unwrap();
         }
-        book.append(Vec::new(), Revision(310)).unwrap();
+        db.append(Vec::new(), Revision(310)).unwrap();
         for limit in [1, 100, 256, 299, 300, 1_000] {
-            assert_eq!(read_all(&book, limit), records, "pages of {limit}");
+            assert_eq!(read_all(&db, limit), records, "pages of {limit}");
         }
-        assert_eq!(book.read(Revision(290), 1_000).unwrap().records, records[289..]);
-        assert_eq!(book.read(Revision(301), 10).unwrap().next, Revision(311));
-        // Nobody flushes.
-        drop(book);
-        let mut book = Book::open(folder.path(), 1_000).unwrap();
-        let stored = usize::try_from(book.bounds().applied.0).unwrap();
+        assert_eq!(db.read(Revision(290), 1_000).unwrap().records, records[289..]);
+        assert_eq!(db.read(Revision(301), 10).unwrap().next, Revision(311));
+        // Simulate a crash by not flushing.
+        drop(db);
+        let mut db = HistoryDb::open(folder.path(), 1_000).unwrap();
+        let stored = usize::try_from(db.bounds().applied.0).unwrap();
         assert!((201..300).contains(&stored), "{stored} of 300 KiB");
-        assert_eq!(read_all(&book, 100), records[..stored]);
-        // As the log is re-applied.
-        book.append(sealed_all(&records[200..]), Revision(310)).unwrap();
-        assert_eq!(read_all(&book, 100), records);
-        book.flush().unwrap();
-        drop(book);
-        assert_eq!(read_all(&Book::open(folder.path(), 1_000).unwrap(), 1_000), records);
+        assert_eq!(read_all(&db, 100), records[..stored]);
+        // Replay the log.
+        db.append(sealed_all(&records[200..]), Revision(310)).unwrap();
+        assert_eq!(read_all(&db, 100), records);
+        db.flush().unwrap();
+        drop(db);
+        assert_eq!(read_all(&HistoryDb::open(folder.path(), 1_000).unwrap(), 1_000), records);
     }
 
     #[test]
     fn a_record_larger_than_a_value_is_split_and_read_whole() {
         let folder = tempfile::tempdir().unwrap();
-        let mut book = Book::create(folder.path(), 100, Revision(0), ChainHead::default()).unwrap();
+        let mut db = HistoryDb::create(folder.path(), 100, Revision(0), ChainHead::default()).unwrap();
         let records = chained((1..80).map(|n| record(n, "x".repeat(n as usize * 7_919 % 200_000))));
         for record in &records {
-            book.append(sealed_all(std::slice::from_ref(record)), record.record.revision).unwrap();
+            db.append(sealed_all(std::slice::from_ref(record)), record.record.revision).unwrap();
         }
-        book.flush().unwrap();
-        assert_eq!(read_all(&book, 2), records);
+        db.flush().unwrap();
+        assert_eq!(read_all(&db, 2), records);
         assert!(fs::read_dir(folder.path().join("blobs")).unwrap().next().is_none(), "sled wrote a blob");
     }
 }

@@ -1,33 +1,33 @@
-//! Which revisions there never were: a recovered cluster goes on far above the last one that it knows of, and what is kept
-//! is reckoned in revisions.
+//! Tracks the revisions that recoveries skipped. A recovered cluster continues far above its last revision, and
+//! retention must not count that gap.
 
 use bincode::{Decode, Encode};
 use rollcall_ident::Revision;
 
-/// The gaps that recoveries left, the oldest first. BOUND: each is a recovery by hand.
+/// The gaps, oldest first. BOUND: one per manual recovery.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub(super) struct GapsV1(Vec<(Revision, Revision)>);
 
 impl GapsV1 {
-    /// There is nothing between the two.
-    pub fn note(&mut self, last_before: Revision, first_behind: Revision) {
-        if self.0.last().is_none_or(|(_, behind)| *behind < first_behind) {
-            self.0.push((last_before, first_behind));
+    /// Records that no revision exists between the two given ones.
+    pub fn note(&mut self, last_before: Revision, first_after: Revision) {
+        if self.0.last().is_none_or(|(_, after)| *after < first_after) {
+            self.0.push((last_before, first_after));
         }
     }
 
-    /// The revision that is `count` before `at`, of those that there were.
+    /// Returns the revision that is `count` revisions before `at`, not counting gaps.
     pub fn before(&self, at: Revision, count: u64) -> Revision {
         let (mut at, mut left) = (at, count);
-        for (last_before, first_behind) in self.0.iter().rev() {
-            if *first_behind > at {
+        for (last_before, first_after) in self.0.iter().rev() {
+            if *first_after > at {
                 continue;
             }
-            let behind = at.0 - first_behind.0 + 1;
-            if behind > left {
+            let after = at.0 - first_after.0 + 1;
+            if after > left {
                 break;
             }
-            left -= behind;
+            left -= after;
             at = *last_before;
         }
         Revision(at.0.saturating_sub(left))
@@ -41,13 +41,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gaps_are_stepped_over() {
+    fn counting_back_skips_gaps() {
         let mut gaps = GapsV1::default();
         assert_eq!(gaps.before(Revision(50), 20), Revision(30));
         assert_eq!(gaps.before(Revision(50), 70), Revision(0));
         gaps.note(Revision(50), Revision(1_000));
         assert_eq!(gaps.before(Revision(1_004), 3), Revision(1_001));
-        // 1004 to 1000 are five, and behind them comes 50.
+        // 1004 down to 1000 are five revisions, and 50 precedes them.
         assert_eq!(gaps.before(Revision(1_004), 5), Revision(50));
         assert_eq!(gaps.before(Revision(1_004), 25), Revision(30));
         gaps.note(Revision(1_009), Revision(2_000));
@@ -56,7 +56,7 @@ mod tests {
         assert_eq!(gaps.before(Revision(2_000), 1_000), Revision(0));
     }
 
-    /// The bytes of format version 1, for ever.
+    /// These bytes are stored on disks and must never change.
     #[test]
     fn golden_bytes_of_version_1() {
         let mut gaps = GapsV1::default();

@@ -1,38 +1,38 @@
-//! How records lie in the history's files: neighbours stand together in a pack, as each key costs sled more than the record
-//! behind it, and packs are compressed, as sled writes each byte several times.
+//! The layout of history records in sled. Consecutive records form a compressed *pack*, because a key costs sled more
+//! than a record and sled writes each byte several times.
 //!
-//! Keys are `r | revision | part`, big endian, so that their order is that of the log: the revision of a pack's first record,
-//! and which part of the pack stands there.
+//! A key is `r | revision | part`: the revision of the pack's first record and the index of a part of the pack. Both
+//! are big endian, so keys sort in log order.
 
 use bincode::Kind;
 use rollcall_ident::Revision;
 use rollcall_rollout::{ChainHead, ChainedRecord};
 use zstd::bulk::Compressor;
 
-use super::history_book::BookError;
+use super::history_book::HistoryDbError;
 
-/// BOUND: a value. sled writes one over 64 KiB, and a page of neighbours over 128 KiB, into a file of its own; with values of
-/// 16 KiB neighbours still got there.
+/// BOUND: bytes per value. This keeps sled from using separate files, which it does for a value over 64 KiB or a page
+/// over 128 KiB.
 const PART_BYTES: usize = 4 << 10;
 
-/// BOUND: a pack of more than one record, before it is compressed. Whoever reads one record unpacks all of it.
+/// BOUND: uncompressed bytes in a pack of several records. Reading one record decompresses the whole pack.
 const PACK_BYTES: usize = 16 << 10;
 
-/// zstd's: each write pays for it.
+/// The zstd level. It is low because every write is compressed.
 const LEVEL: i32 = 1;
 
-/// BOUND: bytes of a page, beside its number of records.
+/// BOUND: bytes per page, in addition to the limit on records.
 const PAGE_BYTES: usize = 1 << 20;
 
 const PREFIX: u8 = b'r';
 
-/// A record as it lies in the files, and what is asked of it there without reading it again.
+/// An encoded record, with the fields that the database needs without decoding it.
 ///
-/// The state machine seals it: one piece of memory changes threads then, not one for each of its strings.
+/// The state machine encodes it, so one allocation crosses threads instead of one per string.
 #[derive(Debug, Clone)]
 pub(super) struct Sealed {
     pub previous: ChainHead,
-    /// Where the audit chain stands after it.
+    /// The audit chain's head after this record.
     pub head: ChainHead,
     /// See [`HistoryRecord::recovered_from`](rollcall_rollout::HistoryRecord::recovered_from).
     pub recovered_from: Option<Revision>,
@@ -50,7 +50,7 @@ impl From<&ChainedRecord> for Sealed {
     }
 }
 
-/// The next pack of these records, one of them at least, and what is left.
+/// Splits `records` into the next pack and the rest. The first record is taken whatever its size.
 pub(super) fn next_pack(records: &[Sealed]) -> (&[Sealed], &[Sealed]) {
     let mut bytes = 0;
     let fits = records.iter().take_while(|record| {
@@ -60,16 +60,16 @@ pub(super) fn next_pack(records: &[Sealed]) -> (&[Sealed], &[Sealed]) {
     records.split_at(fits.count().max(1).min(records.len()))
 }
 
-/// Compresses packs. What zstd works in is kept: to make it anew was a quarter of the work.
+/// Compresses packs. It reuses the zstd context, whose creation would be a quarter of the cost.
 pub(super) struct Packer(Compressor<'static>);
 
 impl Packer {
-    pub(super) fn new() -> Result<Self, BookError> {
+    pub(super) fn new() -> Result<Self, HistoryDbError> {
         Ok(Self(Compressor::new(LEVEL)?))
     }
 
-    /// Has a pack written; how many keys that takes.
-    pub(super) fn insert(&mut self, batch: &mut sled::Batch, pack: &[Sealed]) -> Result<usize, BookError> {
+    /// Adds a pack to `batch` and returns the number of keys added.
+    pub(super) fn insert(&mut self, batch: &mut sled::Batch, pack: &[Sealed]) -> Result<usize, HistoryDbError> {
         let Some(first) = pack.first() else { return Ok(0) };
         let bytes = pack.iter().map(|record| record.bytes.as_slice()).collect::<Vec<_>>().concat();
         let packed = self.0.compress(&bytes)?;
@@ -82,18 +82,19 @@ impl Packer {
     }
 }
 
-/// Has whole packs removed in which nothing is behind `last`, up to so many keys; up to which revision all is gone then.
+/// Adds removals to `batch` for packs that end at or before `last`. Stops at the first pack boundary after `max_keys`
+/// keys. Returns the new floor.
 pub(super) fn remove(
     db: &sled::Db,
     batch: &mut sled::Batch,
     last: Revision,
-    most_keys: usize,
-) -> Result<Revision, BookError> {
+    max_keys: usize,
+) -> Result<Revision, HistoryDbError> {
     let kept = pack_of(db, Revision(last.0 + 1))?;
     for (count, found) in db.range(key(Revision(0), 0)..key(kept, 0)).keys().enumerate() {
         let found = found?;
-        let (begins, part) = place_of(&found)?;
-        if count >= most_keys && part == 0 {
+        let (begins, part) = decode_key(&found)?;
+        if count >= max_keys && part == 0 {
             return Ok(Revision(begins.0 - 1));
         }
         batch.remove(found);
@@ -101,10 +102,10 @@ pub(super) fn remove(
     Ok(last)
 }
 
-/// Where the pack begins in which a revision stands, if it is in the files.
-fn pack_of(db: &sled::Db, revision: Revision) -> Result<Revision, BookError> {
+/// Returns the first revision of the last pack that starts at or before `revision`, or `revision` if there is none.
+fn pack_of(db: &sled::Db, revision: Revision) -> Result<Revision, HistoryDbError> {
     match db.get_lt(key(Revision(revision.0.saturating_add(1)), 0))? {
-        Some((key, _)) if key.first() == Some(&PREFIX) => Ok(place_of(&key)?.0),
+        Some((key, _)) if key.first() == Some(&PREFIX) => Ok(decode_key(&key)?.0),
         _ => Ok(revision),
     }
 }
@@ -117,29 +118,29 @@ fn key(revision: Revision, part: usize) -> [u8; 11] {
     key
 }
 
-/// The revision with which the pack of a key begins, and which part of it stands there.
-fn place_of(key: &[u8]) -> Result<(Revision, u16), BookError> {
+/// Decodes a key into the pack's first revision and the part's index.
+fn decode_key(key: &[u8]) -> Result<(Revision, u16), HistoryDbError> {
     match key {
         [PREFIX, r0, r1, r2, r3, r4, r5, r6, r7, p0, p1] => {
             let revision = u64::from_be_bytes([*r0, *r1, *r2, *r3, *r4, *r5, *r6, *r7]);
             Ok((Revision(revision), u16::from_be_bytes([*p0, *p1])))
         }
-        _ => Err(BookError::Damaged(format!("a key of {} bytes that isn't ours", key.len()))),
+        _ => Err(HistoryDbError::Damaged(format!("unrecognised key of {} bytes", key.len()))),
     }
 }
 
-/// Records for a reader, from a revision on.
+/// Collects one page of records for a read.
 pub(super) struct Page {
     from: Revision,
     limit: usize,
     pub records: Vec<ChainedRecord>,
     bytes: usize,
-    /// The revision of the record that was taken last, if only to be passed over.
+    /// The revision of the last record seen, including skipped ones.
     pub reached: Option<Revision>,
 }
 
 impl Page {
-    /// An empty one, for so many records at most.
+    /// Creates an empty page for up to `limit` records.
     pub(super) fn new(from: Revision, limit: usize) -> Self {
         Self { from, limit, records: Vec::new(), bytes: 0, reached: None }
     }
@@ -148,8 +149,9 @@ impl Page {
         self.records.len() >= self.limit || self.bytes >= PAGE_BYTES
     }
 
-    /// Takes the next record, of so many bytes; a pack may begin before what was asked for.
-    pub(super) fn take(&mut self, record: ChainedRecord, size: usize) -> Result<(), BookError> {
+    /// Checks that `record` follows the previous one and adds it. Skips it if it precedes `from`, as the start of a
+    /// pack may.
+    pub(super) fn take(&mut self, record: ChainedRecord, size: usize) -> Result<(), HistoryDbError> {
         let (revision, before) = (record.record.revision, record.previous.revision);
         if !self.reached.map_or(before < self.from, |reached| before == reached) {
             return Err(missing_before(revision));
@@ -162,22 +164,22 @@ impl Page {
         Ok(())
     }
 
-    /// Takes what is in the files, of which `end` is the last; false if there is more than there is room for.
-    pub(super) fn take_from(&mut self, db: &sled::Db, end: Revision) -> Result<bool, BookError> {
+    /// Adds the records in sled, the last of which is `end`. Returns false if the page fills up first.
+    pub(super) fn take_from(&mut self, db: &sled::Db, end: Revision) -> Result<bool, HistoryDbError> {
         let first = key(pack_of(db, self.from)?, 0);
         let mut parts = db.range(first..=key(Revision(u64::MAX), usize::from(u16::MAX))).peekable();
         while let Some(part) = parts.next() {
             let (key, value) = part?;
-            let (begins, mut packed) = (place_of(&key)?.0, value.to_vec());
+            let (begins, mut packed) = (decode_key(&key)?.0, value.to_vec());
             while let Some(Ok((key, value))) = parts.peek() {
-                if place_of(key)?.0 != begins {
+                if decode_key(key)?.0 != begins {
                     break;
                 }
                 packed.extend_from_slice(value);
                 parts.next();
             }
             let pack = zstd::decode_all(packed.as_slice()).map_err(|error| {
-                BookError::Damaged(format!("its records from revision {begins} on can't be unpacked: {error}"))
+                HistoryDbError::Damaged(format!("its records from revision {begins} on can't be unpacked: {error}"))
             })?;
             let mut rest = pack.as_slice();
             while !rest.is_empty() {
@@ -186,7 +188,7 @@ impl Page {
                 }
                 let size = rest.len();
                 let record: ChainedRecord = bincode::open_next(Kind::HISTORY, &mut rest)?;
-                // What the record says is judged by whoever verifies the chain; here it must only be in its place.
+                // Check only the record's position here. Chain verification checks its content.
                 if size == pack.len() && record.record.revision != begins {
                     return Err(missing_before(begins));
                 }
@@ -194,12 +196,12 @@ impl Page {
             }
         }
         if self.reached != Some(end) {
-            return Err(BookError::Damaged(format!("its last records, up to {end}, are missing")));
+            return Err(HistoryDbError::Damaged(format!("its last records, up to {end}, are missing")));
         }
         Ok(true)
     }
 }
 
-fn missing_before(revision: Revision) -> BookError {
-    BookError::Damaged(format!("records before revision {revision} are missing"))
+fn missing_before(revision: Revision) -> HistoryDbError {
+    HistoryDbError::Damaged(format!("records before revision {revision} are missing"))
 }

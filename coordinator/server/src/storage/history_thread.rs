@@ -1,8 +1,8 @@
-//! The thread that owns the history's files, and heals them.
+//! The thread that owns the history database and replaces it after a failure.
 //!
-//! sled blocks, and it panics on damage. So it runs here, away from the runtime, and everything it does is caught. After
-//! any error the folder is put aside and an empty one begins behind what was recorded: readers are told that the rest is
-//! compacted on this peer, and the next start fills it again from the snapshot.
+//! sled blocks, and panics on damaged files, so it runs outside the async runtime with its panics caught. After any
+//! error the folder is moved aside and an empty database starts at the current revision. Readers see older revisions as
+//! compacted until the next start restores them from the snapshot.
 
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -18,18 +18,19 @@ use super::error::StorageError;
 use super::history::{
     Command, Happened, History, HistoryBounds, HistoryError, HistoryPage, MAX_PAGE_RECORDS, QUEUED_COMMANDS,
 };
-use super::history_book::{Book, BookError};
+use super::history_book::{HistoryDb, HistoryDbError};
 use crate::world::simulated;
 
-/// A crash loses at most this much from the files; it is recorded again while the log is re-applied. Each flush has a sync,
-/// for which those of the log wait.
+/// Revisions between flushes. Log replay restores what a crash loses. Flushes are rare because their syncs delay those
+/// of the Raft log.
 const FLUSH_EVERY: u64 = 10_000;
 
-/// How long a folder that can't even be made anew is left alone: its disk is full or failing.
+/// Delay between attempts to create the database on a full or failing disk.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 impl History {
-    /// Opens the history in `dir`, which keeps so many revisions, and starts its thread. Whatever is wrong with the files, it opens: empty if need be.
+    /// Opens the history in `dir` and starts its thread. It keeps `retained` revisions. An unusable database is
+    /// replaced by an empty one.
     ///
     /// # Errors
     /// Only if the thread can't be started.
@@ -37,73 +38,73 @@ impl History {
         let (commands, queue) = mpsc::channel(QUEUED_COMMANDS);
         let bounds = Arc::new(watch::Sender::new(HistoryBounds::default()));
         if simulated().is_some() {
-            return Ok(Self::simulated(Keeper::open(dir.to_owned(), retained, bounds.clone()), bounds));
+            return Ok(Self::simulated(HistoryWorker::open(dir.to_owned(), retained, bounds.clone()), bounds));
         }
         let (opened, wait) = std::sync::mpsc::sync_channel(1);
         let (path, publish) = (dir.to_owned(), bounds.clone());
         let thread = std::thread::Builder::new()
             .name("rollcall-history".into())
             .spawn(move || {
-                let keeper = Keeper::open(path, retained, publish);
-                // The other side waits for it, or has given up.
+                let worker = HistoryWorker::open(path, retained, publish);
+                // The caller may no longer be waiting.
                 let _ = opened.send(());
-                keeper.run(queue);
+                worker.run(queue);
             })
-            .map_err(|error| StorageError::io("start the thread of the history in", dir, error))?;
-        // A thread that ended before it could answer has logged why; its handle reports it to every reader.
+            .map_err(|error| StorageError::io("start the history thread for", dir, error))?;
+        // If the thread has died, it logged why, and every read returns an error.
         let _ = wait.recv();
         Ok(Self::new(commands, bounds, thread))
     }
 }
 
-/// What is done with the history's files.
-pub(super) struct Keeper {
+/// Executes history commands and replaces the database after a failure.
+pub(super) struct HistoryWorker {
     dir: PathBuf,
     retained: u64,
-    /// The open files, or why there are none.
-    book: Result<Book, String>,
+    /// The open database, or why there is none.
+    db: Result<HistoryDb, String>,
     publish: Arc<watch::Sender<HistoryBounds>>,
-    /// Up to here it was flushed.
+    /// The revision at the last periodic flush.
     flushed: Revision,
-    /// What the state machine said last, heard while there are no files too: a history made anew begins behind it.
+    /// The latest applied revision and chain head, tracked even without a database. A new database starts here.
     last: (Revision, ChainHead),
     retry_at: Option<Instant>,
 }
 
-impl std::fmt::Debug for Keeper {
+impl std::fmt::Debug for HistoryWorker {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Keeper").field("dir", &self.dir).finish_non_exhaustive()
+        f.debug_struct("HistoryWorker").field("dir", &self.dir).finish_non_exhaustive()
     }
 }
 
-impl Keeper {
+impl HistoryWorker {
     fn open(dir: PathBuf, retained: u64, publish: Arc<watch::Sender<HistoryBounds>>) -> Self {
-        let book = guarded(|| Book::open(&dir, retained));
+        let db = catch_panic(|| HistoryDb::open(&dir, retained));
         let (flushed, last) = (Revision(0), (Revision(0), ChainHead::default()));
-        let mut keeper =
-            Self { dir, retained, book: Err("not opened yet".into()), publish, flushed, last, retry_at: None };
-        match book {
-            Ok(book) => {
-                let HistoryBounds { applied, head, .. } = book.bounds();
-                keeper.last = (applied, head);
-                keeper.book = Ok(book);
+        let mut worker =
+            Self { dir, retained, db: Err("not opened yet".into()), publish, flushed, last, retry_at: None };
+        match db {
+            Ok(db) => {
+                let HistoryBounds { applied, head, .. } = db.bounds();
+                worker.last = (applied, head);
+                worker.db = Ok(db);
             }
-            Err(reason) => keeper.begin_again(&reason),
+            Err(reason) => worker.replace_database(&reason),
         }
-        keeper.publish_bounds();
-        keeper.flushed = keeper.publish.borrow().applied;
-        keeper
+        worker.publish_bounds();
+        worker.flushed = worker.publish.borrow().applied;
+        worker
     }
 
     fn run(mut self, mut queue: mpsc::Receiver<Command>) {
         while let Some(command) = queue.blocking_recv() {
-            self.obey(command);
+            self.execute(command);
         }
         self.flush();
         self.close();
     }
 
-    pub(super) fn obey(&mut self, command: Command) {
+    pub(super) fn execute(&mut self, command: Command) {
         match command {
             Command::Append(happened) => self.append(happened),
             Command::Read { from, limit, reply } => self.answer(from, limit, reply),
@@ -123,40 +124,40 @@ impl Keeper {
     fn append(&mut self, Happened { records, applied, head }: Happened) {
         self.last = (applied, head);
         self.retry();
-        let Ok(book) = &mut self.book else { return };
-        if let Err(reason) = guarded(|| book.append(records, applied)) {
-            self.begin_again(&reason);
+        let Ok(db) = &mut self.db else { return };
+        if let Err(reason) = catch_panic(|| db.append(records, applied)) {
+            self.replace_database(&reason);
         }
         self.publish_bounds();
     }
 
-    /// Once more, where there are no files because the disk had no room for them a while ago.
+    /// Tries again to create the database if there is none and the retry delay has passed.
     fn retry(&mut self) {
-        if self.book.is_err() && self.retry_at.is_some_and(|at| Instant::now() >= at) {
-            self.begin_again("it couldn't be made anew before");
+        if self.db.is_err() && self.retry_at.is_some_and(|at| Instant::now() >= at) {
+            self.replace_database("the previous attempt to create it failed");
             self.publish_bounds();
         }
     }
 
     fn answer(&mut self, from: Revision, limit: usize, reply: oneshot::Sender<Result<HistoryPage, HistoryError>>) {
         let result = self.read(from, limit);
-        // Whoever asked may have gone.
+        // The reader may have been cancelled.
         let _ = reply.send(result);
     }
 
     fn read(&mut self, from: Revision, limit: usize) -> Result<HistoryPage, HistoryError> {
         self.retry();
-        let book = self.book.as_ref().map_err(|reason| HistoryError::Unavailable { reason: reason.clone() })?;
-        let HistoryBounds { floor, .. } = book.bounds();
-        // The entry at index 0 sets the first membership and has no events: who asks for everything starts at 1.
+        let db = self.db.as_ref().map_err(|reason| HistoryError::Unavailable { reason: reason.clone() })?;
+        let HistoryBounds { floor, .. } = db.bounds();
+        // Entry 0 sets the first membership and has no events, so a full read starts at 1.
         let from = Revision(from.0.max(1));
         if from <= floor {
             return Err(HistoryError::Compacted { floor });
         }
-        match guarded(|| book.read(from, limit.clamp(1, MAX_PAGE_RECORDS))) {
+        match catch_panic(|| db.read(from, limit.clamp(1, MAX_PAGE_RECORDS))) {
             Ok(page) => Ok(page),
             Err(reason) => {
-                self.begin_again(&reason);
+                self.replace_database(&reason);
                 self.publish_bounds();
                 Err(HistoryError::Unavailable { reason })
             }
@@ -171,36 +172,36 @@ impl Keeper {
     }
 
     fn flush(&mut self) {
-        let Ok(book) = &mut self.book else { return };
-        if let Err(reason) = guarded(|| book.flush()) {
-            self.begin_again(&reason);
+        let Ok(db) = &mut self.db else { return };
+        if let Err(reason) = catch_panic(|| db.flush()) {
+            self.replace_database(&reason);
             self.publish_bounds();
         }
     }
 
-    /// Puts the folder aside and starts an empty one behind what was heard last.
-    fn begin_again(&mut self, reason: &str) {
+    /// Moves the folder aside and starts an empty database after the latest revision.
+    fn replace_database(&mut self, reason: &str) {
         let (floor, anchor) = self.last;
         tracing::warn!(
             folder = %self.dir.display(), reason, floor = floor.0,
-            "the event history on this disk can't be used: it is put aside and begins anew; what was recorded before \
-             is filled in from the snapshot at the next start"
+            "the event history on this disk can't be used; moving it aside and starting an empty one. The next start \
+             restores older events from the snapshot"
         );
         self.close();
         let aside = self.dir.with_extension("damaged");
-        // BOUND: one folder is kept for whoever looks into it.
+        // BOUND: only the latest damaged folder is kept for inspection.
         let moved = if aside.exists() { fs::remove_dir_all(&aside) } else { Ok(()) };
         if let Err(error) = moved.and_then(|()| if self.dir.exists() { fs::rename(&self.dir, &aside) } else { Ok(()) })
         {
-            tracing::warn!(folder = %self.dir.display(), %error, "the damaged history can't be put aside");
+            tracing::warn!(folder = %self.dir.display(), %error, "could not move the damaged history aside");
         }
         self.create(floor, anchor);
     }
 
     fn create(&mut self, floor: Revision, anchor: ChainHead) {
-        self.book = guarded(|| Book::create(&self.dir, self.retained, floor, anchor));
+        self.db = catch_panic(|| HistoryDb::create(&self.dir, self.retained, floor, anchor));
         self.retry_at = None;
-        if let Err(reason) = &self.book {
+        if let Err(reason) = &self.db {
             tracing::error!(
                 folder = %self.dir.display(), reason,
                 "no event history is kept on this peer; free or repair its disk"
@@ -210,10 +211,10 @@ impl Keeper {
     }
 
     fn close(&mut self) {
-        let book = std::mem::replace(&mut self.book, Err("it is being rebuilt".into()));
-        // sled works on the files once more while it is dropped.
-        if let Err(reason) = guarded(move || {
-            drop(book);
+        let db = std::mem::replace(&mut self.db, Err("it is being rebuilt".into()));
+        // sled also accesses its files on drop.
+        if let Err(reason) = catch_panic(move || {
+            drop(db);
             Ok(())
         }) {
             tracing::warn!(folder = %self.dir.display(), reason, "the event history wasn't closed cleanly");
@@ -221,18 +222,18 @@ impl Keeper {
     }
 
     fn publish_bounds(&self) {
-        let Ok(book) = &self.book else { return };
-        let HistoryBounds { floor, applied, head } = book.bounds();
+        let Ok(db) = &self.db else { return };
+        let HistoryBounds { floor, applied, head } = db.bounds();
         self.publish.send_if_modified(|known| {
             let was_trimmed = std::mem::replace(&mut known.floor, floor) != floor;
-            // What waits to be recorded is known to readers already.
-            known.reach(applied, head) | was_trimmed
+            // The published end may already be ahead, because it includes queued appends.
+            known.advance_to(applied, head) | was_trimmed
         });
     }
 }
 
-/// Runs what sled does and makes its panics errors. What it leaves behind is dropped, never used again.
-fn guarded<T>(work: impl FnOnce() -> Result<T, BookError>) -> Result<T, String> {
+/// Runs a sled operation and turns a panic into an error. After an error the caller must drop the database.
+fn catch_panic<T>(work: impl FnOnce() -> Result<T, HistoryDbError>) -> Result<T, String> {
     match catch_unwind(AssertUnwindSafe(work)) {
         Ok(result) => result.map_err(|error| error.to_string()),
         Err(panic) => Err(panic
@@ -249,23 +250,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_reads_finds_a_history_again_once_the_disk_has_room() {
+    fn read_recreates_the_history_once_the_disk_has_room() {
         let parent = tempfile::tempdir().unwrap();
         let dir = parent.path().join("disk/history");
-        // As good as a full disk: nothing can be made there.
+        // A file in place of the parent folder makes creation fail, as a full disk would.
         fs::write(parent.path().join("disk"), "").unwrap();
         let bounds = Arc::new(watch::Sender::new(HistoryBounds::default()));
-        let mut keeper = Keeper::open(dir, 1_000, bounds.clone());
+        let mut worker = HistoryWorker::open(dir, 1_000, bounds.clone());
         let head = ChainHead { revision: Revision(7), ..ChainHead::default() };
-        keeper.append(Happened { records: Vec::new(), applied: Revision(7), head });
+        worker.append(Happened { records: Vec::new(), applied: Revision(7), head });
         fs::remove_file(parent.path().join("disk")).unwrap();
         let unavailable = |found| matches!(found, Err(HistoryError::Unavailable { .. }));
-        assert!(unavailable(keeper.read(Revision(8), 10)), "it isn't tried all the time");
-        keeper.retry_at = Some(Instant::now());
-        assert!(keeper.read(Revision(8), 10).is_ok());
+        assert!(unavailable(worker.read(Revision(8), 10)), "no retry before the delay");
+        worker.retry_at = Some(Instant::now());
+        assert!(worker.read(Revision(8), 10).is_ok());
         let HistoryBounds { floor, applied, .. } = *bounds.borrow();
-        assert_eq!((floor, applied), (Revision(7), Revision(7)), "what came before isn't there, and that is said");
-        let before = keeper.read(Revision(7), 10);
+        assert_eq!((floor, applied), (Revision(7), Revision(7)), "older revisions count as compacted");
+        let before = worker.read(Revision(7), 10);
         assert!(matches!(before, Err(HistoryError::Compacted { floor: Revision(7) })), "{before:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Opening the Raft log: what is read back must be what is on the device, and all of it must make sense.
+//! Opens the Raft log, rereads it from the device and checks that it is complete.
 
 use std::fs::{self, File};
 use std::io;
@@ -18,18 +18,18 @@ use super::log_torn;
 use super::wal::Wal;
 use crate::world::simulated;
 
-/// BOUND: a file of the log. Purging removes whole files, so this is also what a purge leaves behind at most.
+/// BOUND: the size of one log file. A purge removes whole files, so it leaves at most this much purged data.
 pub(super) const CHUNK_BYTES: usize = 4 << 20;
 
-/// BOUND: payloads of entries kept in memory for followers that are nearly caught up; others are read from disk.
+/// BOUND: payloads cached for followers that are nearly caught up. Older ones are read from disk.
 const CACHE_BYTES: usize = 16 << 20;
 
-/// BOUND: what is read at once when a file is replayed (the crate's default is 64 MiB, for files of 4).
+/// BOUND: the read buffer for replay. The default of `raft-log`, 64 MiB, is larger than a file.
 const READ_BYTES: usize = 1 << 20;
 
-/// Opens the log in `dir`, or makes an empty one.
+/// Opens the log in `dir`, or creates an empty one.
 ///
-/// When it returns, everything that can be read from the log is on disk.
+/// On return, every readable entry is durable.
 pub(super) fn open(dir: &Path, chunk_bytes: usize) -> Result<Arc<RwLock<RaftLog<Wal>>>, StorageError> {
     create_dir_durable(dir)?;
     let files = chunk_files(dir)?;
@@ -37,13 +37,13 @@ pub(super) fn open(dir: &Path, chunk_bytes: usize) -> Result<Arc<RwLock<RaftLog<
     check_none_empty(&files)?;
     let config = Arc::new(config(dir, chunk_bytes)?);
     let log = match replay(dir, &config) {
-        Err(StorageError::Damaged { .. }) if cut_off_if_torn(&config)? => replay(dir, &config)?,
+        Err(StorageError::Damaged { .. }) if truncate_if_torn(&config)? => replay(dir, &config)?,
         result => result?,
     };
     check_complete(dir, &log)?;
     let log = Arc::new(RwLock::new(log));
-    // CRASH: until here nobody was told about the recovered tail. A tail that was only in the page cache when the
-    // process died must not count before it is synced: acknowledged again and then lost, it would break a promise.
+    // CRASH: the recovered tail may exist only in the page cache. Sync it before Raft sees it, or a power cut could
+    // lose entries that this peer has acknowledged.
     if !is_planted(Planted::TailNotSynced) {
         log_sync::sync_now(&log).at("sync the Raft log in", dir)?;
         if let Some(world) = simulated() {
@@ -62,7 +62,7 @@ fn config(dir: &Path, chunk_bytes: usize) -> Result<raft_log::Config, StorageErr
     let mut config = raft_log::Config::new(text);
     config.wal.chunk_max_size = Some(chunk_bytes);
     config.wal.read_buffer_size = Some(READ_BYTES);
-    // Group commit is ours (`log_sync`): the crate's wait would only add to every append.
+    // `log_sync` does the group commit. The batching delay of `raft-log` would only slow each append.
     config.wal.flush_batch_wait = Some(Duration::ZERO);
     config.log_cache_capacity = Some(CACHE_BYTES);
     Ok(config)
@@ -70,9 +70,9 @@ fn config(dir: &Path, chunk_bytes: usize) -> Result<raft_log::Config, StorageErr
 
 /// Syncs the files of the log and drops them from the page cache.
 ///
-/// After a failed fsync the cache holds pages that the disk never got and that count as clean, so that a later fsync
-/// succeeds: read from there, the log would look whole until the next power cut. Dropped, they are read from the device
-/// and a loss is seen now, while it can be healed from the other peers.
+/// After a failed fsync, the cache can hold pages that are marked clean but never reached the disk, and later fsyncs
+/// succeed. The log would look intact until the next power cut. Reading from the device exposes the loss now, while the
+/// other peers can still repair it.
 fn reread_from_device(files: &[PathBuf]) -> Result<(), StorageError> {
     for path in files {
         let file = File::open(path).at("open", path)?;
@@ -84,7 +84,7 @@ fn reread_from_device(files: &[PathBuf]) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// A file that is empty is one whose first write was interrupted, and so nothing can stand in those behind it.
+/// Rejects an empty file that precedes a non-empty one. An interrupted first write leaves empty files only at the end.
 fn check_none_empty(files: &[PathBuf]) -> Result<(), StorageError> {
     let mut empty = None;
     for path in files {
@@ -110,8 +110,8 @@ fn chunk_files(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
     Ok(found)
 }
 
-/// INVARIANT: the log holds exactly the entries behind the purged one up to the last. The crate checks that what it
-/// replays has no gap; that the first file is missing can only be seen here.
+/// INVARIANT: the log holds every entry after the purged one. `raft-log` detects gaps but not a missing first file, so
+/// this checks the first entry.
 fn check_complete(dir: &Path, log: &RaftLog<Wal>) -> Result<(), StorageError> {
     let state = log.log_state();
     let Some(last) = state.last().copied() else { return Ok(()) };
@@ -130,18 +130,18 @@ fn check_complete(dir: &Path, log: &RaftLog<Wal>) -> Result<(), StorageError> {
 }
 
 fn replay(dir: &Path, config: &Arc<raft_log::Config>) -> Result<RaftLog<Wal>, StorageError> {
-    // The crate panicked on one kind of damage (see `check_none_empty`); should there be another, it is damage too.
+    // `raft-log` panics on at least one kind of damage (see `check_none_empty`). Treat any panic as damage.
     catch_unwind(AssertUnwindSafe(|| RaftLog::open(config.clone())))
         .map_err(|_| StorageError::damaged(dir, "reading it made the log's engine panic (see the message above)"))?
-        .map_err(|error| explain(dir, config, error))
+        .map_err(|error| open_error(dir, config, error))
 }
 
-fn cut_off_if_torn(config: &raft_log::Config) -> Result<bool, StorageError> {
-    log_torn::find_bad_record(config).map_or(Ok(false), |bad| log_torn::cut_off_if_torn(&bad))
+fn truncate_if_torn(config: &raft_log::Config) -> Result<bool, StorageError> {
+    log_torn::find_bad_record(config).map_or(Ok(false), |bad| log_torn::truncate_if_torn(&bad))
 }
 
-/// Makes the crate's error one that names the file and the way out.
-fn explain(dir: &Path, config: &raft_log::Config, error: io::Error) -> StorageError {
+/// Converts a `raft-log` error to one that names the file and the remedy.
+fn open_error(dir: &Path, config: &raft_log::Config, error: io::Error) -> StorageError {
     match error.kind() {
         io::ErrorKind::WouldBlock => StorageError::Locked { path: dir.to_owned() },
         io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof | io::ErrorKind::Other

@@ -1,14 +1,15 @@
-//! Group commit: appends that wait while the log is synced share the next sync.
+//! Group commit: appends that arrive during a sync share the next sync.
 //!
-//! Whoever appends while nothing is synced begins a sync itself, and the thread of `raft-log` that has done it answers, so
-//! that no other thread has to wake up. What has gathered meanwhile is begun by a thread of ours: the one that answers can't
-//! write to the log that it serves. That batches by itself under load and adds no delay when there is none, so `raft-log`'s
-//! own wait for more is off.
+//! If no sync is running, the appender starts one. The `raft-log` thread performs it and notifies the waiters, so no
+//! other thread wakes up. That thread cannot call back into the log, so a separate thread starts the sync for appends
+//! that arrived meanwhile.
+//!
+//! This batches under load and adds no delay when idle, so the batching delay of `raft-log` is disabled.
 //!
 //! # Invariants
-//! - A waiter is answered `Ok` only after a sync that began after its records were in the log.
-//! - After the first failure every waiter, then and later, is answered with that failure: what a failed sync left on
-//!   disk is unknown, and only a restart, which reads it back, may go on.
+//! - A waiter gets `Ok` only after a sync that began after its records were appended.
+//! - After the first failure, all current and future waiters get that error. The disk's content is then unknown until a
+//!   restart reads it back.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -27,37 +28,37 @@ use super::wal::{SyncDone, Wal};
 use crate::task::spawn;
 use crate::world::{World, simulated};
 
-/// Asks to be told once everything appended so far is on disk.
+/// A callback for when all records appended so far are durable.
 pub(super) type Waiter = IOFlushed<TypeConfig>;
 
 #[derive(Default)]
 struct Queue {
-    /// For the next sync.
+    /// Waiters for the next sync.
     waiting: Vec<Waiter>,
-    /// For the one that is under way.
-    served: Vec<Waiter>,
+    /// Waiters for the running sync.
+    in_flight: Vec<Waiter>,
     is_syncing: bool,
     stopping: bool,
     failure: Option<Failure>,
 }
 
 impl Queue {
-    /// Whether a sync is to begin now, for all who wait: one at a time.
+    /// Claims the next sync if there are waiters and none is running. If this returns true, the caller must start it.
     fn begin(&mut self) -> bool {
         let begins = !self.is_syncing && !self.waiting.is_empty();
         if begins {
-            // ORDER: taken before the sync begins, so it covers the records of each of them.
-            self.served = std::mem::take(&mut self.waiting);
+            // ORDER: take the waiters before the sync starts, so that it covers all their records.
+            self.in_flight = std::mem::take(&mut self.waiting);
             self.is_syncing = true;
         }
         begins
     }
 }
 
-/// The queue, and a bell for the thread that looks after it.
+/// The queue, and the condition variable that wakes the sync thread.
 type Shared = (Mutex<Queue>, Condvar);
 
-/// `io::Error` can't be cloned; this can.
+/// A cloneable `io::Error`.
 #[derive(Debug, Clone)]
 pub(super) struct Failure {
     kind: io::ErrorKind,
@@ -74,18 +75,18 @@ impl Failure {
     }
 }
 
-/// The queue and who looks after it. Dropping it answers who still waits, then ends the thread.
+/// Schedules the log's syncs. Dropping it completes the remaining waiters and stops the thread.
 pub(super) struct GroupCommit {
     queue: Arc<Shared>,
     log: Arc<RwLock<RaftLog<Wal>>>,
     syncer: Syncer,
 }
 
-/// Who begins a sync for those who came during another.
+/// Starts the next sync for waiters that arrived during the previous one.
 enum Syncer {
-    /// `None` only while it is dropped.
+    /// `None` only during drop.
     Thread(Option<JoinHandle<()>>),
-    /// In a simulation, where time has to pass as the simulator says.
+    /// Used in simulations, where the simulator controls time.
     Task(Simulated),
 }
 
@@ -103,7 +104,7 @@ impl GroupCommit {
         Ok(Self { queue, log, syncer })
     }
 
-    /// Answers `waiter` after a sync. Its records must be in the log already.
+    /// Completes `waiter` after a sync. Its records must already be appended.
     pub(super) fn sync(&self, waiter: Waiter) {
         let mut queue = lock(&self.queue.0);
         if let Some(failure) = &queue.failure {
@@ -121,19 +122,19 @@ impl GroupCommit {
                 let begins = queue.begin();
                 drop(queue);
                 if begins {
-                    sync_served(&self.queue, &self.log);
+                    start_sync(&self.queue, &self.log);
                 }
             }
             Syncer::Task(task) => task.wake(),
         }
     }
 
-    /// The failure after which nothing may be written.
+    /// The first failure, if any. No write is allowed after it.
     pub(super) fn failure(&self) -> Option<Failure> {
         lock(&self.queue.0).failure.clone()
     }
 
-    /// Marks the log as failed: a write before the sync went wrong.
+    /// Marks the log as failed after a write error.
     pub(super) fn fail(&self, error: &io::Error) {
         lock(&self.queue.0).failure.get_or_insert_with(|| Failure::of(error));
     }
@@ -150,7 +151,7 @@ impl Drop for GroupCommit {
             tracing::error!("the thread that syncs the log panicked");
         }
         if self.failure().is_none() {
-            // What nobody waited for. Where that fails, a restart does without.
+            // Write the buffered records that have no waiter. A restart does not need them, so ignore errors.
             let _ = write(&self.log, None);
         }
     }
@@ -162,13 +163,13 @@ fn lock(queue: &Mutex<Queue>) -> std::sync::MutexGuard<'_, Queue> {
 }
 
 fn run(queue: &Arc<Shared>, log: &RwLock<RaftLog<Wal>>) {
-    while next_round(queue) {
-        sync_served(queue, log);
+    while wait_for_next_sync(queue) {
+        start_sync(queue, log);
     }
 }
 
-/// Blocks until a sync is to begin for those who came during another; false once it's over and nobody waits.
-fn next_round(queue: &Shared) -> bool {
+/// Blocks until it has claimed the next sync. Returns false on shutdown, once no waiter is left.
+fn wait_for_next_sync(queue: &Shared) -> bool {
     let mut guard = lock(&queue.0);
     loop {
         if guard.begin() {
@@ -181,60 +182,59 @@ fn next_round(queue: &Shared) -> bool {
     }
 }
 
-/// Has the log synced; whoever has done it answers.
-fn sync_served(queue: &Arc<Shared>, log: &RwLock<RaftLog<Wal>>) {
-    let served = queue.clone();
-    // What isn't taken is dropped, and says so.
-    let _ = flush(log, SyncDone::new(move |result| finish(&served, result)));
+/// Starts a sync whose callback completes the waiters in `in_flight`.
+fn start_sync(queue: &Arc<Shared>, log: &RwLock<RaftLog<Wal>>) {
+    let in_flight = queue.clone();
+    // On an error the callback is dropped, which reports the failure.
+    let _ = flush(log, SyncDone::new(move |result| finish(&in_flight, result)));
 }
 
-/// Ends the sync that is under way.
+/// Completes the waiters of the finished sync, and wakes the sync thread if needed.
 fn finish(queue: &Shared, result: io::Result<()>) {
     let failure = result.err().map(|error| {
         tracing::error!(%error, "the Raft log can't be written; this peer stops taking part");
         Failure::of(&error)
     });
-    let served = {
+    let in_flight = {
         let mut queue = lock(&queue.0);
-        let mut served = std::mem::take(&mut queue.served);
+        let mut in_flight = std::mem::take(&mut queue.in_flight);
         if let Some(failure) = &failure {
             queue.failure.get_or_insert_with(|| failure.clone());
-            served.append(&mut queue.waiting);
+            in_flight.append(&mut queue.waiting);
         }
-        served
+        in_flight
     };
-    for waiter in served {
-        // CRASH: the records are on disk and nobody knows yet. The leader sends them again and finds them here.
+    for waiter in in_flight {
+        // CRASH: the records are durable but not acknowledged. The leader resends them and finds that they match.
         waiter.io_completed(failure.as_ref().map_or(Ok(()), |failure| Err(failure.to_error())));
     }
-    let is_wanted = {
+    let wakes_thread = {
         let mut queue = lock(&queue.0);
         queue.is_syncing = false;
         queue.stopping || !queue.waiting.is_empty()
     };
-    if is_wanted {
+    if wakes_thread {
         queue.1.notify_one();
     }
 }
 
-/// The task that syncs in a simulation: as the thread does, but that the simulated disk says how long it takes and what comes
-/// of it.
+/// Replaces the sync thread in simulations. The simulated disk decides each sync's duration and result.
 struct Simulated {
-    somebody_waits: Arc<Notify>,
+    wake_up: Arc<Notify>,
     task: tokio::task::JoinHandle<()>,
 }
 
 impl Simulated {
     fn start(world: Arc<dyn World>, dir: PathBuf, queue: Arc<Shared>, log: Arc<RwLock<RaftLog<Wal>>>) -> Self {
-        let somebody_waits = Arc::new(Notify::new());
-        let woken = somebody_waits.clone();
+        let wake_up = Arc::new(Notify::new());
+        let woken = wake_up.clone();
         let task = spawn(async move {
             loop {
                 woken.notified().await;
                 if !lock(&queue.0).begin() {
                     continue;
                 }
-                // CRASH: in the files, and not synced: the simulator decides how much of it is left.
+                // CRASH: the records are written but not synced. The simulator decides how many survive.
                 let written = write(&log, None);
                 let result = match world.sync(&dir).await {
                     Ok(()) => written.and_then(|()| sync_now(&log)).inspect(|()| world.synced(&dir)),
@@ -243,11 +243,11 @@ impl Simulated {
                 finish(&queue, result);
             }
         });
-        Self { somebody_waits, task }
+        Self { wake_up, task }
     }
 
     fn wake(&self) {
-        self.somebody_waits.notify_one();
+        self.wake_up.notify_one();
     }
 }
 
@@ -257,24 +257,24 @@ impl Drop for Simulated {
     }
 }
 
-/// Writes what is buffered, syncs the file and waits for it.
+/// Writes and syncs the buffered records, and blocks until that is done.
 pub(super) fn sync_now(log: &RwLock<RaftLog<Wal>>) -> io::Result<()> {
     let (done, wait) = sync_channel(1);
     flush(log, SyncDone::new(move |result| drop(done.send(result))))?;
-    wait.recv().expect("whoever waits for a sync is told, whatever comes of it")
+    wait.recv().expect("`SyncDone` always runs its callback")
 }
 
-/// Has what is buffered written and synced. Chunks that a purge has emptied are unlinked behind it.
+/// Starts to write and sync the buffered records. Fully purged files are unlinked afterwards.
 fn flush(log: &RwLock<RaftLog<Wal>>, done: SyncDone) -> io::Result<()> {
     log.write().map_err(|_| half_written())?.flush(true, Some(done))
 }
 
-/// Has what is buffered written, and doesn't sync it.
+/// Starts to write the buffered records, without a sync.
 fn write(log: &RwLock<RaftLog<Wal>>, done: Option<SyncDone>) -> io::Result<()> {
     log.write().map_err(|_| half_written())?.flush(false, done)
 }
 
-/// Somebody panicked while changing the log: its memory may not match its file.
+/// The error for a poisoned log lock: the log's memory may no longer match its files.
 pub(super) fn half_written() -> io::Error {
     io::Error::other("an earlier write to the Raft log was interrupted by a panic")
 }

@@ -1,13 +1,13 @@
-//! The one kind of torn write that `raft-log` takes for damage.
+//! Repairs a kind of torn write that `raft-log` mistakes for damage.
 //!
-//! ext4 writes the blocks that an append adds before it commits the longer length of the file, but not the last block that
-//! was there already and is only filled up. If another file's fsync commits the length first and the power goes, the file is
-//! long, its new blocks are there, and in front of them the rest of the old block reads as zeros: from the end of what was
-//! synced, which is where a record begins, to the end of that block. Seen once in some 300 power cuts of `logtool`.
+//! ext4 writes an append's new blocks before it commits the new file length, but gives no such guarantee for the
+//! existing last block. If another file's fsync commits the length and the power then fails, the new blocks are present
+//! while the rest of the old block reads as zeros. The zeros start at the end of the synced data, which is a record
+//! boundary. This affects roughly one in 300 power cuts under load.
 //!
 //! # Invariants
-//! - Only that is cut off: zeros from the beginning of a record to the end of its block, in the newest file. Neither a
-//!   record nor a flipped bit looks like this: a record's first eight bytes hold two that aren't zero.
+//! - The log is truncated only if the newest file has zeros from the start of a record to the end of its block. A valid
+//!   record cannot match, even with a flipped bit: two of its first eight bytes are non-zero.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
@@ -20,17 +20,17 @@ use raft_log::codeq::OffsetSize as _;
 use super::error::{IoContext as _, StorageError};
 use super::wal::Wal;
 
-/// ext4's, and what all others use on machines with pages of this size.
+/// The block size of ext4, and of other file systems on machines with 4 KiB pages.
 const BLOCK_BYTES: u64 = 4096;
 
 /// With fewer zeros before the end of the block, a record with one flipped bit could look the same.
-const LEAST_ZEROS: u64 = 8;
+const MIN_ZEROS: u64 = 8;
 
-/// Where the log stops to make sense.
+/// The position of the first unreadable record.
 pub(super) struct BadRecord {
     /// The file.
     pub path: PathBuf,
-    /// The byte behind its last good record.
+    /// The offset just after the file's last valid record.
     offset: u64,
     is_in_newest: bool,
 }
@@ -40,7 +40,7 @@ pub(super) fn find_bad_record(config: &raft_log::Config) -> Option<BadRecord> {
     let lock = ChunkedWal::<RaftWalTypes<Wal>>::acquire_lock(&config.wal).ok()?;
     let newest = ChunkedWal::<RaftWalTypes<Wal>>::load_chunk_ids(&config.wal, &lock).ok()?.pop()?;
     let (mut found, mut good_until) = (None, 0);
-    // What can't be listed or opened is told by the error that made us look.
+    // Ignore errors: the caller reports the original error from opening the log.
     let _ = ChunkedWal::<RaftWalTypes<Wal>>::dump_records(&config.wal, &lock, |chunk, number, record| {
         if number == 0 {
             good_until = 0;
@@ -58,25 +58,25 @@ pub(super) fn find_bad_record(config: &raft_log::Config) -> Option<BadRecord> {
     found
 }
 
-/// Cuts the file off before the bad record if that is a torn write; tells whether it did.
-pub(super) fn cut_off_if_torn(bad: &BadRecord) -> Result<bool, StorageError> {
+/// Truncates the file at the bad record if it is a torn write. Returns whether it did.
+pub(super) fn truncate_if_torn(bad: &BadRecord) -> Result<bool, StorageError> {
     if !bad.is_in_newest || !zeros_to_end_of_block(&bad.path, bad.offset)? {
         return Ok(false);
     }
     tracing::warn!(
         file = %bad.path.display(), offset = bad.offset,
-        "the end of the Raft log was being written when the power went: it is cut off; nothing acknowledged was in it"
+        "truncating a torn write at the end of the Raft log; it held no acknowledged entries"
     );
-    // CRASH: the length is old or new. Old, the next start comes here again.
+    // CRASH: the file has its old or its new length. With the old length, the next start repeats this repair.
     let file = OpenOptions::new().write(true).open(&bad.path).at("open", &bad.path)?;
-    file.set_len(bad.offset).and_then(|()| file.sync_all()).at("cut off", &bad.path)?;
+    file.set_len(bad.offset).and_then(|()| file.sync_all()).at("truncate", &bad.path)?;
     Ok(true)
 }
 
 fn zeros_to_end_of_block(path: &Path, offset: u64) -> Result<bool, StorageError> {
     let file = OpenOptions::new().read(true).open(path).at("open", path)?;
     let zeros = BLOCK_BYTES - offset % BLOCK_BYTES;
-    if zeros < LEAST_ZEROS || offset + zeros > file.metadata().at("read", path)?.len() {
+    if zeros < MIN_ZEROS || offset + zeros > file.metadata().at("read", path)?.len() {
         return Ok(false);
     }
     let mut rest = [0; BLOCK_BYTES as usize];

@@ -1,5 +1,5 @@
-//! Bringing a peer's durable parts together at its start: each of them may be older than the others, and some may be
-//! damaged; what is started with must fit.
+//! Opens a peer's log, snapshots and history at start-up and makes them consistent. After a crash, any of them may be
+//! behind the others or damaged.
 
 use futures::executor::block_on;
 use rollcall_ident::Revision;
@@ -21,12 +21,12 @@ pub(super) const LOG_DIR: &str = "log";
 pub(super) const SNAPSHOT_DIR: &str = "snapshots";
 pub(super) const HISTORY_DIR: &str = "history";
 
-/// How large files and histories get.
+/// Size limits for the log files and the history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {
-    /// Of a file of the log. Tests want many of them from a few entries.
+    /// The size of one log file. Tests lower it to get many files from a few entries.
     pub log_chunk_bytes: usize,
-    /// BOUND: revisions of which the events are kept.
+    /// BOUND: the number of revisions whose events are kept.
     pub history_revisions: u64,
 }
 
@@ -36,38 +36,39 @@ impl Default for Sizes {
     }
 }
 
-/// Everything durable of a peer, opened.
+/// All of a peer's durable storage.
 pub struct Storage {
     /// For openraft: entries, vote, committed index.
     pub log: LogStore,
     /// For openraft: applies entries, makes and installs snapshots. It starts at the newest snapshot; openraft re-applies
     /// the log up to the committed index before it takes part.
     pub state_machine: StateMachine,
-    /// What has been applied on this peer, now and from now on.
+    /// Publishes this peer's applied state.
     pub applied: watch::Receiver<AppliedState>,
     /// The event history of this peer.
     pub history: History,
-    /// To stream the current snapshot, and to receive one.
+    /// Sends and receives snapshots.
     pub snapshots: SnapshotStore,
 }
 
 impl Storage {
-    /// Opens what is in the data directory, or makes it. Blocks, and reads the whole log: call it before serving.
+    /// Opens or creates the storage in the data directory. Blocks while it reads the whole log, so call it before
+    /// serving.
     ///
     /// # Errors
-    /// [`StorageError`] says what to do. Nothing that is damaged is used.
+    /// [`StorageError`], which names the remedy. Damaged data is never used.
     pub fn open(dir: &DataDir, sizes: Sizes) -> Result<Self, StorageError> {
         if simulated().is_some() {
-            return Self::open_here(dir, sizes);
+            return Self::open_on_this_thread(dir, sizes);
         }
-        // On a thread of its own: it waits for the history's thread, which tokio forbids on the threads of a runtime.
+        // Use a separate thread: opening blocks on the history thread, which tokio forbids on runtime threads.
         std::thread::scope(|scope| {
-            let opening = scope.spawn(|| Self::open_here(dir, sizes));
+            let opening = scope.spawn(|| Self::open_on_this_thread(dir, sizes));
             opening.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
         })
     }
 
-    fn open_here(dir: &DataDir, sizes: Sizes) -> Result<Self, StorageError> {
+    fn open_on_this_thread(dir: &DataDir, sizes: Sizes) -> Result<Self, StorageError> {
         let log = LogStore::open_chunked(&dir.path().join(LOG_DIR), sizes.log_chunk_bytes)?;
         let (snapshots, loaded) = SnapshotStore::open(&dir.path().join(SNAPSHOT_DIR))?;
         let history = History::open(&dir.path().join(HISTORY_DIR), sizes.history_revisions)?;
@@ -76,27 +77,29 @@ impl Storage {
             _ => AppliedState::default(),
         };
         drop_overruled(&log, &start)?;
-        check_log_reaches(dir, &log, &start)?;
-        refill_if_doubtful(&history, sizes.history_revisions, &log, &snapshots, loaded.as_ref(), &start)?;
+        check_snapshot_covers_purged(dir, &log, &start)?;
+        rebuild_history_if_needed(&history, sizes.history_revisions, &log, &snapshots, loaded.as_ref(), &start)?;
         let state_machine = StateMachine::new(start, history.clone(), snapshots.clone());
         let applied = state_machine.subscribe();
         Ok(Self { log, state_machine, applied, history, snapshots })
     }
 }
 
-/// CRASH: what a majority has is committed, applied here, and may be in a snapshot on disk before the log here has synced it.
-/// What the log then still holds in its place was never committed; openraft would take it for damage, and not start.
+/// Drops log entries that conflict with the newest snapshot.
+///
+/// CRASH: an entry can be committed by other peers, applied here and saved in a snapshot before the local log syncs it.
+/// The log may then still hold an older, uncommitted entry at that index, and openraft would refuse to start.
 fn drop_overruled(log: &LogStore, start: &AppliedState) -> Result<(), StorageError> {
     let Some(applied) = start.last_applied else { return Ok(()) };
     if log.drop_overruled(applied)? {
-        tracing::info!(%applied, "the log lost its last writes, which the newest snapshot has: what they replaced is dropped");
+        tracing::info!(%applied, "the log lost its last writes; dropped uncommitted entries that conflict with the newest snapshot");
     }
     Ok(())
 }
 
-/// INVARIANT: whatever was purged from the log is in a snapshot. If the newest snapshots are damaged or gone, the state
-/// between can't be had from this disk.
-fn check_log_reaches(dir: &DataDir, log: &LogStore, start: &AppliedState) -> Result<(), StorageError> {
+/// INVARIANT: a snapshot covers every purged entry. If that snapshot is damaged or missing, the state cannot be rebuilt
+/// from this disk.
+fn check_snapshot_covers_purged(dir: &DataDir, log: &LogStore, start: &AppliedState) -> Result<(), StorageError> {
     let path = dir.path();
     let (purged, _) = log.bounds().map_err(|error| StorageError::io("read the Raft log in", path, error))?;
     if purged <= start.last_applied {
@@ -105,15 +108,15 @@ fn check_log_reaches(dir: &DataDir, log: &LogStore, start: &AppliedState) -> Res
     let index = purged.map_or(0, |purged| purged.index);
     let reached = start.revision();
     let what = format!(
-        "the log begins behind entry {index}, and the newest snapshot that is whole reaches only to {reached}: a \
-         snapshot was damaged or removed"
+        "the log begins after entry {index}, but the newest intact snapshot reaches only to {reached}: a snapshot \
+         was damaged or removed"
     );
     Err(StorageError::damaged(path.join(SNAPSHOT_DIR), what))
 }
 
-/// The history is filled from the snapshot unless it reaches from where it should to the snapshot; what comes after is
-/// recorded again while the log is re-applied.
-fn refill_if_doubtful(
+/// Rebuilds the history from the snapshot unless it covers all retained revisions up to the snapshot. Log replay adds
+/// the later ones.
+fn rebuild_history_if_needed(
     history: &History,
     retained: u64,
     log: &LogStore,
@@ -124,8 +127,7 @@ fn refill_if_doubtful(
     let HistoryBounds { floor, applied, .. } = history.bounds();
     let snapshot_floor = loaded.map_or(Revision(0), |loaded| loaded.history_floor);
     let expected_floor = snapshot_floor.max(Revision(applied.0.saturating_sub(retained)));
-    // Entries are committed before they are recorded, so the log reaches at least as far, unless it isn't the log that
-    // this history came from.
+    // Entries are committed before they are recorded, so a history that is ahead of the log is suspect.
     let (_, last) = log.bounds().map_err(|error| StorageError::io("read", "the Raft log", error))?;
     let log_end = Revision(last.map_or(0, |last| last.index)).max(start.revision());
     if applied >= start.revision() && applied <= log_end && floor <= expected_floor {
@@ -135,7 +137,7 @@ fn refill_if_doubtful(
         floor = floor.0,
         applied = applied.0,
         snapshot = start.revision().0,
-        "the event history doesn't fit the snapshot: filling it again"
+        "the event history doesn't match the snapshot; rebuilding it"
     );
     match (snapshots.current(), loaded) {
         (Some(current), Some(loaded)) => fill_history(history, &current.snapshot, loaded),
@@ -146,7 +148,7 @@ fn refill_if_doubtful(
     }
 }
 
-/// Replaces the history by the one in a snapshot.
+/// Replaces the history with the one in a snapshot.
 pub(super) fn fill_history(history: &History, file: &SnapshotFile, contents: &Loaded) -> Result<(), StorageError> {
     let last = Revision(contents.head.last_log_id.map_or(0, |last| last.index));
     let Loaded { history_floor, anchor, .. } = *contents;

@@ -1,15 +1,16 @@
-//! A new cluster of what one peer, or a saved snapshot, has left of another one whose majority is lost for good.
+//! Disaster recovery: creates a new cluster from one surviving peer or a saved snapshot, after the old cluster has
+//! permanently lost its majority.
 //!
-//! The new cluster begins with a snapshot: everything that is in the peer's snapshot and log, committed or not, and behind
-//! it one change that says what was done ([`State::recover`](rollcall_rollout::State::recover)). That snapshot covers
-//! everything up to a revision far above, so the log goes on above whatever the lost majority may have handed out.
+//! The new cluster starts from a snapshot. It holds the peer's snapshot, all of its log (committed or not), and an
+//! event that records the recovery ([`State::recover`](rollcall_rollout::State::recover)). Its revision is far above
+//! the old log, so new revisions exceed any that the lost majority may have issued.
 //!
 //! # Invariants
-//! - Either the old data directory is there or the new one: see [`replace`].
-//! - The new cluster has an id of its own, so every message of the old one's peers is refused, and the other way round.
+//! - The data directory is replaced atomically: see [`replace`].
+//! - The new cluster has a new id, so old and new peers refuse each other's messages.
 //!
 //! # Deliberately absent
-//! The question whether the majority is really lost: only people can know.
+//! A check that the majority is really lost. Only the operator can know that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -34,63 +35,63 @@ use super::snapshot_store::SnapshotStore;
 use super::state_machine::AppliedState;
 use super::types::{Entry, LogId, Membership, PeerNode, StoredMembership, Vote, log_id};
 
-/// Where a snapshot's file is opened as if it were a peer's.
+/// A temporary data directory into which a saved snapshot is installed for reading.
 const SOURCE_DIR: &str = "source";
 
-/// What the new cluster is, and who makes it.
+/// The parameters of a recovery.
 #[derive(Debug, Clone)]
 pub struct Refounding {
-    /// Its id.
+    /// The new cluster's id.
     pub cluster: ClusterId,
-    /// Where its peer is reached; none: where it was reached before.
+    /// The address of its only peer. `None` keeps the previous address.
     pub address: Option<String>,
-    /// Who makes it.
+    /// The operator who runs the recovery.
     pub actor: Actor,
-    /// Why.
+    /// The operator's reason.
     pub reason: Option<String>,
-    /// When, by this machine's clock.
+    /// The time of the recovery on this machine's clock.
     pub wall_time: WallTime,
 }
 
-/// What there is to make a new cluster of.
+/// A summary of the surviving data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remains {
-    /// The cluster that it was.
+    /// The old cluster's id.
     pub cluster: Option<ClusterId>,
-    /// The last entry that is there.
+    /// The index of the last surviving entry.
     pub revision: Revision,
-    /// The term of the leader that proposed it.
+    /// The term of that entry.
     pub term: u64,
-    /// The peers that vote there.
+    /// The old cluster's voters.
     pub voters: Vec<PeerId>,
 }
 
-/// The new cluster.
+/// The result of a recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refounded {
-    /// It, and its only peer.
+    /// The ids of the new cluster and its only peer.
     pub identity: Identity,
-    /// Where that peer is reached; empty where nobody has said so yet.
+    /// That peer's address. Empty if it is not known yet.
     pub address: String,
-    /// Where it begins.
+    /// The new cluster's first revision.
     pub revision: Revision,
-    /// What it was made of.
+    /// The data that it was created from.
     pub remains: Remains,
-    /// The registered peers that aren't in it.
+    /// The old cluster's peers that were dropped.
     pub given_up: Vec<PeerId>,
-    /// What keeps every group as it is until it is lifted.
+    /// The freeze that holds all groups until an operator lifts it.
     pub freeze: FreezeId,
-    /// Where the files of before are kept.
+    /// The folder that keeps the old files.
     pub former_files: Option<PathBuf>,
 }
 
-/// Why no new cluster was made. The data directory is as it was.
+/// Why a recovery failed. The data directory is unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum RefoundError {
     /// The folder can't be used.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// There is no peer in it.
+    /// The folder holds no peer.
     #[error(
         "{} holds no peer: name the data directory of a stopped peer of the cluster, or make one of a saved snapshot with \
          `rollcall snapshot restore FILE --data-dir`",
@@ -100,7 +101,7 @@ pub enum RefoundError {
         /// The folder.
         path: PathBuf,
     },
-    /// There is something in it.
+    /// The folder is not empty.
     #[error(
         "{} isn't empty (it holds {found:?}): a snapshot is restored into an empty data directory; name another one, or \
          move away what is there",
@@ -109,18 +110,18 @@ pub enum RefoundError {
     NotEmpty {
         /// The folder.
         path: PathBuf,
-        /// One of the things that are there.
+        /// The name of one entry in the folder.
         found: String,
     },
-    /// The file isn't a whole snapshot.
+    /// The file is not an intact snapshot.
     #[error("{}: not a whole snapshot: {what}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What was found, in words.
+        /// A description of the damage.
         what: String,
     },
-    /// The peer never heard of its cluster's beginning.
+    /// The data does not include the cluster's initialisation.
     #[error(
         "nothing was ever written in {}: there is nothing to recover; start it empty, and make a cluster with `rollcall \
          cluster init`",
@@ -132,20 +133,20 @@ pub enum RefoundError {
     },
 }
 
-/// Looks at what a stopped peer has, and changes nothing of it.
+/// Summarises a stopped peer's data without recovering it.
 ///
 /// # Errors
-/// [`RefoundError`] says why there is nothing to look at.
+/// [`RefoundError`] if the folder holds no usable peer.
 pub fn look_at_peer(path: &Path) -> Result<(Identity, Remains), RefoundError> {
     let (dir, identity) = peer_in(path)?;
     let source = Source::open(&dir, path)?;
     Ok((identity, source.remains))
 }
 
-/// Makes a new cluster of a stopped peer's data directory; the peer keeps its id. Blocks.
+/// Creates a new cluster from a stopped peer's data directory. The peer keeps its id. Blocks.
 ///
 /// # Errors
-/// [`RefoundError`] names what stands in the way.
+/// [`RefoundError`] names the cause.
 pub fn refound_peer(path: &Path, refounding: &Refounding) -> Result<Refounded, RefoundError> {
     let (dir, identity) = peer_in(path)?;
     let replacement = Replacement::begin(&dir)?;
@@ -156,14 +157,14 @@ pub fn refound_peer(path: &Path, refounding: &Refounding) -> Result<Refounded, R
     Ok(Refounded { former_files, ..refounded })
 }
 
-/// Makes a new cluster of a saved snapshot in an empty data directory; its peer gets a new id. Blocks.
+/// Creates a new cluster from a saved snapshot, in an empty data directory. The peer gets a new id. Blocks.
 ///
 /// # Errors
-/// [`RefoundError`] names what stands in the way.
+/// [`RefoundError`] names the cause.
 pub fn refound_snapshot(file: &Path, path: &Path, refounding: &Refounding) -> Result<Refounded, RefoundError> {
     let snapshot = SnapshotFile::open(file)?;
     let damaged = |error| match error {
-        // What a peer says of its own disk isn't the advice for any file.
+        // `StorageError::Damaged` advises rebuilding the peer, which does not apply to a saved file.
         StorageError::Damaged { path, what } => RefoundError::Damaged { path, what },
         error => RefoundError::Storage(error),
     };
@@ -195,15 +196,15 @@ fn peer_in(path: &Path) -> Result<(DataDir, Identity), RefoundError> {
     Ok((dir, identity))
 }
 
-/// Everything that a data directory holds, the tail of its log too.
+/// The surviving data, including the log entries after the snapshot.
 ///
-/// Nothing of it is changed. The tail of the log isn't known to be committed, so above all it must not get into the
-/// history of a peer that may go on in its old cluster.
+/// Those entries are applied in memory only. They may be uncommitted, so they must not reach the history of a peer that
+/// could still rejoin its old cluster.
 struct Source {
     storage: Storage,
-    /// What the newest snapshot holds, where the log is gone on with.
+    /// The state in the newest snapshot.
     start: AppliedState,
-    /// What follows it in the log.
+    /// The result of applying the rest of the log.
     tail: Tail,
     last: LogId,
     vote: Option<Vote>,
@@ -262,7 +263,7 @@ impl Source {
         let Recovered { revision, peer, given_up, freeze, record } =
             state.recover(Revision(self.last.index), *wall_time, actor, reason.as_deref(), &recovery);
         records.push(ChainedRecord::new(before, record));
-        // No leader of the old cluster is taken for a later one than the new cluster's first.
+        // Start above every term that this peer saw in the old cluster.
         let term = self.vote.map_or(0, |vote| vote.leader_id.term).max(self.last.leader_id.term) + 1;
         let begins = log_id(term, revision.0);
         let begun = AppliedState {
@@ -281,12 +282,12 @@ impl Source {
     }
 }
 
-/// What the log says behind a state.
+/// The result of applying the log entries after a snapshot.
 struct Tail {
     state: State,
     last: Option<LogId>,
     membership: StoredMembership,
-    /// What has happened in it. BOUND: a log is purged behind each snapshot.
+    /// The events of those entries. BOUND: the log is purged after each snapshot.
     records: Vec<ChainedRecord>,
 }
 
@@ -319,7 +320,7 @@ fn only_voter(peer: PeerId, address: &str, since: LogId) -> StoredMembership {
     StoredMembership::new(Some(since), membership.expect("one voter, which is among the nodes"))
 }
 
-/// An empty log that goes on behind `begins`.
+/// Creates an empty log whose next entry follows `begins`.
 fn begin_log(dir: &Path, begins: LogId, peer: PeerId) -> Result<(), StorageError> {
     create_dir_durable(dir)?;
     let mut log = LogStore::open(dir)?;
@@ -327,13 +328,13 @@ fn begin_log(dir: &Path, begins: LogId, peer: PeerId) -> Result<(), StorageError
     let begun = block_on(async {
         log.save_vote(&vote).await?;
         log.purge(begins).await?;
-        // ORDER: saved once more, synced: what was written before it is on the disk too.
+        // ORDER: saving the vote again syncs the log, which makes the purge durable.
         log.save_vote(&vote).await
     });
-    begun.at("begin the Raft log in", dir)
+    begun.at("create the Raft log in", dir)
 }
 
-/// Offline there is no runtime, and what openraft's traits do here waits for a disk alone.
+/// Runs `work` on a temporary runtime. Recovery is offline, and these futures wait only for the disk.
 fn block_on<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)
 }

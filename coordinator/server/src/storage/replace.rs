@@ -1,11 +1,11 @@
-//! A data directory takes the place of another one, as a whole.
+//! Replaces the content of a data directory atomically.
 //!
-//! The new one is made in a folder of its own within the old one. One rename says that it counts; moving its parts to
-//! their places is then finished by whoever locks the directory next, however often that is interrupted.
+//! The replacement is built in a subfolder, and one rename commits it. Its parts are then moved into place. If that is
+//! interrupted, the next process to lock the directory finishes it.
 //!
 //! # Invariants
-//! - CRASH: before the rename the old directory is as it was; behind it nothing but the new one is ever started.
-//! - Nothing is deleted: what was there before is kept in a folder named after its cluster.
+//! - CRASH: before the rename, the old data is unchanged. After it, a peer only ever starts from the new data.
+//! - Nothing is deleted. The old data is kept in a folder named after its cluster.
 
 use std::fs;
 use std::io;
@@ -16,43 +16,43 @@ use super::files::{create_dir_durable, sync_dir};
 use super::identity::{DataDir, IDENTITY_FILE, LOCK_FILE, read_identity};
 use super::recover::{HISTORY_DIR, LOG_DIR, SNAPSHOT_DIR};
 
-/// Where it is made. What is left of an interrupted try is removed by the next one.
-const MAKING: &str = "replacement-unfinished";
+/// The folder in which the replacement is built. Each attempt first removes an unfinished one.
+const STAGING: &str = "replacement-unfinished";
 
-/// Where it is once it counts.
+/// The name of that folder after the commit.
 const READY: &str = "replacement";
 
-/// Within it: what was in the places of its parts.
+/// The subfolder of [`READY`] that collects the old parts.
 const FORMER: &str = "former";
 
-/// The identity last: with it the directory is a peer's again.
+/// The parts in the order they are moved. The identity is last, because it marks the directory as a complete peer.
 const PARTS: [&str; 4] = [LOG_DIR, SNAPSHOT_DIR, HISTORY_DIR, IDENTITY_FILE];
 
-/// A data directory in the making, within the one that it will replace.
+/// A data directory under construction, inside the one that it will replace.
 pub(super) struct Replacement<'a> {
     dir: &'a DataDir,
     path: PathBuf,
 }
 
 impl<'a> Replacement<'a> {
-    /// Begins with an empty folder.
+    /// Creates an empty staging folder.
     pub(super) fn begin(dir: &'a DataDir) -> Result<Self, StorageError> {
-        let path = dir.path().join(MAKING);
-        remove_if_there(&path)?;
+        let path = dir.path().join(STAGING);
+        remove_if_exists(&path)?;
         create_dir_durable(&path)?;
         Ok(Self { dir, path })
     }
 
-    /// Where it is made.
+    /// The staging folder.
     pub(super) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Makes it count. Its files must be synced. Returns where what was there before is kept, if there was anything.
+    /// Commits the replacement, whose files must be synced. Returns the folder with the old data, if there was any.
     pub(super) fn commit(self) -> Result<Option<PathBuf>, StorageError> {
         let lock = self.path.join(LOCK_FILE);
         fs::remove_file(&lock).at("remove", &lock)?;
-        // Empty: it is filled from the snapshot.
+        // The history starts empty and is rebuilt from the snapshot.
         create_dir_durable(&self.path.join(HISTORY_DIR))?;
         sync_dir(&self.path)?;
         let ready = self.dir.path().join(READY);
@@ -62,7 +62,7 @@ impl<'a> Replacement<'a> {
     }
 }
 
-/// Moves the parts of a replacement that counts to their places, if there is one. Returns where what was there before is.
+/// Moves the parts of a committed replacement into place, if there is one. Returns the folder with the old data.
 pub(super) fn finish(dir: &Path) -> Result<Option<PathBuf>, StorageError> {
     let ready = dir.join(READY);
     if !ready.is_dir() {
@@ -74,9 +74,9 @@ pub(super) fn finish(dir: &Path) -> Result<Option<PathBuf>, StorageError> {
         step.make()?;
         last = Some(step.to);
     }
-    remove_if_there(&ready)?;
+    remove_if_exists(&ready)?;
     sync_dir(dir)?;
-    // The last move is that of what was there before, if anything was.
+    // If there was old data, the last move gave it its final name.
     Ok(last.filter(|last| !PARTS.iter().any(|part| *last == dir.join(part))))
 }
 
@@ -88,7 +88,7 @@ struct Move {
 }
 
 impl Move {
-    /// It is on the disk when this returns.
+    /// Renames and syncs both folders.
     fn make(&self) -> Result<(), StorageError> {
         fs::rename(&self.from, &self.to).at("move to", &self.to)?;
         self.to.parent().map_or(Ok(()), sync_dir)?;
@@ -96,7 +96,7 @@ impl Move {
     }
 }
 
-/// What comes next, by what lies on the disk alone: so it doesn't matter who did what came before.
+/// Derives the next move from the files on disk alone, so the sequence can resume after any crash.
 fn next_move(dir: &Path) -> Result<Option<Move>, StorageError> {
     let (ready, former) = (dir.join(READY), dir.join(READY).join(FORMER));
     for part in PARTS {
@@ -108,7 +108,7 @@ fn next_move(dir: &Path) -> Result<Option<Move>, StorageError> {
             }));
         }
     }
-    // Its name is its cluster's; where nothing was, there is none.
+    // Name the old data after its cluster. Without an identity there is no old data.
     let Some(identity) = read_identity(&former.join(IDENTITY_FILE))? else { return Ok(None) };
     let mut kept = dir.join(format!("former-{}", identity.cluster));
     let mut number = 1;
@@ -119,11 +119,11 @@ fn next_move(dir: &Path) -> Result<Option<Move>, StorageError> {
     Ok(Some(Move { from: former, to: kept }))
 }
 
-/// Something that makes a data directory one that is in use; none: it is empty.
+/// Returns an entry that shows the data directory is in use, or `None` if it is empty.
 pub(super) fn first_in(dir: &DataDir) -> Result<Option<String>, StorageError> {
     for entry in fs::read_dir(dir.path()).at("read", dir.path())? {
         let name = entry.at("read", dir.path())?.file_name().to_string_lossy().into_owned();
-        if name != LOCK_FILE && name != MAKING {
+        if name != LOCK_FILE && name != STAGING {
             return Ok(Some(name));
         }
     }
@@ -134,7 +134,7 @@ fn exists(path: &Path) -> Result<bool, StorageError> {
     path.try_exists().at("look for", path)
 }
 
-fn remove_if_there(path: &Path) -> Result<(), StorageError> {
+fn remove_if_exists(path: &Path) -> Result<(), StorageError> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error).at("remove", path),
         _ => Ok(()),
@@ -151,7 +151,7 @@ mod tests {
     const OLD: Identity = Identity { cluster: ClusterId([7; 16]), peer: PeerId(3) };
     const NEW: Identity = Identity { cluster: ClusterId([9; 16]), peer: PeerId(3) };
 
-    /// A peer's folder, each part with a file that says whose it is.
+    /// Creates a peer's folder with a marker file in each part.
     fn lay_out(path: &Path, identity: Identity, whose: &str) {
         let dir = DataDir::lock(path).unwrap();
         dir.store_identity(identity).unwrap();
@@ -167,20 +167,20 @@ mod tests {
             .into()
     }
 
-    /// A folder whose replacement counts, and no part of it has been moved.
+    /// Creates a folder with a committed replacement whose parts have not been moved.
     fn ready() -> tempfile::TempDir {
         let folder = tempfile::tempdir().unwrap();
         lay_out(folder.path(), OLD, "old");
-        let making = folder.path().join(MAKING);
-        lay_out(&making, NEW, "new");
-        fs::remove_file(making.join(LOCK_FILE)).unwrap();
-        fs::rename(making, folder.path().join(READY)).unwrap();
+        let staging = folder.path().join(STAGING);
+        lay_out(&staging, NEW, "new");
+        fs::remove_file(staging.join(LOCK_FILE)).unwrap();
+        fs::rename(staging, folder.path().join(READY)).unwrap();
         fs::create_dir(folder.path().join(READY).join(FORMER)).unwrap();
         folder
     }
 
     #[test]
-    fn wherever_it_is_interrupted_the_next_start_finishes_it() {
+    fn next_start_finishes_an_interrupted_replacement() {
         let mut moves = 0;
         loop {
             let folder = ready();
@@ -200,18 +200,18 @@ mod tests {
             }
             moves += 1;
         }
-        assert_eq!(moves, 9, "each part out of the way and into its place, and a name for what was there");
+        assert_eq!(moves, 9, "two moves per part, and one for the old data");
     }
 
     #[test]
-    fn before_it_counts_the_old_folder_is_as_it_was() {
+    fn uncommitted_replacement_leaves_the_old_data_unchanged() {
         let folder = tempfile::tempdir().unwrap();
         lay_out(folder.path(), OLD, "old");
-        lay_out(&folder.path().join(MAKING), NEW, "half");
+        lay_out(&folder.path().join(STAGING), NEW, "half");
         let dir = DataDir::lock(folder.path()).unwrap();
         assert_eq!(dir.load_identity().unwrap(), Some(OLD));
         assert_eq!(whose(folder.path()), ["old"; 3]);
         let again = Replacement::begin(&dir).unwrap();
-        assert_eq!(fs::read_dir(again.path()).unwrap().count(), 0, "what an interrupted try left is gone");
+        assert_eq!(fs::read_dir(again.path()).unwrap().count(), 0, "the unfinished replacement is removed");
     }
 }

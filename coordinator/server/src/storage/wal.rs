@@ -1,13 +1,12 @@
-//! The records of the Raft log on disk: how `raft-log` turns our types into bytes.
+//! The on-disk encoding of Raft log records for `raft-log`.
 //!
-//! `raft-log` brings the record's type before them and a checksum behind them. Between those stands, for each value, a
-//! frame: `length u32 | check u32 | envelope`, big endian.
+//! `raft-log` writes a record's type, its values and a checksum. Each value is a frame: `length u32 | check u32 |
+//! envelope`, big endian.
 //!
 //! # Invariants
-//! - A record that is cut off and a record that was damaged look different. `raft-log` takes "unexpected end" in its last
-//!   file for a torn write and drops what is behind it; so a flipped bit must never be read as a length that leads past
-//!   the end. The check holds the length and the kind a second time: whatever flips in the record's type or in the
-//!   length is seen before anything is read by it.
+//! - A damaged record never looks truncated. `raft-log` treats an unexpected end in its last file as a torn write and
+//!   drops the rest, so a flipped bit must not produce a length that points past the end. `check` repeats the length
+//!   and the kind, which exposes a flip in the record's type or length before the length is used.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -19,11 +18,10 @@ use rollcall_rollout::Proposal;
 use super::disk::{LogIdV1, PayloadV1, VoteV1};
 use super::error::StorageError;
 
-/// BOUND: no entry is larger. Proposals are far below (4 MiB is the largest message of the API); a length over this is
-/// damage.
+/// BOUND: the largest entry. API messages have at most 4 MiB, so a length above this indicates damage.
 pub(super) const MAX_RECORD_BYTES: usize = 64 << 20;
 
-/// The kind stands in the upper byte of the check, the inverted length in the rest: [`MAX_RECORD_BYTES`] fits there.
+/// Combines the kind (top five bits) with the inverted length. [`MAX_RECORD_BYTES`] fits in the lower 27 bits.
 fn check(kind: Kind, length: u32) -> u32 {
     (u32::from(kind.id) << 27) ^ !length
 }
@@ -54,12 +52,12 @@ fn read_frame<R: Read>(mut from: R, kind: Kind) -> io::Result<Vec<u8>> {
     from.read_exact(&mut envelope)?;
     let opened = bincode::decode_envelope(kind, &envelope).map_err(malformed)?;
     if opened.consumed != envelope.len() {
-        return Err(malformed("bytes behind the envelope"));
+        return Err(malformed("trailing bytes after the envelope"));
     }
     Ok(envelope)
 }
 
-/// Never `UnexpectedEof`, which would be taken for a torn write.
+/// Returns `InvalidData`. `raft-log` would treat `UnexpectedEof` as a torn write.
 fn malformed(what: impl ToString) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_string())
 }
@@ -92,11 +90,11 @@ impl codeq::Decode for VoteV1 {
     }
 }
 
-/// What an entry carries, sealed: encoded once before the log is locked, and shared by the cache.
+/// An encoded payload. It is encoded once, before the log is locked, and shared with the cache.
 #[derive(Debug, Clone)]
 pub(super) struct SealedPayload {
     sealed: Arc<[u8]>,
-    /// What was sealed. Nothing where it was read from the disk: then it is decoded after the log was unlocked.
+    /// The decoded payload. `None` if it was read from disk; it is then decoded after the log is unlocked.
     payload: Option<PayloadV1>,
 }
 
@@ -134,32 +132,31 @@ impl codeq::Decode for SealedPayload {
     }
 }
 
-/// Tells the one who waits for a sync how it went, on `raft-log`'s own thread: that must not write to the log, which would wait
-/// for this very thread.
+/// The callback for a sync. It runs on the `raft-log` thread and must not write to the log, which would deadlock.
 ///
-/// Dropped without an outcome, as when that thread ends, it tells that: nobody waits for ever.
-pub(super) struct SyncDone(Option<Tell>);
+/// If it is dropped without a result, as when that thread ends, it reports an error so that no waiter hangs.
+pub(super) struct SyncDone(Option<Callback>);
 
-type Tell = Box<dyn FnOnce(io::Result<()>) + Send>;
+type Callback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 impl SyncDone {
-    pub(super) fn new(tell: impl FnOnce(io::Result<()>) + Send + 'static) -> Self {
-        Self(Some(Box::new(tell)))
+    pub(super) fn new(callback: impl FnOnce(io::Result<()>) + Send + 'static) -> Self {
+        Self(Some(Box::new(callback)))
     }
 }
 
 impl raft_log::Callback for SyncDone {
     fn send(mut self, result: io::Result<()>) {
-        if let Some(tell) = self.0.take() {
-            tell(result);
+        if let Some(callback) = self.0.take() {
+            callback(result);
         }
     }
 }
 
 impl Drop for SyncDone {
     fn drop(&mut self) {
-        if let Some(tell) = self.0.take() {
-            tell(Err(io::Error::other("the thread that writes the Raft log has ended; see its error above")));
+        if let Some(callback) = self.0.take() {
+            callback(Err(io::Error::other("the thread that writes the Raft log has ended; see its error above")));
         }
     }
 }
@@ -179,13 +176,13 @@ impl raft_log::Types for Wal {
         log_id.index
     }
 
-    /// What the cache holds of it: the decoded values take about as much again as the bytes.
+    /// Estimates the size in the cache. The decoded payload is about as large as the encoded one.
     fn payload_size(payload: &SealedPayload) -> u64 {
         (2 * payload.bytes() + size_of::<Proposal>()) as u64
     }
 }
 
-/// Whether an entry of this size can be stored at all.
+/// Checks that an entry is small enough to store.
 pub(super) fn check_size(payload: &SealedPayload, path: &std::path::Path) -> Result<(), StorageError> {
     if payload.bytes() <= MAX_RECORD_BYTES {
         return Ok(());
@@ -223,7 +220,7 @@ mod tests {
         PayloadV1::Membership(MembershipV1 { configs: vec![BTreeSet::from([1])], nodes })
     }
 
-    /// The bytes of format version 1, for ever.
+    /// These bytes are stored on disks and must never change.
     #[test]
     fn golden_bytes_of_version_1() {
         assert_eq!(encoded(&LogIdV1 { term: 3, index: 300 }), "00000010bfffffefc5080100040000008a5dde5f03fb2c01");
@@ -242,9 +239,9 @@ mod tests {
         );
     }
 
-    /// A follower and the state machine read from the cache, and after a restart from the disk.
+    /// Followers and the state machine get entries from the cache, or from disk after a restart.
     #[test]
-    fn the_cache_and_the_disk_say_the_same() {
+    fn cached_and_stored_payloads_are_equal() {
         for payload in [PayloadV1::Blank, command(), membership()] {
             let cached = SealedPayload::seal(payload.clone());
             let read = SealedPayload::decode(&cached.encode_to_vec().unwrap()[..]).unwrap();
@@ -252,7 +249,7 @@ mod tests {
         }
     }
 
-    /// Whatever bit of a frame flips, it must not look like a write that was cut off.
+    /// No flipped bit in a frame may look like truncation.
     #[test]
     fn a_flipped_bit_is_never_taken_for_a_torn_write() {
         let whole = SealedPayload::seal(command()).encode_to_vec().unwrap();

@@ -1,4 +1,4 @@
-//! The audit chain over the history: it is whole after whatever happens to a peer, and it shows what was changed.
+//! Tests that the audit chain survives restarts and snapshots, and exposes altered records.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use crate::storage_support::verify::apply_committed;
 
 struct Peer {
     storage: Storage,
-    // Dropped last: the lock of the folder.
+    // The folder's lock, which must be dropped last.
     _dir: DataDir,
 }
 
@@ -27,7 +27,7 @@ impl Peer {
         Self { storage, _dir: dir }
     }
 
-    /// As [`open`](Self::open), with what the log holds behind the snapshot applied.
+    /// Like [`open`](Self::open), and also replays the log after the snapshot.
     async fn reopen(folder: &Path) -> Self {
         let mut peer = Self::open(folder, 100_000);
         apply_committed(&mut peer.storage).await.unwrap();
@@ -47,7 +47,7 @@ impl Peer {
         self.storage.applied.borrow().state.audit_head()
     }
 
-    /// All that is kept.
+    /// Reads all retained records.
     async fn records(&self) -> Vec<ChainedRecord> {
         let history = &self.storage.history;
         history.flush().await;
@@ -60,7 +60,7 @@ impl Peer {
         found
     }
 
-    /// Where the retained chain begins, or the first revision at which it is broken.
+    /// Returns the start of the retained chain, or the first revision at which it is broken.
     async fn verify(&self) -> Result<Revision, Revision> {
         let records = self.records().await;
         let anchor = records.first().map_or(self.head(), |first| first.previous);
@@ -77,7 +77,7 @@ impl Peer {
 }
 
 #[tokio::test]
-async fn the_chain_is_whole_after_restarts_snapshots_and_trimming() {
+async fn chain_is_intact_after_restarts_snapshots_and_trimming() {
     let folder = scratch();
     let mut peer = Peer::open(folder.path(), 100_000);
     peer.append_and_apply(0, 700).await;
@@ -86,13 +86,13 @@ async fn the_chain_is_whole_after_restarts_snapshots_and_trimming() {
     let snapshot = peer.storage.state_machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
     peer.append_and_apply(701, 800).await;
     drop(peer);
-    // The history lost: filled from the snapshot, and from the log behind it.
+    // A deleted history is rebuilt from the snapshot and the log.
     std::fs::remove_dir_all(folder.path().join("history")).unwrap();
     let peer = Peer::reopen(folder.path()).await;
     assert_eq!(peer.records().await.len(), 800);
     assert_eq!(peer.verify().await, Ok(Revision(0)));
 
-    // A peer that keeps less, given the snapshot: its chain has an anchor, and ends where all others do.
+    // A peer with a shorter retention starts its chain at a later anchor.
     let other_folder = scratch();
     let mut other = Peer::open(other_folder.path(), 100);
     other.storage.state_machine.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();
@@ -100,7 +100,7 @@ async fn the_chain_is_whole_after_restarts_snapshots_and_trimming() {
     let begins = other.verify().await.unwrap();
     assert!(begins >= Revision(600) && begins <= Revision(900), "{begins}");
     assert_eq!(other.storage.history.bounds().floor, begins);
-    // Its snapshot carries the anchor on.
+    // Its snapshot includes that anchor.
     let snapshot = other.storage.state_machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
     let third_folder = scratch();
     let mut third = Peer::open(third_folder.path(), 100_000);
@@ -110,7 +110,7 @@ async fn the_chain_is_whole_after_restarts_snapshots_and_trimming() {
 }
 
 #[tokio::test]
-async fn a_changed_record_is_named_and_travels_no_further() {
+async fn altered_record_is_detected_and_left_out_of_snapshots() {
     let folder = scratch();
     let mut peer = Peer::open(folder.path(), 100_000);
     peer.append_and_apply(0, 500).await;
@@ -129,7 +129,7 @@ async fn a_changed_record_is_named_and_travels_no_further() {
 }
 
 #[tokio::test]
-async fn a_snapshot_tells_what_is_in_it_and_where_its_chain_is_broken() {
+async fn snapshot_inspection_reports_contents_and_a_broken_chain() {
     let folder = scratch();
     let mut peer = Peer::open(folder.path(), 100);
     peer.append_and_apply(0, 700).await;

@@ -1,6 +1,6 @@
-//! A peer's storage, killed (SIGKILL) at any moment: nothing that was acknowledged is lost, and it always opens again.
+//! Kills a process that uses the storage at random moments. The storage must reopen and keep every acknowledged entry.
 //!
-//! The child is this very test binary, running the one test that is ignored otherwise.
+//! The child process is this test binary, running the otherwise ignored test `child_process`.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -17,7 +17,7 @@ const DIR: &str = "ROLLCALL_CRASH_DIR";
 const SEED: &str = "ROLLCALL_CRASH_SEED";
 
 /// BOUND: how long a child may take to acknowledge its first entry, on a machine that is busy with other tests.
-const FIRST_WORD: Duration = Duration::from_secs(60);
+const FIRST_ACK_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
 #[ignore = "the child of the crash test: it runs until it is killed"]
@@ -27,15 +27,15 @@ fn child_process() {
     child::run(dir.as_ref(), seed).unwrap();
 }
 
-/// The highest numbers that a child has told.
+/// The highest indexes that a child has printed.
 #[derive(Debug, Default, Clone, Copy)]
-struct Told {
+struct Progress {
     acked: u64,
     purged: u64,
 }
 
-/// Runs a child, kills it `life` after its first acknowledgement, and returns what it told.
-fn run_and_kill(dir: &Path, seed: u64, life: Duration, mut told: Told) -> Told {
+/// Runs a child, kills it `life` after its first acknowledgement, and returns its progress.
+fn run_and_kill(dir: &Path, seed: u64, life: Duration, mut progress: Progress) -> Progress {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "storage_crash::child_process", "--ignored", "--nocapture", "--test-threads=1"])
         .env(DIR, dir)
@@ -52,24 +52,24 @@ fn run_and_kill(dir: &Path, seed: u64, life: Duration, mut told: Told) -> Told {
             }
         }
     });
-    let (mut deadline, mut heard) = (Instant::now() + FIRST_WORD, false);
-    let hear = |line: &str, told: &mut Told| {
-        // The harness writes its own words in front of the first line.
+    let (mut deadline, mut has_started) = (Instant::now() + FIRST_ACK_TIMEOUT, false);
+    let parse_line = |line: &str, progress: &mut Progress| {
+        // The test harness prefixes the first line, so parse from the end.
         let mut words = line.rsplit(' ');
         let (Some(number), Some(what)) = (words.next().and_then(|word| word.parse().ok()), words.next()) else {
             return false;
         };
         match what.chars().next_back() {
-            Some('A') => told.acked = told.acked.max(number),
-            Some('Q') => told.purged = told.purged.max(number),
+            Some('A') => progress.acked = progress.acked.max(number),
+            Some('Q') => progress.purged = progress.purged.max(number),
             _ => return false,
         }
         true
     };
     loop {
         match words.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
-            Ok(line) if hear(&line, &mut told) && !heard => {
-                (deadline, heard) = (Instant::now() + life, true);
+            Ok(line) if parse_line(&line, &mut progress) && !has_started => {
+                (deadline, has_started) = (Instant::now() + life, true);
             }
             Ok(_) => {}
             Err(RecvTimeoutError::Timeout) => break,
@@ -80,10 +80,10 @@ fn run_and_kill(dir: &Path, seed: u64, life: Duration, mut told: Told) -> Told {
     child.wait().unwrap();
     reader.join().unwrap();
     for line in words {
-        hear(&line, &mut told);
+        parse_line(&line, &mut progress);
     }
-    assert!(heard, "the child said nothing for {FIRST_WORD:?}");
-    told
+    assert!(has_started, "the child said nothing for {FIRST_ACK_TIMEOUT:?}");
+    progress
 }
 
 #[test]
@@ -91,14 +91,14 @@ fn nothing_acknowledged_is_lost_when_the_process_is_killed() {
     let rounds = if std::env::var_os("ROLLCALL_FULL").is_some() { 50 } else { 6 };
     let mut rng = SmallRng::seed_from_u64(20);
     let folder = tempfile::tempdir().unwrap();
-    let (dir, mut told) = (folder.path().join("data"), Told::default());
+    let (dir, mut progress) = (folder.path().join("data"), Progress::default());
     for round in 0..rounds {
-        let before = told.acked;
-        // Short lives are killed while they open or make their first snapshot, long ones while they purge.
+        let before = progress.acked;
+        // Early kills hit start-up or the first snapshot. Late kills hit purges.
         let life = Duration::from_micros(1 << rng.random_range(6..21));
-        told = run_and_kill(&dir, round, life, told);
-        verify::run(&dir, told.acked, told.purged).unwrap_or_else(|error| panic!("round {round}: {error:?}"));
-        assert!(told.acked >= before);
+        progress = run_and_kill(&dir, round, life, progress);
+        verify::run(&dir, progress.acked, progress.purged).unwrap_or_else(|error| panic!("round {round}: {error:?}"));
+        assert!(progress.acked >= before);
     }
-    assert!(told.acked > 0 && told.purged > 0, "too little happened: {told:?}");
+    assert!(progress.acked > 0 && progress.purged > 0, "too little happened: {progress:?}");
 }

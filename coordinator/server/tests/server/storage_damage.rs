@@ -1,4 +1,4 @@
-//! Damage of any file: cut off anywhere, any bit flipped. It is detected or healed, and never served.
+//! Truncates files and flips bits in them. Damage must be reported or repaired, and never served.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,14 +17,14 @@ use crate::storage_support::tamper;
 use crate::storage_support::verify::apply_committed;
 
 const CHUNK_BYTES: usize = 2048;
-/// The last entry that is committed, and the end of the log.
+/// The last committed entry (`LAST`) and the last entry of the log (`END`).
 const LAST: u64 = 60;
 const END: u64 = 75;
 const SNAPSHOTS_AT: [u64; 2] = [20, 40];
 
-/// A peer that has run for a while: several files of the log, its second snapshot, a history. With `purged`, the log begins
-/// shortly before that.
-async fn a_peer(purged: bool) -> TempDir {
+/// Creates a peer's folder with several log files, its second snapshot and a history. With `purged`, the log starts
+/// shortly before that snapshot.
+async fn populated_folder(purged: bool) -> TempDir {
     let folder = scratch();
     let dir = DataDir::lock(folder.path()).unwrap();
     dir.store_identity(Identity { cluster: ClusterId([1; 16]), peer: PeerId(1) }).unwrap();
@@ -47,7 +47,7 @@ async fn a_peer(purged: bool) -> TempDir {
         log.purge(log_id(1, SNAPSHOTS_AT[1] - 5)).await.unwrap();
     }
     log.save_vote(&Vote::from(VoteV1 { term: 2, node: 1, committed: false })).await.unwrap();
-    // Not committed yet, and in several files: whatever is cut off the newest, entries go with it.
+    // Uncommitted entries that span several files, so that truncating the newest file loses entries.
     for index in LAST + 1..=END {
         log.blocking_append([entry(1, index)]).await.unwrap();
     }
@@ -56,8 +56,9 @@ async fn a_peer(purged: bool) -> TempDir {
     folder
 }
 
-/// What a peer with this folder would serve, checked against what was written; or why it refuses.
-async fn served(folder: &Path) -> Result<u64, StorageError> {
+/// Opens the folder and compares its content with what was written. Returns the last log index, or the error from
+/// opening.
+async fn open_and_verify(folder: &Path) -> Result<u64, StorageError> {
     let dir = DataDir::lock(folder)?;
     dir.load_identity()?;
     let mut storage = Storage::open(&dir, Sizes { log_chunk_bytes: CHUNK_BYTES, ..Sizes::default() })?;
@@ -89,13 +90,13 @@ async fn check_history(storage: &Storage) {
                 assert_eq!(revisions, (next.0..page.next.0).collect::<Vec<_>>());
                 next = page.next;
             }
-            // Found while it was read, and put aside.
+            // The read detected damage, and the history was moved aside.
             Err(HistoryError::Compacted { .. } | HistoryError::Unavailable { .. }) => return,
         }
     }
 }
 
-/// Damages one file of a copy.
+/// Copies the folder and damages one file in the copy.
 fn damaged(whole: &Path, file: &Path, damage: impl FnOnce(&mut Vec<u8>)) -> TempDir {
     let copy = as_if_killed(whole);
     let path = copy.path().join(file.strip_prefix(whole).unwrap());
@@ -105,7 +106,7 @@ fn damaged(whole: &Path, file: &Path, damage: impl FnOnce(&mut Vec<u8>)) -> Temp
     copy
 }
 
-/// It must name the file, or its folder, and the way out.
+/// Asserts that the error names the file or its folder, and the remedy.
 fn check_message(error: &StorageError, file: &Path) {
     let text = error.to_string();
     let name = file.file_name().unwrap().to_string_lossy().into_owned();
@@ -120,12 +121,12 @@ fn log_files(folder: &Path) -> Vec<PathBuf> {
 
 #[tokio::test]
 async fn a_log_file_with_a_flipped_bit_is_refused() {
-    let whole = a_peer(true).await;
+    let whole = populated_folder(true).await;
     for file in log_files(whole.path()) {
         let bits = fs::metadata(&file).unwrap().len() * 8;
         for bit in sampled(bits, 61, 7) {
             let copy = damaged(whole.path(), &file, |bytes| bytes[(bit / 8) as usize] ^= 1 << (bit % 8));
-            match served(copy.path()).await {
+            match open_and_verify(copy.path()).await {
                 Err(error) => check_message(&error, &file),
                 Ok(last) => panic!("bit {bit} of {} was flipped, and {last} was served", file.display()),
             }
@@ -134,17 +135,17 @@ async fn a_log_file_with_a_flipped_bit_is_refused() {
 }
 
 #[tokio::test]
-async fn a_log_file_that_is_cut_off_is_refused_or_ends_there() {
-    let whole = a_peer(true).await;
+async fn truncated_log_file_is_refused_unless_it_is_the_newest() {
+    let whole = populated_folder(true).await;
     let files = log_files(whole.path());
     let (newest, older) = files.split_last().unwrap();
     let mut ends = BTreeSet::new();
     for length in sampled(fs::metadata(newest).unwrap().len(), 13, 1) {
-        // The newest file without its end is what a crash in the middle of a write leaves.
+        // A truncated newest file looks like a crash during a write.
         let copy = damaged(whole.path(), newest, |bytes| bytes.truncate(length as usize));
-        match served(copy.path()).await {
+        match open_and_verify(copy.path()).await {
             Ok(last) => drop(ends.insert(last)),
-            // So much is gone that even the purge is, whose files were removed behind it: no crash leaves that.
+            // The purge record is lost although its files are already removed. A crash cannot cause that.
             Err(error) => check_message(&error, newest),
         }
     }
@@ -152,67 +153,67 @@ async fn a_log_file_that_is_cut_off_is_refused_or_ends_there() {
     for file in older {
         for length in sampled(fs::metadata(file).unwrap().len(), 97, 1) {
             let copy = damaged(whole.path(), file, |bytes| bytes.truncate(length as usize));
-            check_message(&served(copy.path()).await.unwrap_err(), file);
+            check_message(&open_and_verify(copy.path()).await.unwrap_err(), file);
         }
     }
 }
 
 #[tokio::test]
-async fn a_damaged_snapshot_gives_way_to_a_log_that_is_whole() {
-    let whole = a_peer(false).await;
+async fn complete_log_replaces_a_damaged_snapshot() {
+    let whole = populated_folder(false).await;
     for file in files_with(&whole.path().join("snapshots"), "snap") {
         let bytes = fs::metadata(&file).unwrap().len();
         for bit in sampled(bytes * 8, 1361, 7) {
             let copy = damaged(whole.path(), &file, |bytes| bytes[(bit / 8) as usize] ^= 1 << (bit % 8));
-            match served(copy.path()).await {
+            match open_and_verify(copy.path()).await {
                 Ok(last) => assert_eq!(last, END),
                 Err(error) => check_message(&error, &file),
             }
         }
         for length in sampled(bytes, 487, 1) {
             let copy = damaged(whole.path(), &file, |bytes| bytes.truncate(length as usize));
-            assert_eq!(served(copy.path()).await.unwrap(), END);
+            assert_eq!(open_and_verify(copy.path()).await.unwrap(), END);
         }
     }
 }
 
 #[tokio::test]
 async fn a_damaged_snapshot_that_the_log_needs_is_refused() {
-    let whole = a_peer(true).await;
+    let whole = populated_folder(true).await;
     let file = files_with(&whole.path().join("snapshots"), "snap").pop().unwrap();
     let bytes = fs::metadata(&file).unwrap().len();
     for bit in sampled(bytes * 8, 1361, 7) {
         let copy = damaged(whole.path(), &file, |bytes| bytes[(bit / 8) as usize] ^= 1 << (bit % 8));
-        check_message(&served(copy.path()).await.unwrap_err(), &file);
+        check_message(&open_and_verify(copy.path()).await.unwrap_err(), &file);
     }
 }
 
 #[tokio::test]
-async fn a_damaged_history_is_put_aside_and_filled_again() {
-    let whole = a_peer(true).await;
+async fn damaged_history_does_not_stop_the_peer() {
+    let whole = populated_folder(true).await;
     let db = whole.path().join("history/db");
     let bytes = fs::metadata(&db).unwrap().len();
-    // Most of the file is empty yet; what is written stands in front.
+    // Only the start of the file holds data.
     for bit in sampled(bytes.min(64 << 10) * 8, 9_001, 101) {
         let copy = damaged(whole.path(), &db, |bytes| bytes[(bit / 8) as usize] ^= 1 << (bit % 8));
-        assert_eq!(served(copy.path()).await.unwrap(), END);
+        assert_eq!(open_and_verify(copy.path()).await.unwrap(), END);
     }
     for length in sampled(bytes, 31_013, 499) {
         let copy = damaged(whole.path(), &db, |bytes| bytes.truncate(length as usize));
-        assert_eq!(served(copy.path()).await.unwrap(), END);
+        assert_eq!(open_and_verify(copy.path()).await.unwrap(), END);
     }
     let others = ["history/conf"].map(|name| whole.path().join(name));
     for file in files_with(&whole.path().join("history"), "").into_iter().chain(others) {
         for bit in sampled(fs::metadata(&file).unwrap().len() * 8, 37, 1) {
             let copy = damaged(whole.path(), &file, |bytes| bytes[(bit / 8) as usize] ^= 1 << (bit % 8));
-            assert_eq!(served(copy.path()).await.unwrap(), END);
+            assert_eq!(open_and_verify(copy.path()).await.unwrap(), END);
         }
     }
 }
 
 #[tokio::test]
-async fn a_lost_history_is_filled_from_the_snapshot_and_the_log() {
-    let whole = a_peer(true).await;
+async fn lost_history_is_rebuilt_from_snapshot_and_log() {
+    let whole = populated_folder(true).await;
     fs::remove_dir_all(whole.path().join("history")).unwrap();
     let dir = DataDir::lock(whole.path()).unwrap();
     let mut storage = Storage::open(&dir, Sizes { log_chunk_bytes: CHUNK_BYTES, ..Sizes::default() }).unwrap();
@@ -225,9 +226,9 @@ async fn a_lost_history_is_filled_from_the_snapshot_and_the_log() {
 
 #[tokio::test]
 async fn records_that_are_gone_from_the_history_are_noticed() {
-    // The first of them, some in the middle, the last.
+    // Remove the first, a middle and the last pack in turn.
     for half in 0..=2 {
-        let whole = a_peer(true).await;
+        let whole = populated_folder(true).await;
         let db = tamper::open(&whole.path().join("history"));
         let packs: Vec<_> = db.scan_prefix(b"r").keys().collect::<Result<_, _>>().unwrap();
         assert!(packs.len() >= 3, "{} packs", packs.len());
@@ -238,11 +239,11 @@ async fn records_that_are_gone_from_the_history_are_noticed() {
         let storage = Storage::open(&dir, Sizes { log_chunk_bytes: CHUNK_BYTES, ..Sizes::default() }).unwrap();
         let error = storage.history.read(Revision(1), 1000).await.unwrap_err();
         assert!(matches!(error, HistoryError::Unavailable { .. }), "{error}");
-        // From then on it says what it doesn't have, and the next start fills it again.
+        // The lost range now reads as compacted, and the next start rebuilds it.
         let error = storage.history.read(Revision(1), 1000).await.unwrap_err();
         assert_eq!(error, HistoryError::Compacted { floor: Revision(LAST) });
         drop((storage, dir));
-        assert_eq!(served(whole.path()).await.unwrap(), END);
+        assert_eq!(open_and_verify(whole.path()).await.unwrap(), END);
         let dir = DataDir::lock(whole.path()).unwrap();
         let mut storage = Storage::open(&dir, Sizes { log_chunk_bytes: CHUNK_BYTES, ..Sizes::default() }).unwrap();
         apply_committed(&mut storage).await.unwrap();

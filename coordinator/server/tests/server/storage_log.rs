@@ -1,4 +1,4 @@
-//! The Raft log: what it acknowledges it keeps, wherever it is interrupted.
+//! Tests that the Raft log keeps every acknowledged write across interruptions.
 
 use openraft::storage::{IOFlushed, RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _};
 use openraft::type_config::TypeConfigExt as _;
@@ -47,7 +47,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What must be in the log.
+/// The expected content of the log.
 #[derive(Debug, Clone, Default)]
 struct Model {
     entries: Vec<Entry>,
@@ -74,7 +74,7 @@ impl Model {
                 self.entries.extend(new);
             }
             Step::Overrule { keep, count } => {
-                // Never below what is committed: Raft doesn't either.
+                // Like Raft, never truncate committed entries.
                 let uncommitted = self.entries.iter().filter(|entry| Some(entry.log_id) > self.committed).count();
                 let kept = self.entries.len() - usize::try_from(keep).unwrap().min(uncommitted);
                 self.entries.truncate(kept);
@@ -124,7 +124,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(40))]
 
     #[test]
-    fn what_was_acknowledged_is_there_wherever_it_is_reopened(steps in prop::collection::vec(step(), 1..40)) {
+    fn acknowledged_writes_survive_reopens_and_crashes(steps in prop::collection::vec(step(), 1..40)) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let mut folder = scratch();
@@ -142,7 +142,7 @@ proptest! {
                         folder = left;
                         log = open(&folder);
                         model.check(&mut log, false).await;
-                        // What was not promised may be older now.
+                        // The committed and purged indexes are not synced, so they may have gone back.
                         model.committed = log.read_committed().await.unwrap();
                         let purged = log.get_log_state().await.unwrap().last_purged_log_id;
                         if purged < model.purged {
@@ -159,7 +159,7 @@ proptest! {
 
 #[tokio::test]
 async fn appends_that_wait_together_share_a_sync() {
-    // On a disk: in memory a sync takes no time, and nobody has to wait.
+    // Use a real disk. In memory a sync is instant, so appends would not queue.
     let folder = tempfile::tempdir().unwrap();
     let mut log = LogStore::open(folder.path()).unwrap();
     let before = log.metrics().sync_count;
@@ -199,7 +199,7 @@ async fn entries_are_readable_when_append_returns() {
         log.append([entry(1, index)], IOFlushed::noop()).await.unwrap();
         assert_eq!(reader.try_get_log_entries(index..=index).await.unwrap(), [entry(1, index)]);
     }
-    // Most of them are in closed files by now, and out of the cache or not: all are read.
+    // Most entries are now in closed files. All must be readable, cached or not.
     assert_eq!(reader.try_get_log_entries(..).await.unwrap(), entries(1, 0..500));
 }
 
@@ -220,7 +220,7 @@ async fn a_purge_removes_files_only_once_it_is_recorded() {
     log.blocking_append(entries(1, 0..200)).await.unwrap();
     let files = files_with(folder.path(), "wal");
     log.purge(log_id(1, 150)).await.unwrap();
-    // A sync behind the purge has unlinked by the time the next one is answered.
+    // The first sync after the purge unlinks the files before the second one completes.
     log.blocking_append(entries(1, 200..201)).await.unwrap();
     log.save_vote(&vote(2, 1)).await.unwrap();
     assert!(!files[0].exists(), "{} is still there", files[0].display());
@@ -256,7 +256,7 @@ async fn a_tail_whose_first_block_never_reached_the_disk_is_cut_off() {
         log.blocking_append(entries(1, synced..synced + 60)).await.unwrap();
         drop(log);
         let mut bytes = std::fs::read(&file).unwrap();
-        // What a power cut leaves when the length and the new blocks are on disk, and the block before them isn't.
+        // Simulate a power cut that persisted the length and the new blocks, but not the old last block.
         bytes[end..end.next_multiple_of(BLOCK)].fill(0);
         std::fs::write(&file, &bytes).unwrap();
         let mut log = LogStore::open(folder.path()).unwrap();
@@ -265,7 +265,7 @@ async fn a_tail_whose_first_block_never_reached_the_disk_is_cut_off() {
         drop(log);
         assert_eq!(LogStore::open(folder.path()).unwrap().bounds().unwrap().1, Some(log_id(2, synced + 2)));
 
-        // Anything else in its place is damage.
+        // Any non-zero byte in that range makes it damage.
         let last = end.next_multiple_of(BLOCK) - 1;
         for (at, value) in [(last, 1), (end, 1), (end + 7, 1)] {
             let mut other = bytes.clone();
@@ -305,8 +305,8 @@ async fn a_folder_in_use_is_refused() {
 }
 
 #[test]
-fn a_folder_that_cannot_be_written_says_so() {
-    // Nobody may create a folder there, root included.
+fn unwritable_folder_is_named_in_the_error() {
+    // Not even root can create a folder there.
     let error = LogStore::open("/sys/rollcall".as_ref()).map(|_| ()).unwrap_err();
     assert!(matches!(error, StorageError::ReadOnly { .. }), "{error}");
     assert!(error.to_string().contains("/sys/rollcall"), "{error}");

@@ -1,4 +1,4 @@
-//! State machine, snapshots and history: what a restart, a snapshot and another peer see.
+//! Tests the state machine, snapshots and history across restarts and snapshot transfers.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::storage_support::verify::apply_committed;
 
 struct Peer {
     storage: Storage,
-    // Dropped last: the lock of the folder.
+    // The folder's lock, which must be dropped last.
     dir: DataDir,
 }
 
@@ -42,7 +42,7 @@ impl Peer {
         let entries: Vec<_> = (from..=last).map(|index| entry(term, index)).collect();
         self.storage.log.blocking_append(entries.clone()).await.unwrap();
         self.storage.log.save_committed(Some(log_id(term, last))).await.unwrap();
-        // Written behind it and synced, so that the committed index is there after a crash.
+        // Saving the vote syncs the log, which makes the committed index durable.
         self.storage.log.save_vote(&VoteV1 { term, node: 1, committed: true }.into()).await.unwrap();
         let stream = futures::stream::iter(entries.into_iter().map(|entry| Ok((entry, None))));
         self.storage.state_machine.apply(stream).await.unwrap();
@@ -57,7 +57,7 @@ impl Peer {
     }
 
     async fn revisions_from(&self, from: u64) -> Vec<u64> {
-        // The history follows the state at its own pace.
+        // The history is written asynchronously.
         self.storage.history.flush().await;
         let mut found = Vec::new();
         let mut next = Revision(from);
@@ -75,7 +75,7 @@ fn snapshots(dir: &Path) -> usize {
 }
 
 #[tokio::test]
-async fn a_restart_is_the_snapshot_and_the_log_behind_it() {
+async fn restart_loads_the_snapshot_and_replays_the_log() {
     let (mut peer, folder) = Peer::with_entries(100).await;
     let snapshot = peer.snapshot().await;
     assert_eq!(snapshot.meta.last_log_id, Some(log_id(1, 100)));
@@ -92,7 +92,7 @@ async fn a_restart_is_the_snapshot_and_the_log_behind_it() {
     assert_eq!(peer.revisions_from(1).await, (1..=150).collect::<Vec<_>>());
 }
 
-/// Puts a snapshot up to entry 12 into a peer's folder; the entries 11 and 12 are of term 2.
+/// Copies a snapshot at entry 12 into a peer's folder. Entries 11 and 12 are from term 2.
 async fn add_snapshot_of_term_2(folder: &Path) {
     let (mut other, other_folder) = Peer::with_entries(10).await;
     other.append_and_apply_of(2, 11, 12).await;
@@ -102,25 +102,25 @@ async fn add_snapshot_of_term_2(folder: &Path) {
 }
 
 #[tokio::test]
-async fn a_peer_starts_whose_snapshot_was_on_disk_before_its_log() {
-    // Of a leader that lost its place: its last entries went nowhere.
+async fn peer_starts_when_its_snapshot_is_ahead_of_its_log() {
+    // Uncommitted entries from a deposed leader.
     let (mut peer, folder) = Peer::with_entries(10).await;
     peer.storage.log.blocking_append((11..=14).map(|index| entry(1, index))).await.unwrap();
     drop(peer);
-    // What came in their place was applied, and its sync had not ended when the power went.
+    // Their replacements reached a snapshot, but the power failed before the log synced them.
     add_snapshot_of_term_2(folder.path()).await;
 
     let mut peer = Peer::open(folder.path());
     assert_eq!(peer.storage.log.bounds().unwrap().1, Some(log_id(1, 11)));
     let Storage { log, state_machine, .. } = &mut peer.storage;
-    // As openraft starts: it goes on behind the snapshot.
+    // openraft's start-up moves the log to after the snapshot.
     StorageHelper::new(log, state_machine).with_id(1).get_initial_state().await.unwrap();
     assert_eq!(peer.storage.log.bounds().unwrap().0, Some(log_id(2, 12)));
     assert_eq!(peer.applied().last_applied, Some(log_id(2, 12)));
 }
 
 #[tokio::test]
-async fn two_committed_entries_in_one_place_are_damage() {
+async fn conflicting_committed_entries_are_damage() {
     let (peer, folder) = Peer::with_entries(12).await;
     drop(peer);
     add_snapshot_of_term_2(folder.path()).await;
@@ -131,7 +131,7 @@ async fn two_committed_entries_in_one_place_are_damage() {
 }
 
 #[tokio::test]
-async fn a_snapshot_travels_with_its_history() {
+async fn transferred_snapshot_includes_the_history() {
     let (mut leader, _leader_folder) = Peer::with_entries(3000).await;
     let sent = leader.snapshot().await;
     let (mut follower, folder) = Peer::with_entries(10).await;
@@ -159,7 +159,7 @@ async fn a_snapshot_travels_with_its_history() {
 }
 
 #[tokio::test]
-async fn a_snapshot_that_was_damaged_on_its_way_is_refused_and_leaves_nothing() {
+async fn snapshot_damaged_in_transit_is_refused_and_removed() {
     let (mut leader, folder) = Peer::with_entries(50).await;
     let sent = leader.snapshot().await;
     let size = usize::try_from(sent.snapshot.bytes()).unwrap();
@@ -207,7 +207,7 @@ async fn the_newest_snapshot_is_kept_and_leftovers_are_not() {
 }
 
 #[tokio::test]
-async fn a_snapshot_being_sent_is_read_to_its_end_whatever_is_removed() {
+async fn snapshot_stays_readable_after_its_file_is_removed() {
     let (mut peer, folder) = Peer::with_entries(10).await;
     let sent = peer.snapshot().await;
     for round in 1..4 {
@@ -228,7 +228,7 @@ async fn a_crash_while_a_snapshot_is_installed_leaves_the_old_or_the_new_state()
     let old = follower.applied().last_applied;
     let installing = follower.storage.state_machine.install_snapshot(&sent.meta, sent.snapshot);
     tokio::pin!(installing);
-    // Whatever the folder looks like while it runs is what a crash at that moment leaves.
+    // Each copy taken during the install stands for a crash at that moment.
     loop {
         let left = as_if_killed(folder.path());
         let mut peer = Peer::open(left.path());
@@ -245,7 +245,7 @@ async fn a_crash_while_a_snapshot_is_installed_leaves_the_old_or_the_new_state()
 }
 
 #[tokio::test]
-async fn the_history_answers_from_any_revision_and_says_what_is_compacted() {
+async fn history_can_be_read_from_any_revision() {
     let (peer, _folder) = Peer::with_entries(500).await;
     let page = peer.storage.history.read(Revision(100), 10).await.unwrap();
     let found: Vec<_> = page.records.iter().map(|record| record.record.revision.0).collect();
@@ -253,14 +253,14 @@ async fn the_history_answers_from_any_revision_and_says_what_is_compacted() {
     assert_eq!(page.next, Revision(110));
     let end = peer.storage.history.read(Revision(501), 10).await.unwrap();
     assert_eq!((end.records.len(), end.next), (0, Revision(501)));
-    // Far ahead of what there is: nothing yet.
+    // A read beyond the end does not move the cursor.
     assert_eq!(peer.storage.history.read(Revision(9_000), 10).await.unwrap().next, Revision(9_000));
 }
 
 #[tokio::test]
-async fn the_history_keeps_what_it_promises_and_no_more() {
+async fn history_is_trimmed_to_its_retention() {
     let (mut peer, folder) = Peer::with_entries(2000).await;
-    // Nothing happened for a long time: only the end of the history moves.
+    // Blank entries advance the history without adding records.
     let far = RETAINED_REVISIONS + 1500;
     let blank = openraft::EntryPayload::Blank;
     for index in (far..far + 5).chain([far + 5]) {
@@ -273,7 +273,7 @@ async fn the_history_keeps_what_it_promises_and_no_more() {
     let error = peer.storage.history.read(Revision(1), 10).await.unwrap_err();
     assert_eq!(error, HistoryError::Compacted { floor });
     assert_eq!(peer.revisions_from(floor.0 + 1).await, (floor.0 + 1..=2000).collect::<Vec<_>>());
-    // A snapshot says the same.
+    // A snapshot carries the same bounds.
     let sent = peer.snapshot().await;
     let (mut follower, _other) = Peer::with_entries(10).await;
     follower.storage.state_machine.install_snapshot(&sent.meta, sent.snapshot).await.unwrap();

@@ -1,4 +1,4 @@
-//! openraft's own suite for storage, against ours.
+//! Runs openraft's storage conformance suite.
 
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -19,7 +19,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Guard> for Builder {
     async fn build(&self) -> Result<(Guard, LogStore, StateMachine), StorageError<TypeConfig>> {
         let folder = scratch();
         let dir = DataDir::lock(folder.path()).unwrap();
-        // Files of a few records: rotation and removal take part.
+        // Tiny log files make the suite exercise rotation and removal.
         let storage = Storage::open(&dir, Sizes { log_chunk_bytes: 512, ..Sizes::default() }).unwrap();
         Ok((Guard { _dir: dir, _folder: folder }, storage.log, storage.state_machine))
     }

@@ -1,7 +1,7 @@
-//! A peer's storage under load, to be killed: what openraft would do to it, in a random order.
+//! The process that crash tests kill. It runs openraft's storage operations in random order.
 //!
-//! It prints `A <n>` once entry n is durable, and `Q <n>` before it purges up to n. Now and then it replaces itself, in the
-//! middle of an append, by a new process: whatever that one recovers counts as durable too, and is acknowledged again.
+//! It prints `A <n>` once entry n is durable, and `Q <n>` before it purges up to n. Sometimes it re-executes itself
+//! during an append. The new process acknowledges whatever it recovers, so that must be durable too.
 
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
@@ -23,10 +23,10 @@ use super::sample::entry;
 /// Small, so that files are rotated and removed all the time.
 pub const CHUNK_BYTES: usize = 64 << 10;
 
-/// How many entries a snapshot is behind, at most.
+/// Entries between snapshots.
 const SNAPSHOT_EVERY: u64 = 150;
 
-/// Tells the process that follows how many came before it.
+/// Environment variable that counts the re-executions.
 const GENERATION: &str = "LOGTOOL_GENERATION";
 
 /// Runs until it is killed.
@@ -43,7 +43,7 @@ pub fn run(dir: &Path, seed: u64) -> anyhow::Result<()> {
 
 struct Child {
     storage: Storage,
-    /// Behind the storage: its lock goes last.
+    /// Declared after `storage`, so that the lock is dropped last.
     dir: DataDir,
     rng: SmallRng,
     term: u64,
@@ -56,9 +56,9 @@ impl Child {
         let (_, last) = self.storage.log.bounds()?;
         if let Some(last) = last {
             self.next = last.index + 1;
-            // Recovered, so it counts: a leader that hears of it takes it for durable, and commits it.
-            say("A", last.index);
-            // As a peer that waits for an election: nothing else makes the recovered tail durable meanwhile.
+            // A leader would treat the recovered entries as durable and commit them.
+            print_progress("A", last.index);
+            // Idle like a peer that waits for an election, so that no later write syncs the recovered tail.
             tokio::time::sleep(Duration::from_millis(self.rng.random_range(0..20))).await;
             self.storage.log.save_committed(Some(last)).await?;
         }
@@ -89,7 +89,7 @@ impl Child {
         self.storage.log.append(second.to_vec(), IOFlushed::signal(done)).await?;
         flushed.await??;
         self.next += count;
-        say("A", self.next - 1);
+        print_progress("A", self.next - 1);
         self.commit_and_apply(entries).await
     }
 
@@ -110,7 +110,7 @@ impl Child {
         Ok(self.storage.log.save_vote(&vote).await?)
     }
 
-    /// Entries that a new leader overrules.
+    /// Appends entries and then replaces them, as a new leader would.
     async fn append_and_truncate(&mut self) -> anyhow::Result<()> {
         let before = self.storage.log.bounds()?.1;
         let count = self.rng.random_range(1..8);
@@ -137,14 +137,14 @@ impl Child {
             let found =
                 openraft::storage::RaftLogReader::try_get_log_entries(&mut self.storage.log, upto..=upto).await?;
             if let Some(found) = found.first() {
-                say("Q", upto);
+                print_progress("Q", upto);
                 self.storage.log.purge(log_id(found.log_id.leader_id.term, upto)).await?;
             }
         }
         Ok(())
     }
 
-    /// Makes way for a new process, with writes that nobody has waited for.
+    /// Re-executes the process while writes are in flight.
     async fn restart(mut self, generation: u64) -> anyhow::Result<()> {
         let count = self.rng.random_range(1..200);
         let entries: Vec<_> = (self.next..self.next + count).map(|index| entry(self.term, index)).collect();
@@ -164,10 +164,9 @@ impl Child {
     }
 }
 
-/// Appends entries to the newest file of the log as a process does that dies before it can sync them: they are in the page
-/// cache and nowhere else.
+/// Appends entries to the newest log file without a sync, so that they exist only in the page cache.
 async fn write_unsynced(dir: &Path, entries: Vec<Entry>) -> anyhow::Result<()> {
-    // Another log turns them into records; the same bytes may stand in any file.
+    // Encode the records with a scratch log. Their bytes do not depend on the file.
     let scratch = dir.join("scratch");
     let mut log = LogStore::open(&scratch)?;
     let newest = |dir: &Path| -> anyhow::Result<PathBuf> {
@@ -183,8 +182,8 @@ async fn write_unsynced(dir: &Path, entries: Vec<Entry>) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn say(what: &str, index: u64) {
+fn print_progress(what: &str, index: u64) {
     let mut out = std::io::stdout().lock();
-    // Whoever listened may be gone.
+    // The parent may be gone.
     let _ = writeln!(out, "{what} {index}").and_then(|()| out.flush());
 }

@@ -1,4 +1,4 @@
-//! Data directories of tests: copies that stand for a crash, and damage.
+//! Test folders, and copies that simulate a crash.
 
 use std::fs;
 use std::io;
@@ -7,34 +7,34 @@ use std::time::SystemTime;
 
 use tempfile::TempDir;
 
-/// A folder that is gone after the test: in memory where the system has that, because thousands of syncs add nothing here.
+/// Creates a temporary folder, in memory if possible, because real syncs would only slow these tests.
 pub fn scratch() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
 
-/// What a process that is killed now would leave: its files as the system has them. Nothing is closed or flushed first.
+/// Copies the folder as a killed process would leave it, without closing or flushing anything.
 pub fn as_if_killed(dir: &Path) -> TempDir {
     loop {
         let copy = scratch();
-        // Its threads may be at work: a copy that mixes two moments is none that a crash leaves.
+        // Background threads may be writing. Retry until the copy shows a single moment.
         match copied_at_rest(dir, copy.path()) {
             Ok(true) => return copy,
             Ok(false) => {}
-            // Listed, and unlinked before it was read.
+            // A file was unlinked during the copy.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => panic!("{} can't be copied: {error}", dir.display()),
         }
     }
 }
 
-/// Whether nothing was written to the folder while it was copied.
+/// Copies the folder and returns whether it stayed unchanged meanwhile.
 fn copied_at_rest(from: &Path, to: &Path) -> io::Result<bool> {
     let before = listing(from)?;
     copy_folder(from, to)?;
     Ok(listing(from)? == before)
 }
 
-/// All files below a folder, with what shows that they were written to.
+/// Lists all files below a folder with their sizes and modification times.
 fn listing(dir: &Path) -> io::Result<Vec<(PathBuf, u64, SystemTime)>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir)? {

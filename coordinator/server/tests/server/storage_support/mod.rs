@@ -1,4 +1,4 @@
-//! What the storage tests and `examples/logtool.rs` share.
+//! Code shared by the storage tests and `examples/logtool.rs`.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 pub mod child;

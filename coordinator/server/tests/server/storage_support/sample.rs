@@ -1,11 +1,11 @@
-//! Entries whose content follows from their id, so that whoever reads one back knows what it must be.
+//! Log entries whose content is derived from their id, so that a reader can verify them.
 
 use openraft::EntryPayload;
 use rollcall_coordinator::storage::types::{Entry, log_id};
 use rollcall_ident::{ChannelName, ClusterTime, WallTime};
 use rollcall_rollout::{Command, LogEntry, Proposal, Stamp};
 
-/// How many channels come and go.
+/// The number of channels that the commands create and delete.
 const CHANNELS: u64 = 40;
 
 /// Around the size of a step report, and a few that are much larger.
@@ -17,8 +17,8 @@ fn payload_bytes(term: u64, index: u64) -> usize {
     }
 }
 
-/// The one command that may stand in entry `index` of `term`. Each of them has an effect, and so an event: channels come
-/// and go, so that the state stays small.
+/// The command for entry `index` of `term`. Commands create and delete channels, so each has an event and the state
+/// stays small.
 pub fn command(term: u64, index: u64) -> LogEntry {
     let turn = index - 1;
     let channel: ChannelName = format!("channel-{}", turn % CHANNELS).parse().expect("a well-formed name");
@@ -33,7 +33,7 @@ pub fn command(term: u64, index: u64) -> LogEntry {
     LogEntry::new(stamp, Proposal { reason: Some(reason), ..Proposal::internal(command) })
 }
 
-/// The one entry that may have this id. The very first of a log carries no command, as in Raft.
+/// The entry with this id. As in Raft, entry 0 has no command.
 pub fn entry(term: u64, index: u64) -> Entry {
     let payload = if index == 0 { EntryPayload::Blank } else { EntryPayload::Normal(command(term, index).into()) };
     Entry { log_id: log_id(term, index), payload }

@@ -1,4 +1,4 @@
-//! Somebody who wants the past to have been another one, and knows how a peer writes it down: every checksum is right.
+//! Alters stored history records and keeps their checksums valid, so that only the audit chain detects the change.
 
 #![allow(dead_code, reason = "each test uses its part")]
 
@@ -7,14 +7,14 @@ use std::path::Path;
 use bincode::Kind;
 use rollcall_rollout::ChainedRecord;
 
-/// Changes why something was done, in the history of a peer that is stopped.
+/// Changes a record's reason in the history of a stopped peer.
 pub fn change_reason(data_dir: &Path, revision: u64, reason: &str) {
     change(data_dir, revision, |record| record.record.reason = Some(reason.to_owned()));
 }
 
 fn change(data_dir: &Path, revision: u64, by: impl FnOnce(&mut ChainedRecord)) {
     let db = open(&data_dir.join("history"));
-    // Records stand in compressed packs, under the revision of the first and the number of the part.
+    // Records are stored in compressed packs, keyed by first revision and part index.
     let mut behind = [b'r'; 11];
     behind[1..9].copy_from_slice(&(revision + 1).to_be_bytes());
     behind[9..].copy_from_slice(&[0, 0]);
@@ -47,7 +47,8 @@ pub fn open(history: &Path) -> sled::Db {
     }
 }
 
-/// The same in a snapshot, copied to `to`: envelopes in a row, and in the compressed ones are others, as are the history's pages.
+/// Copies a snapshot to `to` and changes a record's reason in it. A snapshot is a sequence of envelopes; history pages
+/// are nested inside compressed ones.
 pub fn change_reason_in_snapshot(from: &Path, to: &Path, revision: u64, reason: &str) {
     let bytes = std::fs::read(from).unwrap();
     let (mut rest, mut out, mut is_changed) = (bytes.as_slice(), Vec::new(), false);
@@ -74,11 +75,11 @@ pub fn change_reason_in_snapshot(from: &Path, to: &Path, revision: u64, reason: 
     std::fs::write(to, out).unwrap();
 }
 
-// Which kind of section an envelope holds is its body's first byte.
+// The first byte of an envelope's body is its section type.
 const HISTORY_SECTION: u8 = 2;
 const PACKED_SECTION: u8 = 4;
 
-/// Whether the peer has let go of its history.
+/// Whether the peer has closed its history database.
 pub fn is_closed(data_dir: &Path) -> bool {
     sled::Config::new().path(data_dir.join("history")).flush_every_ms(None).open().is_ok()
 }

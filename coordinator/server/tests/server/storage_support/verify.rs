@@ -1,4 +1,4 @@
-//! What must be true of a data directory after a crash.
+//! Checks a data directory after a crash.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use rollcall_ident::Revision;
 use super::child::CHUNK_BYTES;
 use super::sample::entry;
 
-/// Opens the directory and checks all of it: `acked` entries were durable, and a purge up to `purged` may have begun.
+/// Opens and checks the directory. Entries up to `acked` were acknowledged, and a purge up to `purged` may have begun.
 pub fn run(dir: &Path, acked: u64, purged: u64) -> anyhow::Result<()> {
     tokio::runtime::Builder::new_current_thread().build()?.block_on(check(dir, acked, purged))
 }
@@ -55,7 +55,7 @@ async fn check_vote(storage: &mut Storage) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What openraft does at a start: the log behind the snapshot, up to the committed index.
+/// Replays the log from the snapshot to the committed index, as openraft does at start-up.
 pub async fn apply_committed(storage: &mut Storage) -> anyhow::Result<()> {
     let applied = storage.state_machine.applied_state().await?.0;
     let committed = storage.log.read_committed().await?;
@@ -72,7 +72,7 @@ pub async fn apply_committed(storage: &mut Storage) -> anyhow::Result<()> {
     Ok(storage.state_machine.apply(stream).await?)
 }
 
-/// The history must be that of the commands, without a gap, from its floor to what was applied.
+/// Checks that the history has every revision from its floor to the applied one.
 async fn check_history(storage: &Storage) -> anyhow::Result<()> {
     let applied = storage.applied.borrow().revision();
     let mut next = Revision(storage.history.bounds().floor.0 + 1);
