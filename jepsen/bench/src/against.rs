@@ -1,6 +1,7 @@
-//! This build beside others: what a change brings, on a machine whose speed moves more from minute to minute than by the change.
+//! Compares this build with other builds, on a machine whose speed may vary more than the builds differ.
 //!
-//! A cluster of each runs all the time, and they are driven in turn, a second each. CPU is that of the peers alone.
+//! One cluster per build runs throughout, and the load alternates between them every second. CPU time covers only the
+//! peers.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use crate::rollcall::Rollcall;
 use crate::system::System;
 use crate::times::median;
 
-/// What is asked, and by how many clients.
+/// Each workload and its number of clients.
 const LOADS: [(Load, usize); 6] = [
     (Load::Writes, 1),
     (Load::Writes, 16),
@@ -34,26 +35,26 @@ enum Load {
     Reads,
 }
 
-/// What one turn showed.
+/// The result of one turn.
 struct Turn {
-    /// Answers a second.
+    /// Responses per second.
     rate: f64,
-    /// In milliseconds.
+    /// Latency in milliseconds.
     p99: f64,
-    /// In microseconds an answer.
+    /// CPU time per response, in microseconds.
     cpu: f64,
 }
 
-/// Prints what this build does, and those in the folders beside it.
+/// Measures this build and the builds in `folders`, and prints the comparison.
 pub async fn compare(folders: &[PathBuf]) -> Result<()> {
     let mut builds = vec![("this build".to_owned(), Rollcall::start().await?)];
     for folder in folders {
-        builds.push((folder.display().to_string(), Rollcall::start_of(Binaries::in_folder(folder)?).await?));
+        builds.push((folder.display().to_string(), Rollcall::start_with(Binaries::in_folder(folder)?).await?));
     }
     for (_, rollcall) in &builds {
         reads::declare_group(rollcall).await?;
     }
-    println!("medians of {ROUNDS} turns, and what this build's are times those of the other");
+    println!("medians of {ROUNDS} turns; in parentheses: this build divided by that build");
     println!("clients                a second           p99, ms        CPU, µs each   build");
     for (load, clients) in LOADS {
         let mut turns: Vec<Vec<Turn>> = builds.iter().map(|_| Vec::new()).collect();
@@ -78,11 +79,11 @@ async fn turn(rollcall: &Rollcall, load: Load, clients: usize, round: usize) -> 
     let cpu = || rollcall.cluster.peers.iter().filter_map(|peer| procfs::cpu_time(peer.id()?)).sum::<Duration>();
     let (clients, run) = (rollcall.clients(clients).await?, format!("t{clients}-{round}"));
     let before = cpu();
-    let spell = match load {
+    let measurement = match load {
         Load::Writes => write_for(clients, &run, TURN).await?,
         Load::Reads => read_for(clients, TURN).await?,
     };
-    let cpu = (cpu() - before).as_secs_f64() * 1e6 / spell.times.count() as f64;
-    rollcall.read_back(&run, &spell.acknowledged).await?;
-    Ok(Turn { rate: spell.rate(), p99: spell.times.percentile_ms(99.0), cpu })
+    let cpu = (cpu() - before).as_secs_f64() * 1e6 / measurement.times.count() as f64;
+    rollcall.read_back(&run, &measurement.acknowledged).await?;
+    Ok(Turn { rate: measurement.rate(), p99: measurement.times.percentile_ms(99.0), cpu })
 }

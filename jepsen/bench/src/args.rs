@@ -1,10 +1,10 @@
-//! What can be measured.
+//! Command-line arguments.
 
 use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
 
-/// Measures what is promised in numbers, on real processes, beside etcd in the same run, and holds it against its goal.
+/// Benchmarks real Rollcall processes against their performance goals, and against etcd in the same run.
 #[derive(Debug, Parser)]
 #[command(
     name = "rollcall-bench",
@@ -17,51 +17,51 @@ Examples:
 Exit codes: 0 every goal was met, 1 one was missed, 3 something couldn't be measured."
 )]
 pub struct Args {
-    /// What; nothing named: all.
+    /// The benchmarks to run. Default: all.
     #[arg(value_enum, value_name = "PART", ignore_case = true)]
     pub parts: Vec<Part>,
-    /// Less of each, in a minute and a half altogether.
+    /// Run shorter benchmarks, about 90 seconds in total.
     #[arg(long)]
     pub quick: bool,
-    /// Where the report goes.
+    /// The folder for the report.
     #[arg(long, value_name = "DIR", default_value = "target/bench")]
     pub out: PathBuf,
-    /// Builds in other folders (a copy of target/release before a change): each in turn, every second, and no goals.
+    /// Compare with the build in DIR, such as an earlier copy of target/release. Goals are not checked.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["parts", "quick"])]
     pub against: Vec<PathBuf>,
 }
 
-/// What can be measured alone.
+/// A benchmark that can run on its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Part {
-    /// Acknowledged writes, beside etcd's puts.
+    /// Acknowledged writes, compared with etcd's puts.
     #[value(name = "P1", alias = "writes")]
     Writes,
-    /// Linearizable reads, beside etcd's.
+    /// Linearizable reads, compared with etcd.
     #[value(name = "P2", alias = "reads")]
     Reads,
-    /// From the sample that proves one node to the first hook of the next.
+    /// Time from one node's passing health check to the next node's first hook.
     #[value(name = "P3", alias = "handover")]
     HandOver,
-    /// The leader is killed again and again, beside etcd's.
+    /// Write outage after the leader is killed, compared with etcd.
     #[value(name = "P4", alias = "failover")]
     Failover,
-    /// Thousands of sessions.
+    /// Cost and reconnection time of thousands of sessions.
     #[value(name = "P5", alias = "sessions")]
     Sessions,
-    /// Rollouts over few and many nodes.
+    /// Step throughput of a rollout over many nodes.
     #[value(name = "P6", alias = "rollout")]
     Rollout,
-    /// A peer with many entries behind it.
+    /// Start-up time of a peer that has applied many entries.
     #[value(name = "P7", alias = "start")]
     Start,
-    /// Nothing happens.
+    /// Resource use of an idle cluster.
     #[value(name = "P8", alias = "idle")]
     Idle,
 }
 
 impl Args {
-    /// Each part once, in order.
+    /// The selected benchmarks, sorted and without duplicates.
     pub fn chosen(&self) -> Vec<Part> {
         let mut parts = if self.parts.is_empty() { Part::value_variants().to_vec() } else { self.parts.clone() };
         parts.sort_unstable();
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_named_is_all_and_names_of_old_still_work() {
+    fn parts_default_to_all_and_accept_aliases() {
         assert_eq!(chosen(&[]).len(), 8);
         assert_eq!(chosen(&["p4", "P1", "failover"]), [Part::Writes, Part::Failover]);
         assert_eq!(chosen(&["start", "--quick"]), [Part::Start]);

@@ -1,4 +1,4 @@
-//! A client of either system: the same writes and the same reads.
+//! A client that sends equivalent writes and reads to Rollcall or etcd.
 
 use prost::Message as _;
 use rollcall_proto::v1;
@@ -15,7 +15,7 @@ const CHANNEL: &str = "stable";
 /// The group that is read.
 pub const GROUP: &str = "redis.default";
 
-/// Reasons as people give them, of different lengths.
+/// Realistic reasons of different lengths.
 const REASONS: [&str; 5] = [
     "nightly build",
     "fixes the slow reconnect after a failover, see OPS-4821",
@@ -32,14 +32,14 @@ pub enum Client {
     Etcd(EtcdClient),
 }
 
-/// Of a peer.
+/// The gRPC clients for one Rollcall peer.
 #[derive(Debug, Clone)]
 pub struct RollcallClient {
     channels: ChannelServiceClient<Connection>,
     groups: GroupServiceClient<Connection>,
 }
 
-/// What the `number`-th write of a client of a run says: the release and the reason for it. No two are the same.
+/// Builds write `number` of a client in a run. Each write has a unique reason.
 pub fn promotion(run: &str, client: usize, number: u64) -> v1::PromoteRequest {
     // Each release is promoted and then demoted.
     let ident = format!("acme/{run}-{client}/1.{}.0/20260101000000", number / 2);
@@ -49,12 +49,12 @@ pub fn promotion(run: &str, client: usize, number: u64) -> v1::PromoteRequest {
 }
 
 impl Client {
-    /// One logged write; its revision. A client's writes go one after the other, or each is the only one of its client.
+    /// Sends one write and returns its revision. Writes with the same `client` must be sequential.
     pub async fn write(&mut self, run: &str, client: usize, number: u64) -> Result<u64, Status> {
         let promotion = promotion(run, client, number);
         match self {
             Self::Rollcall(rollcall) => rollcall.write(promotion, number).await,
-            // The same bytes, each time under a key of its own, as an audit trail needs it.
+            // Store the same bytes under a new key each time, as an audit trail would.
             Self::Etcd(etcd) => etcd.put(&crate::etcd::key(run, client, number), promotion.encode_to_vec()).await,
         }
     }
@@ -66,20 +66,18 @@ impl Client {
                 let request = v1::GetGroupRequest { name: GROUP.to_owned(), options: None };
                 Ok(rollcall.groups.get(request).await?.into_inner().encode_to_vec())
             }
-            Self::Etcd(etcd) => {
-                etcd.get(GROUP).await?.ok_or_else(|| Status::data_loss("the value that is read is gone"))
-            }
+            Self::Etcd(etcd) => etcd.get(GROUP).await?.ok_or_else(|| Status::data_loss("the group's key is missing")),
         }
     }
 }
 
 impl RollcallClient {
-    /// On a connection.
+    /// Creates a client that uses `connection`.
     pub fn new(connection: Connection) -> Self {
         Self { channels: ChannelServiceClient::new(connection.clone()), groups: GroupServiceClient::new(connection) }
     }
 
-    /// Promotes a release, or demotes it again.
+    /// Promotes the release for an even `number`, and demotes it for an odd one.
     async fn write(&mut self, promotion: v1::PromoteRequest, number: u64) -> Result<u64, Status> {
         if number.is_multiple_of(2) {
             return Ok(self.channels.promote(promotion).await?.into_inner().revision);

@@ -1,8 +1,8 @@
-//! A connection that costs its client little: clients share the processors with what they measure.
+//! A low-overhead gRPC connection. The clients share the CPUs with the servers that they measure.
 //!
-//! tonic's own passes a call through three tasks and sends it in three pieces, and each of them wakes the server: clients took
-//! a third of the machine, and hid as much of the difference between two servers. Here a call is one piece, and h2 is all that
-//! is between it and the socket. Both systems are asked this way.
+//! tonic's channel passes each call through three tasks and sends it in three writes, each of which wakes the server.
+//! That uses a third of the machine and masks differences between servers. This connection uses h2 directly and sends a
+//! call in one write. It is used for both systems.
 
 use std::future::{Ready, ready};
 use std::task::{Context, Poll};
@@ -18,18 +18,18 @@ use tonic::codegen::http::uri::{Authority, Scheme};
 use tonic::codegen::http::{HeaderMap, Request, Response, Uri};
 use tonic::codegen::{BoxFuture, Bytes, Service, StdError};
 
-/// BOUND: everything is on this machine.
+/// BOUND: all servers are local.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
-/// Clones share it. It isn't opened again.
+/// An HTTP/2 connection that clones share. It does not reconnect.
 #[derive(Debug, Clone)]
 pub struct Connection {
     requests: SendRequest<Bytes>,
     authority: Authority,
 }
 
-/// A whole answer.
-type Answer = WithTrailers<Full<Bytes>, Ready<Option<Result<HeaderMap, std::convert::Infallible>>>>;
+/// A fully buffered response body.
+type ResponseBody = WithTrailers<Full<Bytes>, Ready<Option<Result<HeaderMap, std::convert::Infallible>>>>;
 
 impl Connection {
     /// Connects to `host:port`.
@@ -38,14 +38,14 @@ impl Connection {
         let stream = stream.map_err(Into::into).and_then(|it| it).with_context(|| format!("connect to {address}"))?;
         stream.set_nodelay(true)?;
         let (requests, connection) = h2::client::handshake(stream).await?;
-        // Whoever asks is told when it ends.
+        // If the connection ends, its requests return errors.
         tokio::spawn(connection);
         Ok(Self { requests, authority: address.parse()? })
     }
 }
 
 impl Service<Request<Body>> for Connection {
-    type Response = Response<Answer>;
+    type Response = Response<ResponseBody>;
     type Error = StdError;
     type Future = BoxFuture<Self::Response, StdError>;
 
@@ -54,15 +54,15 @@ impl Service<Request<Body>> for Connection {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        Box::pin(ask(self.clone(), request))
+        Box::pin(send(self.clone(), request))
     }
 }
 
-/// One request of one message, one answer.
-async fn ask(
+/// Sends one unary request and reads the whole response.
+async fn send(
     Connection { requests, authority }: Connection,
     request: Request<Body>,
-) -> Result<Response<Answer>, StdError> {
+) -> Result<Response<ResponseBody>, StdError> {
     let (mut head, body) = request.into_parts();
     let mut uri = head.uri.into_parts();
     (uri.scheme, uri.authority) = (Some(Scheme::HTTP), Some(authority));

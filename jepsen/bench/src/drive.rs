@@ -1,5 +1,5 @@
-//! Load: clients that ask one thing after the other, each as soon as the last was answered; and strangers, who come when they
-//! like and write once.
+//! Load generators. In a closed loop, each client sends its next request after the previous response. In an open loop,
+//! writes arrive at random times.
 
 use std::time::{Duration, Instant};
 
@@ -14,30 +14,30 @@ use crate::times::Times;
 pub struct Acknowledged {
     pub client: usize,
     pub number: u64,
-    /// What it was acknowledged with.
+    /// The revision in the response.
     pub revision: u64,
 }
 
-/// What some clients got done.
+/// The result of one period of load.
 #[derive(Debug)]
-pub struct Spell {
+pub struct Measurement {
     pub took: Duration,
     pub times: Times,
-    /// Of writes.
+    /// The acknowledged writes. Empty for reads.
     pub acknowledged: Vec<Acknowledged>,
 }
 
-impl Spell {
-    /// Answers per second.
+impl Measurement {
+    /// Responses per second.
     pub fn rate(&self) -> f64 {
         self.times.count() as f64 / self.took.as_secs_f64()
     }
 }
 
-/// All clients write for so long. Nothing is killed meanwhile, so an error ends the measurement.
-pub async fn write_for(clients: Vec<Client>, run: &str, lasts: Duration) -> Result<Spell> {
+/// Writes in a closed loop for `duration`. No faults are injected, so any error fails the measurement.
+pub async fn write_for(clients: Vec<Client>, run: &str, duration: Duration) -> Result<Measurement> {
     let run = run.to_owned();
-    drive(clients, lasts, move |mut client, number, count| {
+    drive(clients, duration, move |mut client, number, count| {
         let run = run.clone();
         async move {
             let revision = client.write(&run, number, count).await?;
@@ -47,23 +47,28 @@ pub async fn write_for(clients: Vec<Client>, run: &str, lasts: Duration) -> Resu
     .await
 }
 
-/// All clients read for so long.
-pub async fn read_for(clients: Vec<Client>, lasts: Duration) -> Result<Spell> {
-    drive(clients, lasts, |mut client, _, _| async move {
+/// Reads in a closed loop for `duration`.
+pub async fn read_for(clients: Vec<Client>, duration: Duration) -> Result<Measurement> {
+    drive(clients, duration, |mut client, _, _| async move {
         client.read().await?;
         Ok((client, None))
     })
     .await
 }
 
-/// So many writes a second arrive for so long, on all connections in turn, whether or not earlier ones were answered.
-pub async fn write_at_rate(connections: Vec<Client>, run: &str, a_second: f64, lasts: Duration) -> Result<Spell> {
+/// Sends `per_second` writes per second for `duration`, round-robin over the connections, without waiting for responses.
+pub async fn write_at_rate(
+    connections: Vec<Client>,
+    run: &str,
+    per_second: f64,
+    duration: Duration,
+) -> Result<Measurement> {
     let began = Instant::now();
     let (mut writes, mut comes_at) = (JoinSet::new(), Duration::ZERO);
     for number in 0.. {
-        // Independent of each other, so that some come at once.
-        comes_at += Duration::from_secs_f64(-(1.0 - rand::random::<f64>()).ln() / a_second);
-        if comes_at > lasts {
+        // Poisson arrivals: the gaps are exponentially distributed.
+        comes_at += Duration::from_secs_f64(-(1.0 - rand::random::<f64>()).ln() / per_second);
+        if comes_at > duration {
             break;
         }
         tokio::time::sleep_until((began + comes_at).into()).await;
@@ -76,31 +81,31 @@ pub async fn write_at_rate(connections: Vec<Client>, run: &str, a_second: f64, l
     }
     let all: Result<Vec<_>, _> = writes.join_all().await.into_iter().collect();
     let (times, acknowledged) = all.context("a client got an error")?.into_iter().unzip();
-    Ok(Spell { took: began.elapsed(), times: Times::new(times), acknowledged })
+    Ok(Measurement { took: began.elapsed(), times: Times::new(times), acknowledged })
 }
 
-/// `ask` gets a client, its number, and how often it asked before.
+/// Runs a closed loop. `send` receives a client, its index and its number of earlier requests.
 async fn drive<A>(
     clients: Vec<Client>,
-    lasts: Duration,
-    ask: impl Fn(Client, usize, u64) -> A + Clone + Send + 'static,
-) -> Result<Spell>
+    duration: Duration,
+    send: impl Fn(Client, usize, u64) -> A + Clone + Send + 'static,
+) -> Result<Measurement>
 where
     A: Future<Output = Result<(Client, Option<Acknowledged>), tonic::Status>> + Send,
 {
     let began = Instant::now();
-    let until = began + lasts;
+    let until = began + duration;
     let tasks: Vec<_> = clients
         .into_iter()
         .enumerate()
         .map(|(number, mut client)| {
-            let ask = ask.clone();
+            let send = send.clone();
             tokio::spawn(async move {
                 let (mut times, mut acknowledged) = (Vec::new(), Vec::new());
                 let mut count = 0;
                 while Instant::now() < until {
                     let asked = Instant::now();
-                    let (back, written) = ask(client, number, count).await?;
+                    let (back, written) = send(client, number, count).await?;
                     times.push(asked.elapsed());
                     acknowledged.extend(written);
                     client = back;
@@ -117,8 +122,8 @@ where
         acknowledged.extend(written);
     }
     if times.is_empty() {
-        bail!("nobody got an answer");
+        bail!("no request was answered");
     }
-    // The last answers come after the end: they count, and so does their time.
-    Ok(Spell { took: began.elapsed(), times: Times::new(times), acknowledged })
+    // The last responses arrive after the deadline. Count both them and the extra time.
+    Ok(Measurement { took: began.elapsed(), times: Times::new(times), acknowledged })
 }

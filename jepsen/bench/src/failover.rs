@@ -1,4 +1,4 @@
-//! The leader is killed again and again: for how long gets a client that writes all the time no acknowledgement?
+//! Kills the leader repeatedly and measures the longest gap between acknowledged writes.
 
 use std::time::{Duration, Instant};
 
@@ -16,31 +16,31 @@ use crate::row::Row;
 use crate::system::System;
 use crate::times::Times;
 
-/// Their sessions must outlive every leader.
+/// The number of agents. None may be declared departed during a failover.
 const AGENTS: usize = 3;
 
-/// The next write doesn't wait for the one before: one that a dead leader took with it holds nobody up.
+/// Interval between writes. They are concurrent, so a write lost with the leader does not delay the next.
 const WRITE_EVERY: Duration = Duration::from_millis(10);
 
-/// The client writes for so long before the kill.
+/// How long the client writes before the kill.
 const BEFORE: Duration = Duration::from_millis(100);
 
-/// So many writes that began after the kill must be acknowledged before the client stops.
+/// The client stops once this many writes that began after the kill are acknowledged.
 const AFTER: usize = 10;
 
-/// BOUND: for that.
+/// BOUND: the wait for those writes.
 const BACK_WITHIN: Duration = Duration::from_secs(30);
 
-/// BOUND: for one write.
+/// BOUND: timeout of one write.
 const WRITE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Measures both, one after the other.
+/// Measures Rollcall and etcd.
 pub async fn measure(quick: bool) -> Result<Findings> {
     let kills = if quick { 6 } else { 20 };
     let mut rollcall = Rollcall::start().await?;
     let agents = (1..=AGENTS).map(|number| AgentConfig { name: format!("node-{number}"), ..AgentConfig::default() });
     rollcall.add_agents(agents).await?;
-    // In two halves, in turn with etcd's, so that both see the same machine.
+    // Alternate between the systems in two halves, so that both see similar machine load.
     let mut etcd = Etcd::start().await?;
     let (mut ours, mut theirs, mut departed) = (Vec::new(), Vec::new(), 0);
     for half in 0..2 {
@@ -71,12 +71,12 @@ pub async fn measure(quick: bool) -> Result<Findings> {
 async fn kill_leaders<S: System>(system: &mut S, half: usize, kills: usize) -> Result<Vec<Duration>> {
     let mut gaps = Vec::new();
     for kill in 0..kills {
-        let leader = system.await_whole().await?;
+        let leader = system.await_ready().await?;
         let run = format!("k{half}-{kill}");
         let (gap, acknowledged) =
             kill_one(system, &leader, &run).await.with_context(|| format!("{} {run}", S::NAME))?;
         system.start_member(&leader)?;
-        system.await_whole().await?;
+        system.await_ready().await?;
         system.read_back(&run, &acknowledged).await?;
         gaps.push(gap);
         if kill % 10 == 9 {
@@ -86,62 +86,62 @@ async fn kill_leaders<S: System>(system: &mut S, half: usize, kills: usize) -> R
     Ok(gaps)
 }
 
-/// What became of a write.
-struct Told {
+/// The outcome of one write.
+struct WriteOutcome {
     began: Instant,
-    told: Instant,
+    ended: Instant,
     acknowledged: Option<Acknowledged>,
 }
 
-/// Writes through the peers that stay, kills the leader meanwhile, and writes on until writes are acknowledged again.
+/// Writes through the followers, kills the leader, and continues until writes succeed again.
 async fn kill_one<S: System>(system: &mut S, leader: &str, run: &str) -> Result<(Duration, Vec<Acknowledged>)> {
-    // Connected before: what is measured is the cluster, not TCP.
+    // Connect first, to keep TCP set-up out of the measurement.
     let mut clients = Vec::new();
     for address in system.addresses().iter().filter(|address| *address != leader) {
         clients.push(system.client(Connection::open(address).await?));
     }
-    let (tell, mut told) = mpsc::unbounded_channel();
-    let writer = tokio::spawn(write_all_the_time(clients, run.to_owned(), tell));
-    let mut all: Vec<Told> = Vec::new();
+    let (sender, mut outcomes) = mpsc::unbounded_channel();
+    let writer = tokio::spawn(write_continuously(clients, run.to_owned(), sender));
+    let mut all: Vec<WriteOutcome> = Vec::new();
     let begun = Instant::now();
     while begun.elapsed() < BEFORE || !all.iter().any(|it| it.acknowledged.is_some()) {
-        all.push(told.recv().await.context("the client has ended")?);
+        all.push(outcomes.recv().await.context("the client has ended")?);
         if begun.elapsed() > BACK_WITHIN {
-            bail!("nothing is acknowledged before anything is killed");
+            bail!("no write was acknowledged before the kill");
         }
     }
     let killed_at = Instant::now();
     system.kill(leader)?;
-    let is_after = |it: &Told| it.began > killed_at && it.acknowledged.is_some();
+    let is_after = |it: &WriteOutcome| it.began > killed_at && it.acknowledged.is_some();
     let back = async {
         while all.iter().filter(|it| is_after(it)).count() < AFTER {
-            all.push(told.recv().await.context("the client has ended")?);
+            all.push(outcomes.recv().await.context("the client has ended")?);
         }
         anyhow::Ok(())
     };
     tokio::time::timeout(BACK_WITHIN, back).await.with_context(|| format!("no writes within {BACK_WITHIN:?}"))??;
     writer.abort();
-    // What was on its way when the leader died may be acknowledged late; what counts is the longest silence.
-    let mut at: Vec<Instant> = all.iter().filter(|it| it.acknowledged.is_some()).map(|it| it.told).collect();
+    // Writes in flight at the kill may still be acknowledged, so measure the longest gap.
+    let mut at: Vec<Instant> = all.iter().filter(|it| it.acknowledged.is_some()).map(|it| it.ended).collect();
     at.sort_unstable();
     let gap = at.windows(2).map(|pair| pair[1] - pair[0]).max().context("nothing was acknowledged")?;
     Ok((gap, all.into_iter().filter_map(|it| it.acknowledged).collect()))
 }
 
-/// Each write is the only one of its client, so that they may overtake each other. Ends when it's aborted.
-async fn write_all_the_time(clients: Vec<Client>, run: String, tell: mpsc::UnboundedSender<Told>) {
+/// Writes until aborted. Each write uses its own client number, so writes may complete in any order.
+async fn write_continuously(clients: Vec<Client>, run: String, sender: mpsc::UnboundedSender<WriteOutcome>) {
     let mut ticks = tokio::time::interval(WRITE_EVERY);
     for number in 0.. {
         ticks.tick().await;
         let mut client = clients[number % clients.len()].clone();
-        let (run, tell) = (run.clone(), tell.clone());
+        let (run, sender) = (run.clone(), sender.clone());
         tokio::spawn(async move {
             let began = Instant::now();
             let written = tokio::time::timeout(WRITE_WITHIN, client.write(&run, number, 0)).await;
             let revision = written.ok().and_then(Result::ok);
             let acknowledged = revision.map(|revision| Acknowledged { client: number, number: 0, revision });
-            // Nobody may listen any more.
-            let _ = tell.send(Told { began, told: Instant::now(), acknowledged });
+            // The receiver may be gone.
+            let _ = sender.send(WriteOutcome { began, ended: Instant::now(), acknowledged });
         });
     }
 }

@@ -1,5 +1,5 @@
-//! From the sample that proves one node to the start of the next one's first hook: real agents, with real hooks that say
-//! when they run.
+//! Measures hand-over latency: the time from one node's passing health check to the next node's first hook. It uses
+//! real agents whose hooks log timestamps.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,10 +19,10 @@ pub const GROUP: &str = "bench.default";
 const PACKAGE: &str = "acme/bench";
 const NODES: usize = 5;
 
-/// BOUND: for one rollout.
+/// BOUND: timeout of one rollout.
 const ENDS_WITHIN: Duration = Duration::from_secs(120);
 
-/// Measures it.
+/// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {
     let rollouts = if quick { 5 } else { 26 };
     let mut rollcall = Rollcall::start().await?;
@@ -42,7 +42,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let mut times = Vec::new();
     for (number, release) in releases.iter().enumerate() {
         roll(&rollcall, release).await?;
-        // The first one finds no service to hand over from.
+        // Skip the first rollout, which has no running service to replace.
         if number > 0 {
             let text = std::fs::read_to_string(&marks)?;
             times.extend(hand_overs(&parse(&text)?, release)?);
@@ -55,7 +55,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     Ok(Findings { rows: vec![row] })
 }
 
-/// An agent as a process, that runs the sample.
+/// The config of an agent that runs the sample service.
 pub fn agent(depot: &Depot, number: usize) -> AgentConfig {
     let service = ServiceConfig {
         group: GROUP.to_owned(),
@@ -66,7 +66,7 @@ pub fn agent(depot: &Depot, number: usize) -> AgentConfig {
     AgentConfig { name: format!("node-{number}"), service: vec![service], ..AgentConfig::default() }
 }
 
-/// A release whose process does nothing, and whose hooks write down when they ran.
+/// Adds a release whose service sleeps and whose hooks log timestamps.
 pub fn add_release(depot: &Depot, scratch: &Path, marks: &Path, number: usize) -> Result<String> {
     use std::os::unix::fs::PermissionsExt as _;
     let ident = format!("{PACKAGE}/1.0/202601010{number:05}");
@@ -106,10 +106,10 @@ pub async fn roll(rollcall: &Rollcall, release: &str) -> Result<()> {
         }
         bail!("the watch has ended before the rollout")
     };
-    tokio::time::timeout(ENDS_WITHIN, ended).await.context("the rollout doesn't end")?
+    tokio::time::timeout(ENDS_WITHIN, ended).await.context("the rollout timed out")?
 }
 
-/// A line of a hook.
+/// One line that a hook logged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Mark {
     at: Duration,
@@ -123,7 +123,7 @@ fn parse(text: &str) -> Result<Vec<Mark>> {
     let line = |line: &str| {
         let mut words = line.split(' ').map(str::to_owned);
         let mut next = || words.next().with_context(|| format!("a hook wrote {line:?}"));
-        // In some languages it has a comma.
+        // Some locales use a decimal comma.
         let at = next()?.replace(',', ".").parse().map(Duration::from_secs_f64)?;
         Ok(Mark { at, node: next()?, hook: next()?, release: next()?, to: next()? })
     };
@@ -132,7 +132,7 @@ fn parse(text: &str) -> Result<Vec<Mark>> {
     Ok(marks)
 }
 
-/// How long each node of the rollout to `release` waited after the one before it was proved.
+/// Returns, for the rollout to `release`, each node's delay after its predecessor's first health check.
 fn hand_overs(marks: &[Mark], release: &str) -> Result<Vec<Duration>> {
     let mut asked: Vec<&Mark> = Vec::new();
     for mark in marks.iter().filter(|mark| mark.hook == "ready-to-update" && mark.to == release) {
@@ -141,17 +141,17 @@ fn hand_overs(marks: &[Mark], release: &str) -> Result<Vec<Duration>> {
         }
     }
     if asked.len() != NODES {
-        bail!("{} nodes were asked whether they are ready for {release}", asked.len());
+        bail!("{} nodes ran ready-to-update for {release}", asked.len());
     }
     let proved = |node: &str| {
-        // Each rollout has a release of its own. Its `run` may say so later: both are scripts that start side by side.
+        // Match by release, which is unique to the rollout. `run` starts concurrently and may log after the check.
         let is_it = |mark: &&Mark| mark.node == node && mark.release == release && mark.hook == "health-check";
         Some(marks.iter().find(is_it)?.at)
     };
     asked
         .windows(2)
         .map(|pair| {
-            let proved = proved(&pair[0].node).with_context(|| format!("{} was never looked at", pair[0].node))?;
+            let proved = proved(&pair[0].node).with_context(|| format!("{} ran no health check", pair[0].node))?;
             pair[1].at.checked_sub(proved).with_context(|| format!("{} didn't wait", pair[1].node))
         })
         .collect()
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hand_over_lasts_from_the_proof_to_the_question() {
+    fn hand_over_runs_from_health_check_to_next_ready_hook() {
         let times = hand_overs(&marks(4.0), "2").unwrap();
         assert_eq!(times.len(), NODES - 1);
         assert!(
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_did_not_wait_is_seen() {
+    fn node_that_starts_early_is_an_error() {
         let error = hand_overs(&marks(3.8), "2").unwrap_err().to_string();
         assert!(error.contains("didn't wait"), "{error}");
     }

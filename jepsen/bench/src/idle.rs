@@ -1,4 +1,4 @@
-//! Nothing happens: what do peers and agents cost?
+//! Measures the CPU, memory and log growth of an idle cluster.
 
 use std::time::{Duration, Instant};
 
@@ -15,15 +15,15 @@ use crate::system::System;
 
 const NODES: usize = 3;
 
-/// It is quiet once nothing was written for so long.
+/// The cluster counts as idle after this long without a log entry.
 const QUIET: Duration = Duration::from_secs(3);
 
-/// BOUND: for that.
+/// BOUND: the wait for the cluster to become idle.
 const QUIET_WITHIN: Duration = Duration::from_secs(60);
 
-/// Measures it.
+/// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {
-    let lasts = Duration::from_secs(if quick { 5 } else { 30 });
+    let duration = Duration::from_secs(if quick { 5 } else { 30 });
     let mut rollcall = Rollcall::start().await?;
     let depot = Depot::create(rollcall.run.folder("depot")?)?;
     let marks = rollcall.run.path().join("marks");
@@ -38,13 +38,13 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     };
     rollcall.api.apply_group(spec).await?;
     roll(&rollcall, &release).await?;
-    rollcall.await_whole().await?;
+    rollcall.await_ready().await?;
     await_quiet(&rollcall).await?;
     let peers: Vec<u32> = rollcall.cluster.peers.iter().filter_map(|peer| peer.id()).collect();
     let agents: Vec<u32> = rollcall.cluster.agents.iter().filter_map(|agent| agent.id()).collect();
     let before = revision(&rollcall).await?;
     let (peer_cpu, agent_cpu, began) = (cpu(&peers)?, cpu(&agents)?, Instant::now());
-    tokio::time::sleep(lasts).await;
+    tokio::time::sleep(duration).await;
     let took = began.elapsed().as_secs_f64();
     let share = |before: &[Duration], after: &[Duration]| {
         before
@@ -59,7 +59,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         pids.iter().filter_map(|pid| procfs::resident_memory(*pid)).max().unwrap_or(0) as f64 / f64::from(1 << 20)
     };
     let rows = vec![
-        Row::new("P8.entries", format!("idle for {} s: entries of the log", lasts.as_secs()), grown as f64, "")
+        Row::new("P8.entries", format!("idle for {} s: entries of the log", duration.as_secs()), grown as f64, "")
             .at_most(0.0),
         Row::new("P8.cpu.peer", "idle: CPU of a peer", peer_share, "% of a core")
             .at_most(1.0)
@@ -75,7 +75,7 @@ async fn revision(rollcall: &Rollcall) -> Result<u64> {
     Ok(rollcall.api.cluster(false).await?.revision)
 }
 
-/// Waits until what was done before has left nothing to do.
+/// Waits until the log stops growing.
 async fn await_quiet(rollcall: &Rollcall) -> Result<()> {
     let deadline = Instant::now() + QUIET_WITHIN;
     let (mut latest, mut since) = (revision(rollcall).await?, Instant::now());

@@ -1,4 +1,4 @@
-//! On what machine, and what else it is doing.
+//! Describes the machine and its load.
 
 use std::fs;
 use std::path::Path;
@@ -6,24 +6,24 @@ use std::process::Command;
 
 use serde::Serialize;
 
-/// What the figures were measured on: without it they say nothing.
+/// The machine that the results were measured on.
 #[derive(Debug, Clone, Serialize)]
 pub struct Machine {
     pub cpu_model: String,
     pub cores: usize,
     pub memory_bytes: u64,
     pub kernel: String,
-    /// Of the folder that all data lies in.
+    /// The type of the file system that holds the data.
     pub file_system: String,
-    /// Over 1, 5 and 15 minutes, before and after.
+    /// Load averages over 1, 5 and 15 minutes.
     pub load_before: String,
     pub load_after: String,
     pub etcd: String,
 }
 
 impl Machine {
-    /// This one, before anything is measured.
-    pub fn look() -> Self {
+    /// Describes this machine before the benchmarks.
+    pub fn detect() -> Self {
         let memory_kib = field("/proc/meminfo", "MemTotal").and_then(|text| text.split(' ').next()?.parse().ok());
         Self {
             cpu_model: field("/proc/cpuinfo", "model name").unwrap_or_else(|| "unknown processor".to_owned()),
@@ -37,12 +37,12 @@ impl Machine {
         }
     }
 
-    /// After everything was measured.
-    pub fn look_again(&mut self) {
+    /// Records the load after the benchmarks.
+    pub fn record_final_load(&mut self) {
         self.load_after = load();
     }
 
-    /// In one line.
+    /// A one-line summary.
     pub fn line(&self) -> String {
         let Self { cpu_model, cores, memory_bytes, kernel, file_system, load_before, load_after, etcd } = self;
         let memory = memory_bytes >> 30;
@@ -64,7 +64,7 @@ fn field(file: &str, name: &str) -> Option<String> {
     Some(line.split_once(':')?.1.trim().to_owned())
 }
 
-/// Of the longest mount point that the folder lies below.
+/// The file system type of the innermost mount that contains `folder`.
 fn file_system(folder: &Path) -> Option<String> {
     let mounts = fs::read_to_string("/proc/self/mounts").ok()?;
     let mounted = |line: &str| {
@@ -72,7 +72,7 @@ fn file_system(folder: &Path) -> Option<String> {
         let (point, kind) = (words.next()?.to_owned(), words.next()?.to_owned());
         folder.starts_with(&point).then_some((point.len(), kind))
     };
-    // Of two at the same place the later one is seen.
+    // If two mounts share a mount point, the later one is visible.
     mounts.lines().filter_map(mounted).max_by_key(|(length, _)| *length).map(|(_, kind)| kind)
 }
 
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn this_machine_is_described() {
-        let machine = Machine::look();
+        let machine = Machine::detect();
         assert!(machine.cores > 0 && machine.memory_bytes > 1 << 20, "{machine:?}");
         assert!(!machine.kernel.is_empty() && !machine.file_system.starts_with("unknown"), "{machine:?}");
     }

@@ -1,10 +1,9 @@
-//! Measures what is promised in numbers, on real processes, beside etcd in the same run, and holds it against its goal.
+//! Benchmarks real Rollcall processes against their performance goals, and against etcd in the same run.
 //!
-//! A number says nothing without the machine and what else it was doing: both are printed with it, and what is compared
-//! was measured in turn on the same disk in the same run. Exit codes: 0 every goal was met, 1 one was missed, 3 something
-//! couldn't be measured.
+//! The report includes the machine and its load. Compared systems are measured alternately on the same disk. Exit
+//! codes: 0 if every goal was met, 1 if one was missed, 3 if a benchmark failed.
 //!
-//! Deliberately absent: any trust in an acknowledgement. Every write that was acknowledged is read back.
+//! Every acknowledged write is read back and verified.
 
 mod against;
 mod args;
@@ -43,7 +42,7 @@ use report::Findings;
 #[tokio::main]
 async fn main() -> ExitCode {
     let (args, began) = (Args::parse(), Instant::now());
-    let mut machine = Machine::look();
+    let mut machine = Machine::detect();
     println!("{}", machine.line());
     if !args.against.is_empty() {
         return tokio::select! {
@@ -57,7 +56,7 @@ async fn main() -> ExitCode {
         eprintln!("{:5.0} s  {name}", began.elapsed().as_secs_f64());
         let measured = tokio::select! {
             measured = measure(part, args.quick) => measured,
-            // Dropping what is under way ends its processes.
+            // Dropping the running benchmark stops its processes.
             () = interrupted() => return ExitCode::from(3),
         };
         match measured {
@@ -69,7 +68,7 @@ async fn main() -> ExitCode {
         }
     }
     eprintln!("{:5.0} s  done", began.elapsed().as_secs_f64());
-    machine.look_again();
+    machine.record_final_load();
     println!("{}\n\n{}", report::table(&found.rows), machine.line());
     if let Err(error) = report::write(&args.out, &machine, args.quick, &found, &failed) {
         eprintln!("the report can't be written: {error:#}");
@@ -79,7 +78,7 @@ async fn main() -> ExitCode {
     for failure in &failed {
         println!("not measured: {failure}");
     }
-    match (failed.is_empty(), found.are_kept()) {
+    match (failed.is_empty(), found.meets_goals()) {
         (false, _) => ExitCode::from(3),
         (true, false) => ExitCode::from(1),
         (true, true) => ExitCode::SUCCESS,

@@ -1,4 +1,4 @@
-//! Linearizable reads, asked of all peers, beside etcd's.
+//! Measures linearizable reads across all peers, compared with etcd.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use anyhow::Result;
 use rollcall_proto::v1;
 
 use crate::client::GROUP;
-use crate::drive::{Spell, read_for};
+use crate::drive::{Measurement, read_for};
 use crate::etcd::Etcd;
 use crate::report::Findings;
 use crate::rollcall::Rollcall;
@@ -14,22 +14,22 @@ use crate::row::Row;
 use crate::system::System;
 use crate::times::median;
 
-/// Measures them in turn.
+/// Measures both systems alternately.
 pub async fn measure(quick: bool) -> Result<Findings> {
-    let (rounds, lasts) = if quick { (1, Duration::from_secs(2)) } else { (3, Duration::from_secs(3)) };
+    let (rounds, duration) = if quick { (1, Duration::from_secs(2)) } else { (3, Duration::from_secs(3)) };
     let (rollcall, etcd) = (Rollcall::start().await?, Etcd::start().await?);
     declare_group(&rollcall).await?;
-    // etcd's value has the bytes of Rollcall's answer.
+    // Give etcd a value with the same bytes as Rollcall's response.
     let answer = rollcall.clients(1).await?[0].read().await?;
     etcd.store_group(answer).await?;
     let mut found = Findings::default();
     for clients in [64, 256] {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..rounds {
-            ours.push(read_for(rollcall.clients(clients).await?, lasts).await?);
-            theirs.push(read_for(etcd.clients(clients).await?, lasts).await?);
+            ours.push(read_for(rollcall.clients(clients).await?, duration).await?);
+            theirs.push(read_for(etcd.clients(clients).await?, duration).await?);
         }
-        let rate = |spells: &[Spell]| median(spells.iter().map(Spell::rate).collect());
+        let rate = |measurements: &[Measurement]| median(measurements.iter().map(Measurement::rate).collect());
         let row = Row::new(
             format!("P2.reads.{clients}"),
             format!("linearizable reads, {clients} clients"),
@@ -41,7 +41,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     Ok(found)
 }
 
-/// The group that is read.
+/// Creates the group that the clients read.
 pub async fn declare_group(rollcall: &Rollcall) -> Result<()> {
     let policy = v1::Policy {
         max_unavailable: Some("1".to_owned()),

@@ -1,4 +1,4 @@
-//! What was found, on the terminal and as files.
+//! Formats the results for the terminal and for report files.
 
 use std::fs;
 use std::path::Path;
@@ -10,36 +10,36 @@ use serde::Serialize;
 use crate::machine::Machine;
 use crate::row::{Row, number};
 
-/// What a part found.
+/// The results of one or more benchmarks.
 #[derive(Debug, Default)]
 pub struct Findings {
     pub rows: Vec<Row>,
 }
 
 impl Findings {
-    /// And what another part found.
+    /// Appends the results of another benchmark.
     pub fn add(&mut self, other: Self) {
         self.rows.extend(other.rows);
     }
 
-    /// Whether every promise was kept.
-    pub fn are_kept(&self) -> bool {
-        self.rows.iter().all(Row::is_kept)
+    /// Whether every goal was met.
+    pub fn meets_goals(&self) -> bool {
+        self.rows.iter().all(Row::meets_goal)
     }
 }
 
-/// The file, as other programs read it.
+/// The format of `report.json`, which other programs read.
 #[derive(Debug, Serialize)]
 struct Report<'a> {
     machine: &'a Machine,
-    /// Less of each was measured.
+    /// Whether `--quick` was set.
     quick: bool,
     rows: &'a [Row],
-    /// Parts of which there are no rows, and why.
+    /// The benchmarks that failed, with their errors.
     failed: &'a [String],
 }
 
-/// Leaves `report.json` and the same table as Markdown in `folder`.
+/// Writes `report.json` and `report.md` to `folder`.
 pub fn write(folder: &Path, machine: &Machine, quick: bool, found: &Findings, failed: &[String]) -> Result<()> {
     fs::create_dir_all(folder).with_context(|| format!("can't make {}", folder.display()))?;
     let report = Report { machine, quick, rows: &found.rows, failed };
@@ -48,7 +48,7 @@ pub fn write(folder: &Path, machine: &Machine, quick: bool, found: &Findings, fa
     Ok(())
 }
 
-/// What stands in the columns of a row.
+/// Formats the cells of a row.
 fn cells(row: &Row) -> [String; 8] {
     let what = if row.note.is_empty() { row.what.clone() } else { format!("{} ({})", row.what, row.note) };
     let mark = match row.met {
@@ -68,7 +68,7 @@ fn cells(row: &Row) -> [String; 8] {
     ]
 }
 
-/// For a page.
+/// Formats the rows as a Markdown table.
 fn markdown(rows: &[Row]) -> String {
     let mut text = format!("| {} |\n| --- | --- | ---: | --- | ---: | ---: | ---: | --- |\n", HEADER.join(" | "));
     for row in rows {
@@ -79,7 +79,7 @@ fn markdown(rows: &[Row]) -> String {
 
 const HEADER: [&str; 8] = ["", "measured", "value", "", "beside", "ratio", "goal", ""];
 
-/// For people.
+/// Formats the rows for a terminal.
 pub fn table(rows: &[Row]) -> String {
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY).set_content_arrangement(ContentArrangement::Dynamic);
@@ -101,11 +101,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_report_has_a_row_for_each_figure_and_says_what_is_missing() {
+    fn report_lists_rows_and_failures() {
         let folder = tempfile::tempdir().unwrap();
         let row = Row::new("P1.unary.64", "writes", 30.0, "/s").beside(10.0).at_least_times(2.0);
         let found = Findings { rows: vec![row] };
-        write(folder.path(), &Machine::look(), true, &found, &["P2: no".to_owned()]).unwrap();
+        write(folder.path(), &Machine::detect(), true, &found, &["P2: no".to_owned()]).unwrap();
         let text = fs::read_to_string(folder.path().join("report.json")).unwrap();
         let read: serde_json::Value = serde_json::from_str(&text).unwrap();
         let row = &read["rows"][0];
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missed_goal_is_seen_in_the_table() {
+    fn table_marks_a_missed_goal() {
         let text = table(&[Row::new("P2", "reads", 1.0, "/s").beside(1.0).at_least_times(3.0)]);
         assert!(text.contains("MISSED") && text.contains("≥ 3 ×"), "{text}");
     }

@@ -1,4 +1,4 @@
-//! Three peers of Rollcall as processes, with their default settings, and what is asked of them.
+//! A cluster of three Rollcall peer processes with default settings.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -19,22 +19,22 @@ use crate::connection::Connection;
 use crate::drive::Acknowledged;
 use crate::system::{MEMBERS, System, put_first};
 
-/// BOUND: for the cluster to be whole again.
-const WHOLE_WITHIN: Duration = Duration::from_secs(60);
+/// BOUND: the wait for the cluster to become ready.
+const READY_WITHIN: Duration = Duration::from_secs(60);
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// BOUND: events of one answer.
+/// BOUND: events per response.
 const PAGE: u32 = 1_000;
 
-/// What the server may send: all events of one revision at once.
+/// The response size limit. All events of one revision arrive in one response.
 const EVENTS_BYTES: usize = 64 << 20;
 
-/// The peers. Dropping it ends them, and removes their folder.
+/// A running cluster. Dropping it stops its processes and removes their folder.
 pub struct Rollcall {
     pub cluster: Cluster,
     pub api: Api,
-    /// Agents that are processes, too.
+    /// The number of real agent processes.
     agent_count: usize,
     addresses: Vec<String>,
     pub run: RunDir,
@@ -43,11 +43,11 @@ pub struct Rollcall {
 impl Rollcall {
     /// Starts three peers of a new cluster, and waits until they have a leader.
     pub async fn start() -> Result<Self> {
-        Self::start_of(Binaries::find()?).await
+        Self::start_with(Binaries::find()?).await
     }
 
-    /// The same of another build.
-    pub async fn start_of(binaries: Binaries) -> Result<Self> {
+    /// Like [`Self::start`], with the given binaries.
+    pub async fn start_with(binaries: Binaries) -> Result<Self> {
         let run = RunDir::create("rollcall-bench-")?;
         let mut cluster = Cluster::create(&run, binaries, MEMBERS)?;
         cluster.start_peers().await?;
@@ -55,11 +55,11 @@ impl Rollcall {
         let api = Api::new(&addresses)?;
         api.init_cluster(&addresses[1..]).await?;
         let mut rollcall = Self { cluster, api, agent_count: 0, addresses, run };
-        rollcall.await_whole().await?;
+        rollcall.await_ready().await?;
         Ok(rollcall)
     }
 
-    /// Starts agents as processes, and waits until they are there.
+    /// Starts agent processes and waits for their sessions.
     pub async fn add_agents(&mut self, agents: impl IntoIterator<Item = AgentConfig>) -> Result<()> {
         for config in agents {
             let config = AgentConfig { endpoints: self.addresses.clone(), ..config };
@@ -67,13 +67,13 @@ impl Rollcall {
             self.agent_count += 1;
         }
         self.cluster.start_agents()?;
-        self.await_whole().await?;
+        self.await_ready().await?;
         Ok(())
     }
 
-    async fn look_whole(&self) -> Result<String> {
+    async fn check_ready(&self) -> Result<String> {
         let status = self.api.cluster(false).await?;
-        let leader = status.peers.iter().find(|peer| peer.leader).context("nobody leads")?;
+        let leader = status.peers.iter().find(|peer| peer.leader).context("there is no leader")?;
         let has_all =
             |peer: &v1::Peer| peer.voter && peer.reachable && peer.matched_revision == leader.matched_revision;
         if status.peers.len() != MEMBERS || !status.peers.iter().all(has_all) {
@@ -84,13 +84,13 @@ impl Rollcall {
             let nodes = NodeServiceClient::new(connect(&leader.address).await?).list(request).await?.into_inner().nodes;
             let present = nodes.iter().filter(|node| node.presence == "present").count();
             if present != self.agent_count {
-                bail!("{present} nodes are there");
+                bail!("only {present} nodes are present");
             }
         }
         Ok(leader.address.clone())
     }
 
-    /// Events after a revision, as the first peer has them, and up to which one.
+    /// Reads the events after `revision` from the first peer. Also returns the last revision read.
     pub async fn events_since(&self, revision: u64) -> Result<(Vec<v1::Event>, u64)> {
         let channel = connect(&self.addresses[0]).await?;
         let mut client = EventServiceClient::new(channel).max_decoding_message_size(EVENTS_BYTES);
@@ -124,17 +124,19 @@ impl System for Rollcall {
         Client::Rollcall(RollcallClient::new(connection).into())
     }
 
-    async fn await_whole(&mut self) -> Result<String> {
-        let deadline = Instant::now() + WHOLE_WITHIN;
+    async fn await_ready(&mut self) -> Result<String> {
+        let deadline = Instant::now() + READY_WITHIN;
         loop {
             self.cluster.ensure_alive()?;
-            match self.look_whole().await {
+            match self.check_ready().await {
                 Ok(leader) => {
                     put_first(&mut self.addresses, &leader);
                     return Ok(leader);
                 }
-                Err(error) if Instant::now() > deadline => return Err(error.context("the cluster isn't whole")),
-                Err(_) => tokio::time::sleep(LOOK_EVERY).await,
+                Err(error) if Instant::now() > deadline => {
+                    return Err(error.context("the cluster did not become ready"));
+                }
+                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     }
@@ -147,12 +149,11 @@ impl System for Rollcall {
         self.cluster.peer_at(address)?.start()
     }
 
-    /// From the audit trail of the first peer, once it has all that was acknowledged: each write is an entry of its own, with
-    /// a reason of its own.
+    /// Waits for the first peer to catch up, then finds each write in its audit trail by revision and unique reason.
     async fn read_back(&self, run: &str, acknowledged: &[Acknowledged]) -> Result<()> {
         let revisions = || acknowledged.iter().map(|write| write.revision);
         let (Some(first), Some(last)) = (revisions().min(), revisions().max()) else { return Ok(()) };
-        let deadline = Instant::now() + WHOLE_WITHIN;
+        let deadline = Instant::now() + READY_WITHIN;
         let mut since = first - 1;
         let mut reasons = HashMap::new();
         while since < last {
@@ -170,14 +171,14 @@ impl System for Rollcall {
                 Some(_) => {
                     bail!("write {run}/{client}/{number} was acknowledged at {revision}, which is another write")
                 }
-                None => bail!("write {run}/{client}/{number} was acknowledged at {revision}, where nothing is"),
+                None => bail!("write {run}/{client}/{number} was acknowledged at {revision}, which has no event"),
             }
         }
         Ok(())
     }
 }
 
-/// For questions whose cost doesn't count.
+/// Opens an ordinary tonic channel, for requests that are not measured.
 async fn connect(address: &str) -> Result<Channel> {
     Ok(Endpoint::from_shared(format!("http://{address}"))?.connect().await?)
 }

@@ -1,4 +1,4 @@
-//! A rollout over many nodes whose hooks end at once.
+//! Measures the step throughput of a rollout over many simulated nodes.
 
 use std::time::{Duration, Instant};
 
@@ -13,10 +13,10 @@ use crate::system::System;
 
 const GROUP: &str = "bench.rollout";
 
-/// BOUND: for a rollout; what takes longer is no result.
+/// BOUND: timeout of the rollout.
 const ENDS_WITHIN: Duration = Duration::from_secs(300);
 
-/// Measures it.
+/// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {
     let nodes = if quick { 1_000 } else { 10_000 };
     let steps_per_second = roll(nodes).await.with_context(|| format!("a rollout over {nodes} nodes"))?;
@@ -24,7 +24,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     Ok(Findings { rows: vec![row.at_least(1_000.0)] })
 }
 
-/// Steps per second.
+/// Runs one rollout and returns its steps per second.
 async fn roll(nodes: usize) -> Result<f64> {
     let rollcall = Rollcall::start().await?;
     let policy = v1::Policy {
@@ -50,7 +50,7 @@ async fn roll(nodes: usize) -> Result<f64> {
     Ok(nodes as f64 / took.as_secs_f64())
 }
 
-/// The log says so itself, with or after the last step's end.
+/// Waits for the `rollout_ended` event, at or after the last step's revision, and checks that it reports success.
 async fn await_success(rollcall: &Rollcall, last_step: u64) -> Result<()> {
     let deadline = Instant::now() + ENDS_WITHIN;
     let mut since = last_step - 1;

@@ -1,32 +1,32 @@
-//! One figure, what it is held against, and whether it is good enough.
+//! One result, with its baseline and goal.
 
 use serde::Serialize;
 
-/// One figure.
+/// One measured result.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Row {
-    /// `P1.unary.64`
+    /// A stable id, such as `P1.unary.64`.
     pub id: String,
-    /// For people.
+    /// A readable description.
     pub what: String,
-    /// In `unit`.
+    /// The measured value, in `unit`.
     pub value: f64,
-    /// Of `value` and `beside`.
+    /// The unit of `value` and `beside`.
     pub unit: &'static str,
-    /// The same of what it is compared with, from the same run.
+    /// The baseline from the same run.
     pub beside: Option<f64>,
-    /// `value` by `beside`.
+    /// `value` divided by `beside`.
     pub ratio: Option<f64>,
-    /// What was promised; empty: nothing.
+    /// The goal. Empty if there is none.
     pub goal: String,
-    /// Whether it was kept.
+    /// Whether the goal was met.
     pub met: Option<bool>,
-    /// What has to be known to read it.
+    /// Context for reading the result.
     pub note: String,
 }
 
 impl Row {
-    /// Something that is only told, until it gets a goal.
+    /// Creates a row without a baseline or goal.
     pub fn new(id: impl Into<String>, what: impl Into<String>, value: f64, unit: &'static str) -> Self {
         Self {
             id: id.into(),
@@ -41,54 +41,54 @@ impl Row {
         }
     }
 
-    /// Compared with something of the same run.
+    /// Sets the baseline.
     pub fn beside(mut self, other: f64) -> Self {
         self.beside = Some(other);
         self.ratio = (other > 0.0).then(|| self.value / other);
         self
     }
 
-    /// Promised to be at most that.
+    /// Sets an upper limit for the value.
     pub fn at_most(mut self, goal: f64) -> Self {
         self.goal = format!("≤ {} {}", number(goal), self.unit);
         self.met = Some(self.value <= goal);
         self
     }
 
-    /// Promised to be at least that.
+    /// Sets a lower limit for the value.
     pub fn at_least(mut self, goal: f64) -> Self {
         self.goal = format!("≥ {} {}", number(goal), self.unit);
         self.met = Some(self.value >= goal);
         self
     }
 
-    /// Promised to be at most so many times what it is compared with. Without a comparison it isn't kept.
+    /// Sets an upper limit for the ratio. Without a baseline the goal is missed.
     pub fn at_most_times(mut self, goal: f64) -> Self {
         self.goal = format!("≤ {} ×", number(goal));
         self.met = Some(self.ratio.is_some_and(|ratio| ratio <= goal));
         self
     }
 
-    /// Promised to be at least so many times what it is compared with. Without a comparison it isn't kept.
+    /// Sets a lower limit for the ratio. Without a baseline the goal is missed.
     pub fn at_least_times(mut self, goal: f64) -> Self {
         self.goal = format!("≥ {} ×", number(goal));
         self.met = Some(self.ratio.is_some_and(|ratio| ratio >= goal));
         self
     }
 
-    /// What has to be known to read it.
+    /// Sets the note.
     pub fn note(mut self, note: impl Into<String>) -> Self {
         self.note = note.into();
         self
     }
 
-    /// Whether it kept its promise; what promises nothing does.
-    pub fn is_kept(&self) -> bool {
+    /// Whether the goal was met. True if there is no goal.
+    pub fn meets_goal(&self) -> bool {
         self.met.unwrap_or(true)
     }
 }
 
-/// With as many digits as say something.
+/// Formats a number with up to two decimals, and fewer for larger values.
 pub fn number(value: f64) -> String {
     match value.abs() {
         size if size >= 100.0 => format!("{value:.0}"),
@@ -110,24 +110,24 @@ mod tests {
     }
 
     #[test]
-    fn a_goal_is_kept_or_missed() {
+    fn goal_is_met_or_missed() {
         assert_eq!(row(2.0).at_most(2.0).met, Some(true));
         assert_eq!(row(2.1).at_most(2.0).met, Some(false));
         assert_eq!(row(1.9).at_least(2.0).met, Some(false));
         assert_eq!(row(30.0).beside(10.0).at_least_times(3.0).met, Some(true));
         assert_eq!(row(29.0).beside(10.0).at_least_times(3.0).met, Some(false));
         assert_eq!(row(6.0).beside(10.0).at_most_times(0.5).met, Some(false));
-        assert!(row(6.0).beside(10.0).is_kept(), "nothing was promised");
+        assert!(row(6.0).beside(10.0).meets_goal(), "the row has no goal");
     }
 
     #[test]
-    fn a_ratio_to_nothing_keeps_no_promise() {
+    fn ratio_goal_without_a_baseline_is_missed() {
         assert_eq!(row(1.0).beside(0.0).at_least_times(1.0).met, Some(false));
         assert_eq!(row(1.0).at_most_times(1.0).met, Some(false));
     }
 
     #[test]
-    fn numbers_have_as_many_digits_as_say_something() {
+    fn larger_numbers_have_fewer_decimals() {
         assert_eq!([1234.5, 50.0, 12.34, 0.5, 0.0].map(number), ["1234", "50", "12.3", "0.5", "0"]);
     }
 }

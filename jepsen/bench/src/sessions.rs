@@ -1,4 +1,4 @@
-//! Thousands of agents: what they cost the peers, and how soon all are served again after the leader was killed.
+//! Measures the peers' cost for thousands of sessions, and how soon all are served again after the leader is killed.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use rand::Rng;
 use rollcall_harness::procfs;
 use rollcall_proto::v1;
 
-use crate::fleet::{Fleet, Order, PACKAGE};
+use crate::fleet::{Fleet, Instruction, PACKAGE};
 use crate::report::Findings;
 use crate::rollcall::Rollcall;
 use crate::row::Row;
@@ -16,31 +16,31 @@ use crate::times::ms;
 
 const GROUP: &str = "bench.sessions";
 
-/// One change of health per second for so many nodes.
+/// Each second, one in this many nodes changes its health.
 const NODES_PER_CHANGE: usize = 100;
 
-/// Measures it.
+/// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {
-    // The peers take a breath after so many hellos before anything is measured.
-    let (count, breath, lasts) = if quick { (2_000, 2, 6) } else { (10_000, 5, 20) };
-    let [breath, lasts] = [breath, lasts].map(Duration::from_secs);
+    // The warm-up lets the peers recover from opening the sessions.
+    let (count, warm_up, duration) = if quick { (2_000, 2, 6) } else { (10_000, 5, 20) };
+    let [warm_up, duration] = [warm_up, duration].map(Duration::from_secs);
     let mut rollcall = Rollcall::start().await?;
     let spec = v1::GroupSpec { name: GROUP.to_owned(), package: Some(PACKAGE.to_owned()), ..Default::default() };
     rollcall.api.apply_group(spec).await?;
     let empty = memory(&rollcall)?;
     let fleet = Fleet::start(count, GROUP, rollcall.addresses()).await?;
-    change_health(&fleet, breath).await;
+    change_health(&fleet, warm_up).await;
     let (cpu_before, answered_before, began) = (cpu(&rollcall)?, fleet.answered(), Instant::now());
-    change_health(&fleet, lasts).await;
+    change_health(&fleet, duration).await;
     let took = began.elapsed().as_secs_f64();
     let cores = (cpu(&rollcall)? - cpu_before).as_secs_f64() / took;
     let changes = (fleet.answered() - answered_before) as f64 / took;
     let per_session = memory(&rollcall)?.saturating_sub(empty) as f64 / count as f64 / 1_024.0;
-    let leader = rollcall.await_whole().await?;
+    let leader = rollcall.await_ready().await?;
     rollcall.kill(&leader)?;
     let served = fleet.report_all("after the kill").await?;
     rollcall.start_member(&leader)?;
-    rollcall.await_whole().await?;
+    rollcall.await_ready().await?;
     fleet.ensure_nothing_refused()?;
     let departed = rollcall.count_departed(0).await?;
     let rows = vec![
@@ -60,17 +60,17 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     Ok(Findings { rows })
 }
 
-/// Here a node falls ill, and there another, or the same one, is well again.
-async fn change_health(fleet: &Fleet, lasts: Duration) {
-    let until = Instant::now() + lasts;
+/// Toggles the health of random nodes at a fixed rate.
+async fn change_health(fleet: &Fleet, duration: Duration) {
+    let until = Instant::now() + duration;
     let per_second = (fleet.count() / NODES_PER_CHANGE).max(1);
     let mut ticks = tokio::time::interval(Duration::from_secs(1) / u32::try_from(per_second).unwrap_or(u32::MAX));
-    let mut is_ill = vec![false; fleet.count()];
+    let mut is_critical = vec![false; fleet.count()];
     while Instant::now() < until {
         ticks.tick().await;
         let number = rand::rng().random_range(0..fleet.count());
-        is_ill[number] = !is_ill[number];
-        let order = Order::Report { detail: String::new(), is_healthy: !is_ill[number], told: None };
+        is_critical[number] = !is_critical[number];
+        let order = Instruction::Report { detail: String::new(), is_healthy: !is_critical[number], answered_at: None };
         fleet.order(number, order);
     }
 }

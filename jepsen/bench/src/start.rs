@@ -1,4 +1,4 @@
-//! A peer with many applied entries behind it: how long until it has its state?
+//! Measures how long a peer that has applied many entries takes to restore its state.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -16,12 +16,12 @@ use crate::report::Findings;
 use crate::row::Row;
 use crate::times::Times;
 
-/// BOUND: for one start.
+/// BOUND: timeout of one start.
 const STARTS_WITHIN: Duration = Duration::from_secs(120);
 
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Measures it.
+/// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {
     let (entries, starts) = if quick { (100_000, 5) } else { (1_000_000, 10) };
     let run = RunDir::create("rollcall-bench-")?;
@@ -46,25 +46,25 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     Ok(Findings { rows: vec![row] })
 }
 
-/// Has the coordinator's own storage apply the entries: the API would need an hour. The last revision.
+/// Writes the entries directly through the storage layer, which is far faster than the API. Returns the last revision.
 fn fill(binaries: &Binaries, data: &Path, address: &str, entries: u64) -> Result<u64> {
     let arguments = [data.into(), address.into(), OsString::from(entries.to_string())];
-    let told = helper::run(binaries, "rollcall-fill", arguments)?;
-    told["revision"].as_u64().context("rollcall-fill tells no revision")
+    let output = helper::run(binaries, "rollcall-fill", arguments)?;
+    output["revision"].as_u64().context("rollcall-fill printed no revision")
 }
 
 async fn until(
     began: Instant,
     api: &Api,
-    is_so: impl Fn(&rollcall_proto::v1::ClusterStatusResponse) -> bool,
+    condition: impl Fn(&rollcall_proto::v1::ClusterStatusResponse) -> bool,
 ) -> Result<()> {
     loop {
-        if api.cluster_now().await.is_some_and(|status| is_so(&status)) {
+        if api.cluster_now().await.is_some_and(|status| condition(&status)) {
             return Ok(());
         }
         if began.elapsed() > STARTS_WITHIN {
-            bail!("the peer isn't there within {STARTS_WITHIN:?}");
+            bail!("the peer did not start within {STARTS_WITHIN:?}");
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

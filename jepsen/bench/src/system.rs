@@ -1,4 +1,4 @@
-//! What is measured: Rollcall, and etcd beside it, behind one face.
+//! The common interface to Rollcall and etcd.
 
 use anyhow::Result;
 
@@ -6,36 +6,36 @@ use crate::client::Client;
 use crate::connection::Connection;
 use crate::drive::Acknowledged;
 
-/// Peers of each.
+/// The number of peers in each cluster.
 pub const MEMBERS: usize = 3;
 
 /// A cluster of three peers on this machine's disk.
 pub trait System {
-    /// For people.
+    /// The display name.
     const NAME: &'static str;
 
-    /// Where the peers answer, the leader first: a single client asks the leader of either system.
+    /// The peers' addresses, leader first, so that a single client talks to the leader in both systems.
     fn addresses(&self) -> &[String];
 
-    /// A client on a connection.
+    /// Creates a client that uses `connection`.
     fn client(&self, connection: Connection) -> Client;
 
-    /// Waits until all peers run, know the same leader and have caught up; the leader's address.
-    async fn await_whole(&mut self) -> Result<String>;
+    /// Waits until all peers run, agree on a leader and have caught up. Returns the leader's address.
+    async fn await_ready(&mut self) -> Result<String>;
 
-    /// SIGKILL.
+    /// Kills a peer with SIGKILL.
     fn kill(&mut self, address: &str) -> Result<()>;
 
     /// Starts a peer that was killed.
     fn start_member(&mut self, address: &str) -> Result<()>;
 
-    /// Whether everything that was acknowledged is there, as it was written.
+    /// Checks that every acknowledged write is stored unchanged.
     ///
     /// # Errors
-    /// Names what is lost.
+    /// Names the first missing or changed write.
     async fn read_back(&self, run: &str, acknowledged: &[Acknowledged]) -> Result<()>;
 
-    /// So many clients, each with its own connection, spread over the peers.
+    /// Creates `count` clients, each with its own connection, spread over the peers.
     async fn clients(&self, count: usize) -> Result<Vec<Client>> {
         let mut clients = Vec::with_capacity(count);
         for address in self.addresses().iter().cycle().take(count) {

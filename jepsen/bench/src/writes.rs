@@ -1,10 +1,10 @@
-//! Writes through the public API, one by one, beside etcd's puts.
+//! Measures single writes through the public API, compared with etcd's puts.
 
 use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::drive::{Spell, write_at_rate, write_for};
+use crate::drive::{Measurement, write_at_rate, write_for};
 use crate::etcd::Etcd;
 use crate::report::Findings;
 use crate::rollcall::Rollcall;
@@ -12,27 +12,27 @@ use crate::row::Row;
 use crate::system::System;
 use crate::times::median;
 
-/// How many clients write at once, each as soon as its last write was answered, and how many times etcd's writes are promised.
+/// Closed-loop runs: the number of clients, and the goal as a multiple of etcd's throughput.
 const CLOSED_LOOPS: [(usize, f64); 4] = [(1, 1.0), (16, 1.5), (64, 1.5), (256, 1.5)];
 
-/// Writes a second that arrive at times of their own, whether or not earlier ones were answered.
+/// Open-loop runs: writes per second.
 const ARRIVALS: [f64; 2] = [100.0, 1_000.0];
 
-/// How many connections those arrive on.
+/// The number of connections in open-loop runs.
 const CONNECTIONS: usize = 48;
 
-/// Measures them in turn.
+/// Measures both systems alternately.
 pub async fn measure(quick: bool) -> Result<Findings> {
-    // Many short rounds: the machine's speed changes, and both systems are to see the same.
-    let (rounds, lasts) = if quick { (1, Duration::from_secs(2)) } else { (8, Duration::from_millis(1_500)) };
+    // Many short rounds expose both systems to the same changes in machine speed.
+    let (rounds, duration) = if quick { (1, Duration::from_secs(2)) } else { (8, Duration::from_millis(1_500)) };
     let (rollcall, etcd) = (Rollcall::start().await?, Etcd::start().await?);
     let mut found = Findings::default();
     for (clients, goal) in CLOSED_LOOPS {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for round in 0..rounds {
             let run = format!("w{clients}-{round}");
-            ours.push(write_in_closed_loops(&rollcall, &run, clients, lasts).await?.rate());
-            theirs.push(write_in_closed_loops(&etcd, &run, clients, lasts).await?.rate());
+            ours.push(write_in_closed_loops(&rollcall, &run, clients, duration).await?.rate());
+            theirs.push(write_in_closed_loops(&etcd, &run, clients, duration).await?.rate());
         }
         let what = format!("writes, {clients} client{}", if clients == 1 { "" } else { "s" });
         let row = Row::new(format!("P1.unary.{clients}"), what, median(ours), "/s");
@@ -42,8 +42,8 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for round in 0..rounds {
             let run = format!("a{rate}-{round}");
-            ours.push(write_at_fixed_rate(&rollcall, &run, rate, lasts).await?.times.percentile_ms(50.0));
-            theirs.push(write_at_fixed_rate(&etcd, &run, rate, lasts).await?.times.percentile_ms(50.0));
+            ours.push(write_at_fixed_rate(&rollcall, &run, rate, duration).await?.times.percentile_ms(50.0));
+            theirs.push(write_at_fixed_rate(&etcd, &run, rate, duration).await?.times.percentile_ms(50.0));
         }
         let row =
             Row::new(format!("P1.rate.{rate}"), format!("latency of {rate} writes a second, p50"), median(ours), "ms");
@@ -52,14 +52,24 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     Ok(found)
 }
 
-async fn write_in_closed_loops(system: &impl System, run: &str, clients: usize, lasts: Duration) -> Result<Spell> {
-    let spell = write_for(system.clients(clients).await?, run, lasts).await?;
-    system.read_back(run, &spell.acknowledged).await?;
-    Ok(spell)
+async fn write_in_closed_loops(
+    system: &impl System,
+    run: &str,
+    clients: usize,
+    duration: Duration,
+) -> Result<Measurement> {
+    let measurement = write_for(system.clients(clients).await?, run, duration).await?;
+    system.read_back(run, &measurement.acknowledged).await?;
+    Ok(measurement)
 }
 
-async fn write_at_fixed_rate(system: &impl System, run: &str, a_second: f64, lasts: Duration) -> Result<Spell> {
-    let spell = write_at_rate(system.clients(CONNECTIONS).await?, run, a_second, lasts).await?;
-    system.read_back(run, &spell.acknowledged).await?;
-    Ok(spell)
+async fn write_at_fixed_rate(
+    system: &impl System,
+    run: &str,
+    per_second: f64,
+    duration: Duration,
+) -> Result<Measurement> {
+    let measurement = write_at_rate(system.clients(CONNECTIONS).await?, run, per_second, duration).await?;
+    system.read_back(run, &measurement.acknowledged).await?;
+    Ok(measurement)
 }

@@ -1,4 +1,4 @@
-//! As much of etcd's gRPC API as is asked here. The numbers of the fields are its public interface.
+//! The subset of etcd's gRPC API that the benchmarks use. The field numbers are part of etcd's public interface.
 
 use anyhow::{Context, Result};
 use prost::Message;
@@ -71,13 +71,13 @@ pub struct EtcdClient {
     grpc: tonic::client::Grpc<Connection>,
 }
 
-/// What a write is stored under.
+/// The key for a write.
 pub fn key(run: &str, client: usize, number: u64) -> String {
     format!("{run}/{client:05}/{number:08}")
 }
 
 impl EtcdClient {
-    /// On a connection.
+    /// Creates a client that uses `connection`.
     pub fn new(connection: Connection) -> Self {
         Self { grpc: tonic::client::Grpc::new(connection) }
     }
@@ -93,14 +93,14 @@ impl EtcdClient {
         Ok(answer.into_inner())
     }
 
-    /// Puts a value; its revision.
+    /// Stores a value and returns its revision.
     pub async fn put(&mut self, key: &str, value: Vec<u8>) -> Result<u64, Status> {
         let request = PutRequest { key: key.as_bytes().to_vec(), value };
         let answer: PutResponse = self.call("/etcdserverpb.KV/Put", request).await?;
         Ok(answer.header.map_or(0, |header| u64::try_from(header.revision).unwrap_or(0)))
     }
 
-    /// The value of a key, linearizable.
+    /// Reads a key linearizably.
     pub async fn get(&mut self, key: &str) -> Result<Option<Vec<u8>>, Status> {
         let key = key.as_bytes().to_vec();
         let request = RangeRequest { key, range_end: Vec::new(), limit: 0 };
@@ -108,7 +108,7 @@ impl EtcdClient {
         Ok(answer.kvs.into_iter().next().map(|found| found.value))
     }
 
-    /// Keys and values from one key on, to before another.
+    /// Reads the keys and values from `from` up to, but excluding, `end`.
     pub async fn range(&mut self, from: &str, end: Option<&str>, limit: i64) -> Result<Vec<(String, Vec<u8>)>> {
         let range_end = end.unwrap_or_default().as_bytes().to_vec();
         let request = RangeRequest { key: from.as_bytes().to_vec(), range_end, limit };
@@ -117,7 +117,7 @@ impl EtcdClient {
         answer.kvs.into_iter().map(|found| Ok((key(found.key)?, found.value))).collect()
     }
 
-    /// Which member this is, and which one leads: 0 where it knows none.
+    /// Returns the ids of this member and of its leader. The leader's id is 0 if there is none.
     pub async fn status(&mut self) -> Result<(u64, u64), Status> {
         let answer: StatusResponse = self.call("/etcdserverpb.Maintenance/Status", StatusRequest {}).await?;
         Ok((answer.header.map_or(0, |header| header.member_id), answer.leader))

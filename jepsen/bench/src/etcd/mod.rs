@@ -1,4 +1,4 @@
-//! Three etcd members as processes, with their default settings, and what is asked of them.
+//! A cluster of three etcd processes with default settings.
 
 mod api;
 
@@ -18,15 +18,15 @@ use crate::system::{MEMBERS, System, put_first};
 
 pub use api::{EtcdClient, key};
 
-/// BOUND: for all members to be there and to have the same leader.
-const WHOLE_WITHIN: Duration = Duration::from_secs(60);
+/// BOUND: the wait for all members to respond and agree on a leader.
+const READY_WITHIN: Duration = Duration::from_secs(60);
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// BOUND: keys of one answer.
+/// BOUND: keys per response.
 const PAGE: i64 = 2_000;
 
-/// The members. Dropping it ends them, and removes their folder.
+/// A running etcd cluster. Dropping it stops the members and removes their folder.
 pub struct Etcd {
     members: Vec<Member>,
     addresses: Vec<String>,
@@ -75,11 +75,11 @@ impl Etcd {
         for address in cluster.addresses.clone() {
             cluster.start_member(&address)?;
         }
-        cluster.await_whole().await?;
+        cluster.await_ready().await?;
         Ok(cluster)
     }
 
-    /// Stores what is read.
+    /// Stores the value for the read benchmark.
     pub async fn store_group(&self, value: Vec<u8>) -> Result<()> {
         EtcdClient::new(Connection::open(&self.addresses[0]).await?).put(GROUP, value).await?;
         Ok(())
@@ -93,7 +93,7 @@ impl Etcd {
     }
 
     /// The address of the leader that all members agree on.
-    async fn look_whole(&self) -> Result<String> {
+    async fn check_ready(&self) -> Result<String> {
         let mut found = None;
         for address in &self.addresses {
             let (own, leader) = EtcdClient::new(Connection::open(address).await?).status().await?;
@@ -102,13 +102,13 @@ impl Etcd {
             }
             let (agreed, leads_at) = found.get_or_insert((leader, None));
             if *agreed != leader {
-                bail!("two are said to lead");
+                bail!("the members disagree about the leader");
             }
             if own == leader {
                 *leads_at = Some(address.clone());
             }
         }
-        found.and_then(|(_, leads_at)| leads_at).context("nobody leads")
+        found.and_then(|(_, leads_at)| leads_at).context("there is no leader")
     }
 }
 
@@ -123,21 +123,21 @@ impl System for Etcd {
         Client::Etcd(EtcdClient::new(connection))
     }
 
-    async fn await_whole(&mut self) -> Result<String> {
-        let deadline = Instant::now() + WHOLE_WITHIN;
+    async fn await_ready(&mut self) -> Result<String> {
+        let deadline = Instant::now() + READY_WITHIN;
         loop {
             for member in &mut self.members {
                 if let Some(how) = member.process.as_mut().and_then(Process::ended) {
                     bail!("etcd at {} ended by itself ({how}); its log: {}", member.address, member.log.display());
                 }
             }
-            match self.look_whole().await {
+            match self.check_ready().await {
                 Ok(leader) => {
                     put_first(&mut self.addresses, &leader);
                     return Ok(leader);
                 }
-                Err(error) if Instant::now() > deadline => return Err(error.context("etcd isn't whole")),
-                Err(_) => tokio::time::sleep(LOOK_EVERY).await,
+                Err(error) if Instant::now() > deadline => return Err(error.context("etcd did not become ready")),
+                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     }
@@ -168,8 +168,8 @@ impl System for Etcd {
             let key = key(run, write.client, write.number);
             match stored.get(&key) {
                 Some(value) if *value == promotion(run, write.client, write.number).encode_to_vec() => {}
-                Some(_) => bail!("etcd acknowledged {key} and holds something else"),
-                None => bail!("etcd acknowledged {key} and hasn't got it"),
+                Some(_) => bail!("etcd acknowledged {key} but stores a different value"),
+                None => bail!("etcd acknowledged {key} but lost it"),
             }
         }
         Ok(())

@@ -1,8 +1,7 @@
-//! Many nodes in one process: each with a connection and a session of its own, as an agent has it, and hooks that end at
-//! once.
+//! Simulates many nodes in one process. Each has its own connection and session, and its hooks finish instantly.
 //!
-//! What a peer sees of such a node is what it sees of an agent: the same messages, heartbeats, keep-alives and pauses
-//! between tries. Deliberately absent: a disk and processes, since what is measured is the cluster.
+//! To a peer they look like agents, with the same messages, heartbeats, keep-alives and back-off. They have no disk or
+//! processes, because the benchmark measures the cluster.
 
 mod node;
 mod step;
@@ -18,43 +17,43 @@ use tokio::task::JoinHandle;
 
 use crate::times::Times;
 
-pub use node::Order;
+pub use node::Instruction;
 
 /// The package that all nodes run.
 pub const PACKAGE: &str = "acme/bench";
 
-/// What they run first.
+/// The nodes' initial release.
 pub const FIRST: &str = "acme/bench/1.0.0/20260101000000";
 
-/// What they are moved to.
+/// The rollout's target release.
 pub const SECOND: &str = "acme/bench/2.0.0/20260201000000";
 
-/// BOUND: for all sessions to be open.
+/// BOUND: the wait for all sessions to open.
 const OPEN_WITHIN: Duration = Duration::from_secs(300);
 
-/// So many connect at once for the first time; more would only wait for each other in the peers' queues.
+/// Concurrent first connections. More would only queue at the peers.
 const CONNECT_AT_ONCE: usize = 256;
 
 /// The nodes. Dropping it ends their sessions.
 pub struct Fleet {
     shared: Arc<Shared>,
-    nodes: Vec<(mpsc::UnboundedSender<Order>, JoinHandle<()>)>,
+    nodes: Vec<(mpsc::UnboundedSender<Instruction>, JoinHandle<()>)>,
 }
 
-/// What all nodes count together.
+/// Counters shared by all nodes.
 #[derive(Default)]
 struct Shared {
     open: watch::Sender<usize>,
     answered: AtomicU64,
     refused: AtomicU64,
-    /// Steps that were finished and accepted, and the revision of the latest.
+    /// The number of finished steps. `finished_at` is the revision of the latest.
     finished: watch::Sender<usize>,
     finished_at: AtomicU64,
     refusals: Mutex<HashMap<String, u64>>,
 }
 
 impl Fleet {
-    /// So many nodes of a group, each with an open session.
+    /// Starts `count` nodes of a group and waits for their sessions.
     pub async fn start(count: usize, group: &str, endpoints: &[String]) -> Result<Self> {
         let shared = Arc::new(Shared::default());
         let gate = Arc::new(tokio::sync::Semaphore::new(CONNECT_AT_ONCE));
@@ -70,12 +69,12 @@ impl Fleet {
         Ok(fleet)
     }
 
-    /// How many nodes.
+    /// The number of nodes.
     pub fn count(&self) -> usize {
         self.nodes.len()
     }
 
-    /// Waits until all have a session.
+    /// Waits until every node has a session.
     pub async fn await_open(&self, within: Duration) -> Result<()> {
         let (mut open, count) = (self.shared.open.subscribe(), self.count());
         let all = open.wait_for(|open| *open == count);
@@ -85,20 +84,24 @@ impl Fleet {
         Ok(())
     }
 
-    /// Has one node do something.
-    pub fn order(&self, number: usize, order: Order) {
-        // Nodes end with the fleet only.
+    /// Sends an instruction to one node.
+    pub fn order(&self, number: usize, order: Instruction) {
+        // Nodes run until the fleet is dropped.
         let _ = self.nodes[number].0.send(order);
     }
 
-    /// Has every node report a status; how long each answer took. All sessions may be on their way to another peer.
+    /// Makes every node report its status and returns the response times, which include any reconnection.
     pub async fn report_all(&self, detail: &str) -> Result<Times> {
         let began = Instant::now();
-        let (told, mut answers) = mpsc::unbounded_channel();
+        let (answered_at, mut answers) = mpsc::unbounded_channel();
         for (order, _) in &self.nodes {
-            let _ = order.send(Order::Report { detail: detail.to_owned(), is_healthy: true, told: Some(told.clone()) });
+            let _ = order.send(Instruction::Report {
+                detail: detail.to_owned(),
+                is_healthy: true,
+                answered_at: Some(answered_at.clone()),
+            });
         }
-        drop(told);
+        drop(answered_at);
         let mut times = Vec::with_capacity(self.count());
         let all = async {
             while let Some(at) = answers.recv().await {
@@ -111,7 +114,7 @@ impl Fleet {
         Ok(Times::new(times))
     }
 
-    /// Waits until so many steps were finished; the revision of the last one.
+    /// Waits until `count` steps have finished and returns the revision of the last.
     pub async fn await_finished(&self, count: usize, within: Duration) -> Result<u64> {
         let mut finished = self.shared.finished.subscribe();
         let all = finished.wait_for(|finished| *finished >= count);
@@ -125,12 +128,12 @@ impl Fleet {
         Ok(self.shared.finished_at.load(Ordering::SeqCst))
     }
 
-    /// Reports that were answered so far.
+    /// The number of answered reports.
     pub fn answered(&self) -> u64 {
         self.shared.answered.load(Ordering::SeqCst)
     }
 
-    /// An error where a report was refused.
+    /// Fails if any report was refused.
     pub fn ensure_nothing_refused(&self) -> Result<()> {
         match self.shared.refused.load(Ordering::SeqCst) {
             0 => Ok(()),

@@ -1,4 +1,4 @@
-//! One node: its session with one peer or another, and what waits to be reported.
+//! One simulated node: its session and its unanswered reports.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::peer_message::Kind as In;
-use rollcall_proto::v1::report::Kind as Said;
+use rollcall_proto::v1::report::Kind as ReportKind;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -23,7 +23,7 @@ use super::{FIRST, Shared};
 
 const BOOT: &str = "00000000-0000-4000-8000-0000000000b0";
 
-// As `node/agent/src/session` has them.
+// These values match `node/agent/src/session`.
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 const WELCOME_LIMIT: Duration = Duration::from_secs(10);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -32,11 +32,11 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 const OUTGOING: usize = 64;
 
-/// What a node is to do.
+/// An instruction from the benchmark to a node.
 #[derive(Debug)]
-pub enum Order {
-    /// Says how it is, once; `told` hears when it was answered.
-    Report { detail: String, is_healthy: bool, told: Option<mpsc::UnboundedSender<Instant>> },
+pub enum Instruction {
+    /// Reports this health once. `answered_at` receives the time of the answer.
+    Report { detail: String, is_healthy: bool, answered_at: Option<mpsc::UnboundedSender<Instant>> },
 }
 
 /// A node.
@@ -48,11 +48,11 @@ pub struct Node {
     shared: Arc<Shared>,
     gate: Arc<Semaphore>,
     release: String,
-    /// Of its process: counted up with each start.
+    /// The simulated process's start time. Each start increments it.
     start_time: u64,
     progress: Progress,
     fetched: String,
-    outbox: VecDeque<Waiting>,
+    unanswered: VecDeque<PendingReport>,
     last_number: u64,
     last_epoch: u64,
     /// The latest request for a health check that was answered.
@@ -60,11 +60,11 @@ pub struct Node {
 }
 
 /// A report without an answer.
-struct Waiting {
+struct PendingReport {
     number: u64,
-    said: Said,
+    kind: ReportKind,
     is_sent: bool,
-    told: Option<mpsc::UnboundedSender<Instant>>,
+    answered_at: Option<mpsc::UnboundedSender<Instant>>,
 }
 
 impl Node {
@@ -82,18 +82,18 @@ impl Node {
             start_time: 1,
             progress: Progress::default(),
             fetched: String::new(),
-            outbox: VecDeque::new(),
+            unanswered: VecDeque::new(),
             last_number: 0,
             last_epoch: 0,
             confirmed: 0,
         }
     }
 
-    /// Keeps a session for ever, with one peer or another.
-    pub async fn run(mut self, mut orders: mpsc::UnboundedReceiver<Order>) {
+    /// Keeps a session open, and moves to the next peer when it fails.
+    pub async fn run(mut self, mut orders: mpsc::UnboundedReceiver<Instruction>) {
         let mut pause = FIRST_PAUSE;
         loop {
-            // It ends with an error only: a session is never over by itself.
+            // A session only ends with an error.
             let _ = self.session(&mut orders, &mut pause).await;
             self.next = (self.next + 1) % self.endpoints.len();
             let jittered = pause.mul_f64(rand::rng().random_range(0.5..1.5));
@@ -102,9 +102,9 @@ impl Node {
         }
     }
 
-    async fn session(&mut self, orders: &mut mpsc::UnboundedReceiver<Order>, pause: &mut Duration) -> Result<()> {
+    async fn session(&mut self, orders: &mut mpsc::UnboundedReceiver<Instruction>, pause: &mut Duration) -> Result<()> {
         let gate = self.gate.clone();
-        // Who has lost a peer doesn't know how many others have.
+        // Limit only first connections. Real agents do not coordinate when they reconnect.
         let may_connect = if self.last_epoch == 0 { Some(gate.acquire().await?) } else { None };
         let endpoint = Endpoint::from_shared(format!("http://{}", self.endpoints[self.next]))?
             .connect_timeout(CONNECT_LIMIT)
@@ -130,19 +130,19 @@ impl Node {
         drop(may_connect);
         *pause = FIRST_PAUSE;
         let _is_open = Open::count(self.shared.clone());
-        self.outbox.iter_mut().for_each(|waiting| waiting.is_sent = false);
+        self.unanswered.iter_mut().for_each(|waiting| waiting.is_sent = false);
         let mut heartbeats = interval(Duration::from_millis(welcome.heartbeat_interval_ms.max(50)));
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            for waiting in self.outbox.iter_mut().filter(|waiting| !waiting.is_sent) {
+            for waiting in self.unanswered.iter_mut().filter(|waiting| !waiting.is_sent) {
                 waiting.is_sent = true;
-                let report = v1::Report { number: waiting.number, kind: Some(waiting.said.clone()) };
+                let report = v1::Report { number: waiting.number, kind: Some(waiting.kind.clone()) };
                 outgoing.send(message(Out::Report(report))).await?;
             }
             tokio::select! {
-                heard = incoming.message() => match heard?.ok_or_else(|| anyhow!("the peer has ended it"))?.kind {
-                    Some(In::Orders(orders)) => self.obey(&orders),
-                    Some(In::Answer(answer)) => self.hear(&answer)?,
+                heard = incoming.message() => match heard?.ok_or_else(|| anyhow!("the peer closed the stream"))?.kind {
+                    Some(In::Orders(orders)) => self.handle_orders(&orders),
+                    Some(In::Answer(answer)) => self.handle_answer(&answer)?,
                     Some(In::Refused(refused)) => bail!("refused: {}", refused.reason),
                     Some(In::Welcome(_)) | None => {}
                 },
@@ -190,38 +190,41 @@ impl Node {
         }
     }
 
-    fn say(&mut self, said: Said, told: Option<mpsc::UnboundedSender<Instant>>) {
+    fn queue_report(&mut self, kind: ReportKind, answered_at: Option<mpsc::UnboundedSender<Instant>>) {
         self.last_number += 1;
-        self.outbox.push_back(Waiting { number: self.last_number, said, is_sent: false, told });
+        self.unanswered.push_back(PendingReport { number: self.last_number, kind, is_sent: false, answered_at });
     }
 
-    fn take(&mut self, order: Order) {
-        let Order::Report { detail, is_healthy, told } = order;
+    fn take(&mut self, order: Instruction) {
+        let Instruction::Report { detail, is_healthy, answered_at } = order;
         let status = self.status(is_healthy, &detail);
-        self.say(Said::Status(status), told);
+        self.queue_report(ReportKind::Status(status), answered_at);
     }
 
-    fn hear(&mut self, answer: &v1::ReportAnswer) -> Result<()> {
+    fn handle_answer(&mut self, answer: &v1::ReportAnswer) -> Result<()> {
         if answer.refusal == "stale_session" {
             bail!("the session is over");
         }
-        let Some(at) = self.outbox.iter().position(|waiting| waiting.number == answer.number) else { return Ok(()) };
-        let Some(heard) = self.outbox.remove(at) else { return Ok(()) };
+        let Some(at) = self.unanswered.iter().position(|waiting| waiting.number == answer.number) else {
+            return Ok(());
+        };
+        let Some(heard) = self.unanswered.remove(at) else { return Ok(()) };
         self.shared.answered.fetch_add(1, Ordering::Relaxed);
-        if let Some(told) = heard.told {
-            let _ = told.send(Instant::now());
+        if let Some(answered_at) = heard.answered_at {
+            let _ = answered_at.send(Instant::now());
         }
         if !answer.refusal.is_empty() {
             self.shared.note_refusal(&answer.refusal);
-        } else if let Said::Step(v1::StepReport { event: Some(v1::step_report::Event::Finished(_)), .. }) = &heard.said
+        } else if let ReportKind::Step(v1::StepReport { event: Some(v1::step_report::Event::Finished(_)), .. }) =
+            &heard.kind
         {
             self.shared.note_finished(answer.revision);
         }
         Ok(())
     }
 
-    /// What the orders want is done at once, and said.
-    fn obey(&mut self, orders: &v1::Orders) {
+    /// Completes the ordered work instantly and reports it.
+    fn handle_orders(&mut self, orders: &v1::Orders) {
         let Some(group) = orders.groups.iter().find(|group| group.group == self.group) else { return };
         if !group.prefetch.is_empty() && group.prefetch != self.fetched {
             self.fetched.clone_from(&group.prefetch);
@@ -231,13 +234,13 @@ impl Node {
                 digest: "ab".repeat(32),
                 ..v1::PrefetchReport::default()
             };
-            self.say(Said::Prefetch(report), None);
+            self.queue_report(ReportKind::Prefetch(report), None);
         }
         let Some(step) = &group.step else { return };
         if step.confirm > self.confirmed {
             self.confirmed = step.confirm;
             let status = self.status(true, "");
-            self.say(Said::Status(status), None);
+            self.queue_report(ReportKind::Status(status), None);
         }
         let todo = self.progress.todo(step);
         for event in todo {
@@ -257,10 +260,10 @@ impl Node {
                 attempt: step.attempt,
                 event: Some(event),
             };
-            self.say(Said::Step(report), None);
+            self.queue_report(ReportKind::Step(report), None);
             if is_started {
                 let status = self.status(true, "");
-                self.say(Said::Status(status), None);
+                self.queue_report(ReportKind::Status(status), None);
             }
         }
     }

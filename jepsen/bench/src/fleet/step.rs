@@ -1,4 +1,4 @@
-//! How far a node is in the step that it was ordered: what is still to be done, and said.
+//! Tracks which events of its step a simulated node has reported.
 
 use rollcall_proto::v1;
 use rollcall_proto::v1::step_report::Event;
@@ -17,7 +17,7 @@ impl Progress {
         self.fence
     }
 
-    /// What the order allows and wasn't done yet: each once, in order. It counts as done.
+    /// Returns the events that the order allows and that are not reported yet, and marks them as reported.
     pub fn todo(&mut self, order: &v1::StepOrder) -> Vec<Event> {
         if order.fence < self.fence || (order.fence == self.fence && order.attempt < self.attempt) {
             return Vec::new();
@@ -39,7 +39,7 @@ impl Progress {
             v1::Go::Drain => 3,
             v1::Go::Replace => 6,
             v1::Go::Finish => 7,
-            // Nothing that is measured turns back; a node that does nothing then is seen by the measurement's bound.
+            // No benchmark turns a step back. If that happens, the benchmark times out.
             v1::Go::TurnBack | v1::Go::Unspecified => 0,
         };
         let begun = self.done;
@@ -65,6 +65,6 @@ mod tests {
         assert_eq!(progress.todo(&order(5, v1::Go::Replace)).len(), 3);
         assert_eq!(progress.todo(&order(5, v1::Go::Finish)), [Event::Finished(v1::Finished::default())]);
         assert!(progress.todo(&order(4, v1::Go::Prepare)).is_empty(), "an older grant");
-        assert_eq!(progress.todo(&order(9, v1::Go::Prepare)).len(), 2, "a new one begins anew");
+        assert_eq!(progress.todo(&order(9, v1::Go::Prepare)).len(), 2, "a new grant starts over");
     }
 }
