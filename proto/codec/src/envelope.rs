@@ -13,19 +13,19 @@ pub(crate) const MAGIC: u8 = 0xC5;
 /// Size of the header before the body.
 pub const HEADER_BYTES: usize = 12;
 
-/// BOUND: no single value is larger; a length field that says more is damage, not a request for memory. Snapshots of
-/// 100,000 nodes measure tens of MiB.
+/// BOUND: the largest value. A larger length indicates damage and is never allocated. A snapshot of 100,000 nodes has
+/// tens of MiB.
 pub const MAX_BODY_BYTES: usize = 1 << 30;
 
-/// Fixed once: variable integers are a third smaller for our small numbers, and the limit keeps a damaged length from
-/// asking for memory.
+/// Part of the format; never change it. Variable-length integers save a third of the size, and the limit keeps a
+/// damaged length from causing a huge allocation.
 const CONFIG: Configuration<LittleEndian, Varint, Limit<MAX_BODY_BYTES>> =
     bincode::config::standard().with_limit::<MAX_BODY_BYTES>();
 
-/// Most values fit: entries, messages, records. What is larger grows into its place.
-const ROOM: usize = 512;
+/// The initial buffer size. Most entries, messages and records fit.
+const INITIAL_CAPACITY: usize = 512;
 
-/// What a body holds: the second byte of the envelope. Numbers are never used again.
+/// The type of a body, stored in the envelope's second byte. Ids are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Kind {
     /// The number on disk.
@@ -53,14 +53,14 @@ impl Kind {
     pub const LOG_META: Self = Self { id: 8, version: 1 };
 }
 
-/// A header that was checked, and the body behind it.
+/// A decoded and verified envelope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Envelope<'a> {
     /// Version of the body's format, at most the kind's.
     pub version: u16,
     /// The body, its checksum verified.
     pub body: &'a [u8],
-    /// How many bytes the envelope took, header included.
+    /// The envelope's size in bytes, including the header.
     pub consumed: usize,
 }
 
@@ -75,7 +75,7 @@ pub fn encode_envelope(kind: Kind, body: &[u8]) -> Vec<u8> {
     with_header(kind, out)
 }
 
-/// Writes the header into the room before the body.
+/// Fills in the header, for which `envelope` reserves its first bytes.
 fn with_header(kind: Kind, mut envelope: Vec<u8>) -> Vec<u8> {
     let (header, body) = envelope.split_at_mut(HEADER_BYTES);
     assert!(body.len() <= MAX_BODY_BYTES, "a body of {} bytes is over the limit", body.len());
@@ -88,10 +88,10 @@ fn with_header(kind: Kind, mut envelope: Vec<u8>) -> Vec<u8> {
     envelope
 }
 
-/// Reads one envelope from the front of `bytes`; what follows it is left to the caller.
+/// Reads one envelope from the start of `bytes` and ignores the rest.
 ///
 /// # Errors
-/// [`CodecError`] says what is wrong; nothing of the body is returned then.
+/// [`CodecError`] if the envelope is truncated, damaged, of another kind or of a newer version.
 pub fn decode_envelope(kind: Kind, bytes: &[u8]) -> Result<Envelope<'_>, CodecError> {
     let truncated = |need| CodecError::Truncated { have: bytes.len(), need };
     let Some(header) = bytes.first_chunk::<HEADER_BYTES>() else { return Err(truncated(HEADER_BYTES)) };
@@ -114,7 +114,7 @@ pub fn decode_envelope(kind: Kind, bytes: &[u8]) -> Result<Envelope<'_>, CodecEr
     if found != expected {
         return Err(CodecError::Checksum { expected, found });
     }
-    // Behind the checksum: a version that a flipped bit made isn't one of a newer binary.
+    // Check the version after the checksum, so that a flipped bit is not mistaken for a newer format.
     if version == 0 || version > kind.version {
         return Err(CodecError::Version { kind: id, found: version, supported: kind.version });
     }
@@ -126,13 +126,13 @@ pub fn decode_envelope(kind: Kind, bytes: &[u8]) -> Result<Envelope<'_>, CodecEr
 /// # Panics
 /// As [`encode_envelope`].
 pub fn seal<T: Encode>(kind: Kind, value: &T) -> Vec<u8> {
-    let mut out = Vec::with_capacity(ROOM);
+    let mut out = Vec::with_capacity(INITIAL_CAPACITY);
     out.extend_from_slice(&[0; HEADER_BYTES]);
     bincode::encode_into_std_write(value, &mut out, CONFIG).expect("our types always encode; memory is the only limit");
     with_header(kind, out)
 }
 
-/// How many bytes [`seal`] makes of `value`.
+/// The size that [`seal`] produces for `value`.
 pub fn sealed_len<T: Encode>(value: &T) -> usize {
     let mut counter = EncoderImpl::new(SizeWriter::default(), CONFIG);
     value.encode(&mut counter).expect("our types always encode, and counting needs no memory");
@@ -147,38 +147,38 @@ pub fn open<T: Decode<()>>(kind: Kind, bytes: &[u8]) -> Result<T, CodecError> {
     let mut rest = bytes;
     let value = open_next(kind, &mut rest)?;
     if !rest.is_empty() {
-        return Err(CodecError::Malformed(format!("{} bytes behind the envelope", rest.len())));
+        return Err(CodecError::Malformed(format!("{} bytes after the envelope", rest.len())));
     }
     Ok(value)
 }
 
-/// Takes the first of the envelopes that stand one behind the other in `bytes`, and decodes its value.
+/// Decodes the first envelope in `bytes` and advances `bytes` past it.
 ///
 /// # Errors
-/// [`CodecError`]: damage, another kind, or a newer version. `bytes` is as it was then.
+/// [`CodecError`]: damage, another kind, or a newer version. `bytes` is then unchanged.
 pub fn open_next<T: Decode<()>>(kind: Kind, bytes: &mut &[u8]) -> Result<T, CodecError> {
     let envelope = decode_envelope(kind, bytes)?;
     let (value, read) =
         bincode::decode_from_slice(envelope.body, CONFIG).map_err(|error| CodecError::Malformed(error.to_string()))?;
     if read != envelope.body.len() {
-        return Err(CodecError::Malformed(format!("{} bytes behind the value", envelope.body.len() - read)));
+        return Err(CodecError::Malformed(format!("{} bytes after the value", envelope.body.len() - read)));
     }
     *bytes = &bytes[envelope.consumed..];
     Ok(value)
 }
 
-/// Decodes the value that the body of an envelope begins with, whatever is behind it: what a newer version has written may
-/// begin with something that this one knows.
+/// Decodes the first value in an envelope's body and ignores the rest. This reads a known prefix of data from a newer
+/// release.
 ///
 /// # Errors
-/// [`CodecError`]: damage, another kind, a newer version, or another beginning.
+/// [`CodecError`]: damage, another kind, a newer version, or a body that does not start with a `T`.
 pub fn open_beginning<T: Decode<()>>(kind: Kind, bytes: &[u8]) -> Result<T, CodecError> {
     let body = decode_envelope(kind, bytes)?.body;
     let decoded = bincode::decode_from_slice(body, CONFIG);
     decoded.map(|(value, _)| value).map_err(|error| CodecError::Malformed(error.to_string()))
 }
 
-/// Over the fields that matter and the body, so that a flipped bit in either is found.
+/// The CRC-32 of the kind, version, length and body.
 fn checksum(kind: Kind, length: u32, body: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(&[kind.id]);
@@ -195,14 +195,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_length_is_known_before_anything_is_sealed() {
+    fn sealed_len_matches_seal() {
         for text in [String::new(), "x".repeat(300), "x".repeat(70_000)] {
             let value = (7u64, text, Some(300u32));
             assert_eq!(sealed_len(&value), seal(Kind::VOTE, &value).len());
         }
     }
 
-    /// The bytes of format version 1, for ever.
+    /// These bytes are stored on disks and must never change.
     #[test]
     fn golden_bytes_of_version_1() {
         let sealed = seal(Kind::VOTE, &(7u64, String::from("roll"), Some(300u32)));
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn envelopes_are_opened_one_behind_the_other() {
+    fn consecutive_envelopes_are_opened_in_order() {
         let both = [seal(Kind::JOURNAL, &7u64), seal(Kind::JOURNAL, &8u64)].concat();
         let mut rest = both.as_slice();
         assert_eq!([open_next::<u64>(Kind::JOURNAL, &mut rest), open_next(Kind::JOURNAL, &mut rest)], [Ok(7), Ok(8)]);
@@ -238,7 +238,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_sealed_opens(value: Vec<String>) {
+        fn seal_and_open_round_trip(value: Vec<String>) {
             prop_assert_eq!(open::<Vec<String>>(Kind::SNAPSHOT, &seal(Kind::SNAPSHOT, &value)).unwrap(), value);
         }
     }

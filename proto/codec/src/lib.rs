@@ -1,8 +1,7 @@
-//! The one place that turns values into persisted bytes and back.
+//! Encodes and decodes the binary values that are stored or sent between peers.
 //!
-//! Everything that outlives a process or crosses between peers is a bincode body in an [`Envelope`] that says what it
-//! is, which version of its format it has, how long it is, and what its checksum must be. Damage is detected here and
-//! never served.
+//! Each value is a bincode body in an [`Envelope`] with its kind, format version, length and checksum. Decoding detects
+//! damage and never returns damaged data.
 //!
 //! # Invariants
 //! - Only this crate depends on `bincode` (unmaintained, RUSTSEC-2025-0141). The derive macros write paths that begin
@@ -12,7 +11,7 @@
 //! - A released struct is never edited; a changed format is a new [`Kind`] version with golden bytes beside the old.
 //!
 //! # Deliberately absent
-//! Serde, borrowed decoding of whole files, compression: a reader that has to be right after a power cut is short.
+//! Serde, borrowed decoding of whole files, and compression. Code that must be correct after a power cut is kept small.
 
 mod envelope;
 
@@ -22,15 +21,15 @@ pub use envelope::{
     seal, sealed_len,
 };
 
-/// What can be wrong with bytes that should have been a value.
+/// Why bytes cannot be decoded.
 #[derive(Debug, thiserror::Error, PartialEq, Eq, Clone)]
 pub enum CodecError {
     /// Fewer bytes than the header or the body needs: a torn or truncated write.
     #[error("truncated: {have} bytes where {need} are needed")]
     Truncated {
-        /// Bytes that are there.
+        /// The number of bytes available.
         have: usize,
-        /// Bytes that the header or its length field asks for.
+        /// The number of bytes required.
         need: usize,
     },
     /// The first byte isn't the envelope's magic.
@@ -39,7 +38,7 @@ pub enum CodecError {
         /// The byte that was found.
         found: u8,
     },
-    /// An envelope of another kind than the one asked for.
+    /// The envelope has an unexpected kind.
     #[error("kind {found} where kind {expected} was expected")]
     Kind {
         /// The kind that was asked for.
@@ -71,7 +70,7 @@ pub enum CodecError {
         /// The body's size.
         bytes: usize,
     },
-    /// The body doesn't decode to the value asked for, or something is left behind it.
+    /// The body does not decode to the requested type, or has trailing bytes.
     #[error("malformed body: {0}")]
     Malformed(String),
 }

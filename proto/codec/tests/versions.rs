@@ -1,11 +1,11 @@
-//! A newer version is told from a damaged one.
+//! Tests that a newer version is distinguished from damage.
 
 #![allow(clippy::unwrap_used)]
 
 use rollcall_codec::{CodecError, Kind, decode_envelope, encode_envelope};
 
 #[test]
-fn a_newer_version_is_told_from_a_flipped_bit() {
+fn newer_version_is_distinguished_from_a_flipped_bit() {
     let newer = Kind { version: Kind::JOURNAL.version + 1, ..Kind::JOURNAL };
     let written = encode_envelope(newer, b"later");
     let error = decode_envelope(Kind::JOURNAL, &written).unwrap_err();
