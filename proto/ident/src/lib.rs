@@ -8,7 +8,10 @@
 
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod endpoint;
+mod escape;
 mod id;
+mod log_filter;
 mod machine;
 mod name;
 mod order;
@@ -18,9 +21,12 @@ mod text;
 mod time;
 mod written;
 
+pub use endpoint::{Endpoint, EndpointError};
+pub use escape::escape_controls;
 pub use id::{
     BootId, ClusterId, ConfigId, Digest, Fence, FreezeId, NodeId, PeerId, Revision, RolloutId, SessionEpoch, WindowId,
 };
+pub use log_filter::normalize_log_filter;
 pub use machine::{MachineId, is_same_machine, public_machine_id};
 pub use name::{ChannelName, GroupName, NodeName, RequestId};
 pub use order::natural_key;
