@@ -11,8 +11,8 @@ use rollcall_proto::v1::{
     agent_service_server::AgentServiceServer, channel_service_server::ChannelServiceServer,
     cluster_service_server::ClusterServiceServer, event_service_server::EventServiceServer,
     group_service_server::GroupServiceServer, node_service_server::NodeServiceServer,
-    rollout_service_server::RolloutServiceServer, token_service_server::TokenServiceServer,
-    window_service_server::WindowServiceServer,
+    package_service_server::PackageServiceServer, rollout_service_server::RolloutServiceServer,
+    token_service_server::TokenServiceServer, window_service_server::WindowServiceServer,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -34,7 +34,7 @@ use crate::metrics::Metrics;
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::services::{
     Agents, Api, Channels, ClusterClock, Clusters, Events, Groups, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes,
-    Rollouts, Tokens, Windows, report_health,
+    Packages, Rollouts, Tokens, Windows, report_health,
 };
 use crate::sessions::Sessions;
 use crate::task::spawn;
@@ -269,6 +269,8 @@ fn services(peer: &Peer, api: &Api, sessions: &Sessions) -> Result<Router, AppEr
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(rollcall_proto::DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+            // Refusals carry `google.rpc` details, which grpcurl decodes through reflection.
+            .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
     };
     let (reporter, health) = tonic_health::server::health_reporter();
     spawn(report_health(reporter, names(), peer.running()));
@@ -283,6 +285,7 @@ fn services(peer: &Peer, api: &Api, sessions: &Sessions) -> Result<Router, AppEr
         .add_service(limited!(NodeServiceServer::new(Nodes(api.clone()))))
         .add_service(limited!(TokenServiceServer::new(Tokens(api.clone()))))
         .add_service(limited!(ChannelServiceServer::new(Channels(api.clone()))))
+        .add_service(limited!(PackageServiceServer::new(Packages { api: api.clone(), sessions: sessions.clone() })))
         .add_service(limited!(WindowServiceServer::new(Windows(api.clone()))))
         .add_service(limited!(EventServiceServer::new(Events(api.clone()))))
         .add_service(limited!(ClusterServiceServer::new(Clusters(api.clone()))))
@@ -296,6 +299,7 @@ fn names() -> Vec<&'static str> {
     vec![
         AgentServiceServer::<Agents>::NAME,
         GroupServiceServer::<Groups>::NAME,
+        PackageServiceServer::<Packages>::NAME,
         RolloutServiceServer::<Rollouts>::NAME,
         NodeServiceServer::<Nodes>::NAME,
         TokenServiceServer::<Tokens>::NAME,

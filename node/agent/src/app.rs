@@ -81,7 +81,8 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
         services.push(start_service(&node, &layout, &store, service, &mut tasks).await?);
     }
     let views = services.iter().map(Service::view).collect();
-    let router = Router::new(services, left_behind);
+    let sources = config.services.iter().map(|service| (service.group.clone(), service.source.clone())).collect();
+    let router = Router::new(services, left_behind, sources);
     let http_shutdown = shutdown.child_token();
     let http =
         config.http.map(|address| tokio::spawn(http::serve(address, views, Arc::clone(&node), http_shutdown.clone())));

@@ -146,8 +146,17 @@ impl GroupService for Service {
         self.0.lock().unwrap().specs.extend(request.spec);
         self.write(
             request.options,
-            ApplyGroupResponse { revision: REVISION, group: Some(samples::group()), started_rollout_id: String::new() },
+            ApplyGroupResponse { revision: REVISION, group: Some(samples::group()), ..Default::default() },
         )
+    }
+
+    // The next two answer like a peer of version 0.1.
+    async fn replace(&self, _: Request<ApplyGroupRequest>) -> Result<Response<ApplyGroupResponse>, Status> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn preview(&self, _: Request<PreviewGroupRequest>) -> Result<Response<PreviewGroupResponse>, Status> {
+        Err(Status::unimplemented(""))
     }
 
     async fn get(&self, _: Request<GetGroupRequest>) -> Result<Response<GetGroupResponse>, Status> {
@@ -242,7 +251,7 @@ impl ChannelService for Service {
         let started_rollout_ids = vec!["r1043".to_owned()];
         let request = request.into_inner();
         self.0.lock().unwrap().asked.push(format!("promote {} {:?}", request.ident, request.more_idents));
-        self.write(request.options, PromoteResponse { revision: REVISION, started_rollout_ids })
+        self.write(request.options, PromoteResponse { revision: REVISION, started_rollout_ids, followers: Vec::new() })
     }
 
     async fn demote(&self, request: Request<DemoteRequest>) -> Result<Response<DemoteResponse>, Status> {

@@ -319,6 +319,7 @@ pub fn node() -> Node {
         services: vec![NodeServiceState {
             group: "redis.default".to_owned(),
             member: Some(member("redis-3", NEW, Health::Healthy, false)),
+            ..NodeServiceState::default()
         }],
         highest_fence: 1020,
         hold: Some(Hold {

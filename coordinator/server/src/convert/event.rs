@@ -1,6 +1,6 @@
 //! Events.
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, escape_controls};
 use rollcall_proto::v1;
 use rollcall_rollout::{ChainHead, ChainedRecord, Event, HistoryRecord, Phase, canonical_bytes};
 
@@ -21,7 +21,7 @@ pub fn events(record: &HistoryRecord, group: Option<&GroupName>) -> Vec<v1::Even
             node_name: node.map(|(_, name)| name.to_string()).unwrap_or_default(),
             actor: record.actor.0.clone(),
             reason: record.reason.clone().unwrap_or_default(),
-            message: event.to_string(),
+            message: escape_controls(&event.to_string()).into_owned(),
             output: event.output().to_owned(),
         }
     };

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use rollcall_ident::ParseError;
+use rollcall_ident::{Endpoint, ParseError};
 
 /// A field of a request that can't be what it was given as.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -35,6 +35,15 @@ pub fn required<T: FromStr<Err = ParseError>>(field: &str, text: &str) -> Result
 /// As of [`required`], if it isn't empty.
 pub fn optional<T: FromStr<Err = ParseError>>(field: &str, text: &str) -> Result<Option<T>, FieldError> {
     if text.is_empty() { Ok(None) } else { required(field, text).map(Some) }
+}
+
+/// Parses the address of a peer.
+///
+/// # Errors
+/// Names the field and the right form.
+pub fn endpoint(field: &str, text: &str) -> Result<String, FieldError> {
+    let endpoint = text.parse::<Endpoint>().map_err(|error| FieldError::new(field, error.to_string()))?;
+    Ok(endpoint.to_string())
 }
 
 /// A text cut to at most `limit` bytes from its end or its beginning, at a character.

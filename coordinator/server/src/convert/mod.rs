@@ -15,11 +15,13 @@ mod field;
 mod group;
 mod moment;
 mod node;
+mod package;
 mod page;
 mod policy;
 mod preview;
 mod quarantine;
 mod rollout;
+mod started;
 mod status;
 mod token;
 mod window;
@@ -30,15 +32,17 @@ pub use cluster::{peer, quorum_margin};
 pub use doctor::diagnosis;
 pub use event::{audit_head, audit_record, events};
 pub use explain::explanations;
-pub use field::{FieldError, optional, required};
-pub use group::{group, group_patch};
+pub use field::{FieldError, endpoint, optional, required};
+pub use group::{group, group_patch, group_spec, with_defaults};
 pub use moment::{moment, timestamp, wall_time};
 pub use node::{member, node};
+pub use package::group_releases;
 pub use page::{page, page_size, page_token};
 pub use policy::kill_action;
 pub use preview::preview;
 pub use quarantine::quarantined;
 pub use rollout::{rollout, waiting_on};
+pub use started::started_rollout;
 pub use status::{
     compacted, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem, refused,
     retry_later, unknown_outcome,

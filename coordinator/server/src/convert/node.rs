@@ -1,5 +1,6 @@
 //! Nodes and their services.
 
+use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use rollcall_rollout::{Health, HealthOverride, Hold, Instance, Node, Phase, Presence, Service, State};
 
@@ -8,10 +9,7 @@ use super::{moment, timestamp};
 /// A node.
 pub fn node(state: &State, node: &Node) -> v1::Node {
     let session = node.session();
-    let services = node
-        .services
-        .iter()
-        .map(|(group, service)| v1::NodeServiceState { group: group.to_string(), member: Some(member(node, service)) });
+    let services = node.services.iter().map(|(group, service)| service_state(state, node, group, service));
     v1::Node {
         node_id: node.id.to_string(),
         name: node.name.to_string(),
@@ -33,6 +31,26 @@ pub fn node(state: &State, node: &Node) -> v1::Node {
         health_override: node.health_override.as_ref().map(health_override),
         hosted_peer_ids: state.peers_on(node).into_iter().map(|peer| peer.0).collect(),
     }
+}
+
+fn service_state(state: &State, node: &Node, group: &GroupName, service: &Service) -> v1::NodeServiceState {
+    let group_unknown = !state.groups().contains_key(group);
+    let rollouts = state.rollouts().values().filter(|rollout| rollout.group == *group);
+    let latest_grant = rollouts.filter_map(|rollout| Some((rollout.steps.get(&node.id)?.fence?, rollout.id))).max();
+    let notes = latest_grant.and_then(|(_, rollout)| state.added().steps.get(&(rollout, node.id)));
+    v1::NodeServiceState {
+        group: group.to_string(),
+        member: Some(member(node, service)),
+        group_unknown,
+        similar_group: group_unknown.then(|| similar_group(state, group)).flatten().unwrap_or_default(),
+        service_killed: notes.is_some_and(|notes| notes.was_killed),
+    }
+}
+
+/// Finds the closest group name that is at most two typing errors away.
+fn similar_group(state: &State, typed: &GroupName) -> Option<String> {
+    let closest = state.groups().keys().map(|name| (strsim::osa_distance(name.as_str(), typed.as_str()), name)).min();
+    closest.filter(|(distance, _)| *distance <= 2).map(|(_, name)| name.to_string())
 }
 
 fn hold(hold: &Hold) -> v1::Hold {

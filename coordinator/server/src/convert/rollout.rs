@@ -13,6 +13,7 @@ use super::{member, moment, timestamp};
 pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollout {
     let name = |id| state.nodes().get(id).map(|node| node.name.to_string());
     let back = rollout.going_back.as_ref();
+    let pause = rollout.paused_by.as_ref().filter(|_| rollout.status == RolloutStatus::Paused);
     let alarm = |key| state.alarm(&key).map(timestamp);
     v1::Rollout {
         rollout_id: rollout.id.to_string(),
@@ -41,6 +42,11 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
         one_way: rollout.is_one_way,
         resumes_at: alarm(AlarmKey::ResumeRollout(rollout.id)),
         pauses_at: alarm(AlarmKey::PauseRollout(rollout.id)),
+        paused_by: pause.map(|pause| pause.by.0.clone()).unwrap_or_default(),
+        pause_reason: pause.and_then(|pause| pause.reason.clone()).unwrap_or_default(),
+        paused_at: pause.map(|pause| moment(pause.at)),
+        ended_why: rollout.ended.as_ref().map(|ended| ended.why.clone()).unwrap_or_default(),
+        ended_by: String::new(),
     }
 }
 

@@ -5,7 +5,7 @@ use rollcall_proto::v1::agent_service_server::AgentService;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Answers;
-use super::api::Api;
+use super::api::{Api, caller_address};
 use crate::convert;
 use crate::sessions::Sessions;
 
@@ -29,7 +29,7 @@ impl AgentService for Agents {
         if self.api.stopping().is_cancelled() {
             return Err(convert::retry_later("stopping", "the peer is stopping; connect to another"));
         }
-        let from = request.remote_addr().map(|addr| addr.to_string()).unwrap_or_default();
+        let from = caller_address(&request).map(|addr| addr.to_string()).unwrap_or_default();
         let messages = self.sessions.host(from, request.into_inner())?;
         Ok(Response::new(Box::pin(messages)))
     }

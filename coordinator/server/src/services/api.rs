@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rollcall_ident::{NodeId, NodeName, Revision};
 use rollcall_proto::v1;
-use rollcall_rollout::{Actor, Command, Node, Proposal, Reply, Stamp, State};
+use rollcall_rollout::{Actor, Command, LogEntry, Node, Proposal, Reply, Stamp, State};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Status};
@@ -13,6 +13,7 @@ use tonic::{Request, Status};
 use super::ClusterClock;
 use crate::convert;
 use crate::raft::{Consensus, Origin, Peer, View};
+use crate::world::{off_the_runtime, wall_clock};
 
 /// BOUND: a request. Larger ones are refused before they are read.
 pub const MAX_REQUEST_BYTES: usize = 4 << 20;
@@ -67,8 +68,14 @@ impl Call {
     pub fn of<T>(request: &Request<T>) -> Self {
         let asked = request.metadata().get("grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
         let time = asked.map_or(DEFAULT_DEADLINE, |asked| asked.min(MAX_DEADLINE).saturating_sub(ANSWER_TIME));
-        Self { from: request.remote_addr(), deadline: Instant::now() + time }
+        Self { from: caller_address(request), deadline: Instant::now() + time }
     }
+}
+
+/// Returns the caller's address. A listener on `[::]` reports IPv4 callers as `::ffff:a.b.c.d`. They are mapped back, so
+/// a caller is the same actor on every peer.
+pub fn caller_address<T>(request: &Request<T>) -> Option<SocketAddr> {
+    request.remote_addr().map(|address| SocketAddr::new(address.ip().to_canonical(), address.port()))
 }
 
 /// The header of gRPC: digits and a unit.
@@ -148,6 +155,26 @@ impl Api {
             convert::unknown_outcome(message)
         })?;
         Ok(Written { revision: applied.revision, reply, view })
+    }
+
+    /// Applies a command to a copy of `view` and returns the copy. Nothing enters the log.
+    ///
+    /// # Errors
+    /// The refusal that the write would get.
+    pub async fn dry_run(
+        call: &Call,
+        view: &View,
+        options: Option<v1::WriteOptions>,
+        command: Command,
+    ) -> Result<State, Status> {
+        let proposal = Proposal { request_id: None, ..proposal(call, options.unwrap_or_default(), command)? };
+        let entry = LogEntry::new(Stamp { wall_time: wall_clock(), ..view.state.now() }, proposal);
+        let (mut state, revision) = (State::clone(&view.state), Revision(view.revision.0 + 1));
+        let applied = off_the_runtime(move || match state.apply(revision, &entry).outcome {
+            Ok(_) => Ok(state),
+            Err(rejection) => Err(convert::refused(&rejection)),
+        });
+        applied.await.map_err(|error| Status::internal(format!("the dry run failed: {error}")))?
     }
 
     /// Whether the cluster behaves by this feature level.
@@ -272,6 +299,14 @@ mod tests {
         }
         assert_eq!(reason("two\nlines".into()).unwrap().as_deref(), Some("two\nlines"));
         assert_eq!(reason("\u{1b}[2K".into()).unwrap_err().code(), tonic::Code::InvalidArgument);
+    }
+
+    #[test]
+    fn ipv4_caller_is_the_same_actor_on_an_ipv6_listener() {
+        let mut request = Request::new(());
+        let remote_addr = "[::ffff:10.0.0.9]:50000".parse().ok();
+        request.extensions_mut().insert(tonic::transport::server::TcpConnectInfo { local_addr: None, remote_addr });
+        assert_eq!(actor(&Call::of(&request), String::new()).unwrap(), Actor("10.0.0.9".into()));
     }
 
     #[test]

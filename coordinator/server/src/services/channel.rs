@@ -60,6 +60,7 @@ impl ChannelService for Channels {
         };
         Ok(Response::new(v1::PromoteResponse {
             revision: written.revision.0,
+            followers: Vec::new(),
             started_rollout_ids: started.iter().map(ToString::to_string).collect(),
         }))
     }

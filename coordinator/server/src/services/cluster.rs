@@ -25,6 +25,7 @@ impl ClusterService for Clusters {
         let call = Call::of(&request);
         let v1::InitClusterRequest { peers, options } = request.into_inner();
         let origin = Api::origin(&call, options)?;
+        let peers: Vec<_> = peers.iter().map(|peer| convert::endpoint("peers", peer)).collect::<Result<_, _>>()?;
         let peer = self.0.peer().clone();
         // It goes on when the caller has gone: half a cluster helps nobody.
         let made = spawn(async move { peer.init_cluster(&peers, origin).await });
@@ -83,6 +84,7 @@ impl ClusterService for Clusters {
         let v1::AddPeerRequest { address, options } = request.into_inner();
         let origin = Api::origin(&call, options)?;
         let consensus = self.0.consensus()?;
+        let address = convert::endpoint("address", &address)?;
         let adding = consensus.clone();
         let added = spawn(async move { adding.add_peer(&address, origin).await });
         let added = added.await.map_err(|error| Status::internal(error.to_string()))?;

@@ -1,6 +1,6 @@
 //! `GroupService`.
 
-use rollcall_ident::{GroupName, RolloutId};
+use rollcall_ident::{GroupName, Revision, RolloutId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::group_service_server::GroupService;
 use rollcall_rollout::{Command, KillAction, Rejection, State};
@@ -20,26 +20,47 @@ impl GroupService for Groups {
     async fn apply(&self, request: Request<v1::ApplyGroupRequest>) -> Result<Response<v1::ApplyGroupResponse>, Status> {
         let call = Call::of(&request);
         let v1::ApplyGroupRequest { spec, options } = request.into_inner();
-        let kill_action = convert::kill_action(spec.as_ref().and_then(|spec| spec.policy.as_ref()))?;
-        let patch = Box::new(convert::group_patch(spec)?);
-        let name = patch.name.clone();
-        // Below level 2 every group goes on after a kill, so asking for that changes nothing.
-        let goes_on = kill_action == Some(KillAction::Continue) && !self.0.has_level(2)?;
-        let command = match kill_action.filter(|_| !goes_on) {
-            None => Command::ApplyGroup { patch },
-            Some(kill_action) => {
-                self.0.expect_level(2, "kill_action")?;
-                Command::ApplyGroupWith { patch, kill_action }
-            }
-        };
+        let (name, command) = self.command(spec)?;
         let written = self.0.write(&call, options, command).await?;
-        // It may have been deleted since a first try that this one repeats.
-        let group = written.view.state.groups().get(&name).map(|group| convert::group(&written.view.state, group));
-        // A rollout has the revision that started it as its id.
-        let started = written.view.state.rollouts().get(&RolloutId(written.revision.0));
-        let started = started.filter(|rollout| rollout.group == name).map(|rollout| rollout.id.to_string());
-        let started_rollout_id = started.unwrap_or_default();
-        Ok(Response::new(v1::ApplyGroupResponse { revision: written.revision.0, group, started_rollout_id }))
+        let state = &written.view.state;
+        let started = started_at(state, &name, written.revision);
+        Ok(Response::new(v1::ApplyGroupResponse {
+            revision: written.revision.0,
+            // If this is a retry, the group may have been deleted since the first attempt.
+            group: state.groups().get(&name).map(|group| convert::group(state, group)),
+            started_rollout_id: started.as_ref().map(|started| started.rollout_id.clone()).unwrap_or_default(),
+            started,
+        }))
+    }
+
+    async fn replace(
+        &self,
+        mut request: Request<v1::ApplyGroupRequest>,
+    ) -> Result<Response<v1::ApplyGroupResponse>, Status> {
+        let view = self.0.read(&Call::of(&request), None).await?;
+        fill_defaults(&view.state, &mut request.get_mut().spec);
+        self.apply(request).await
+    }
+
+    async fn preview(
+        &self,
+        request: Request<v1::PreviewGroupRequest>,
+    ) -> Result<Response<v1::PreviewGroupResponse>, Status> {
+        let call = Call::of(&request);
+        let v1::PreviewGroupRequest { mut spec, options, replace } = request.into_inner();
+        let view = self.0.read(&call, None).await?;
+        if replace {
+            fill_defaults(&view.state, &mut spec);
+        }
+        let (name, command) = self.command(spec)?;
+        let after = Api::dry_run(&call, &view, options, command).await?;
+        let started = started_at(&after, &name, after.revision());
+        Ok(Response::new(v1::PreviewGroupResponse {
+            revision: view.revision.0,
+            current: view.state.groups().get(&name).map(|group| convert::group_spec(&view.state, group)),
+            group: Some(find(&after, &name)?),
+            started: started.map(|started| v1::StartedRollout { rollout_id: String::new(), ..started }),
+        }))
     }
 
     async fn get(&self, request: Request<v1::GetGroupRequest>) -> Result<Response<v1::GetGroupResponse>, Status> {
@@ -74,6 +95,37 @@ impl GroupService for Groups {
         let written = self.0.write(&call, options, Command::DeleteGroup { group }).await?;
         Ok(Response::new(v1::DeleteGroupResponse { revision: written.revision.0 }))
     }
+}
+
+impl Groups {
+    /// Builds the command that applies `spec`.
+    fn command(&self, spec: Option<v1::GroupSpec>) -> Result<(GroupName, Command), Status> {
+        let kill_action = convert::kill_action(spec.as_ref().and_then(|spec| spec.policy.as_ref()))?;
+        let patch = Box::new(convert::group_patch(spec)?);
+        let name = patch.name.clone();
+        // Below level 2 every group continues after a kill, so asking for that changes nothing.
+        let is_implied = kill_action == Some(KillAction::Continue) && !self.0.has_level(2)?;
+        let command = match kill_action.filter(|_| !is_implied) {
+            None => Command::ApplyGroup { patch },
+            Some(kill_action) => {
+                self.0.expect_level(2, "kill_action")?;
+                Command::ApplyGroupWith { patch, kill_action }
+            }
+        };
+        Ok((name, command))
+    }
+}
+
+/// Gives absent fields the values that a new group would get.
+fn fill_defaults(state: &State, spec: &mut Option<v1::GroupSpec>) {
+    let kill_action = if state.feature_level() >= 2 { KillAction::Pause } else { KillAction::Continue };
+    *spec = spec.as_ref().map(|spec| convert::with_defaults(spec, kill_action));
+}
+
+/// Finds the group's rollout that the entry at `revision` started. Its id is that revision.
+fn started_at(state: &State, name: &GroupName, revision: Revision) -> Option<v1::StartedRollout> {
+    let rollout = state.rollouts().get(&RolloutId(revision.0)).filter(|rollout| rollout.group == *name)?;
+    Some(convert::started_rollout(state, rollout))
 }
 
 fn find(state: &State, name: &GroupName) -> Result<v1::Group, Status> {

@@ -188,7 +188,9 @@ impl Rollouts {
             other => return Err(unexpected(&other)),
         };
         let rollout = self.show(&written.view, id)?;
-        Ok(Response::new(v1::StartRolloutResponse { revision: written.revision.0, rollout: Some(rollout) }))
+        let state = &written.view.state;
+        let started = state.rollouts().get(&id).map(|rollout| convert::started_rollout(state, rollout));
+        Ok(Response::new(v1::StartRolloutResponse { revision: written.revision.0, rollout: Some(rollout), started }))
     }
 
     /// Says the verb that `read` makes of the request's words, and shows the rollout as it is then.

@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 use super::close::Closer;
 use super::dispatch::Dispatcher;
 use super::registry::Registry;
+use super::release_queries::ReleaseQueries;
 use super::reports::{self, Batcher, PendingReport};
 use crate::raft::Consensus;
 use crate::task::spawn;
@@ -20,6 +21,7 @@ pub(super) struct Hub {
     pub reports: mpsc::Sender<PendingReport>,
     pub closer: Closer,
     pub dispatcher: Dispatcher,
+    pub release_queries: Arc<ReleaseQueries>,
 }
 
 impl Hub {
@@ -31,6 +33,6 @@ impl Hub {
         let dispatcher = Dispatcher::new(consensus.peer_id(), registry.clone(), closer.clone());
         spawn(Batcher::new(consensus.clone(), stopping.clone()).run(queue));
         spawn(dispatcher.clone().run(consensus.applied(), stopping.clone()));
-        Self { consensus, registry, reports, closer, dispatcher }
+        Self { consensus, registry, reports, closer, dispatcher, release_queries: Arc::default() }
     }
 }

@@ -22,6 +22,7 @@ mod dispatch;
 mod hosting;
 mod hub;
 mod registry;
+mod release_queries;
 mod reports;
 mod session;
 

@@ -232,12 +232,14 @@ impl Session {
         // This is the first message, so the channel has room.
         let _ = messages.send(Ok(message(peer_message::Kind::Welcome(self.welcome())))).await;
         self.hub.dispatcher.update_session(&self.hub.consensus.state(), self.node);
+        self.hub.release_queries.register((self.node, self.epoch), messages.clone());
         let mut reader = Reader { inbound, messages: messages.clone(), session_ended, last_heard: Instant::now() };
         let end = tokio::select! {
             status = reader.read(&self.hub, self.node, self.epoch) => End::Lost(status),
             ended = &mut self.ended => End::ByPeer(ended.unwrap_or(EndedBy::Closed)),
             () = stopping.cancelled() => End::Stopping,
         };
+        self.hub.release_queries.unregister((self.node, self.epoch));
         self.hub.registry.forget(self.node, self.epoch);
         let (node, epoch) = (self.node, self.epoch);
         let status = match end {
@@ -306,6 +308,7 @@ impl Reader {
                     }
                     Err(status) => return status,
                 },
+                Some(agent_message::Kind::ReleaseList(list)) => hub.release_queries.deliver((node, epoch), list),
                 Some(agent_message::Kind::Heartbeat(v1::Heartbeat {})) => {}
                 Some(agent_message::Kind::Hello(_)) => {
                     return Status::invalid_argument("only the first message may be a hello");

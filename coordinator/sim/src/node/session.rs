@@ -205,7 +205,7 @@ fn receive(agent: &Rc<Agent>, message: v1::PeerMessage, revision: &mut u64) -> O
             }
         }
         Some(In::Refused(_)) => return Some(End::Refused),
-        Some(In::Welcome(_)) | None => {}
+        Some(In::Welcome(_) | In::ListReleases(_)) | None => {}
     }
     None
 }

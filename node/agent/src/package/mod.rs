@@ -14,6 +14,7 @@ mod error;
 mod finding;
 mod hook_file;
 mod inspect;
+mod listing;
 mod manifest;
 mod release;
 mod source;

@@ -23,7 +23,9 @@ use tonic::{Code, Streaming};
 use super::convert;
 use super::endpoints::Endpoints;
 use super::outbox::Answer;
+use super::release_list::ReleaseLister;
 use crate::disk::SessionMemory;
+use crate::package::Source;
 use crate::service::{GroupOrders, NodeContext, Service};
 
 /// A peer that doesn't take the connection by then is tried later.
@@ -58,6 +60,7 @@ pub struct Router {
     services: BTreeMap<GroupName, Service>,
     /// Services that were taken out of the config, but not retired.
     left_behind: Vec<GroupName>,
+    releases: ReleaseLister,
     /// Orders older than these are of a peer that lags.
     revision: u64,
 }
@@ -87,9 +90,9 @@ enum SessionEnd {
 impl Router {
     /// Over these services.
     #[must_use]
-    pub fn new(services: Vec<Service>, left_behind: Vec<GroupName>) -> Self {
+    pub fn new(services: Vec<Service>, left_behind: Vec<GroupName>, sources: BTreeMap<GroupName, Source>) -> Self {
         let services = services.into_iter().map(|service| (service.group().clone(), service)).collect();
-        Self { services, left_behind, revision: 0 }
+        Self { services, left_behind, releases: ReleaseLister::new(sources), revision: 0 }
     }
 
     /// Waits until something can be said about every service, but not for ever: a health check may hang.
@@ -279,7 +282,7 @@ impl Session<'_> {
         loop {
             let sent = tokio::select! {
                 message = incoming.message() => match message.map_err(Box::new) {
-                    Ok(Some(message)) => match self.receive(message) {
+                    Ok(Some(message)) => match self.receive(message, outgoing) {
                         Some(end) => return end,
                         None => Ok(()),
                     },
@@ -320,7 +323,7 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn receive(&mut self, message: PeerMessage) -> Option<SessionEnd> {
+    fn receive(&mut self, message: PeerMessage, outgoing: &mpsc::Sender<AgentMessage>) -> Option<SessionEnd> {
         match message.kind {
             Some(In::Orders(orders)) => {
                 self.hear_fence(Fence(orders.highest_fence));
@@ -333,6 +336,7 @@ impl Session<'_> {
                 let heard = Answer { refusal: answer.refusal, message: answer.message };
                 self.node.outbox.answer(answer.number, &heard);
             }
+            Some(In::ListReleases(request)) => self.router.releases.answer(request, outgoing.clone()),
             Some(In::Refused(refused)) => return Some(SessionEnd::Refused(refused)),
             // A later version may say more.
             Some(In::Welcome(_)) | None => {}
@@ -363,7 +367,7 @@ async fn receive_welcome(incoming: &mut Streaming<PeerMessage>) -> Result<Welcom
     match message.map_err(Box::new)?.and_then(|message| message.kind) {
         Some(In::Welcome(welcome)) => Ok(welcome),
         Some(In::Refused(refused)) => Err(SessionEnd::Refused(refused)),
-        Some(In::Orders(_) | In::Answer(_)) => Err(SessionEnd::Protocol),
+        Some(In::Orders(_) | In::Answer(_) | In::ListReleases(_)) => Err(SessionEnd::Protocol),
         None => Err(SessionEnd::Ended),
     }
 }

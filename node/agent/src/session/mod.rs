@@ -4,6 +4,7 @@ mod client;
 mod convert;
 mod endpoints;
 mod outbox;
+mod release_list;
 
 pub use client::{Router, run_session};
 pub use outbox::{Answer, Outbox, PrefetchOutcome, Report, StepMilestone};

@@ -38,7 +38,7 @@ impl RolloutService for Service {
     }
 
     async fn start(&self, request: Request<StartRolloutRequest>) -> Result<Response<StartRolloutResponse>, Status> {
-        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()) };
+        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
         self.write(request.into_inner().options, answer)
     }
 
@@ -121,7 +121,7 @@ impl RolloutService for Service {
         let request = request.into_inner();
         self.0.lock().unwrap().asked.push(format!("undo {} {}", request.group, request.to_rollout_id));
         let rollout = Rollout { rollout_id: "r1043".to_owned(), target: samples::OLD.to_owned(), ..samples::rollout() };
-        self.write(request.options, StartRolloutResponse { revision: REVISION, rollout: Some(rollout) })
+        self.write(request.options, StartRolloutResponse { revision: REVISION, rollout: Some(rollout), started: None })
     }
 
     async fn explain(&self, _: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
