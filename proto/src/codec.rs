@@ -1,4 +1,4 @@
-//! How messages become bytes: prost's encoding, in buffers that begin small.
+//! The prost codec with small initial buffers.
 
 use std::marker::PhantomData;
 
@@ -6,11 +6,11 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-/// BOUND: what a stream's buffers hold before anything is in them; they grow with its messages. A peer has 40,000 streams
-/// of agents that say a hundred bytes a second, and tonic would give each of them 16 KiB.
+/// BOUND: the initial size of a stream's buffers, which grow as needed. A peer can have 40,000 agent streams of about
+/// 100 bytes per second, and tonic would allocate 16 KiB for each.
 const BUFFER_BYTES: usize = 512;
 
-/// BOUND: what is encoded before it is sent; tonic's own.
+/// BOUND: bytes encoded before sending. This is tonic's default.
 const SENT_AFTER_BYTES: usize = 32 << 10;
 
 /// The codec of every service in [`v1`](crate::v1).

@@ -1,7 +1,7 @@
 //! The public gRPC API, generated from the .proto files beside this crate, and the names of its enums as people and
 //! JSON see them.
 //!
-//! Wire types stop at the edge of each program: whoever uses them converts them there.
+//! Each program converts wire types at its boundary.
 
 /// Package `rollcall.v1`.
 pub mod v1 {
