@@ -3,7 +3,6 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 
 use crate::args::{Cli, Command};
@@ -12,7 +11,7 @@ use crate::commands;
 use crate::config::Config;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::logging;
-use crate::output::{Output, wrap};
+use crate::output::{Output, escape_lines, wrap};
 
 /// What commands work with.
 pub struct App {
@@ -22,6 +21,10 @@ pub struct App {
 }
 
 impl App {
+    pub fn new(config: Config) -> Self {
+        Self { client: Client::new(&config), output: Output::new(&config), config }
+    }
+
     /// The same for other peers than the options name.
     pub fn with_client(&self, client: Client) -> Self {
         Self { client, output: Output::new(&self.config), config: self.config.clone() }
@@ -30,15 +33,15 @@ impl App {
 
 /// Runs the command that the process's arguments name.
 pub fn run() -> ExitCode {
-    let matches = Cli::command().get_matches();
+    let matches = command().get_matches();
     let cli = match Cli::from_arg_matches(&matches) {
         Ok(cli) => cli,
         Err(error) => error.exit(),
     };
-    match start(cli, timeout_is_option(&matches)) {
+    match start(cli, &matches) {
         Ok(exit) => ExitCode::from(exit.code()),
         Err(failure) => {
-            let text = failure.to_string();
+            let text = escape_lines(&failure.to_string());
             if !text.is_empty() {
                 // Nobody is left to be told where stderr is closed.
                 drop(writeln!(std::io::stderr(), "{}", for_stderr(&text)));
@@ -55,22 +58,27 @@ fn for_stderr(text: &str) -> String {
     let wrapped = text.lines().map(|line| {
         let words = line.trim_start();
         let indent = &line[..line.len() - words.len()];
-        format!("{indent}{}", wrap(words, room - indent.len()).join(&format!("\n{indent}  ")))
+        format!("{indent}{}", wrap(words, room.saturating_sub(indent.len())).join(&format!("\n{indent}  ")))
     });
     wrapped.collect::<Vec<_>>().join("\n")
 }
 
-/// Whether `--timeout` stands on the command line, and not only in the environment.
-fn timeout_is_option(matches: &ArgMatches) -> bool {
-    let leaf = std::iter::successors(Some(matches), |matches| matches.subcommand().map(|(_, inner)| inner)).last();
-    leaf.is_some_and(|leaf| leaf.value_source("timeout") == Some(ValueSource::CommandLine))
+/// Builds the command line parser.
+pub fn command() -> clap::Command {
+    ignore_empty_variables(Cli::command())
 }
 
-fn start(cli: Cli, timeout_is_option: bool) -> Outcome {
-    let config = Config::load(&cli.global, timeout_is_option)?;
+/// Treats an empty variable as unset. CI systems and unit files often define variables without a value.
+fn ignore_empty_variables(command: clap::Command) -> clap::Command {
+    let is_empty = |arg: &clap::Arg| arg.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
+    command.mut_args(|arg| if is_empty(&arg) { arg.env(None) } else { arg }).mut_subcommands(ignore_empty_variables)
+}
+
+fn start(cli: Cli, matches: &ArgMatches) -> Outcome {
+    let config = Config::load(&cli.global, matches)?;
     logging::start(config.log_format)?;
     console::set_colors_enabled(config.colour);
-    let app = App { client: Client::new(&config), output: Output::new(&config), config };
+    let app = App::new(config);
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().map_err(Failure::failed)?;
     let outcome = runtime.block_on(dispatch(cli.command, &app));
@@ -97,7 +105,7 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Snapshot(command) => commands::snapshot::run(command, app).await,
         Command::Doctor(args) => commands::doctor::run(args, app).await,
         Command::Dev(args) => crate::dev::run(args, app).await,
-        Command::Completions(args) => commands::completions::run(&args).map(|()| Exit::Done),
+        Command::Completions(args) => commands::completions::run(&args).await,
         Command::Man(args) => commands::man::run(&args).map(|()| Exit::Done),
     }
 }

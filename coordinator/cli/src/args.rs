@@ -7,10 +7,10 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use rollcall_ident::{Digest, GroupName, Millis, ReleaseIdent, RequestId, RolloutId};
+use rollcall_ident::{Digest, GroupName, Millis, RequestId, RolloutId};
 
-use crate::client::PeerAddress;
 use crate::commands;
+use crate::release_arg::ReleaseArg;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -39,13 +39,17 @@ pub struct Cli {
 pub struct GlobalArgs {
     /// The peers to ask, tried in turn [default: 127.0.0.1:7400]
     #[arg(long, global = true, env = "ROLLCALL_ENDPOINTS", hide_env_values = true, value_name = "HOST:PORT,…")]
-    #[arg(value_delimiter = ',')]
-    pub endpoints: Vec<PeerAddress>,
+    pub endpoints: Vec<String>,
+
+    /// Keep trying until --timeout when every endpoint refuses the connection, for peers that are still starting
+    #[arg(long, global = true, env = "ROLLCALL_WAIT_FOR_PEERS", hide_env_values = true)]
+    #[arg(value_parser = clap::builder::BoolishValueParser::new())]
+    pub wait_for_peers: bool,
 
     /// How to print answers; json is a stable contract [default: table]
     #[arg(long, short, global = true, env = "ROLLCALL_OUTPUT", hide_env_values = true)]
-    #[arg(value_name = "table|json|yaml", hide_possible_values = true)]
-    pub output: Option<Format>,
+    #[arg(value_name = "table|wide|json|yaml", hide_possible_values = true)]
+    pub output: Option<OutputChoice>,
 
     /// How long to wait for an answer, over all peers and retries; with --watch, how long to watch [default: 10s; no end]
     #[arg(long, global = true, env = "ROLLCALL_TIMEOUT", hide_env_values = true, value_name = "DURATION")]
@@ -76,12 +80,22 @@ pub struct GlobalArgs {
 /// How answers are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Format {
-    /// For people: fits 80 columns.
+pub enum OutputChoice {
+    /// A table that fits the terminal.
     Table,
+    /// A table with all columns.
+    Wide,
     /// For programs: a stable contract.
     Json,
     /// The same as json, as YAML.
+    Yaml,
+}
+
+/// The output format. A wide table is a table without a width limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    Table,
+    Json,
     Yaml,
 }
 
@@ -151,7 +165,7 @@ pub struct WriteArgs {
     #[arg(long, env = "ROLLCALL_ACTOR", hide_env_values = true, value_name = "NAME")]
     pub actor: Option<String>,
 
-    /// Names this request: the same id again is answered with the first outcome [default: a new UUID]
+    /// Names this request: the same id again is answered with the first outcome [default: a new id]
     #[arg(long, value_name = "ID")]
     pub request_id: Option<RequestId>,
 
@@ -206,9 +220,9 @@ pub struct TargetArgs {
     #[arg(value_name = "GROUP")]
     pub group: GroupName,
 
-    /// The release to move it to: origin/name/version/release
+    /// The target release: origin/name/version/release, or a unique short form like 7.2.1
     #[arg(long, value_name = "IDENT")]
-    pub to: ReleaseIdent,
+    pub to: ReleaseArg,
 }
 
 /// A digest that a release must have.

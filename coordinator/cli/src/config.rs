@@ -2,25 +2,31 @@
 
 use std::ffi::OsStr;
 use std::io::IsTerminal;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rollcall_ident::Millis;
+use clap::ArgMatches;
+use clap::parser::ValueSource;
+use rollcall_ident::{Endpoint, EndpointError, Millis};
 use serde::{Deserialize, Deserializer};
 
-use crate::args::{Format, GlobalArgs, LogFormat};
-use crate::client::PeerAddress;
+use crate::args::{Format, GlobalArgs, LogFormat, OutputChoice};
 use crate::failure::Failure;
 use crate::toml_error::TomlSource;
 
-const DEFAULT_ENDPOINT: &str = "127.0.0.1:7400";
+const DEFAULT_ENDPOINT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7400);
 const DEFAULT_TIMEOUT: Millis = Millis::from_secs(10);
 
 /// Everything that is settled before a command runs.
 #[derive(Debug, Clone)]
 pub struct Config {
-    pub endpoints: Vec<PeerAddress>,
+    pub endpoints: Vec<Endpoint>,
+    pub wait_for_peers: bool,
+    /// Whether the user passed `--request-id`.
+    pub has_request_id: bool,
     pub format: Format,
+    pub is_wide: bool,
     /// Of one call, over all peers and retries.
     pub timeout: Duration,
     /// Of a watch; only ever the option's.
@@ -33,13 +39,25 @@ pub struct Config {
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
-    endpoints: Option<Vec<FromText<PeerAddress>>>,
-    output: Option<Format>,
+    endpoints: Option<Vec<FromText<EndpointList>>>,
+    output: Option<OutputChoice>,
     timeout: Option<FromText<Millis>>,
     ca: Option<PathBuf>,
     cert: Option<PathBuf>,
     key: Option<PathBuf>,
     log_format: Option<LogFormat>,
+}
+
+/// One item of `endpoints`, which may itself be a comma-separated list.
+#[derive(Debug)]
+struct EndpointList(Vec<Endpoint>);
+
+impl std::str::FromStr for EndpointList {
+    type Err = EndpointError;
+
+    fn from_str(text: &str) -> Result<Self, EndpointError> {
+        Endpoint::parse_list([text]).map(Self)
+    }
 }
 
 /// A value that a config or group file writes as a string.
@@ -58,31 +76,45 @@ where
 }
 
 impl Config {
-    /// `timeout_is_option`: whether the timeout stands on the command line and not only in the environment.
-    pub fn load(args: &GlobalArgs, timeout_is_option: bool) -> Result<Self, Failure> {
+    /// Merges the settings. `matches` tells which of them were given on the command line.
+    pub fn load(args: &GlobalArgs, matches: &ArgMatches) -> Result<Self, Failure> {
         let file = match config_path(args) {
             Some(path) => load_file(&path)?,
             None => File::default(),
         };
         refuse_tls(args, &file)?;
-        let endpoints = if args.endpoints.is_empty() {
-            file.endpoints.unwrap_or_default().into_iter().map(|address| address.0).collect()
-        } else {
-            args.endpoints.clone()
-        };
-        let default_endpoint = || vec![PeerAddress::from_static(DEFAULT_ENDPOINT)];
+        let mut endpoints = Endpoint::parse_list(&args.endpoints)
+            .map_err(|error| Failure::Usage(format!("--endpoints (ROLLCALL_ENDPOINTS): {error}")))?;
+        if endpoints.is_empty() {
+            endpoints.extend(file.endpoints.into_iter().flatten().flat_map(|FromText(EndpointList(list))| list));
+        }
+        let output = args.output.or(file.output).unwrap_or(OutputChoice::Table);
         let timeout = args.timeout.or(file.timeout.map(|timeout| timeout.0)).unwrap_or(DEFAULT_TIMEOUT);
         if timeout.0 == 0 {
             return Err(Failure::Usage("--timeout 0s: expected a duration above zero, like 10s".to_owned()));
         }
         Ok(Self {
-            endpoints: if endpoints.is_empty() { default_endpoint() } else { endpoints },
-            format: args.output.or(file.output).unwrap_or(Format::Table),
+            endpoints: if endpoints.is_empty() { vec![DEFAULT_ENDPOINT.into()] } else { endpoints },
+            wait_for_peers: args.wait_for_peers,
+            has_request_id: is_on_command_line(matches, "request_id"),
+            format: match output {
+                OutputChoice::Table | OutputChoice::Wide => Format::Table,
+                OutputChoice::Json => Format::Json,
+                OutputChoice::Yaml => Format::Yaml,
+            },
+            is_wide: output == OutputChoice::Wide,
             timeout: Duration::from_millis(timeout.0),
-            watch_timeout: timeout_is_option.then(|| Duration::from_millis(timeout.0)),
+            watch_timeout: is_on_command_line(matches, "timeout").then(|| Duration::from_millis(timeout.0)),
             log_format: args.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
             colour: is_colour_wanted(),
         })
+    }
+}
+
+fn is_on_command_line(matches: &ArgMatches, id: &str) -> bool {
+    match matches.subcommand() {
+        Some((_, inner)) => is_on_command_line(inner, id),
+        None => matches.ids().any(|known| known == id) && matches.value_source(id) == Some(ValueSource::CommandLine),
     }
 }
 

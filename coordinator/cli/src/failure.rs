@@ -75,6 +75,11 @@ impl Failure {
         }
     }
 
+    /// Whether the cluster refused the request for this reason.
+    pub fn is_refusal(&self, expected: &str) -> bool {
+        matches!(self, Self::Refused { reason, .. } if reason == expected)
+    }
+
     /// A failure on this side, with its chain of causes.
     pub fn failed(error: impl Into<anyhow::Error>) -> Self {
         Self::Failed(format!("{:#}", error.into()))

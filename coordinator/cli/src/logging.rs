@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal as _};
 
+use rollcall_ident::normalize_log_filter;
 use tracing_subscriber::EnvFilter;
 
 use crate::args::LogFormat;
@@ -11,7 +12,8 @@ const VARIABLE: &str = "ROLLCALL_LOG";
 
 /// Starts logging for the rest of the process. `ROLLCALL_LOG` says what is logged; without it only warnings are.
 pub fn start(format: LogFormat) -> Result<(), Failure> {
-    let directives = std::env::var(VARIABLE).unwrap_or_else(|_| "warn".to_owned());
+    let directives = normalize_log_filter(&std::env::var(VARIABLE).unwrap_or_default(), "warn")
+        .map_err(|error| Failure::Usage(format!("{VARIABLE}: {error}")))?;
     let filter = EnvFilter::try_new(&directives).map_err(|error| {
         Failure::Usage(format!("{VARIABLE}={directives}: {error}; expected something like debug or rollcall=trace"))
     })?;

@@ -63,6 +63,21 @@ impl Window {
     }
 }
 
+/// Warns about a valid zone name that usually does not mean what its user thinks.
+pub fn time_zone_warning(zone: &str) -> Option<String> {
+    let fixed = "is a fixed offset without daylight saving time, so the window opens an hour late in summer";
+    let (problem, place) = match zone.to_ascii_uppercase().as_str() {
+        "EST" => (fixed, "America/New_York"),
+        "MST" => (fixed, "America/Denver"),
+        "GMT" => (fixed, "Europe/London"),
+        name if name.starts_with("ETC/GMT+") || name.starts_with("ETC/GMT-") => {
+            ("has an inverted sign (Etc/GMT+5 is UTC-5) and no daylight saving time", "America/New_York")
+        }
+        _ => return None,
+    };
+    Some(format!("warning: time zone {zone:?} {problem}; for local time, name a place, like {place:?}"))
+}
+
 /// From one beginning to the next, on `days` in their order.
 fn shortest_gap(days: &[Day]) -> Millis {
     let next_week = days.first().map(|first| Day(first.0 + DAYS.len()));

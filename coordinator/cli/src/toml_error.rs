@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use toml::de::{DeTable, DeValue};
 
 use crate::failure::Failure;
+use crate::toml_advice;
 
 /// A TOML text and where it came from.
 pub struct TomlSource<'a> {
@@ -22,18 +23,25 @@ impl<'a> TomlSource<'a> {
     /// Reads it as a `T`.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         toml::from_str(self.text).map_err(|error| match error.span() {
-            Some(span) => self.error_at(&span, error.message()),
+            Some(span) => {
+                let problem = self.describe(&span, &toml_advice::in_plain_words(error.message()));
+                Failure::Usage(format!("{problem}{}", toml_advice::line_and_correction::<T>(self.text, span.start)))
+            }
             None => Failure::Usage(format!("{}: {}", self.path.display(), error.message())),
         })
     }
 
     /// An error about what stands at a span.
     pub fn error_at(&self, span: &Range<usize>, message: &str) -> Failure {
+        Failure::Usage(self.describe(span, message))
+    }
+
+    fn describe(&self, span: &Range<usize>, message: &str) -> String {
         let before = &self.text[..span.start.min(self.text.len())];
         let line = before.matches('\n').count() + 1;
         let key = self.key_at(span).map(|key| format!("{key}: ")).unwrap_or_default();
         let message = message.trim().replace('\n', "; ");
-        Failure::Usage(format!("{}:{line}: {key}{message}", self.path.display()))
+        format!("{}:{line}: {key}{message}", self.path.display())
     }
 
     /// The dotted path of the key that a span belongs to; `None` where the text is no TOML.
@@ -95,7 +103,7 @@ mod tests {
     fn unknown_key_is_named_with_its_line() {
         assert_eq!(
             error_of("[policy]\n# why\ncanari = 1\n"),
-            "error: x.toml:3: policy.canari: unknown field `canari`, expected `canary`"
+            "error: x.toml:3: policy.canari: unknown field `canari`, expected `canary`\n  found: canari = 1"
         );
     }
 
@@ -103,7 +111,7 @@ mod tests {
     fn wrong_type_is_named_with_its_line() {
         assert_eq!(
             error_of("[policy]\ncanary = \"one\"\n"),
-            "error: x.toml:2: policy.canary: invalid type: string \"one\", expected u32"
+            "error: x.toml:2: policy.canary: expected a whole number from 0\n  found: canary = \"one\""
         );
     }
 

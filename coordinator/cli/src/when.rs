@@ -36,6 +36,30 @@ impl FromStr for When {
     }
 }
 
+/// Where a list of events starts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Since {
+    Revision(u64),
+    Time(Timestamp),
+}
+
+impl FromStr for Since {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if let Ok(revision) = text.parse() {
+            return Ok(Self::Revision(revision));
+        }
+        if let Ok(Millis(ms)) = text.trim_end_matches(" ago").parse() {
+            return Ok(Self::Time(Timestamp::now().checked_sub(Duration::from_millis(ms)).unwrap_or(Timestamp::MIN)));
+        }
+        // Tables print UTC without an offset, and such a time can be pasted here.
+        let in_utc = |_| jiff::tz::Offset::UTC.to_timestamp(text.trim_end_matches(" UTC").parse()?);
+        let expected = "expected a revision like 1042, a duration like 10m, or a time like 2026-12-01T02:00:00Z";
+        text.parse().or_else(in_utc).map(Self::Time).map_err(|_| expected.to_owned())
+    }
+}
+
 /// What `text` means at `now`.
 fn parse(text: &str, now: Timestamp) -> Result<Timestamp, String> {
     if let Ok(Millis(ms)) = text.parse() {

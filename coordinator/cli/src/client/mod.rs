@@ -4,7 +4,6 @@
 //! A call that got no answer is sent again, to the next peer and with the same request id: the cluster answers a
 //! request id that it has seen with the first outcome. Refusals are answers and are never tried again.
 
-mod address;
 mod request;
 mod services;
 mod status;
@@ -13,13 +12,13 @@ mod write;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use rollcall_ident::Endpoint;
 use rollcall_proto::v1;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 use tracing::debug;
 
-pub use address::PeerAddress;
-pub use services::{channels, clusters, events, groups, nodes, rollouts, tokens, windows};
+pub use services::{channels, clusters, events, groups, nodes, packages, rollouts, tokens, windows};
 pub use write::operator;
 
 use crate::args::ReadArgs;
@@ -46,12 +45,16 @@ pub const LAST_WORD: Duration = Duration::from_millis(250);
 pub struct Client {
     peers: Vec<Peer>,
     timeout: Duration,
+    /// Whether to keep trying when every endpoint refuses the connection.
+    wait_for_peers: bool,
+    /// Whether the user chose the request id. It must then never be replaced.
+    has_request_id: bool,
     /// The peer that answered last: asked first.
     preferred: Mutex<usize>,
 }
 
 struct Peer {
-    address: PeerAddress,
+    address: Endpoint,
     /// Kept once it is connected; it reconnects by itself.
     channel: Mutex<Option<Channel>>,
 }
@@ -66,30 +69,41 @@ struct Attempts {
 
 impl Client {
     pub fn new(config: &Config) -> Self {
-        Self::with_endpoints(&config.endpoints, config.timeout)
+        Self {
+            wait_for_peers: config.wait_for_peers,
+            has_request_id: config.has_request_id,
+            ..Self::with_endpoints(&config.endpoints, config.timeout)
+        }
     }
 
     /// The same, for peers that are known by other means than the options.
-    pub fn with_endpoints(endpoints: &[PeerAddress], timeout: Duration) -> Self {
-        let peer = |address: &PeerAddress| Peer { address: address.clone(), channel: Mutex::new(None) };
-        Self { peers: endpoints.iter().map(peer).collect(), timeout, preferred: Mutex::new(0) }
+    pub fn with_endpoints(endpoints: &[Endpoint], timeout: Duration) -> Self {
+        let peer = |address: &Endpoint| Peer { address: address.clone(), channel: Mutex::new(None) };
+        Self {
+            peers: endpoints.iter().map(peer).collect(),
+            timeout,
+            wait_for_peers: true,
+            has_request_id: false,
+            preferred: Mutex::new(0),
+        }
     }
 
     /// The peers, in the order in which they were named.
-    pub fn addresses(&self) -> impl Iterator<Item = &PeerAddress> {
+    pub fn addresses(&self) -> impl Iterator<Item = &Endpoint> {
         self.peers.iter().map(|peer| &peer.address)
     }
 
     /// Sends a request until a peer answers it. `request` is the same at each try, so a write must carry a request id.
     pub async fn call<Req, Res>(
         &self,
-        request: Req,
+        mut request: Req,
         send: impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
     ) -> Result<Res, Failure>
     where
         Req: ApiRequest,
     {
         let mut attempts = self.attempts();
+        let mut may_renew_id = !self.has_request_id;
         let mut backoff = FIRST_BACKOFF;
         loop {
             let first = self.preferred();
@@ -99,14 +113,25 @@ impl Client {
                         self.prefer(index);
                         return answer;
                     }
+                    // This machine's clock is behind. A new id is safe only if no earlier attempt can have been applied.
+                    Verdict::IdTooOld(leader_time, refusal) => match request.request_id() {
+                        Some(id) if may_renew_id && !attempts.may_be_done => {
+                            *id = write::new_request_id(leader_time);
+                            may_renew_id = false;
+                        }
+                        _ => return Err(refusal),
+                    },
                     Verdict::NoAnswer(missing) => {
                         debug!(peer = %self.peers[index].address, ?missing, "no answer");
                         attempts.note(index, missing);
                     }
                 }
                 if attempts.remaining().is_zero() {
-                    return Err(self.give_up(&attempts, request.request_id()));
+                    return Err(self.give_up(&attempts, request.request_id().map(|id| id.as_str())));
                 }
+            }
+            if attempts.last.iter().all(|missing| missing.as_ref().is_some_and(|missing| self.is_final(missing))) {
+                return Err(self.give_up(&attempts, request.request_id().map(|id| id.as_str())));
             }
             if let Some(refusal) = attempts.all_blank() {
                 return Err(refusal);
@@ -131,10 +156,16 @@ impl Client {
             let missing = match self.attempt(0, &attempts, request.clone(), &send).await {
                 Verdict::Answer(answer) => return answer,
                 // Nobody else is asked, so it is the answer.
-                Verdict::NoAnswer(Missing::Blank(refusal)) => return Err(refusal),
+                Verdict::NoAnswer(Missing::Blank(refusal)) | Verdict::IdTooOld(_, refusal) => return Err(refusal),
                 Verdict::NoAnswer(missing) => missing,
             };
-            let is_certainly_unsent = matches!(missing, Missing::Unreachable(_));
+            let is_certainly_unsent = matches!(missing, Missing::Unreachable(_) | Missing::ConnectFailed(_));
+            if is_certainly_unsent && attempts.last[0].is_none() {
+                crate::output::print_note(&format!(
+                    "{}: {missing}; waiting for the peer to start",
+                    self.peers[0].address
+                ));
+            }
             attempts.note(0, missing);
             if !is_certainly_unsent || attempts.remaining().is_zero() {
                 return Err(self.give_up(&attempts, None));
@@ -175,13 +206,21 @@ impl Client {
         }
     }
 
+    /// Whether another attempt at the same endpoint is pointless.
+    fn is_final(&self, missing: &Missing) -> bool {
+        matches!(missing, Missing::NotGrpc) || (matches!(missing, Missing::ConnectFailed(_)) && !self.wait_for_peers)
+    }
+
     fn attempts(&self) -> Attempts {
         let last = self.peers.iter().map(|_| None).collect();
         Attempts { deadline: Instant::now() + self.timeout, last, may_be_done: false }
     }
 
     fn give_up(&self, attempts: &Attempts, request_id: Option<&str>) -> Failure {
-        let mut text = format!("no peer answered within {}", crate::output::duration(self.timeout));
+        let mut text = "no peer answered".to_owned();
+        if attempts.remaining() < LAST_MOMENT {
+            text.push_str(&format!(" within {}", crate::output::duration(self.timeout)));
+        }
         for (peer, missing) in self.peers.iter().zip(&attempts.last) {
             if let Some(missing) = missing {
                 text.push_str(&format!("\n  {}: {missing}", peer.address));
@@ -197,7 +236,7 @@ impl Client {
         text.push_str(if has(|missing| matches!(missing, Missing::NoLeader(_))) {
             "\n  a majority of the peers must run and see each other: `rollcall cluster status --stale` shows which do"
         } else {
-            "\n  do the peers run? name them by --endpoints or ROLLCALL_ENDPOINTS"
+            "\n  check --endpoints or ROLLCALL_ENDPOINTS; --wait-for-peers waits for peers that are starting"
         });
         Failure::Unreachable(text)
     }
@@ -244,14 +283,18 @@ impl Peer {
         if let Some(channel) = self.channel.lock().expect("no holder of this lock panics").clone() {
             return Ok(channel);
         }
-        let endpoint = Endpoint::from_shared(format!("http://{}", self.address))
+        let endpoint = Channel::from_shared(format!("http://{}", self.address))
             .map_err(|error| Missing::Unreachable(error.to_string()))?
             .connect_timeout(CONNECT_TIMEOUT.min(limit))
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE)
             .keep_alive_while_idle(true);
+        let started_at = Instant::now();
         let channel = match tokio::time::timeout(limit, endpoint.connect()).await {
             Ok(Ok(channel)) => channel,
+            Ok(Err(error)) if started_at.elapsed() < CONNECT_TIMEOUT.min(limit) => {
+                return Err(Missing::ConnectFailed(status::root_cause(&error)));
+            }
             Ok(Err(error)) => return Err(Missing::Unreachable(status::root_cause(&error))),
             Err(_) => return Err(Missing::Unreachable("no connection in the time that was left".to_owned())),
         };
@@ -268,14 +311,14 @@ pub fn read_options(args: &ReadArgs) -> Option<v1::ReadOptions> {
 
 /// Whether a peer refused because it keeps less than was asked for; another one may keep more.
 pub fn is_compacted(failure: &Failure) -> bool {
-    matches!(failure, Failure::Refused { reason, .. } if reason == COMPACTED)
+    failure.is_refusal(COMPACTED)
 }
 
 /// What a stream's end means: a refusal is final, and everything else is gone on with at another peer.
 pub fn refusal_of_stream(status: Status) -> Result<(), Failure> {
     match judge::<()>(status) {
         Verdict::Answer(answer) => answer,
-        Verdict::NoAnswer(Missing::Blank(refusal)) => Err(refusal),
+        Verdict::NoAnswer(Missing::Blank(refusal)) | Verdict::IdTooOld(_, refusal) => Err(refusal),
         Verdict::NoAnswer(missing) => {
             debug!(?missing, "a stream broke");
             Ok(())

@@ -1,63 +1,53 @@
 //! What a request says of itself: the id by which a write is known when it is sent again.
 
-use rollcall_proto::v1::{
-    AddPeerRequest, AddWindowRequest, ApplyGroupRequest, AuditRequest, ClusterStatusRequest, CreateChannelRequest,
-    CreateFreezeRequest, DeleteChannelRequest, DeleteGroupRequest, DemoteRequest, DoctorRequest, ExplainRequest,
-    GetGroupRequest, GetNodeRequest, GetRolloutRequest, HoldNodeRequest, InitClusterRequest, LiftFreezeRequest,
-    ListChannelsRequest, ListEventsRequest, ListFreezesRequest, ListGroupsRequest, ListNodesRequest,
-    ListQuarantineRequest, ListRolloutsRequest, ListTokensRequest, ListWindowsRequest, PlanRolloutRequest,
-    PromoteRequest, QuarantineRequest, ReleaseNodeRequest, RemoveNodeRequest, RemovePeerRequest, RemoveWindowRequest,
-    ReplaceNodeRequest, RevokeTokenRequest, RolloutVerbRequest, SaveSnapshotRequest, SetHealthRequest,
-    StartRolloutRequest, TransferLeaderRequest, UndoRolloutRequest, WatchEventsRequest, WatchRolloutRequest,
-};
+use rollcall_proto::v1;
 
 /// A request of the API.
 pub trait ApiRequest: Clone {
-    /// The id of a write that the cluster remembers; `None` for everything else.
-    fn request_id(&self) -> Option<&str>;
+    /// Returns the id of a write that the cluster deduplicates.
+    fn request_id(&mut self) -> Option<&mut String> {
+        None
+    }
 
-    /// Whether a peer may work on it for long, so that its silence is no reason to ask another one.
-    fn is_slow(&self) -> bool;
-}
-
-macro_rules! requests {
-    ($($request:ident: $request_id:expr, $is_slow:literal;)+) => {
-        $(impl ApiRequest for $request {
-            fn request_id(&self) -> Option<&str> {
-                let request_id: fn(&Self) -> Option<&str> = $request_id;
-                request_id(self)
-            }
-
-            fn is_slow(&self) -> bool {
-                $is_slow
-            }
-        })+
-    };
+    /// Whether the request may take long, so that a slow answer is no reason to try another peer.
+    fn is_slow(&self) -> bool {
+        false
+    }
 }
 
 macro_rules! reads {
     ($($request:ident),+ $(,)?) => {
-        requests! { $($request: |_| None, false;)+ }
+        $(impl ApiRequest for v1::$request {})+
     };
 }
 
 macro_rules! writes {
     ($($request:ident),+ $(,)?) => {
-        requests! {
-            $($request: |request| request.options.as_ref().map(|options| options.request_id.as_str()), false;)+
-        }
+        $(impl ApiRequest for v1::$request {
+            fn request_id(&mut self) -> Option<&mut String> {
+                self.options.as_mut().map(|options| &mut options.request_id)
+            }
+        })+
     };
 }
 
-/// Changes of the peers are known by what they change, not by an id; a new peer catches up first.
-macro_rules! changes_of_peers {
+/// Membership changes have no request id. They are slow because a new peer catches up first.
+macro_rules! membership_changes {
     ($($request:ident),+ $(,)?) => {
-        requests! { $($request: |_| None, true;)+ }
+        $(impl ApiRequest for v1::$request {
+            fn is_slow(&self) -> bool {
+                true
+            }
+        })+
     };
 }
 
 reads! {
-    AuditRequest, ClusterStatusRequest, DoctorRequest, ExplainRequest, GetGroupRequest, GetNodeRequest, GetRolloutRequest, ListChannelsRequest, ListEventsRequest, ListFreezesRequest, ListGroupsRequest, ListNodesRequest, ListQuarantineRequest, ListRolloutsRequest, ListTokensRequest, ListWindowsRequest, PlanRolloutRequest, SaveSnapshotRequest, WatchEventsRequest, WatchRolloutRequest,
+    AuditRequest, ClusterStatusRequest, DoctorRequest, ExplainRequest, GetGroupRequest, GetNodeRequest,
+    GetRolloutRequest, ListChannelsRequest, ListEventsRequest, ListFreezesRequest, ListGroupsRequest,
+    ListNodesRequest, ListPackagesRequest, ListQuarantineRequest, ListRolloutsRequest, ListTokensRequest,
+    ListWindowsRequest, PlanRolloutRequest, PreviewGroupRequest, SaveSnapshotRequest, WatchEventsRequest,
+    WatchRolloutRequest,
 }
 
 writes! {
@@ -67,6 +57,6 @@ writes! {
     SetHealthRequest, StartRolloutRequest, UndoRolloutRequest,
 }
 
-changes_of_peers! {
+membership_changes! {
     AddPeerRequest, InitClusterRequest, RemovePeerRequest, TransferLeaderRequest,
 }

@@ -5,6 +5,7 @@ use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::event_service_client::EventServiceClient;
 use rollcall_proto::v1::group_service_client::GroupServiceClient;
 use rollcall_proto::v1::node_service_client::NodeServiceClient;
+use rollcall_proto::v1::package_service_client::PackageServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
 use rollcall_proto::v1::window_service_client::WindowServiceClient;
@@ -33,6 +34,8 @@ services! {
     tokens: TokenServiceClient,
     /// Channels and what is in them.
     channels: ChannelServiceClient,
+    /// The releases that nodes can fetch.
+    packages: PackageServiceClient,
     /// Maintenance windows and change freezes.
     windows: WindowServiceClient,
     /// The log for people and programs.

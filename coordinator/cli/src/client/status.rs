@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::fmt;
 
+use rollcall_ident::WallTime;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -17,6 +18,8 @@ pub enum Verdict<T> {
     Answer(Result<T, Failure>),
     /// Another peer, or the same one later, may answer.
     NoAnswer(Missing),
+    /// The request id is too old by the leader's clock, which shows this time. The call had no effect.
+    IdTooOld(WallTime, Failure),
 }
 
 /// Why there is no answer.
@@ -24,6 +27,10 @@ pub enum Verdict<T> {
 pub enum Missing {
     /// Nothing was sent.
     Unreachable(String),
+    /// The connection failed at once, for example because nothing listens or the host is unknown.
+    ConnectFailed(String),
+    /// The port answers, but does not speak gRPC.
+    NotGrpc,
     /// The peer certainly didn't put it into the log.
     NoLeader(String),
     /// The peer belongs to no cluster: what it was started for hasn't happened yet. Another one may belong to one.
@@ -39,7 +46,12 @@ pub enum Missing {
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unreachable(why) | Self::NoLeader(why) | Self::NotNow(why) => f.write_str(why),
+            Self::Unreachable(why) | Self::ConnectFailed(why) | Self::NoLeader(why) | Self::NotNow(why) => {
+                f.write_str(why)
+            }
+            Self::NotGrpc => f.write_str(
+                "this looks like an HTTP port; use the peer's gRPC port (its --grpc option, 7400 by default)",
+            ),
             Self::Blank(refusal) => refusal.fmt(f),
             Self::OutcomeUnknown(why) => write!(f, "outcome unknown: {why}"),
             Self::Silent => f.write_str("took the call and gave no answer in time"),
@@ -53,6 +65,10 @@ pub fn judge<T>(status: Status) -> Verdict<T> {
     if matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled) {
         return Verdict::NoAnswer(Missing::Silent);
     }
+    // tonic reports a plain HTTP/2 answer and an HTTP/1 answer only by these texts.
+    if status.message().ends_with("HTTP status code 404") || root_cause(&status).contains("frame with invalid size") {
+        return Verdict::NoAnswer(Missing::NotGrpc);
+    }
     // A status that this side made of a broken connection has a source; one that a peer sent has none.
     if status.source().is_some() {
         return Verdict::NoAnswer(Missing::OutcomeUnknown(root_cause(&status)));
@@ -65,9 +81,16 @@ pub fn judge<T>(status: Status) -> Verdict<T> {
         }
         (Code::Unavailable, _) => Verdict::NoAnswer(Missing::NotNow(message_of(&status))),
         (code, "not_initialized") => Verdict::NoAnswer(Missing::Blank(refusal(code, reason, message_of(&status)))),
+        (code, "request_too_old") if let Some(now) = leader_time(&status) => {
+            Verdict::IdTooOld(now, refusal(code, reason, message_of(&status)))
+        }
         (_, COMPACTED) => Verdict::Answer(Err(compacted(&status, reason))),
         (code, _) => Verdict::Answer(Err(refusal(code, reason, message_of(&status)))),
     }
+}
+
+fn leader_time(status: &Status) -> Option<WallTime> {
+    status.get_details_error_info()?.metadata.get("leader_time_ms")?.parse().ok().map(WallTime)
 }
 
 /// What was asked for isn't kept any more.

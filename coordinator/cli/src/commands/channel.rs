@@ -7,6 +7,7 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{ListArgs, WriteArgs};
 use crate::client::{channels, read_options};
+use crate::commands::pages::in_natural_order;
 use crate::failure::{Exit, Outcome};
 use crate::view::{Changed, ChannelView, List};
 
@@ -47,8 +48,8 @@ pub async fn run(command: ChannelCommand, app: &App) -> Outcome {
             let response =
                 app.client.call(request, async |channel, request| channels(channel).list(request).await).await?;
             let items = response.channels.into_iter().map(ChannelView::from);
-            let items = items.take(list.limit.unwrap_or(usize::MAX)).collect();
-            app.output.show(&List { revision: response.revision, items })?;
+            let all = List { revision: response.revision, items: items.collect() };
+            app.output.show(&in_natural_order(all, list.limit, |channel| &channel.name))?;
         }
         ChannelCommand::Create { name, write } => {
             let request = v1::CreateChannelRequest { name: name.to_string(), options: Some(write.into_wire()) };

@@ -3,13 +3,14 @@
 use std::ffi::{OsStr, OsString};
 
 use clap::Subcommand;
+use rollcall_ident::Endpoint;
 use rollcall_proto::v1;
 
 use crate::app::App;
 use crate::args::{ReadArgs, RefoundArgs, WriteArgs};
-use crate::client::{PeerAddress, clusters, read_options};
+use crate::client::{clusters, read_options};
 use crate::commands::local;
-use crate::failure::{Exit, Outcome};
+use crate::failure::{Exit, Failure, Outcome};
 use crate::output::View as _;
 use crate::view::{At, ClusterView, PeerView, PeersView, RefoundedView};
 
@@ -23,7 +24,7 @@ Example:
     Init {
         /// The other peers; they must be blank
         #[arg(value_name = "PEER")]
-        peers: Vec<PeerAddress>,
+        peers: Vec<String>,
         #[command(flatten)]
         write: WriteArgs,
     },
@@ -38,7 +39,7 @@ Example:
     AddPeer {
         /// Its address
         #[arg(value_name = "PEER")]
-        address: PeerAddress,
+        address: Endpoint,
         #[command(flatten)]
         write: WriteArgs,
     },
@@ -85,7 +86,8 @@ pub async fn run(command: ClusterCommand, app: &App) -> Outcome {
     }
 }
 
-async fn init(named: &[PeerAddress], write: WriteArgs, app: &App) -> Outcome {
+async fn init(named: &[String], write: WriteArgs, app: &App) -> Outcome {
+    let named = Endpoint::parse_list(named).map_err(|error| Failure::Usage(error.to_string()))?;
     let mut endpoints = app.client.addresses();
     let first = endpoints.next();
     let others: Vec<_> = if named.is_empty() { endpoints.collect() } else { named.iter().collect() };
@@ -118,7 +120,7 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
     })
 }
 
-async fn add_peer(address: &PeerAddress, write: WriteArgs, app: &App) -> Outcome {
+async fn add_peer(address: &Endpoint, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::AddPeerRequest { address: address.to_string(), options: Some(write.into_wire()) };
     let response = app.client.call(request, async |channel, request| clusters(channel).add_peer(request).await).await?;
     let line = format!("peer {} at {address} added", response.peer_id);

@@ -1,6 +1,9 @@
 //! `rollcall events`: the log for people and programs.
+//!
+//! Peers select events by revision and group. This file applies the other filters, so they work with every peer version.
 
 use clap::Args;
+use jiff::Timestamp;
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use tokio_stream::StreamExt as _;
@@ -8,74 +11,159 @@ use tonic::Streaming;
 use tracing::debug;
 
 use crate::app::App;
-use crate::client::{LAST_WORD, events, is_compacted};
+use crate::args::Format;
+use crate::client::{LAST_WORD, clusters, events, is_compacted};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{EventView, List};
+use crate::when::Since;
 
 /// BOUND: one page.
 const PAGE: u32 = 500;
+
+/// How many revisions the search for recent events goes back at first. Each further try goes back eight times as far.
+const FIRST_LOOKBACK: u64 = 256;
 
 /// Show what has changed, oldest first
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
+  rollcall events --last 5
+  rollcall events --since 10m --node redis-3
   rollcall events --group redis.default
   rollcall events --follow --since 1042 -o json")]
 pub struct EventsArgs {
     /// Go on with each event as it happens
     #[arg(long, short)]
     pub follow: bool,
-    /// Only events after this revision
-    #[arg(long, value_name = "REVISION", default_value_t = 0)]
-    pub since: u64,
+    /// Start after a revision (1042), a duration ago (10m), or at a time (2026-12-01T02:00:00Z; UTC without an offset)
+    #[arg(long, value_name = "REVISION|TIME")]
+    pub since: Option<Since>,
+
+    /// Only events of this node, by name or id
+    #[arg(long, value_name = "NODE")]
+    pub node: Option<String>,
+
     /// Only events of this group
     #[arg(long, value_name = "GROUP")]
     pub group: Option<GroupName>,
-    /// Print at most so many
+    /// Print only the oldest N
     #[arg(long, value_name = "N", conflicts_with = "follow")]
     pub limit: Option<usize>,
+
+    /// Print only the newest N
+    #[arg(long, value_name = "N", conflicts_with = "limit")]
+    pub last: Option<usize>,
+}
+
+/// Selects events. The default selects all.
+#[derive(Debug, Default)]
+pub struct Filter {
+    group: String,
+    node: Option<String>,
+    not_before: Option<Timestamp>,
+}
+
+impl Filter {
+    fn accepts(&self, event: &v1::Event) -> bool {
+        !self.is_too_old(event)
+            && self.node.as_ref().is_none_or(|node| [&event.node_name, &event.node_id].contains(&node))
+    }
+
+    fn is_too_old(&self, event: &v1::Event) -> bool {
+        let at = event.at.and_then(|at| at.wall_time).and_then(|at| Timestamp::new(at.seconds, at.nanos).ok());
+        at.zip(self.not_before).is_some_and(|(at, not_before)| at < not_before)
+    }
 }
 
 /// Runs the command.
 pub async fn run(args: EventsArgs, app: &App) -> Outcome {
-    let group = args.group.map(|group| group.to_string()).unwrap_or_default();
-    if args.follow {
-        let watching = follow(args.since, group, app);
-        return match app.config.watch_timeout {
-            // Whoever sets a time wants the events of that time: its end is no failure.
-            Some(limit) => tokio::time::timeout(limit + LAST_WORD, watching).await.unwrap_or(Ok(Exit::Done)),
-            None => watching.await,
-        };
+    let (since, not_before) = match args.since.unwrap_or(Since::Revision(0)) {
+        Since::Revision(revision) => (revision, None),
+        Since::Time(time) => (0, Some(time)),
+    };
+    let filter =
+        Filter { group: args.group.map(|group| group.to_string()).unwrap_or_default(), node: args.node, not_before };
+    let limit = args.limit.unwrap_or(usize::MAX);
+    let mut list = if args.last.is_some() || not_before.is_some() {
+        fetch_recent(since, &filter, args.last.unwrap_or(usize::MAX), app).await?
+    } else if args.follow {
+        List { revision: since, items: Vec::new() }
+    } else {
+        fetch(since, &filter, limit, app).await?.0
+    };
+    if !args.follow {
+        truncate(&mut list, limit, app.output.format());
+        app.output.show(&list)?;
+        return Ok(Exit::Done);
     }
-    let list = fetch(args.since, group, args.limit.unwrap_or(usize::MAX), app).await?;
-    app.output.show(&list)?;
-    Ok(Exit::Done)
+    for event in &list.items {
+        app.output.show_next(event)?;
+    }
+    let watching = follow(list.revision, filter, app);
+    match app.config.watch_timeout {
+        // The user asked for the events of this period, so reaching its end is a success.
+        Some(limit) => tokio::time::timeout(limit + LAST_WORD, watching).await.unwrap_or(Ok(Exit::Done)),
+        None => watching.await,
+    }
 }
 
-async fn fetch(since: u64, group: String, limit: usize, app: &App) -> Result<List<EventView>, Failure> {
+/// Reads whole pages until it has `wanted` events. Also returns whether it passed an event that was too old.
+async fn fetch(since: u64, filter: &Filter, wanted: usize, app: &App) -> Result<(List<EventView>, bool), Failure> {
     let mut list = List { revision: since, items: Vec::new() };
-    while list.items.len() < limit {
-        let request = v1::ListEventsRequest { since_revision: list.revision, group: group.clone(), limit: PAGE };
+    let mut passed_older = false;
+    while list.items.len() < wanted {
+        let request = v1::ListEventsRequest { since_revision: list.revision, group: filter.group.clone(), limit: PAGE };
         let page = app.client.call(request, async |channel, request| events(channel).list(request).await).await?;
-        let is_end = page.revision <= list.revision;
-        list.items.extend(page.events.into_iter().map(EventView::from));
-        if is_end {
+        passed_older |= page.events.iter().any(|event| filter.is_too_old(event));
+        list.items.extend(page.events.into_iter().filter(|event| filter.accepts(event)).map(EventView::from));
+        if page.revision <= list.revision {
             break;
         }
         list.revision = page.revision;
     }
-    list.items.truncate(limit);
-    Ok(list)
+    Ok((list, passed_older))
+}
+
+/// Returns the newest `count` events. The history can only be read forwards, so this starts further back until it has enough.
+async fn fetch_recent(since: u64, filter: &Filter, count: usize, app: &App) -> Result<List<EventView>, Failure> {
+    let request = v1::ClusterStatusRequest { options: Some(v1::ReadOptions { stale: true }) };
+    let status = app.client.call(request, async |channel, request| clusters(channel).status(request).await).await?;
+    let mut lookback = FIRST_LOOKBACK;
+    loop {
+        let start = status.revision.saturating_sub(lookback).max(since);
+        match fetch(start, filter, usize::MAX, app).await {
+            Ok((mut list, passed_older)) if start == since || passed_older || list.items.len() >= count => {
+                list.items.drain(..list.items.len().saturating_sub(count));
+                return Ok(list);
+            }
+            Ok(_) => lookback = lookback.saturating_mul(8),
+            Err(failure) if is_compacted(&failure) && start > since => lookback = u64::MAX,
+            Err(failure) => return Err(failure),
+        }
+    }
+}
+
+/// Keeps the oldest `limit` events, and lowers the revision so that a reader who resumes from it misses nothing.
+///
+/// One revision can have several events. Programs always get all events of the first revision, or they could never get
+/// past it.
+fn truncate(list: &mut List<EventView>, limit: usize, format: Format) {
+    let of_first_revision = list.items.iter().take_while(|event| event.revision == list.items[0].revision).count();
+    let count = if format == Format::Table || limit == 0 { limit } else { limit.max(of_first_revision) };
+    if let Some(first_omitted) = list.items.get(count) {
+        list.revision = first_omitted.revision.saturating_sub(1);
+        list.items.truncate(count);
+    }
 }
 
 /// Prints events as they come, and goes on at another peer where a stream breaks: without a gap or a duplicate, since
 /// each message says up to where everything has been sent. A peer that doesn't keep what comes next is passed over for
 /// one that does.
-pub async fn follow(mut since: u64, group: String, app: &App) -> Outcome {
+pub async fn follow(mut since: u64, filter: Filter, app: &App) -> Outcome {
     let peer_count = app.client.addresses().count();
     let mut refused_in_a_row = 0;
     loop {
-        match follow_one(&mut since, &group, app).await {
+        match follow_one(&mut since, &filter, app).await {
             Ok(()) => refused_in_a_row = 0,
             Err(failure) if is_compacted(&failure) => {
                 refused_in_a_row += 1;
@@ -92,8 +180,8 @@ pub async fn follow(mut since: u64, group: String, app: &App) -> Outcome {
 }
 
 /// Follows at one peer until its stream breaks, and moves `since` on.
-async fn follow_one(since: &mut u64, group: &str, app: &App) -> Result<(), Failure> {
-    let request = v1::WatchEventsRequest { since_revision: *since, group: group.to_owned() };
+async fn follow_one(since: &mut u64, filter: &Filter, app: &App) -> Result<(), Failure> {
+    let request = v1::WatchEventsRequest { since_revision: *since, group: filter.group.clone() };
     let mut stream: Streaming<v1::WatchEventsResponse> =
         app.client.call(request, async |channel, request| events(channel).watch(request).await).await?;
     while let Some(message) = stream.next().await {
@@ -101,7 +189,7 @@ async fn follow_one(since: &mut u64, group: &str, app: &App) -> Result<(), Failu
             Ok(message) => message,
             Err(status) => return crate::client::refusal_of_stream(status),
         };
-        for event in message.events {
+        for event in message.events.into_iter().filter(|event| filter.accepts(event)) {
             app.output.show_next(&EventView::from(event))?;
         }
         *since = (*since).max(message.revision);

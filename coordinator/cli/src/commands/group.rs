@@ -1,7 +1,5 @@
 //! `rollcall group`: declare service groups.
 
-use std::path::PathBuf;
-
 use clap::Subcommand;
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
@@ -9,7 +7,8 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::client::{groups, read_options};
-use crate::commands::pages::{OnePage, all_pages};
+use crate::commands::group_apply::{self, ApplyArgs};
+use crate::commands::pages::{OnePage, all_pages, in_natural_order};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::group_file;
 use crate::view::{At, Changed, GroupView};
@@ -19,8 +18,9 @@ use crate::view::{At, Changed, GroupView};
 pub enum GroupCommand {
     /// Declare a group, or change of it what the file names
     #[command(after_help = "\
-Example:
+Examples:
   rollcall group apply -f redis.toml --reason 'soak for longer'
+  rollcall group apply -f redis.toml --replace --dry-run
 
 redis.toml:
   [group]
@@ -31,13 +31,7 @@ redis.toml:
   [policy]
   max_unavailable = 1
   min_healthy_time = \"30s\"")]
-    Apply {
-        /// The group's TOML file; - reads from stdin
-        #[arg(long, short, value_name = "FILE")]
-        file: PathBuf,
-        #[command(flatten)]
-        write: WriteArgs,
-    },
+    Apply(ApplyArgs),
     /// Show a group, its members, its policy and its windows
     #[command(after_help = "\
 Examples:
@@ -73,7 +67,7 @@ Examples:
 /// Runs a command of this family.
 pub async fn run(command: GroupCommand, app: &App) -> Outcome {
     match command {
-        GroupCommand::Apply { file, write } => apply(&file, write, app).await,
+        GroupCommand::Apply(args) => group_apply::run(args, app).await,
         GroupCommand::Get { name, as_file, read } => get(&name, as_file, &read, app).await,
         GroupCommand::List { list } => {
             let groups = fetch_all(&list, app).await?;
@@ -84,27 +78,18 @@ pub async fn run(command: GroupCommand, app: &App) -> Outcome {
     }
 }
 
-async fn apply(file: &std::path::Path, write: WriteArgs, app: &App) -> Outcome {
-    let spec = group_file::load(file)?;
-    let request = v1::ApplyGroupRequest { spec: Some(spec), options: Some(write.into_wire()) };
-    let response = app.client.call(request, async |channel, request| groups(channel).apply(request).await).await?;
-    let group = response.group.ok_or_else(|| Failure::incomplete_answer("the group"))?;
-    let view = At { revision: response.revision, item: GroupView::from(group) };
-    let mut line = format!("group {} applied at revision {}", view.item.name, view.revision);
-    if !response.started_rollout_id.is_empty() {
-        line.push_str(&format!("; it started rollout {}", response.started_rollout_id));
-    }
-    app.output.show_change(&view, &line)?;
-    Ok(Exit::Done)
-}
-
-async fn get(name: &GroupName, as_file: bool, read: &ReadArgs, app: &App) -> Outcome {
+/// Fetches one group.
+pub async fn fetch(name: &str, read: &ReadArgs, app: &App) -> Result<At<GroupView>, Failure> {
     let request = v1::GetGroupRequest { name: name.to_string(), options: read_options(read) };
     let response = app.client.call(request, async |channel, request| groups(channel).get(request).await).await?;
     let group = response.group.ok_or_else(|| Failure::incomplete_answer("the group"))?;
-    let view = At { revision: response.revision, item: GroupView::from(group) };
+    Ok(At { revision: response.revision, item: GroupView::from(group) })
+}
+
+async fn get(name: &GroupName, as_file: bool, read: &ReadArgs, app: &App) -> Outcome {
+    let view = fetch(name.as_str(), read, app).await?;
     if as_file {
-        app.output.line(&group_file::to_file(&view.item))?
+        app.output.verbatim(&group_file::to_file(&view.item))?
     } else {
         app.output.show(&view)?
     }
@@ -113,13 +98,13 @@ async fn get(name: &GroupName, as_file: bool, read: &ReadArgs, app: &App) -> Out
 
 /// All groups, page by page.
 pub async fn fetch_all(list: &ListArgs, app: &App) -> Result<crate::view::List<GroupView>, Failure> {
-    all_pages(list.limit, async |page_size, page_token| {
+    let all = all_pages(None, async |page_size, page_token| {
         let request = v1::ListGroupsRequest { options: read_options(&list.read), page_size, page_token };
         let response = app.client.call(request, async |channel, request| groups(channel).list(request).await).await?;
         let items = response.groups.into_iter().map(GroupView::from).collect();
         Ok(OnePage { revision: response.revision, items, next_token: response.next_page_token })
-    })
-    .await
+    });
+    Ok(in_natural_order(all.await?, list.limit, |group| &group.name))
 }
 
 async fn delete(name: &GroupName, write: WriteArgs, app: &App) -> Outcome {

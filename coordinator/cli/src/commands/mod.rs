@@ -9,6 +9,7 @@ pub mod events;
 pub mod explain;
 pub mod freeze;
 pub mod group;
+mod group_apply;
 pub mod local;
 pub mod man;
 pub mod node;

@@ -7,9 +7,9 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::client::{nodes, read_options};
-use crate::commands::pages::{OnePage, all_pages};
+use crate::commands::pages::{OnePage, all_pages, in_natural_order};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{At, Changed, NodeView};
+use crate::view::{At, Changed, List, NodeView};
 use crate::when::When;
 
 /// What can be done to nodes.
@@ -128,7 +128,10 @@ impl Word {
 /// Runs a command of this family.
 pub async fn run(command: NodeCommand, app: &App) -> Outcome {
     match command {
-        NodeCommand::List { group, list } => show_all(group.as_ref(), &list, app).await,
+        NodeCommand::List { group, list } => {
+            app.output.show(&fetch_all(group.as_ref(), &list, app).await?)?;
+            Ok(Exit::Done)
+        }
         NodeCommand::Get { node, read } => get(node, &read, app).await,
         NodeCommand::Remove { node, force, write } => remove(node, force, write, app).await,
         NodeCommand::Replace { old, new, force, write } => replace(old, new, force, write, app).await,
@@ -138,17 +141,17 @@ pub async fn run(command: NodeCommand, app: &App) -> Outcome {
     }
 }
 
-async fn show_all(group: Option<&GroupName>, list: &ListArgs, app: &App) -> Outcome {
+/// Fetches the members of one group, or all nodes.
+pub async fn fetch_all(group: Option<&GroupName>, list: &ListArgs, app: &App) -> Result<List<NodeView>, Failure> {
     let group = group.map(ToString::to_string).unwrap_or_default();
-    let all = all_pages(list.limit, async |page_size, page_token| {
+    let all = all_pages(None, async |page_size, page_token| {
         let options = read_options(&list.read);
         let request = v1::ListNodesRequest { group: group.clone(), options, page_size, page_token };
         let response = app.client.call(request, async |channel, request| nodes(channel).list(request).await).await?;
         let items = response.nodes.into_iter().map(NodeView::from).collect();
         Ok(OnePage { revision: response.revision, items, next_token: response.next_page_token })
     });
-    app.output.show(&all.await?)?;
-    Ok(Exit::Done)
+    Ok(in_natural_order(all.await?, list.limit, |node| &node.name))
 }
 
 async fn get(node: String, read: &ReadArgs, app: &App) -> Outcome {

@@ -1,19 +1,31 @@
 //! `rollcall package`: releases in channels.
 
+use std::collections::BTreeMap;
+
 use clap::{Args, Subcommand};
-use rollcall_ident::{ChannelName, ReleaseIdent};
+use rollcall_ident::{ChannelName, GroupName};
 use rollcall_proto::v1;
 
 use crate::app::App;
-use crate::args::{DigestArgs, WriteArgs};
-use crate::client::channels;
+use crate::args::{DigestArgs, ListArgs, ReadArgs, WriteArgs};
+use crate::client::{channels, packages, read_options};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::View as _;
-use crate::view::{At, PromotionView};
+use crate::release_arg::ReleaseArg;
+use crate::view::{At, FollowerView, List, PromotionView, ReleaseView};
 
 /// What can be done to releases.
 #[derive(Debug, Subcommand)]
 pub enum PackageCommand {
+    /// List the releases that nodes can fetch, newest first
+    #[command(after_help = "Example:\n  rollcall package list redis.default")]
+    List {
+        /// Show only this group [default: all groups]
+        #[arg(value_name = "GROUP")]
+        group: Option<GroupName>,
+        #[command(flatten)]
+        list: ListArgs,
+    },
     /// Put releases into a channel, all or none; groups that follow it start a rollout
     #[command(after_help = "\
 Examples:
@@ -42,9 +54,9 @@ Example:
 /// Which releases, and which channel.
 #[derive(Debug, Args)]
 pub struct ReleasesArgs {
-    /// The releases: origin/name/version/release
+    /// The releases: origin/name/version/release, or a unique short form like redis/7.2.1
     #[arg(value_name = "IDENT", required = true)]
-    pub idents: Vec<ReleaseIdent>,
+    pub idents: Vec<ReleaseArg>,
     /// The channel
     #[arg(value_name = "CHANNEL", required = true)]
     pub channel: ChannelName,
@@ -52,26 +64,48 @@ pub struct ReleasesArgs {
 
 impl ReleasesArgs {
     /// The first release, and the others.
-    fn into_wire(self) -> (String, Vec<String>, String) {
-        let mut idents: Vec<_> = self.idents.iter().map(ToString::to_string).collect();
+    async fn resolve(self, app: &App) -> Result<(String, Vec<String>, String), Failure> {
+        let mut idents = Vec::new();
+        for ident in &self.idents {
+            idents.push(ident.resolve(None, app).await?);
+        }
         let first = idents.remove(0);
-        (first, idents, self.channel.to_string())
+        Ok((first, idents, self.channel.to_string()))
     }
 }
 
 /// Runs a command of this family.
 pub async fn run(command: PackageCommand, app: &App) -> Outcome {
     match command {
+        PackageCommand::List { group, list } => {
+            let mut releases = fetch(group.as_ref(), &list.read, app).await?;
+            releases.items.truncate(list.limit.unwrap_or(usize::MAX));
+            app.output.show(&releases)?;
+            Ok(Exit::Done)
+        }
         PackageCommand::Promote { releases, digest, write } => promote(releases, digest, write, app).await,
         PackageCommand::Demote { releases, write } => demote(releases, write, app).await,
     }
+}
+
+/// Fetches the releases of one group or of all. Warns about nodes that could not list their source.
+pub async fn fetch(group: Option<&GroupName>, read: &ReadArgs, app: &App) -> Result<List<ReleaseView>, Failure> {
+    let group = group.map(ToString::to_string).unwrap_or_default();
+    let request = v1::ListPackagesRequest { group, options: read_options(read), local_only: false };
+    let response = app.client.call(request, async |channel, request| packages(channel).list(request).await).await?;
+    for listed in &response.groups {
+        for (node, problem) in BTreeMap::from_iter(&listed.problems) {
+            app.output.note(&format!("warning: {node} did not list the releases of {}: {problem}", listed.group));
+        }
+    }
+    Ok(List { revision: response.revision, items: response.groups.into_iter().flat_map(ReleaseView::all_of).collect() })
 }
 
 async fn promote(releases: ReleasesArgs, digest: DigestArgs, write: WriteArgs, app: &App) -> Outcome {
     if releases.idents.len() > 1 && digest.digest.is_some() {
         return Err(Failure::Usage("--digest is that of one release: promote it by a command of its own".to_owned()));
     }
-    let (ident, more_idents, channel) = releases.into_wire();
+    let (ident, more_idents, channel) = releases.resolve(app).await?;
     let request = v1::PromoteRequest {
         ident: ident.clone(),
         channel: channel.clone(),
@@ -86,12 +120,13 @@ async fn promote(releases: ReleasesArgs, digest: DigestArgs, write: WriteArgs, a
         channel,
         started_rollout_ids: response.started_rollout_ids,
         stopped_rollout_ids: Vec::new(),
+        followers: response.followers.into_iter().map(FollowerView::from).collect(),
     };
     show("promoted into", At { revision: response.revision, item }, app)
 }
 
 async fn demote(releases: ReleasesArgs, write: WriteArgs, app: &App) -> Outcome {
-    let (ident, more_idents, channel) = releases.into_wire();
+    let (ident, more_idents, channel) = releases.resolve(app).await?;
     let request = v1::DemoteRequest {
         ident: ident.clone(),
         channel: channel.clone(),
@@ -105,6 +140,7 @@ async fn demote(releases: ReleasesArgs, write: WriteArgs, app: &App) -> Outcome 
         channel,
         started_rollout_ids: Vec::new(),
         stopped_rollout_ids: response.stopped_rollout_ids,
+        followers: Vec::new(),
     };
     show("demoted out of", At { revision: response.revision, item }, app)
 }

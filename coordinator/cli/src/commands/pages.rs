@@ -1,5 +1,7 @@
 //! Lists that come in pages: all of them are fetched, up to a limit.
 
+use rollcall_ident::natural_key;
+
 use crate::failure::Failure;
 use crate::view::List;
 
@@ -34,4 +36,11 @@ pub async fn all_pages<T>(
         }
         token = page.next_token;
     }
+}
+
+/// Sorts by name, with `redis-2` before `redis-10`, and then applies the limit. Peers list names in byte order.
+pub fn in_natural_order<T>(mut list: List<T>, limit: Option<usize>, name: fn(&T) -> &str) -> List<T> {
+    list.items.sort_by_cached_key(|item| natural_key(name(item)));
+    list.items.truncate(limit.unwrap_or(usize::MAX));
+    list
 }

@@ -1,13 +1,13 @@
 //! `rollcall quarantine`: releases that aren't started again.
 
 use clap::{Args, Subcommand};
-use rollcall_ident::ReleaseIdent;
 use rollcall_proto::v1;
 
 use crate::app::App;
 use crate::args::{ListArgs, WriteArgs};
 use crate::client::{channels, read_options};
-use crate::failure::{Exit, Outcome};
+use crate::failure::{Exit, Failure, Outcome};
+use crate::release_arg::ReleaseArg;
 use crate::view::{Changed, List, QuarantineView};
 
 /// What can be done to the quarantine.
@@ -34,16 +34,16 @@ Example:
 /// Which release.
 #[derive(Debug, Args)]
 pub struct ReleaseArgs {
-    /// The release: origin/name/version/release
+    /// The release: origin/name/version/release, or a unique short form like redis/7.2.1
     #[arg(value_name = "IDENT")]
-    pub ident: ReleaseIdent,
+    pub ident: ReleaseArg,
     #[command(flatten)]
     pub write: WriteArgs,
 }
 
 impl ReleaseArgs {
-    fn into_wire(self) -> v1::QuarantineRequest {
-        v1::QuarantineRequest { ident: self.ident.to_string(), options: Some(self.write.into_wire()) }
+    async fn into_request(self, app: &App) -> Result<v1::QuarantineRequest, Failure> {
+        Ok(v1::QuarantineRequest { ident: self.ident.resolve(None, app).await?, options: Some(self.write.into_wire()) })
     }
 }
 
@@ -61,7 +61,7 @@ pub async fn run(command: QuarantineCommand, app: &App) -> Outcome {
             app.output.show(&List { revision: response.revision, items })?;
         }
         QuarantineCommand::Add(args) => {
-            let request = args.into_wire();
+            let request = args.into_request(app).await?;
             let ident = request.ident.clone();
             let response = app
                 .client
@@ -71,7 +71,7 @@ pub async fn run(command: QuarantineCommand, app: &App) -> Outcome {
             app.output.show_change(&Changed { revision: response.revision }, &line)?;
         }
         QuarantineCommand::Remove(args) => {
-            let request = args.into_wire();
+            let request = args.into_request(app).await?;
             let ident = request.ident.clone();
             let response = app
                 .client

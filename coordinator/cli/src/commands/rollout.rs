@@ -69,7 +69,7 @@ Examples:
         #[arg(value_name = "GROUP")]
         group: GroupName,
         /// To the target of this rollout, as `rollout history` shows it [default: where it was before the latest]
-        #[arg(long, value_name = "ID")]
+        #[arg(long, value_name = "ROLLOUT")]
         to_revision: Option<EarlierRollout>,
         #[command(flatten)]
         write: WriteArgs,
@@ -182,7 +182,7 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
 async fn plan(target: &TargetArgs, read: &ReadArgs, app: &App) -> Outcome {
     let request = v1::PlanRolloutRequest {
         group: target.group.to_string(),
-        target: target.to.to_string(),
+        target: target.to.resolve(Some(&target.group), app).await?,
         options: read_options(read),
     };
     let response = app.client.call(request, async |channel, request| rollouts(channel).plan(request).await).await?;

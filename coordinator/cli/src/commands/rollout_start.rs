@@ -9,7 +9,7 @@ use crate::app::App;
 use crate::args::{DigestArgs, Format, TargetArgs, WriteArgs};
 use crate::client::rollouts;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{At, RolloutView};
+use crate::view::{At, RolloutView, StartedView};
 
 /// A rollout whose target is gone back to: `r42`, or `42`.
 #[derive(Debug, Clone, Copy)]
@@ -31,7 +31,7 @@ impl FromStr for EarlierRollout {
 pub async fn start(target: &TargetArgs, digest: DigestArgs, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::StartRolloutRequest {
         group: target.group.to_string(),
-        target: target.to.to_string(),
+        target: target.to.resolve(Some(&target.group), app).await?,
         digest: digest.into_wire(),
         options: Some(write.into_wire()),
     };
@@ -58,12 +58,17 @@ pub async fn undo(group: &GroupName, to: Option<EarlierRollout>, write: WriteArg
 /// The id alone, for `id=$(rollcall rollout start …)`; what it waits for goes beside it.
 fn show(response: v1::StartRolloutResponse, app: &App) -> Result<RolloutView, Failure> {
     let rollout = response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?;
-    let view = At { revision: response.revision, item: RolloutView::from(rollout) };
-    app.output.show_change(&view, &view.item.rollout_id)?;
-    if let Some(ask) = view.item.asks_for().filter(|_| app.output.format() == Format::Table) {
+    let item = StartedView { rollout: rollout.into(), start: response.started.into() };
+    let view = At { revision: response.revision, item };
+    app.output.show_change(&view, &view.item.rollout.rollout_id)?;
+    let StartedView { rollout, start } = view.item;
+    for note in start.notes(&rollout.rollout_id) {
+        app.output.note(&note);
+    }
+    if let Some(ask) = rollout.asks_for().filter(|_| app.output.format() == Format::Table) {
         app.output.note(&ask);
     }
-    Ok(view.item)
+    Ok(rollout)
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use crate::view::{At, List, RolloutView};
 Examples:
   rollcall rollout status
   rollcall rollout status redis.default --watch
-  rollcall rollout status r42 --watch --timeout 30m && echo rolled out")]
+  rollcall rollout status r42 --watch --fail-on-pause --timeout 30m && echo rolled out")]
 pub struct StatusArgs {
     /// A rollout, or a group for its active or else latest one
     #[arg(value_name = "ID|GROUP")]
@@ -26,6 +26,10 @@ pub struct StatusArgs {
     /// Watch it to its end: exit code 0 only when it has succeeded, 4 when --timeout is over
     #[arg(long, short)]
     pub watch: bool,
+
+    /// With --watch: exit with 1 and print the cause when the rollout pauses
+    #[arg(long, requires = "watch")]
+    pub fail_on_pause: bool,
     #[command(flatten)]
     pub read: ReadArgs,
 }
@@ -33,7 +37,7 @@ pub struct StatusArgs {
 /// Runs the command.
 pub async fn run(args: StatusArgs, app: &App) -> Outcome {
     match (args.subject, args.watch) {
-        (Some(subject), true) => live::watch(&subject, app).await,
+        (Some(subject), true) => live::watch(&subject, args.fail_on_pause, app).await,
         (Some(subject), false) => {
             let view = fetch(&subject, &args.read, app).await?;
             app.output.show(&view)?;
@@ -46,7 +50,7 @@ pub async fn run(args: StatusArgs, app: &App) -> Outcome {
         }
         (None, true) => {
             let overview = fetch_overview(args.read, app).await?;
-            live::watch(&only_active(&overview.0)?, app).await
+            live::watch(&only_active(&overview.0)?, args.fail_on_pause, app).await
         }
     }
 }

@@ -6,6 +6,7 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{ListArgs, WriteArgs};
 use crate::client::{read_options, tokens};
+use crate::commands::pages::in_natural_order;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, List, RevokedView, TokenView};
 
@@ -50,8 +51,8 @@ async fn show_all(list: &ListArgs, app: &App) -> Outcome {
     let request = v1::ListTokensRequest { options: read_options(&list.read) };
     let response = app.client.call(request, async |channel, request| tokens(channel).list(request).await).await?;
     let items = response.tokens.into_iter().map(|token| TokenView::from_wire(token, response.now.as_ref()));
-    let items = items.take(list.limit.unwrap_or(usize::MAX)).collect();
-    app.output.show(&List { revision: response.revision, items })?;
+    let all = List { revision: response.revision, items: items.collect() };
+    app.output.show(&in_natural_order(all, list.limit, |token| &token.node_name))?;
     Ok(Exit::Done)
 }
 

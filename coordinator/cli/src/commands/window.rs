@@ -8,7 +8,7 @@ use crate::app::App;
 use crate::args::{ListArgs, WriteArgs};
 use crate::client::{read_options, windows};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::maintenance::{Day, StartTime, Window};
+use crate::maintenance::{Day, StartTime, Window, time_zone_warning};
 use crate::view::{At, Changed, GroupWindowsView, List, WindowAddedView};
 
 /// What can be done to maintenance windows.
@@ -93,6 +93,9 @@ pub async fn run(command: WindowCommand, app: &App) -> Outcome {
 }
 
 async fn add(group: &GroupName, window: Window, write: WriteArgs, app: &App) -> Result<(), Failure> {
+    if let Some(warning) = window.time_zone.as_deref().and_then(time_zone_warning) {
+        app.output.note(&warning);
+    }
     let request = v1::AddWindowRequest {
         group: group.to_string(),
         window: Some(window.into_wire()),

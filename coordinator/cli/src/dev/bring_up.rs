@@ -105,7 +105,7 @@ async fn promote(dev: &App) -> Result<(), Failure> {
 async fn watch_first_rollout(dev: &App) -> Result<(), Failure> {
     let group = sample::GROUP.parse().map_err(|_| Failure::Failed("the sample's group has no name".into()))?;
     let subject = RolloutSubject::Group(group);
-    let watching = live::watch(&subject, dev);
+    let watching = live::watch(&subject, true, dev);
     let outcome: Outcome = tokio::time::timeout(PATIENCE, watching).await.unwrap_or_else(|_| {
         Err(Failure::TimedOut(format!("the first rollout didn't end within {} s", PATIENCE.as_secs())))
     });

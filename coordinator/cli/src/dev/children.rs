@@ -14,7 +14,7 @@ use crate::failure::Failure;
 use crate::output::Output;
 
 /// How long a process may take to end before it is killed.
-const PATIENCE: Duration = Duration::from_secs(10);
+pub const PATIENCE: Duration = Duration::from_secs(10);
 /// As much of a log as tells why a process died.
 const LAST_LINES: usize = 8;
 
@@ -152,8 +152,15 @@ impl Running {
             "{} ended: {status}\n  the end of {}:{last}\n  to start it again: {} --config {}",
             self.name,
             self.log.display(),
-            self.program.display(),
-            self.config.display()
+            shell_word(&self.program),
+            shell_word(&self.config)
         ))
     }
+}
+
+/// Quotes a path if a shell would not read it as one word.
+fn shell_word(path: &Path) -> String {
+    let text = path.display().to_string();
+    let is_plain = text.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }

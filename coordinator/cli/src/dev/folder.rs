@@ -8,11 +8,11 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
+use rollcall_ident::Endpoint;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use super::sample;
-use crate::client::PeerAddress;
 use crate::failure::Failure;
 use crate::output::Output;
 use crate::toml_error::TomlSource;
@@ -86,8 +86,8 @@ impl Folder {
     }
 
     /// The peers' gRPC addresses.
-    pub fn endpoints(&self) -> Vec<PeerAddress> {
-        self.peers.iter().filter_map(|peer| peer.ports.grpc).map(PeerAddress::from).collect()
+    pub fn endpoints(&self) -> Vec<Endpoint> {
+        self.peers.iter().filter_map(|peer| peer.ports.grpc).map(Endpoint::from).collect()
     }
 
     /// Removes it if it isn't kept.

@@ -13,6 +13,7 @@ mod children;
 mod folder;
 mod orphans;
 mod report;
+mod restarted;
 mod sample;
 
 use std::path::PathBuf;
@@ -73,9 +74,16 @@ pub async fn run(args: DevArgs, app: &App) -> Outcome {
         () = interrupts.next() => Ok(Exit::Done),
     };
     app.output.note("ending the agents, the services and the peers; once more to kill them");
+    let end_all = async {
+        children.end_all(&app.output).await;
+        restarted::end_all(&folder, children::PATIENCE).await;
+    };
     tokio::select! {
-        () = children.end_all(&app.output) => {}
-        () = interrupts.next() => children.kill_all(),
+        () = end_all => {}
+        () = interrupts.next() => {
+            children.kill_all();
+            restarted::end_all(&folder, Duration::ZERO).await;
+        }
     }
     folder.close(&app.output);
     worked
@@ -100,7 +108,7 @@ async fn play(folder: &Folder, binaries: &Binaries, children: &mut Children, app
     }
     children.while_alive(bring_up::provide_service(folder, &dev)).await?;
     report::show(folder, &dev)?;
-    let follow = events::follow(bring_up::revision(&dev).await?, String::new(), &dev);
+    let follow = events::follow(bring_up::revision(&dev).await?, events::Filter::default(), &dev);
     tokio::select! {
         outcome = follow => outcome,
         () = children.tell_deaths(&dev.output) => Ok(Exit::Done),

@@ -70,12 +70,13 @@ fn signal(pid: Pid, signal: Signal) {
 /// Children of this process but `own`.
 fn find(own: &[Pid]) -> Vec<Pid> {
     let this = getpid();
-    let Ok(entries) = fs::read_dir("/proc") else { return Vec::new() };
-    entries
-        .flatten()
-        .filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw))
-        .filter(|pid| !own.contains(pid) && parent_of(*pid) == Some(this))
-        .collect()
+    all_processes().filter(|pid| !own.contains(pid) && parent_of(*pid) == Some(this)).collect()
+}
+
+/// Lists the processes in `/proc`.
+pub fn all_processes() -> impl Iterator<Item = Pid> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw))
 }
 
 /// Field 4 of `/proc/PID/stat`; the name before it is in parentheses and may hold anything.

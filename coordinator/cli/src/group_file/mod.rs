@@ -4,6 +4,7 @@
 //! the key and what was expected. The server judges the merged policy; what is wrong in the file by itself is said
 //! here, with its line.
 
+mod diff;
 mod policy;
 mod values;
 mod window;
@@ -24,6 +25,7 @@ use policy::PolicyTable;
 use values::OrEmpty;
 use window::WindowTable;
 
+pub use diff::{Change, changes};
 pub use write::{to_config_table, to_file, to_policy_lines, to_window_lines};
 
 #[derive(Debug, Deserialize)]

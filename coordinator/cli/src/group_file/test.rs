@@ -66,19 +66,19 @@ fn errors_name_line_and_key() {
         ("max_parallel = \"0%\"", "g.toml:4: policy.max_parallel: \"0%\""),
         ("max_unavailable = \"101%\"", "g.toml:4: policy.max_unavailable: \"101%\""),
         ("max_parallel = 0", "g.toml:4: policy.max_parallel: \"0\""),
-        ("max_parallel = true", "g.toml:4: policy.max_parallel: invalid type: boolean `true`"),
+        ("max_parallel = true", "g.toml:4: policy.max_parallel: expected a count from 1"),
         ("delay = \"10\"", "g.toml:4: policy.delay: \"10\" is not a duration"),
-        ("delay = 10", "g.toml:4: policy.delay: invalid type: integer `10`"),
-        ("mode = \"sometimes\"", "g.toml:4: policy.mode: unknown variant `sometimes`, expected `auto` or `manual`"),
-        ("catch_up = \"never\"", "g.toml:4: policy.catch_up: unknown variant `never`, expected `auto` or `manual`"),
+        ("delay = 10", "g.toml:4: policy.delay: expected text in quotes"),
+        ("mode = \"sometimes\"", "g.toml:4: policy.mode: unknown value `sometimes`, expected `auto` or `manual`"),
+        ("catch_up = \"never\"", "g.toml:4: policy.catch_up: unknown value `never`, expected `auto` or `manual`"),
         ("order = \"random\"", "g.toml:4: policy.order: \"random\""),
-        ("canary = -1", "g.toml:4: policy.canary: invalid value: integer `-1`, expected u32"),
+        ("canary = -1", "g.toml:4: policy.canary: expected a whole number from 0"),
         ("max_failure_ratio = 1.5", "g.toml:4: policy.max_failure_ratio: 1.5"),
         ("max_failure_ratio = nan", "g.toml:4: policy.max_failure_ratio: NaN"),
         ("batches = [1, \"0%\"]", "g.toml:4: policy.batches: \"0%\""),
-        ("batches = \"20%\"", "g.toml:4: policy.batches: invalid type: string \"20%\", expected a sequence"),
-        ("max_attempts = 0", "g.toml:4: policy.max_attempts: invalid value: integer `0`"),
-        ("success_threshold = 0", "g.toml:4: policy.success_threshold: invalid value: integer `0`"),
+        ("batches = \"20%\"", "g.toml:4: policy.batches: expected a list"),
+        ("max_attempts = 0", "g.toml:4: policy.max_attempts: expected a whole number from 1"),
+        ("success_threshold = 0", "g.toml:4: policy.success_threshold: expected a whole number from 1"),
         ("reboot_timeout = \"0s\"", "g.toml:4: policy.reboot_timeout: \"0s\" is too short"),
         ("stale_after = \"0ms\"", "g.toml:4: policy.stale_after: \"0ms\" is too short"),
     ] {
@@ -137,4 +137,28 @@ fn a_group_needs_a_name() {
     assert!(parse_text("[policy]\n").unwrap_err().contains("missing field `group`"));
     let error = parse_text("[group]\nname = \"redis\"\n").unwrap_err();
     assert!(error.contains("g.toml:2: group.name: \"redis\" is not a group name"), "{error}");
+}
+
+#[test]
+fn common_mistakes_show_the_line_and_its_correction() {
+    let check = |error: String, found: &str, write: &str| {
+        assert!(error.ends_with(&format!("\n  found: {found}\n  write: {write}")), "{error}");
+        assert!(!error.contains("invalid type"), "{error}");
+    };
+    for (found, write) in [
+        ("min_healthy_time = 90 # soak", r#"min_healthy_time = "90s""#),
+        ("delay = 5m", r#"delay = "5m""#),
+        ("mode = Manual", r#"mode = "manual""#),
+        ("max_parallel = 25%", r#"max_parallel = "25%""#),
+        ("auto_start = True", "auto_start = true"),
+        (r#"canary = "1""#, "canary = 1"),
+        (r#"inventory = "a, b""#, r#"inventory = ["a", "b"]"#),
+    ] {
+        check(policy_error(found), found, write);
+    }
+    for found in ["start_time = 22:00", "start_time = 22:00:00"] {
+        check(window_error(&format!("{found}\r\nlength = \"2h\"")), found, r#"start_time = "22:00""#);
+    }
+    check(policy_error("[window]\nstart_time = \"22:00\"\nlength = \"2h\""), "[window]", "[[window]]");
+    assert!(!policy_error("canary = -1").contains("write:"));
 }

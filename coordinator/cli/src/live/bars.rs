@@ -2,11 +2,12 @@
 
 use console::measure_text_width;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use rollcall_ident::escape_controls;
 
 use super::clock::LiveClock;
 use super::position::{FULL, position_of, soaked_ms};
 use crate::output::{Tone, millis};
-use crate::table::{phase_text, rollout_header, step_note};
+use crate::table::{paused_by_line, phase_text, rollout_header, step_note};
 use crate::view::{RolloutView, StepView};
 
 const BAR_WIDTH: usize = 24;
@@ -153,6 +154,9 @@ impl Bars {
     }
 
     fn waiting_line(&self, rollout: &RolloutView) -> String {
+        if let Some(by) = paused_by_line(rollout) {
+            return format!("paused {}", escape_controls(&by));
+        }
         let waiting = rollout.waiting_on.as_ref().filter(|waiting| !rollout.is_ended() && !waiting.is_status());
         let Some(waiting) = waiting else { return String::new() };
         let lasts = waiting.since_at_cluster_ms.map(|since| format!(" (for {})", millis(self.clock.lasts_ms(since))));

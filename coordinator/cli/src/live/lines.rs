@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use rollcall_ident::escape_controls;
+
 use crate::failure::Failure;
 use crate::output::Output;
-use crate::table::{phase_text, rollout_header};
+use crate::table::{paused_by_line, phase_text, rollout_header};
 use crate::view::{RolloutView, StepView, WaitingOnView};
 
 /// Prints what has changed since the last answer.
@@ -46,7 +48,9 @@ impl<'a> Lines<'a> {
             self.step_waits(rollout, step)?;
         }
         self.waits("", &rollout.rollout_id, rollout.now_at.as_deref(), rollout.waiting_on.as_ref())?;
-        let header = rollout_header(rollout).join(", ");
+        let mut header = rollout_header(rollout);
+        header.extend(paused_by_line(rollout).map(|by| format!("paused {}", escape_controls(&by))));
+        let header = header.join(", ");
         if header != self.header {
             self.output.line(&format!("{}  {}  {header}", clock(rollout.now_at.as_deref()), rollout.rollout_id))?;
             self.header = header;
@@ -87,7 +91,7 @@ impl<'a> Lines<'a> {
                 "queued" if is_now && step.is_way_back() => Some("it goes back".to_owned()),
                 _ => None,
             };
-            let why = why.map(|text| format!(": {text}")).unwrap_or_default();
+            let why = why.map(|text| format!(": {}", escape_controls(&text))).unwrap_or_default();
             let phase = if is_now { phase_text(step) } else { phase };
             self.output.line(&format!("{}  {}  {phase}{why}", clock(*at), step.node_name))?;
         }

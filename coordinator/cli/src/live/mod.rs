@@ -20,6 +20,7 @@ use crate::args::{Format, RolloutSubject};
 use crate::client::{LAST_WORD, RECONNECT_AFTER, refusal_of_stream, rollouts};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{Output, duration};
+use crate::table::{paused_by_line, step_note};
 use crate::view::{At, RolloutView};
 
 /// How often what moves by itself is drawn: clocks and soaks.
@@ -33,8 +34,9 @@ enum Screen<'a> {
 }
 
 /// Watches a rollout to its end. 0 only when it has succeeded.
-pub async fn watch(subject: &RolloutSubject, app: &App) -> Outcome {
-    let mut watch = Watch { app, subject: subject.clone(), screen: Screen::open(&app.output), last: None };
+pub async fn watch(subject: &RolloutSubject, fail_on_pause: bool, app: &App) -> Outcome {
+    let mut watch =
+        Watch { app, fail_on_pause, subject: subject.clone(), screen: Screen::open(&app.output), last: None };
     let outcome = match app.config.watch_timeout {
         Some(limit) => match tokio::time::timeout(limit + LAST_WORD, watch.run()).await {
             Ok(outcome) => outcome,
@@ -49,6 +51,7 @@ pub async fn watch(subject: &RolloutSubject, app: &App) -> Outcome {
 struct Watch<'a> {
     app: &'a App,
     subject: RolloutSubject,
+    fail_on_pause: bool,
     screen: Screen<'a>,
     last: Option<RolloutView>,
 }
@@ -105,6 +108,9 @@ impl Watch<'_> {
             if view.item.is_ended() {
                 return Ok(Some(view.item));
             }
+            if self.fail_on_pause && view.item.status == "paused" {
+                return Err(pause_failure(&view.item));
+            }
             self.last = Some(view.item);
         }
     }
@@ -141,6 +147,17 @@ fn rollout_of(message: Option<Result<v1::GetRolloutResponse, Status>>) -> Result
         Some(Err(status)) => refusal_of_stream(status).map(|()| None),
         None => Ok(None),
     }
+}
+
+/// Names the causes of a pause, with the operator or the steps behind them.
+fn pause_failure(rollout: &RolloutView) -> Failure {
+    let id = &rollout.rollout_id;
+    let mut lines = vec![format!("{id} is paused: {} ({})", rollout.pause_causes.join(", "), rollout.progress())];
+    lines.extend(paused_by_line(rollout));
+    let at_fault = rollout.steps.iter().filter(|step| step.phase == "failed" || step.service_killed);
+    lines.extend(at_fault.map(|step| format!("{}: {}", step.node_name, step_note(step))));
+    lines.push(format!("`rollcall explain {id}` shows how to continue"));
+    Failure::Failed(lines.join("\n  "))
 }
 
 async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {

@@ -2,6 +2,7 @@
 
 mod duration;
 mod page;
+mod table;
 mod tone;
 
 use std::io::Write as _;
@@ -13,7 +14,8 @@ use crate::config::Config;
 use crate::failure::Failure;
 
 pub use duration::{duration, millis};
-pub use page::{Page, column, key_values, table, wrap};
+pub use page::{Page, escape_lines, key_values, wrap};
+pub use table::{cell, table};
 pub use tone::Tone;
 
 /// What can be printed: its serde form is the contract of json and yaml.
@@ -30,7 +32,7 @@ pub struct Output {
 
 impl Output {
     pub fn new(config: &Config) -> Self {
-        Self { format: config.format, page: Page::of_stdout(config.colour) }
+        Self { format: config.format, page: Page::of_stdout(config) }
     }
 
     pub fn format(&self) -> Format {
@@ -43,10 +45,14 @@ impl Output {
 
     /// Prints a command's whole answer.
     pub fn show(&self, view: &impl View) -> Result<(), Failure> {
+        self.show_as(view, || view.to_table(&self.page))
+    }
+
+    fn show_as(&self, view: &impl Serialize, text: impl FnOnce() -> String) -> Result<(), Failure> {
         match self.format {
-            Format::Table => self.line(&view.to_table(&self.page)),
-            Format::Json => self.line(&serde_json::to_string_pretty(view).map_err(Failure::failed)?),
-            Format::Yaml => self.line(to_yaml(view)?.trim_end()),
+            Format::Table => self.line(&text()),
+            Format::Json => self.verbatim(&serde_json::to_string_pretty(view).map_err(Failure::failed)?),
+            Format::Yaml => self.verbatim(to_yaml(view)?.trim_end()),
         }
     }
 
@@ -54,21 +60,23 @@ impl Output {
     pub fn show_next(&self, view: &impl View) -> Result<(), Failure> {
         match self.format {
             Format::Table => self.line(&view.to_table(&self.page)),
-            Format::Json => self.line(&serde_json::to_string(view).map_err(Failure::failed)?),
-            Format::Yaml => self.line(&format!("---\n{}", to_yaml(view)?.trim_end())),
+            Format::Json => self.verbatim(&serde_json::to_string(view).map_err(Failure::failed)?),
+            Format::Yaml => self.verbatim(&format!("---\n{}", to_yaml(view)?.trim_end())),
         }
     }
 
     /// Prints what a change brought about: a line for people, the view for programs.
-    pub fn show_change(&self, view: &impl View, line: &str) -> Result<(), Failure> {
-        match self.format {
-            Format::Table => self.line(line),
-            Format::Json | Format::Yaml => self.show(view),
-        }
+    pub fn show_change(&self, view: &impl Serialize, line: &str) -> Result<(), Failure> {
+        self.show_as(view, || line.to_owned())
     }
 
-    /// Prints text as it is.
+    /// Prints text for people. Escapes any control character that a view has let through.
     pub fn line(&self, text: &str) -> Result<(), Failure> {
+        self.verbatim(&if self.page.colour { page::escape_coloured_lines(text) } else { escape_lines(text) })
+    }
+
+    /// Prints a document whose format does its own escaping.
+    pub fn verbatim(&self, text: &str) -> Result<(), Failure> {
         let mut stdout = std::io::stdout().lock();
         writeln!(stdout, "{text}")?;
         stdout.flush()?;
@@ -77,9 +85,14 @@ impl Output {
 
     /// Tells the operator something beside the answer.
     pub fn note(&self, text: &str) {
-        // Nobody is left to be told where stderr is closed.
-        drop(writeln!(std::io::stderr(), "{text}"));
+        print_note(text);
     }
+}
+
+/// Prints a message on stderr.
+pub fn print_note(text: &str) {
+    // If stderr is closed, there is nowhere to report that.
+    drop(writeln!(std::io::stderr(), "{}", escape_lines(text)));
 }
 
 /// By way of JSON, so that both say the same to the letter.

@@ -1,102 +1,54 @@
-//! Tables and lists of keys and values, within a width.
+//! The width of the output, and text that is wrapped to it.
 
-use std::io::IsTerminal;
-
-use comfy_table::{Attribute, Cell, Color, ColumnConstraint, ContentArrangement, Table, Width};
+use rollcall_ident::escape_controls;
 
 use super::Tone;
+use crate::config::Config;
 
-/// Where nobody tells how wide the page is.
-const DEFAULT_WIDTH: u16 = 80;
-const COLUMN_GAP: u16 = 2;
-/// Less than this, and text in the last column is a word per line.
-const NARROWEST_LAST: u16 = 12;
-
-/// What output has to fit into.
+/// The space that output must fit into.
 #[derive(Debug, Clone, Copy)]
 pub struct Page {
-    pub width: u16,
+    /// `usize::MAX` if there is no limit.
+    pub width: usize,
     pub colour: bool,
+    /// Only a terminal gets rows that continue on the next line.
+    pub is_terminal: bool,
 }
 
 impl Page {
-    /// The terminal's page, or one of 80 columns.
-    pub fn of_stdout(colour: bool) -> Self {
-        let width = std::io::stdout()
-            .is_terminal()
-            .then(|| console::Term::stdout().size_checked())
-            .flatten()
-            .map_or(DEFAULT_WIDTH, |(_, columns)| columns.max(40));
-        Self { width, colour }
+    /// Takes the width from `COLUMNS`, or else from the terminal. Other output, and `-o wide`, has no limit.
+    pub fn of_stdout(config: &Config) -> Self {
+        let terminal = console::Term::stdout();
+        let is_terminal = terminal.is_term();
+        let columns =
+            std::env::var("COLUMNS").ok().and_then(|text| text.trim().parse().ok()).filter(|width| *width > 0);
+        let width = columns.or_else(|| is_terminal.then(|| usize::from(terminal.size().1)));
+        Self { width: width.filter(|_| !config.is_wide).unwrap_or(usize::MAX), colour: config.colour, is_terminal }
     }
 }
 
-/// A table's cell whose text names a state: it gets that state's colour.
-pub fn column(text: impl ToString, tone: Tone) -> Cell {
-    let cell = Cell::new(text.to_string());
-    match tone {
-        Tone::Good => cell.fg(Color::DarkGreen),
-        Tone::Busy => cell.fg(Color::DarkCyan),
-        Tone::Warning => cell.fg(Color::DarkYellow),
-        Tone::Bad => cell.fg(Color::DarkRed),
-        Tone::Dim => cell.add_attribute(Attribute::Dim),
-        Tone::Plain => cell,
-    }
+/// Escapes all control characters except line breaks.
+pub fn escape_lines(text: &str) -> String {
+    text.split('\n').map(escape_controls).collect::<Vec<_>>().join("\n")
 }
 
-/// Rows under a header, without borders. Long cells wrap, so that the page's width is kept.
-pub fn table<const N: usize>(page: &Page, header: [&str; N], rows: impl IntoIterator<Item = [Cell; N]>) -> String {
-    let mut table = Table::new();
-    table
-        .load_style(comfy_table::presets::NOTHING)
-        .set_content_arrangement(ContentArrangement::Dynamic)
-        .set_width(page.width)
-        .set_header(header.map(|name| Cell::new(name).add_attribute(Attribute::Bold)));
-    if page.colour {
-        table.enforce_styling();
-    } else {
-        table.force_no_tty();
+/// Like [`escape_lines`], but keeps the colour codes that this program adds.
+pub fn escape_coloured_lines(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    let mut escaped = escape_lines(parts.next().unwrap_or_default());
+    for part in parts {
+        let is_colour = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').starts_with('m');
+        escaped.push_str(if is_colour { "\x1b[" } else { r"\x1b[" });
+        escaped.push_str(&escape_lines(part));
     }
-    let mut longest_words = header.map(longest_word);
-    for row in rows {
-        for (longest, cell) in longest_words.iter_mut().zip(&row) {
-            *longest = (*longest).max(longest_word(&cell.content()));
-        }
-        table.add_row(row);
-    }
-    for (index, column) in table.column_iter_mut().enumerate() {
-        column.set_padding((0, if index + 1 == N { 0 } else { COLUMN_GAP }));
-    }
-    keep_words_whole(&mut table, page, &longest_words);
-    trim_lines(&table.to_string())
-}
-
-/// Names and idents are copied, so they mustn't be broken: only the last column, which is text, gives way. Where that
-/// leaves it too little, all do, between their words.
-fn keep_words_whole(table: &mut Table, page: &Page, longest_words: &[u16]) {
-    let widths = table.column_max_content_widths();
-    let Some((_, first)) = widths.split_last() else { return };
-    let taken: u16 = first.iter().map(|width| width + COLUMN_GAP).sum();
-    let is_room = taken + NARROWEST_LAST <= page.width;
-    for (column, longest) in table.column_iter_mut().zip(longest_words).take(first.len()) {
-        column.set_constraint(if is_room {
-            ColumnConstraint::ContentWidth
-        } else {
-            ColumnConstraint::LowerBoundary(Width::Fixed(longest + COLUMN_GAP))
-        });
-    }
-}
-
-fn longest_word(text: &str) -> u16 {
-    let widths = text.split_whitespace().map(console::measure_text_width);
-    widths.max().map_or(0, |width| u16::try_from(width).unwrap_or(u16::MAX))
+    escaped
 }
 
 /// Keys and what they stand for, in two columns.
 pub fn key_values(page: &Page, pairs: impl IntoIterator<Item = (&'static str, String)>) -> String {
     let pairs: Vec<_> = pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect();
     let key_width = pairs.iter().map(|(key, _)| key.len()).max().unwrap_or(0);
-    let room = usize::from(page.width).saturating_sub(key_width + 2).max(20);
+    let room = page.width.saturating_sub(key_width + 2).max(20);
     let mut lines = Vec::new();
     for (key, value) in pairs {
         for (index, line) in wrap(&value, room).into_iter().enumerate() {
@@ -111,20 +63,24 @@ pub fn key_values(page: &Page, pairs: impl IntoIterator<Item = (&'static str, St
 pub fn wrap(text: &str, room: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for paragraph in text.lines() {
-        let mut line = String::new();
+        let (mut line, mut width) = (String::new(), 0);
         for word in paragraph.split(' ') {
-            if !line.is_empty() && console::measure_text_width(&line) + 1 + console::measure_text_width(word) > room {
+            let word_width = console::measure_text_width(word);
+            if !line.is_empty() && width + 1 + word_width > room {
                 lines.push(std::mem::take(&mut line));
+                width = 0;
             } else if !line.is_empty() {
                 line.push(' ');
+                width += 1;
             }
             line.push_str(word);
+            width += word_width;
         }
         lines.push(line);
     }
     lines
 }
 
-fn trim_lines(text: &str) -> String {
+pub(super) fn trim_lines(text: &str) -> String {
     text.lines().map(str::trim_end).collect::<Vec<_>>().join("\n")
 }

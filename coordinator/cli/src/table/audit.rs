@@ -1,6 +1,8 @@
 //! The audit trail: who did what, and why; and whether the copies of the peers are right.
 
-use crate::output::{Page, Tone, View, column, table, wrap};
+use rollcall_ident::escape_controls;
+
+use crate::output::{Page, Tone, View, cell, table, wrap};
 use crate::table::{NONE, or_none, short_time};
 use crate::view::{AuditRecordView, CopyView, List, VerificationView};
 
@@ -26,10 +28,10 @@ fn record_lines(record: &AuditRecordView, page: &Page) -> String {
         or_none(record.actor.as_deref()),
     );
     let indent = " ".repeat(8);
-    let room = usize::from(page.width).saturating_sub(indent.len()).max(20);
+    let room = page.width.saturating_sub(indent.len()).max(20);
     let reason = record.reason.iter().map(|reason| format!("because: {reason}"));
     let texts = record.events.iter().map(|event| event.message.clone()).chain(reason);
-    let below = texts.flat_map(|text| wrap(&text, room)).map(|line| format!("\n{indent}{line}"));
+    let below = texts.flat_map(|text| wrap(&escape_controls(&text), room)).map(|line| format!("\n{indent}{line}"));
     format!("{}{}", Tone::Dim.paint(&head), below.collect::<String>())
 }
 
@@ -38,19 +40,24 @@ impl View for VerificationView {
         let rows = self.copies.iter().map(|copy| {
             let (found, tone) = if copy.verified { ("verified", Tone::Good) } else { ("broken", Tone::Bad) };
             [
-                column(&copy.peer_id, Tone::Plain),
-                column(&copy.endpoint, Tone::Plain),
-                column(found, tone),
-                column(copy.anchor_revision.map_or(NONE.to_owned(), |anchor| anchor.to_string()), Tone::Plain),
-                column(copy.record_count, Tone::Plain),
-                column(copy.head_revision, Tone::Plain),
-                column(short_hash(Some(&copy.head_hash)), Tone::Plain),
+                cell(&copy.peer_id, Tone::Plain),
+                cell(&copy.endpoint, Tone::Plain),
+                cell(found, tone),
+                cell(copy.anchor_revision.map_or(NONE.to_owned(), |anchor| anchor.to_string()), Tone::Plain),
+                cell(copy.record_count, Tone::Plain),
+                cell(copy.head_revision, Tone::Plain),
+                cell(short_hash(Some(&copy.head_hash)), Tone::Plain),
             ]
         });
-        let mut text = table(page, ["PEER", "ENDPOINT", "COPY", "AFTER", "RECORDS", "UP TO", "HASH"], rows);
+        let mut text = table(
+            page,
+            ["PEER", "ENDPOINT", "COPY", "AFTER", "RECORDS", "UP TO", "HASH"],
+            &["AFTER", "RECORDS", "ENDPOINT", "HASH"],
+            rows,
+        );
         for copy in &self.copies {
             text.push('\n');
-            wrap(&conclusion(copy), usize::from(page.width)).iter().for_each(|line| {
+            wrap(&conclusion(copy), page.width).iter().for_each(|line| {
                 text.push('\n');
                 text.push_str(line);
             });

@@ -1,7 +1,7 @@
 //! Channels and promotions.
 
-use crate::output::{Page, Tone, View, column, table};
-use crate::table::{NONE, short_time};
+use crate::output::{Page, Tone, View, cell, table};
+use crate::table::{NONE, or_none, short_time};
 use crate::view::{At, ChannelView, List, PromotionView};
 
 /// As many digits of a digest as tell releases apart.
@@ -13,23 +13,23 @@ impl View for List<ChannelView> {
             return "no channels yet; `rollcall channel create NAME` makes one".to_owned();
         }
         let rows = self.items.iter().flat_map(|channel| {
-            let releases = channel.releases.iter().enumerate().map(|(index, release)| {
+            let releases = channel.releases.iter().map(|release| {
                 let digest =
                     release.digest.as_deref().map_or(NONE, |digest| digest.get(..DIGEST_DIGITS).unwrap_or(digest));
                 [
-                    column(if index == 0 { channel.name.as_str() } else { "" }, Tone::Plain),
-                    column(&release.ident, Tone::Plain),
-                    column(digest, Tone::Dim),
-                    column(short_time(release.promoted_at.as_deref()), Tone::Dim),
+                    cell(&channel.name, Tone::Plain),
+                    cell(&release.ident, Tone::Plain),
+                    cell(digest, Tone::Dim),
+                    cell(short_time(release.promoted_at.as_deref()), Tone::Dim),
                 ]
             });
             let mut rows: Vec<_> = releases.collect();
             if rows.is_empty() {
-                rows.push([&channel.name, NONE, NONE, NONE].map(|text| column(text, Tone::Plain)));
+                rows.push([&channel.name, NONE, NONE, NONE].map(|text| cell(text, Tone::Plain)));
             }
             rows
         });
-        table(page, ["CHANNEL", "RELEASE", "DIGEST", "PROMOTED (UTC)"], rows)
+        table(page, ["CHANNEL", "RELEASE", "DIGEST", "PROMOTED (UTC)"], &["DIGEST", "PROMOTED (UTC)"], rows)
     }
 }
 
@@ -37,6 +37,14 @@ impl View for At<PromotionView> {
     fn to_table(&self, _: &Page) -> String {
         let promotion = &self.item;
         let mut lines = Vec::new();
+        for follower in &promotion.followers {
+            let group = &follower.group;
+            match &follower.target {
+                Some(target) => lines.push(format!("{group} moves to {target}")),
+                None => lines.push(format!("{group} stays: {}", or_none(follower.detail.as_deref()))),
+            }
+            lines.extend(follower.start.notes("  its rollout"));
+        }
         for id in &promotion.started_rollout_ids {
             lines.push(format!("started rollout {id}; `rollcall rollout status {id} --watch` shows it"));
         }

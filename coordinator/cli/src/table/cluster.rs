@@ -1,6 +1,6 @@
 //! The peers.
 
-use crate::output::{Page, Tone, View, column, key_values, millis, table};
+use crate::output::{Page, Tone, View, cell, key_values, millis, table};
 use crate::table::{NONE, or_none};
 use crate::view::{At, ClusterView, PeerView, PeersView};
 
@@ -53,15 +53,20 @@ fn peers_table(page: &Page, peers: &[PeerView]) -> String {
         };
         let reachable = if peer.reachable { "reachable" } else { "unreachable" };
         [
-            column(&peer.peer_id, Tone::Plain),
-            column(&peer.address, Tone::Plain),
-            column(role, Tone::Plain),
-            column(reachable, Tone::of(reachable)),
-            column(peer.last_heard_ms.map_or(NONE.to_owned(), |ms| format!("{} ago", millis(ms))), Tone::Plain),
-            column(peer.matched_revision.map_or(NONE.to_owned(), |revision| revision.to_string()), Tone::Plain),
-            column(or_none(peer.version.as_deref()), Tone::Plain),
-            column(peer.feature_level.map_or(NONE.to_owned(), |level| level.to_string()), Tone::Plain),
+            cell(&peer.peer_id, Tone::Plain),
+            cell(&peer.address, Tone::Plain),
+            cell(role, Tone::Plain),
+            cell(reachable, Tone::of(reachable)),
+            cell(peer.last_heard_ms.map_or(NONE.to_owned(), |ms| format!("{} ago", millis(ms))), Tone::Plain),
+            cell(peer.matched_revision.map_or(NONE.to_owned(), |revision| revision.to_string()), Tone::Plain),
+            cell(or_none(peer.version.as_deref()), Tone::Plain),
+            cell(peer.feature_level.map_or(NONE.to_owned(), |level| level.to_string()), Tone::Plain),
         ]
     });
-    table(page, ["PEER", "ADDRESS", "ROLE", "STATE", "HEARD", "HOLDS", "VERSION", "LEVEL"], rows)
+    table(
+        page,
+        ["PEER", "ADDRESS", "ROLE", "STATE", "HEARD", "HOLDS", "VERSION", "LEVEL"],
+        &["HOLDS", "HEARD", "LEVEL", "VERSION"],
+        rows,
+    )
 }

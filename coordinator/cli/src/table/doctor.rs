@@ -1,5 +1,7 @@
 //! What the doctor says.
 
+use rollcall_ident::escape_controls;
+
 use crate::output::{Page, Tone, View, wrap};
 use crate::view::{At, DoctorView, FindingView};
 
@@ -24,9 +26,9 @@ impl View for At<DoctorView> {
 
 fn finding_lines(finding: &FindingView, page: &Page) -> String {
     let tone = if finding.is_error() { Tone::Bad } else { Tone::Warning };
-    let room = usize::from(page.width).saturating_sub(2).max(20);
+    let room = page.width.saturating_sub(2).max(20);
     let mut lines = vec![format!("{}  {}: {}", tone.paint(&finding.severity), finding.subject, finding.check)];
-    lines.extend(wrap(&finding.text, room).into_iter().map(|line| format!("  {line}")));
+    lines.extend(wrap(&escape_controls(&finding.text), room).into_iter().map(|line| format!("  {line}")));
     if let Some(advice) = &finding.advice {
         lines.extend(wrap(&format!("→ {advice}"), room).into_iter().map(|line| format!("  {line}")));
     }

@@ -1,5 +1,7 @@
 //! Events: one line each, so that they can be followed and searched.
 
+use rollcall_ident::escape_controls;
+
 use crate::output::{Page, Tone, View};
 use crate::table::short_time;
 use crate::view::{EventView, List};
@@ -33,8 +35,8 @@ fn event_line(event: &EventView, page: &Page) -> String {
     if !by.is_empty() {
         text.push_str(&format!(" ({})", by.join(": ")));
     }
-    let room = usize::from(page.width).saturating_sub(indent).max(20);
-    let lines = crate::output::wrap(&text, room);
+    let room = if page.is_terminal { page.width.saturating_sub(indent).max(20) } else { usize::MAX };
+    let lines = crate::output::wrap(&escape_controls(&text), room);
     let body = lines.join(&format!("\n{}", " ".repeat(indent)));
     format!("{}{}", Tone::Dim.paint(&head), tone_of(&event.kind).paint(&body))
 }

@@ -1,5 +1,7 @@
 //! Explanations: each reason indented under what it holds up.
 
+use rollcall_ident::escape_controls;
+
 use crate::output::{Page, Tone, View, millis, wrap};
 use crate::view::{At, ExplainView, ExplanationView};
 
@@ -21,12 +23,12 @@ impl View for At<ExplainView> {
 fn link_lines(link: &ExplanationView, now_ms: Option<u64>, page: &Page) -> String {
     let depth = usize::try_from(link.depth).unwrap_or(usize::MAX).min(10);
     let indent = "  ".repeat(depth);
-    let room = usize::from(page.width).saturating_sub(indent.len() + 2).max(20);
+    let room = page.width.saturating_sub(indent.len() + 2).max(20);
     let lasts = now_ms.zip(link.since_at_cluster_ms).map(|(now, since)| now.saturating_sub(since));
     let lasts = lasts.map(|ms| format!(" (for {})", millis(ms))).unwrap_or_default();
     let head = format!("{}: {}{lasts}", link.subject, Tone::Warning.paint(&link.reason));
     let mut lines = vec![format!("{indent}{head}")];
-    lines.extend(wrap(&link.text, room).into_iter().map(|line| format!("{indent}  {line}")));
+    lines.extend(wrap(&escape_controls(&link.text), room).into_iter().map(|line| format!("{indent}  {line}")));
     if let Some(released_by) = &link.released_by {
         lines.extend(wrap(&format!("→ {released_by}"), room).into_iter().map(|line| format!("{indent}  {line}")));
     }

@@ -1,6 +1,6 @@
 //! Change freezes.
 
-use crate::output::{Page, Tone, View, column, table};
+use crate::output::{Page, Tone, View, cell, table};
 use crate::table::{or_none, short_minute};
 use crate::view::{At, FreezeCreatedView, FreezeView, List};
 
@@ -10,19 +10,19 @@ impl View for List<FreezeView> {
             return "no freezes: `rollcall freeze create` makes one".to_owned();
         }
         let rows = self.items.iter().map(|freeze| {
-            let groups = if freeze.groups.is_empty() { "all".to_owned() } else { freeze.groups.join("\n") };
+            let groups = if freeze.groups.is_empty() { "all".to_owned() } else { freeze.groups.join(",") };
             let until = freeze.until_at.as_deref().map_or("lifted".to_owned(), |until| short_minute(Some(until)));
             let said = [freeze.by.as_deref(), freeze.reason.as_deref()];
             let said: Vec<_> = said.into_iter().flatten().collect();
             [
-                column(&freeze.freeze_id, Tone::Plain),
-                column(groups, Tone::Plain),
-                column(short_minute(freeze.from_at.as_deref()), Tone::Plain),
-                column(until, Tone::Plain),
-                column(or_none(Some(said.join(": ").as_str()).filter(|said| !said.is_empty())), Tone::Plain),
+                cell(&freeze.freeze_id, Tone::Plain),
+                cell(groups, Tone::Plain),
+                cell(short_minute(freeze.from_at.as_deref()), Tone::Plain),
+                cell(until, Tone::Plain),
+                cell(or_none(Some(said.join(": ").as_str()).filter(|said| !said.is_empty())), Tone::Plain),
             ]
         });
-        table(page, ["FREEZE", "GROUPS", "FROM (UTC)", "UNTIL (UTC)", "BY"], rows)
+        table(page, ["FREEZE", "GROUPS", "FROM (UTC)", "UNTIL (UTC)", "BY"], &["FROM (UTC)"], rows)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Groups.
 
 use crate::group_file::{to_config_table, to_policy_lines, to_window_lines};
-use crate::output::{Page, Tone, View, column, key_values, millis, table};
+use crate::output::{Page, Tone, View, cell, key_values, millis, table};
 use crate::table::{or_none, short_time};
 use crate::view::{At, GroupView, List, MemberView, short_release};
 
@@ -15,15 +15,20 @@ impl View for List<GroupView> {
             let healthy = group.healthy_count();
             let health_tone = if healthy == total { Tone::Good } else { Tone::Warning };
             [
-                column(&group.name, Tone::Plain),
-                column(short_release(or_none(group.target.as_deref())), Tone::Plain),
-                column(format!("{}/{total}", group.on_target_count()), Tone::Plain),
-                column(format!("{healthy}/{total}"), health_tone),
-                column(or_none(group.active_rollout_id.as_deref()), Tone::Plain),
-                column(group.waiting_on.as_ref().map(|waiting| waiting.short_text()).unwrap_or_default(), Tone::Plain),
+                cell(&group.name, Tone::Plain),
+                cell(short_release(or_none(group.target.as_deref())), Tone::Plain),
+                cell(format!("{}/{total}", group.on_target_count()), Tone::Plain),
+                cell(format!("{healthy}/{total}"), health_tone),
+                cell(or_none(group.active_rollout_id.as_deref()), Tone::Plain),
+                cell(group.waiting_on.as_ref().map(|waiting| waiting.short_text()).unwrap_or_default(), Tone::Plain),
             ]
         });
-        table(page, ["GROUP", "TARGET", "ON TARGET", "HEALTHY", "ROLLOUT", "WAITING ON"], rows)
+        table(
+            page,
+            ["GROUP", "TARGET", "ON TARGET", "HEALTHY", "ROLLOUT", "WAITING ON"],
+            &["ROLLOUT", "TARGET", "ON TARGET"],
+            rows,
+        )
     }
 }
 
@@ -69,13 +74,18 @@ fn members_table(page: &Page, members: &[MemberView]) -> String {
     }
     let rows = members.iter().map(|member| {
         [
-            column(&member.node_name, Tone::Plain),
-            column(&member.presence, Tone::of(&member.presence)),
-            column(&member.health, Tone::of(&member.health)),
-            column(if member.primary { "primary" } else { "" }, Tone::Plain),
-            column(short_release(or_none(member.release.as_deref())), Tone::Plain),
-            column(short_time(member.health_since_at.as_deref()), Tone::Dim),
+            cell(&member.node_name, Tone::Plain),
+            cell(&member.presence, Tone::of(&member.presence)),
+            cell(&member.health, Tone::of(&member.health)),
+            cell(if member.primary { "primary" } else { "" }, Tone::Plain),
+            cell(short_release(or_none(member.release.as_deref())), Tone::Plain),
+            cell(short_time(member.health_since_at.as_deref()), Tone::Dim),
         ]
     });
-    table(page, ["NODE", "PRESENCE", "HEALTH", "ROLE", "RELEASE", "HEALTH SINCE (UTC)"], rows)
+    table(
+        page,
+        ["NODE", "PRESENCE", "HEALTH", "ROLE", "RELEASE", "HEALTH SINCE (UTC)"],
+        &["HEALTH SINCE (UTC)", "ROLE"],
+        rows,
+    )
 }

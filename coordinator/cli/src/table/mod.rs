@@ -9,6 +9,7 @@ mod explain;
 mod freeze;
 mod group;
 mod node;
+mod package;
 mod plan;
 mod quarantine;
 mod rollout;
@@ -17,20 +18,11 @@ mod step;
 mod token;
 mod window;
 
-pub use rollout::rollout_header;
+pub use rollout::{paused_by_line, rollout_header};
 pub use step::{phase_text, step_note};
-
-use crate::output::{Page, View};
-use crate::view::Changed;
 
 /// What a table shows where there is nothing to show.
 const NONE: &str = "-";
-
-impl View for Changed {
-    fn to_table(&self, _: &Page) -> String {
-        format!("done at revision {}", self.revision)
-    }
-}
 
 fn or_none(text: Option<&str>) -> &str {
     text.unwrap_or(NONE)

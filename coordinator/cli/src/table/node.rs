@@ -1,6 +1,8 @@
 //! Nodes.
 
-use crate::output::{Page, Tone, View, column, key_values, table};
+use rollcall_ident::escape_controls;
+
+use crate::output::{Page, Tone, View, cell, key_values, table};
 use crate::table::{NONE, minute_utc, or_none, said, short_time};
 use crate::view::{At, HealthOverrideView, HoldView, List, NodeView, short_release};
 
@@ -21,17 +23,22 @@ impl View for List<NodeView> {
             let note = short_note(node);
             rows.into_iter().map(move |(group, health, release)| {
                 [
-                    column(&node.name, Tone::Plain),
-                    column(&node.presence, Tone::of(&node.presence)),
-                    column(group, Tone::Plain),
-                    column(health, Tone::of(health)),
-                    column(release, Tone::Plain),
-                    column(or_none(node.host_peer_id.as_deref()), Tone::Plain),
-                    column(&note, Tone::Warning),
+                    cell(&node.name, Tone::Plain),
+                    cell(&node.presence, Tone::of(&node.presence)),
+                    cell(group, Tone::Plain),
+                    cell(health, Tone::of(health)),
+                    cell(release, Tone::Plain),
+                    cell(or_none(node.host_peer_id.as_deref()), Tone::Plain),
+                    cell(&note, Tone::Warning),
                 ]
             })
         });
-        table(page, ["NODE", "PRESENCE", "GROUP", "HEALTH", "RELEASE", "PEER", "NOTE"], rows)
+        table(
+            page,
+            ["NODE", "PRESENCE", "GROUP", "HEALTH", "RELEASE", "PEER", "NOTE"],
+            &["PEER", "RELEASE", "GROUP"],
+            rows,
+        )
     }
 }
 
@@ -51,13 +58,14 @@ impl View for At<NodeView> {
                 ("presence", format!("{} since {since} UTC", Tone::of(&node.presence).paint(&node.presence))),
                 ("held", node.hold.as_ref().map(hold_text).unwrap_or_default()),
                 ("health set", node.health_override.as_ref().map(override_text).unwrap_or_default()),
+                ("warning", warnings(node).join("\n")),
                 ("session", session.unwrap_or_else(|| NONE.to_owned())),
                 ("address", node.address.clone().unwrap_or_default()),
                 ("agent", node.agent_version.clone().unwrap_or_default()),
                 ("boot", node.boot_id.clone().unwrap_or_default()),
                 ("machine", node.machine_id.clone().unwrap_or_default()),
                 ("peers on it", node.hosted_peer_ids.join(", ")),
-                ("labels", labels.join(" ")),
+                ("labels", escape_controls(&labels.join(" ")).into_owned()),
                 ("fence", node.highest_fence.map(|fence| fence.to_string()).unwrap_or_default()),
                 ("revision", self.revision.to_string()),
             ],
@@ -71,15 +79,18 @@ impl View for At<NodeView> {
             let pid = member.and_then(|member| member.instance.as_ref()).map(|instance| instance.pid.to_string());
             let detail = member.and_then(|member| member.health_detail.as_deref()).unwrap_or_default();
             [
-                column(&service.group, Tone::Plain),
-                column(health, Tone::of(health)),
-                column(if member.is_some_and(|member| member.primary) { "primary" } else { "" }, Tone::Plain),
-                column(short_release(or_none(member.and_then(|member| member.release.as_deref()))), Tone::Plain),
-                column(or_none(pid.as_deref()), Tone::Plain),
-                column(detail, Tone::Plain),
+                cell(&service.group, Tone::Plain),
+                cell(health, Tone::of(health)),
+                cell(if member.is_some_and(|member| member.primary) { "primary" } else { "" }, Tone::Plain),
+                cell(short_release(or_none(member.and_then(|member| member.release.as_deref()))), Tone::Plain),
+                cell(or_none(pid.as_deref()), Tone::Plain),
+                cell(detail, Tone::Plain),
             ]
         });
-        format!("{head}\n\n{}", table(page, ["GROUP", "HEALTH", "ROLE", "RELEASE", "PID", "DETAIL"], rows))
+        format!(
+            "{head}\n\n{}",
+            table(page, ["GROUP", "HEALTH", "ROLE", "RELEASE", "PID", "DETAIL"], &["PID", "ROLE", "RELEASE"], rows)
+        )
     }
 }
 
@@ -87,7 +98,26 @@ impl View for At<NodeView> {
 fn short_note(node: &NodeView) -> String {
     let held = node.hold.as_ref().map(|_| "held".to_owned());
     let health = node.health_override.as_ref().map(|health| format!("set {}", health.health));
-    held.into_iter().chain(health).collect::<Vec<_>>().join(", ")
+    let unknown = node.services.iter().any(|service| service.group_unknown).then(|| "unknown group".to_owned());
+    held.into_iter().chain(health).chain(unknown).collect::<Vec<_>>().join(", ")
+}
+
+fn warnings(node: &NodeView) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for service in &node.services {
+        let group = &service.group;
+        if service.group_unknown {
+            let guess =
+                service.similar_group.as_ref().map(|name| format!(" (did you mean {name}?)")).unwrap_or_default();
+            warnings.push(format!(
+                "unknown group {group}{guess}: correct the agent's config, or run `rollcall group apply`"
+            ));
+        }
+        if service.service_killed {
+            warnings.push(format!("{group} was killed in its last update, and may have lost unsaved data"));
+        }
+    }
+    warnings
 }
 
 fn hold_text(hold: &HoldView) -> String {

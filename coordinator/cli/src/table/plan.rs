@@ -1,6 +1,6 @@
 //! Plans.
 
-use crate::output::{Page, Tone, View, column, key_values, millis, table};
+use crate::output::{Page, Tone, View, cell, key_values, millis, table};
 use crate::table::{minute_utc, or_none};
 use crate::view::{At, PlanView, WindowFitView, short_release};
 
@@ -41,23 +41,22 @@ fn rounds_table(page: &Page, plan: &PlanView) -> String {
     let mut rows = Vec::new();
     for (index, round) in plan.rounds.iter().enumerate() {
         let batch = match round.batch {
-            batch if previous_batch == Some(batch) => String::new(),
+            batch if previous_batch == Some(batch) => batch.to_string(),
             batch if round.awaits_promotion => format!("{batch}, once promoted"),
             batch => batch.to_string(),
         };
         previous_batch = Some(round.batch);
-        for (place, step) in round.steps.iter().enumerate() {
-            let only_first = |text: &str| if place == 0 { text.to_owned() } else { String::new() };
+        for step in &round.steps {
             rows.push([
-                column(only_first(&(index + 1).to_string()), Tone::Plain),
-                column(only_first(&batch), Tone::Plain),
-                column(&step.node_name, Tone::Plain),
-                column(short_release(or_none(step.from.as_deref())), Tone::Dim),
-                column(step.placed_by.replace('_', " "), Tone::Dim),
+                cell(index + 1, Tone::Plain),
+                cell(&batch, Tone::Plain),
+                cell(&step.node_name, Tone::Plain),
+                cell(short_release(or_none(step.from.as_deref())), Tone::Dim),
+                cell(step.placed_by.replace('_', " "), Tone::Dim),
             ]);
         }
     }
-    table(page, ["ROUND", "BATCH", "NODE", "FROM", "PLACED BY"], rows)
+    table(page, ["ROUND", "BATCH", "NODE", "FROM", "PLACED BY"], &["PLACED BY", "FROM", "BATCH"], rows)
 }
 
 fn takes_text(plan: &PlanView) -> String {

@@ -1,6 +1,6 @@
 //! Releases in quarantine.
 
-use crate::output::{Page, Tone, View, column, table};
+use crate::output::{Page, Tone, View, cell, table};
 use crate::table::{or_none, short_minute};
 use crate::view::{List, QuarantineView};
 
@@ -11,12 +11,12 @@ impl View for List<QuarantineView> {
         }
         let rows = self.items.iter().map(|release| {
             [
-                column(&release.ident, Tone::Plain),
-                column(short_minute(release.since_at.as_deref()), Tone::Dim),
-                column(or_none(release.by.as_deref()), Tone::Plain),
-                column(or_none(release.reason.as_deref()), Tone::Plain),
+                cell(&release.ident, Tone::Plain),
+                cell(short_minute(release.since_at.as_deref()), Tone::Dim),
+                cell(or_none(release.by.as_deref()), Tone::Plain),
+                cell(or_none(release.reason.as_deref()), Tone::Plain),
             ]
         });
-        table(page, ["RELEASE", "SINCE (UTC)", "BY", "WHY"], rows)
+        table(page, ["RELEASE", "SINCE (UTC)", "BY", "WHY"], &["SINCE (UTC)", "BY"], rows)
     }
 }

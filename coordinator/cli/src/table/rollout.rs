@@ -1,8 +1,10 @@
 //! Rollouts.
 
-use crate::output::{Page, Tone, View, column, key_values, millis, table};
+use rollcall_ident::escape_controls;
+
+use crate::output::{Page, Tone, View, cell, key_values, millis, table};
 use crate::table::step::steps_table;
-use crate::table::{NONE, minute_utc, short_minute, short_time};
+use crate::table::{NONE, minute_utc, said, short_minute, short_time};
 use crate::view::{At, History, List, RolloutView, short_release};
 
 impl View for List<RolloutView> {
@@ -12,15 +14,20 @@ impl View for List<RolloutView> {
         }
         let rows = self.items.iter().map(|rollout| {
             [
-                column(&rollout.rollout_id, Tone::Plain),
-                column(&rollout.group, Tone::Plain),
-                column(short_release(&rollout.target), Tone::Plain),
-                column(status_text(rollout), Tone::of(&rollout.status)),
-                column(format!("{}/{}", rollout.done_count(), rollout.step_count()), Tone::Plain),
-                column(short_minute(rollout.started_at.as_deref()), Tone::Dim),
+                cell(&rollout.rollout_id, Tone::Plain),
+                cell(&rollout.group, Tone::Plain),
+                cell(short_release(&rollout.target), Tone::Plain),
+                cell(status_text(rollout), Tone::of(&rollout.status)),
+                cell(format!("{}/{}", rollout.done_count(), rollout.step_count()), Tone::Plain),
+                cell(short_minute(rollout.started_at.as_deref()), Tone::Dim),
             ]
         });
-        table(page, ["ID", "GROUP", "TARGET", "STATUS", "DONE", "STARTED (UTC)"], rows)
+        table(
+            page,
+            ["ID", "GROUP", "TARGET", "STATUS", "DONE", "STARTED (UTC)"],
+            &["STARTED (UTC)", "DONE", "TARGET"],
+            rows,
+        )
     }
 }
 
@@ -32,16 +39,21 @@ impl View for History {
         let rows = self.0.items.iter().map(|rollout| {
             let took = rollout.elapsed_ms().map_or_else(|| NONE.to_owned(), millis);
             [
-                column(&rollout.rollout_id, Tone::Plain),
-                column(&rollout.kind, Tone::Plain),
-                column(short_release(&rollout.target), Tone::Plain),
-                column(status_text(rollout), Tone::of(&rollout.status)),
-                column(format!("{}/{}", rollout.done_count(), rollout.step_count()), Tone::Plain),
-                column(took, Tone::Plain),
-                column(short_minute(rollout.started_at.as_deref()), Tone::Dim),
+                cell(&rollout.rollout_id, Tone::Plain),
+                cell(&rollout.kind, Tone::Plain),
+                cell(short_release(&rollout.target), Tone::Plain),
+                cell(status_text(rollout), Tone::of(&rollout.status)),
+                cell(format!("{}/{}", rollout.done_count(), rollout.step_count()), Tone::Plain),
+                cell(took, Tone::Plain),
+                cell(short_minute(rollout.started_at.as_deref()), Tone::Dim),
             ]
         });
-        table(page, ["ID", "KIND", "TARGET", "STATUS", "DONE", "TOOK", "STARTED (UTC)"], rows)
+        table(
+            page,
+            ["ID", "KIND", "TARGET", "STATUS", "DONE", "TOOK", "STARTED (UTC)"],
+            &["TOOK", "KIND", "STARTED (UTC)"],
+            rows,
+        )
     }
 }
 
@@ -57,7 +69,13 @@ impl View for At<RolloutView> {
                 ("group", rollout.group.clone()),
                 ("target", rollout.target.clone()),
                 ("status", status_line(rollout)),
-                ("goes back", going_back_line(rollout)),
+                ("paused", paused_by_line(rollout).unwrap_or_default()),
+                ("ended", ended_line(rollout)),
+                (
+                    if rollout.is_going_back() { "aborted by" } else { "ended by" },
+                    rollout.ended_by.clone().unwrap_or_default(),
+                ),
+                ("rollback", escape_controls(&going_back_line(rollout)).into_owned()),
                 ("waiting on", waiting_line(rollout)),
                 ("to go on", rollout.asks_for().unwrap_or_default()),
                 ("started", format!("{} UTC by {}", short_time(rollout.started_at.as_deref()), by.join(", "))),
@@ -77,7 +95,7 @@ impl View for At<RolloutView> {
             if let Some(output) =
                 step.failure.as_ref().map(|failure| failure.output.trim_end()).filter(|o| !o.is_empty())
             {
-                let indented: Vec<_> = output.lines().map(|line| format!("  {line}")).collect();
+                let indented: Vec<_> = output.lines().map(|line| format!("  {}", escape_controls(line))).collect();
                 text.push_str(&format!("\n\nlast output on {}\n{}", step.node_name, indented.join("\n")));
             }
         }
@@ -96,6 +114,18 @@ fn status_text(rollout: &RolloutView) -> String {
 /// `running · 2 of 6 done`.
 pub fn rollout_header(rollout: &RolloutView) -> Vec<String> {
     vec![Tone::of(&rollout.status).paint(&status_text(rollout)), rollout.progress()]
+}
+
+/// `by ann@desk since 2026-11-30 14:04 UTC: latency alarm`.
+pub fn paused_by_line(rollout: &RolloutView) -> Option<String> {
+    Some(said(rollout.paused_by.as_ref()?, rollout.paused_at.as_deref(), rollout.pause_reason.as_deref()))
+}
+
+/// Says why the rollout ended, unless the status or the rollback line already does.
+fn ended_line(rollout: &RolloutView) -> String {
+    let is_obvious = matches!(rollout.status.as_str(), "succeeded" | "rolled_back");
+    let why = rollout.ended_why.as_deref().filter(|why| !is_obvious && *why != rollout.status);
+    escape_controls(why.unwrap_or_default()).into_owned()
 }
 
 fn status_line(rollout: &RolloutView) -> String {

@@ -1,6 +1,8 @@
 //! Steps.
 
-use crate::output::{Page, Tone, column, millis, table};
+use rollcall_ident::escape_controls;
+
+use crate::output::{Page, Tone, cell, millis, table};
 use crate::table::{NONE, or_none};
 use crate::view::{RolloutView, StepView, short_release};
 
@@ -10,15 +12,15 @@ pub fn steps_table(page: &Page, rollout: &RolloutView) -> String {
         let health = step.member.as_ref().map_or(NONE, |member| member.health.as_str());
         let lasts = rollout.lasts_ms(step.phase_since_at_cluster_ms).map_or_else(|| NONE.to_owned(), millis);
         [
-            column(&step.node_name, Tone::Plain),
-            column(phase_text(step), Tone::of(&step.phase)),
-            column(lasts, Tone::Plain),
-            column(health, Tone::of(health)),
-            column(short_release(or_none(step.from.as_deref())), Tone::Dim),
-            column(step_note(step), Tone::Plain),
+            cell(&step.node_name, Tone::Plain),
+            cell(phase_text(step), Tone::of(&step.phase)),
+            cell(lasts, Tone::Plain),
+            cell(health, Tone::of(health)),
+            cell(short_release(or_none(step.from.as_deref())), Tone::Dim),
+            cell(step_note(step), Tone::Plain),
         ]
     });
-    table(page, ["NODE", "PHASE", "FOR", "HEALTH", "FROM", "NOTE"], rows)
+    table(page, ["NODE", "PHASE", "FOR", "HEALTH", "FROM", "NOTE"], &["FROM", "FOR", "HEALTH"], rows)
 }
 
 /// The phase; a way back that is done is no success of the target.
@@ -58,5 +60,5 @@ pub fn step_note(step: &StepView) -> String {
     if step.reboots > 0 {
         notes.push(format!("{} reboots", step.reboots));
     }
-    notes.join("; ")
+    escape_controls(&notes.join("; ")).into_owned()
 }

@@ -1,6 +1,6 @@
 //! Tokens.
 
-use crate::output::{Page, Tone, View, column, millis, table};
+use crate::output::{Page, Tone, View, cell, millis, table};
 use crate::table::{NONE, or_none};
 use crate::view::{At, List, RevokedView, TokenView};
 
@@ -15,16 +15,21 @@ impl View for List<TokenView> {
                 _ => NONE.to_owned(),
             };
             [
-                column(&token.node_name, Tone::Plain),
-                column(&token.group, Tone::Plain),
-                column(or_none(token.rollout_id.as_deref()), Tone::Plain),
-                column(&token.phase, Tone::of(&token.phase)),
-                column(token.held_ms.map_or_else(|| NONE.to_owned(), millis), Tone::Plain),
-                column(token.fence, Tone::Plain),
-                column(next, Tone::Plain),
+                cell(&token.node_name, Tone::Plain),
+                cell(&token.group, Tone::Plain),
+                cell(or_none(token.rollout_id.as_deref()), Tone::Plain),
+                cell(&token.phase, Tone::of(&token.phase)),
+                cell(token.held_ms.map_or_else(|| NONE.to_owned(), millis), Tone::Plain),
+                cell(token.fence, Tone::Plain),
+                cell(next, Tone::Plain),
             ]
         });
-        table(page, ["NODE", "GROUP", "ROLLOUT", "PHASE", "HELD FOR", "FENCE", "NEXT DEADLINE"], rows)
+        table(
+            page,
+            ["NODE", "GROUP", "ROLLOUT", "PHASE", "HELD FOR", "FENCE", "NEXT DEADLINE"],
+            &["FENCE", "ROLLOUT", "GROUP"],
+            rows,
+        )
     }
 }
 

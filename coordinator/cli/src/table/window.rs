@@ -1,6 +1,6 @@
 //! Maintenance windows.
 
-use crate::output::{Page, Tone, View, column, millis, table};
+use crate::output::{Page, Tone, View, cell, millis, table};
 use crate::table::{NONE, short_minute};
 use crate::view::{At, GroupWindowsView, List, WindowAddedView, WindowView};
 
@@ -16,18 +16,17 @@ impl View for List<GroupWindowsView> {
             if windows.is_empty() {
                 windows.push((NONE.to_owned(), "always, but for freezes".to_owned()));
             }
-            windows.into_iter().enumerate().map(move |(index, (id, opens))| {
-                let only_first = |text: &str| if index == 0 { text.to_owned() } else { String::new() };
+            windows.into_iter().map(move |(id, opens)| {
                 [
-                    column(only_first(&group.group), Tone::Plain),
-                    column(only_first(state), tone),
-                    column(only_first(&changes), Tone::Plain),
-                    column(id, Tone::Plain),
-                    column(opens, Tone::Plain),
+                    cell(&group.group, Tone::Plain),
+                    cell(state, tone),
+                    cell(&changes, Tone::Plain),
+                    cell(id, Tone::Plain),
+                    cell(opens, Tone::Plain),
                 ]
             })
         });
-        table(page, ["GROUP", "NOW", "CHANGES (UTC)", "WINDOW", "OPENS"], rows)
+        table(page, ["GROUP", "NOW", "CHANGES (UTC)", "WINDOW", "OPENS"], &["CHANGES (UTC)"], rows)
     }
 }
 

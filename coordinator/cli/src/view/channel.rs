@@ -3,6 +3,7 @@
 use rollcall_proto::v1;
 use serde::Serialize;
 
+use super::StartView;
 use super::common::{cluster_ms, empty_as_none, wall};
 
 /// A named set of releases.
@@ -44,4 +45,34 @@ pub struct PromotionView {
     pub channel: String,
     pub started_rollout_ids: Vec<String>,
     pub stopped_rollout_ids: Vec<String>,
+    /// After a promotion: the groups that follow the channel.
+    pub followers: Vec<FollowerView>,
+}
+
+/// What a promotion did to one group.
+#[derive(Debug, Serialize)]
+pub struct FollowerView {
+    pub group: String,
+    /// Set, like `target`, if the group moves.
+    pub rollout_id: Option<String>,
+    pub target: Option<String>,
+    /// Set, like `detail`, if the group stays.
+    pub reason: Option<String>,
+    pub detail: Option<String>,
+    #[serde(flatten)]
+    pub start: StartView,
+}
+
+impl From<v1::Follower> for FollowerView {
+    fn from(v1::Follower { group, started, reason, detail }: v1::Follower) -> Self {
+        let (rollout_id, target) = started.as_ref().map(|it| (it.rollout_id.clone(), it.target.clone())).unzip();
+        Self {
+            group,
+            rollout_id,
+            target,
+            reason: empty_as_none(reason),
+            detail: empty_as_none(detail),
+            start: started.into(),
+        }
+    }
 }

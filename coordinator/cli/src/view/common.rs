@@ -1,6 +1,7 @@
 //! What several views share.
 
 use jiff::Timestamp;
+use rollcall_ident::escape_controls;
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -66,7 +67,7 @@ impl WaitingOnView {
     /// What it waits on, to stand behind those words.
     pub fn text(&self) -> String {
         if !self.detail.is_empty() {
-            return self.detail.clone();
+            return escape_controls(&self.detail).into_owned();
         }
         let reason = self.reason.replace('_', " ");
         if self.nodes.is_empty() { reason } else { format!("{reason}: {}", self.nodes.join(", ")) }

@@ -61,6 +61,11 @@ pub struct HealthOverrideView {
 pub struct NodeServiceView {
     pub group: String,
     pub member: Option<MemberView>,
+    /// The agent's config names a group that does not exist.
+    pub group_unknown: bool,
+    pub similar_group: Option<String>,
+    /// The service had to be killed in the node's latest step.
+    pub service_killed: bool,
 }
 
 impl From<v1::Node> for NodeView {
@@ -82,7 +87,13 @@ impl From<v1::Node> for NodeView {
             services: node
                 .services
                 .into_iter()
-                .map(|service| NodeServiceView { group: service.group, member: service.member.map(MemberView::from) })
+                .map(|service| NodeServiceView {
+                    group: service.group,
+                    member: service.member.map(MemberView::from),
+                    group_unknown: service.group_unknown,
+                    similar_group: empty_as_none(service.similar_group),
+                    service_killed: service.service_killed,
+                })
                 .collect(),
             hosted_peer_ids: node.hosted_peer_ids.iter().map(ToString::to_string).collect(),
             hold: node.hold.map(HoldView::from),

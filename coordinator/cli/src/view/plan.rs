@@ -1,5 +1,6 @@
 //! What a rollout would do.
 
+use rollcall_ident::natural_key;
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -57,7 +58,7 @@ pub struct WindowFitView {
 impl From<v1::PlanRolloutResponse> for PlanView {
     fn from(plan: v1::PlanRolloutResponse) -> Self {
         let mut unchanged_nodes = plan.unchanged_nodes;
-        unchanged_nodes.sort();
+        unchanged_nodes.sort_by_cached_key(|name| natural_key(name));
         let rounds: Vec<_> = plan.rounds.into_iter().map(PlannedRoundView::from).collect();
         Self {
             group: plan.group,

@@ -1,5 +1,6 @@
 //! Rollouts.
 
+use rollcall_ident::natural_key;
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
 
@@ -44,6 +45,14 @@ pub struct RolloutView {
     pub resumes_at: Option<String>,
     /// When an operator's leave ends by itself.
     pub pauses_at: Option<String>,
+    /// Set while an operator's pause lasts.
+    pub paused_by: Option<String>,
+    pub pause_reason: Option<String>,
+    pub paused_at: Option<String>,
+    pub paused_at_cluster_ms: Option<u64>,
+    /// Who denied, stopped or aborted it.
+    pub ended_by: Option<String>,
+    pub ended_why: Option<String>,
 }
 
 /// The rollouts of one group.
@@ -54,7 +63,7 @@ pub struct History(pub List<RolloutView>);
 impl From<v1::Rollout> for RolloutView {
     fn from(rollout: v1::Rollout) -> Self {
         let mut unchanged_nodes = rollout.unchanged_nodes.clone();
-        unchanged_nodes.sort();
+        unchanged_nodes.sort_by_cached_key(|name| natural_key(name));
         Self {
             status: rollout.status().short_name(),
             started_at: wall(rollout.started_at.as_ref()),
@@ -83,6 +92,12 @@ impl From<v1::Rollout> for RolloutView {
             one_way: rollout.one_way,
             resumes_at: time(rollout.resumes_at.as_ref()),
             pauses_at: time(rollout.pauses_at.as_ref()),
+            paused_by: empty_as_none(rollout.paused_by),
+            pause_reason: empty_as_none(rollout.pause_reason),
+            paused_at: wall(rollout.paused_at.as_ref()),
+            paused_at_cluster_ms: cluster_ms(rollout.paused_at.as_ref()),
+            ended_by: empty_as_none(rollout.ended_by),
+            ended_why: empty_as_none(rollout.ended_why),
         }
     }
 }

@@ -12,7 +12,10 @@ fn both_forms(fake: &Fake, line: &str) -> String {
     let json = run(&fake.endpoint(), &format!("{line} -o json"));
     assert_eq!(code(&table), code(&json), "{}", stderr(&table));
     let (table, json) = (stdout(&table), stdout(&json));
-    assert!(table.lines().all(|line| line.chars().count() <= 80), "wider than 80 columns:\n{table}");
+    let narrow = rollcall().env("COLUMNS", "80").args(["--endpoints", &fake.endpoint()]).args(line.split(' ')).output();
+    let narrow = stdout(&narrow.unwrap());
+    // Outside a terminal, an event stays on one line however long it is.
+    assert!(line == "events" || narrow.lines().all(|line| line.chars().count() <= 80), "too wide:\n{narrow}");
     serde_json::from_str::<serde_json::Value>(&json).expect("-o json prints JSON");
     format!("{table}\n{json}")
 }

@@ -53,6 +53,7 @@ pub struct Script {
     pub init_peers: Vec<String>,
     pub page_tokens: Vec<String>,
     pub since: Vec<u64>,
+    pub events: Vec<Event>,
     /// The audit trail, and where its chain stands where that isn't its end.
     pub audit: Vec<AuditRecord>,
     pub audit_head: Option<AuditHead>,
@@ -75,6 +76,7 @@ impl Fake {
         let script = Arc::new(Mutex::new(Script {
             rollout: Some(samples::rollout()),
             node_count: 1,
+            events: samples::events(),
             audit: samples::audit(),
             condition: "serving".to_owned(),
             ..Script::default()
@@ -183,7 +185,9 @@ impl NodeService for Service {
             // Smaller pages than were asked for, as a server may give them.
             let until = (from + 2.min(request.page_size as usize)).min(script.node_count);
             let next_page_token = if until < script.node_count { until.to_string() } else { String::new() };
-            let nodes = (from..until).map(|_| samples::node()).collect();
+            let nodes = (from..until)
+                .map(|index| Node { name: format!("redis-{}", script.node_count + 2 - index), ..samples::node() })
+                .collect();
             ListNodesResponse { revision: REVISION, nodes, next_page_token }
         })
     }
@@ -330,7 +334,7 @@ impl EventService for Service {
         self.answer(|script| {
             script.since.push(since);
             let events =
-                samples::events().into_iter().filter(|event| event.revision > since).take(2).collect::<Vec<_>>();
+                script.events.iter().filter(|event| event.revision > since).take(2).cloned().collect::<Vec<_>>();
             ListEventsResponse { revision: events.last().map_or(since, |event| event.revision), events }
         })
     }

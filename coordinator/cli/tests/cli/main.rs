@@ -5,11 +5,13 @@
 mod answers;
 mod auditing;
 mod dev;
+mod events;
 mod fake;
 mod group_files;
 mod retries;
 mod samples;
 mod saving;
+mod tables;
 mod usage;
 mod watching;
 mod writes;
@@ -25,7 +27,7 @@ fn rollcall() -> Command {
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("ROLLCALL_")) {
         command.env_remove(name);
     }
-    command.env("NO_COLOR", "1");
+    command.env("NO_COLOR", "1").env_remove("COLUMNS");
     command
 }
 

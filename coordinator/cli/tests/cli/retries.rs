@@ -1,6 +1,8 @@
 //! Which failures are tried again, and how those that remain are told.
 
+use rollcall_ident::{RequestId, WallTime};
 use tonic::{Code, Status};
+use tonic_types::{ErrorDetails, StatusExt as _};
 
 use crate::fake::{Fake, dead_endpoint, refusal};
 use crate::{code, run, samples, stderr, stdout};
@@ -102,4 +104,34 @@ fn a_cluster_is_made_by_the_first_endpoint_only() {
 
     let output = run(&format!("{},{}", dead_endpoint(), fake.endpoint()), "cluster init --timeout 200ms");
     assert_eq!(code(&output), 3);
+}
+
+#[test]
+fn refused_connections_fail_at_once_unless_asked_to_wait() {
+    let endpoints = format!("{},{}", dead_endpoint(), dead_endpoint());
+    for (options, first_line) in
+        [("30s", "no peer answered\n"), ("300ms --wait-for-peers", "no peer answered within 300ms\n")]
+    {
+        let output = run(&endpoints, &format!("group list --timeout {options}"));
+        assert_eq!(code(&output), 3);
+        assert!(stderr(&output).contains(first_line), "{}", stderr(&output));
+    }
+}
+
+#[test]
+fn request_id_that_is_too_old_is_renewed_only_when_that_is_safe() {
+    let details =
+        ErrorDetails::with_error_info("request_too_old", "rollcall", [("leader_time_ms".into(), "77".into())]);
+    let too_old = || Status::with_error_details(Code::FailedPrecondition, "too old", details.clone());
+    let fake = Fake::start();
+    fake.script().refusals = [too_old()].into();
+    assert_eq!(code(&run(&fake.endpoint(), "channel create a")), 0);
+    let made_at = |index: usize| fake.script().writes[index].request_id.parse::<RequestId>().unwrap().made_at();
+    assert!(made_at(0) > Some(WallTime(77)));
+    assert_eq!(made_at(1), Some(WallTime(77)));
+
+    fake.script().refusals = [too_old()].into();
+    assert_eq!(code(&run(&fake.endpoint(), "channel create a --request-id mine")), 1);
+    fake.script().refusals = [refusal(Code::Unknown, "unknown", "leadership was lost"), too_old()].into();
+    assert_eq!(code(&run(&fake.endpoint(), "channel create a")), 1);
 }

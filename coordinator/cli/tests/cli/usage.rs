@@ -10,7 +10,7 @@ fn usage_errors_end_with_2_and_name_the_thing() {
         ("rollout", "Usage"),
         ("rollout begin", "begin"),
         ("rollout start redis.default", "--to"),
-        ("rollout start redis.default --to acme/redis/7.2.1", "origin/name/version/release"),
+        ("rollout start redis.default --to acme/redis", "origin/name/version/release"),
         ("rollout start redis --to acme/redis/7.2.1/20261130101500", "service.group"),
         ("rollout start redis.default --to acme/redis/7.2.1/20261130101500 --digest 12", "64 hexadecimal digits"),
         ("rollout pause 42", "like r42"),
@@ -145,4 +145,23 @@ fn a_hook_s_own_config_is_none_of_the_command_s() {
         .output()
         .unwrap();
     assert_eq!(code(&output), 0, "{}", stderr(&output));
+}
+
+#[test]
+fn empty_variables_are_unset_and_warning_is_a_log_level() {
+    let fake = Fake::start();
+    let names = ["OUTPUT", "TIMEOUT", "CA", "CERT", "KEY", "CONFIG", "LOG_FORMAT", "REASON", "WAIT_FOR_PEERS"];
+    for (level, exit) in [("", 0), ("rollcall=warning", 0), ("inof", 2)] {
+        let mut command = rollcall();
+        command.envs(names.map(|name| (format!("ROLLCALL_{name}"), ""))).env("ROLLCALL_LOG", level);
+        command.env("ROLLCALL_ENDPOINTS", format!(" {},", fake.endpoint()));
+        command.args(["channel", "create", "a"]).assert().code(exit);
+    }
+}
+
+#[test]
+fn ipv6_endpoint_without_brackets_is_refused_with_the_right_form() {
+    let output = run("::1:7400", "group list");
+    assert_eq!(code(&output), 2);
+    assert!(stderr(&output).contains("[::1]:7400"), "{}", stderr(&output));
 }

@@ -132,3 +132,13 @@ fn a_peer_that_keeps_less_is_passed_over_for_one_that_keeps_enough() {
     let text = stderr(&output);
     assert!(text.starts_with("refused: compacted: ") && text.contains("--since 1030"), "{text}");
 }
+
+#[test]
+fn fail_on_pause_exits_with_1_and_the_cause() {
+    let fake = Fake::start();
+    fake.script().watches = [vec![Ok(rollout()), Ok(paused_rollout()), Ok(succeeded_rollout())]].into();
+    let output = run(&fake.endpoint(), "rollout status r1000 --watch --fail-on-pause");
+    let text = stderr(&output);
+    assert_eq!(code(&output), 1, "{text}");
+    assert!(text.contains("r1000 is paused: step_failed") && text.contains("redis-3: "), "{text}");
+}

@@ -2,11 +2,12 @@
 //! and against the other copies.
 
 use rollcall_ident::Digest;
+use rollcall_ident::Endpoint;
 use rollcall_proto::v1;
 
 use super::chain::{Chain, Noted, noted};
 use crate::app::App;
-use crate::client::{Client, PeerAddress, events};
+use crate::client::{Client, events};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{CopyView, ProblemView, VerificationView};
 
@@ -15,7 +16,7 @@ const PAGE: u32 = 1_000;
 
 /// What the copy of one peer turned out to be.
 struct Copy {
-    endpoint: PeerAddress,
+    endpoint: Endpoint,
     peer_id: u64,
     chain: Chain,
     /// Where the chain stands in the state, by a linearizable read.
@@ -52,7 +53,7 @@ pub async fn run(since: u64, expected: Option<Noted>, app: &App) -> Outcome {
 }
 
 /// Fetches what a peer keeps, up to where its state stood when it was asked first, and recomputes it.
-async fn fetch_copy(endpoint: &PeerAddress, since: u64, app: &App) -> Result<Copy, Failure> {
+async fn fetch_copy(endpoint: &Endpoint, since: u64, app: &App) -> Result<Copy, Failure> {
     let client = Client::with_endpoints(std::slice::from_ref(endpoint), app.config.timeout);
     let mut next = since;
     let mut copy: Option<Copy> = None;

@@ -6,8 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use super::folder::{io_failure, write_file};
-use crate::client::PeerAddress;
 use crate::failure::Failure;
+use rollcall_ident::Endpoint;
 
 pub const GROUP: &str = "hello.default";
 pub const CHANNEL: &str = "stable";
@@ -57,7 +57,7 @@ pub fn peer_config(data: &Path, grpc: SocketAddr, http: SocketAddr) -> String {
 }
 
 /// An agent's config. Each has a machine id of its own, for they play machines; and none may reboot this one.
-pub fn node_config(name: &str, data: &Path, http: SocketAddr, endpoints: &[PeerAddress], path: &Path) -> String {
+pub fn node_config(name: &str, data: &Path, http: SocketAddr, endpoints: &[Endpoint], path: &Path) -> String {
     let endpoints: Vec<_> = endpoints.iter().map(|endpoint| format!("\"{endpoint}\"")).collect();
     let depot = path.join("depot");
     format!(

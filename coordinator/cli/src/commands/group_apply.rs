@@ -1,0 +1,153 @@
+//! `rollcall group apply`: sends a group file and reports what it changed.
+//!
+//! `--dry-run` and `--replace` call methods of their own. An older peer refuses those, whereas it would ignore an
+//! unknown field and write.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use rollcall_proto::v1;
+use serde::Serialize;
+
+use crate::app::App;
+use crate::args::{Format, ReadArgs, WriteArgs};
+use crate::client::groups;
+use crate::commands::group;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::group_file::{self, Change, changes};
+use crate::maintenance::time_zone_warning;
+use crate::view::{At, GroupView, StartView};
+
+/// The arguments of `group apply`.
+#[derive(Debug, Args)]
+pub struct ApplyArgs {
+    /// The group's TOML file; - reads from stdin
+    #[arg(long, short, value_name = "FILE")]
+    file: PathBuf,
+    /// Show what would change, and write nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Reset everything that the file omits to its default, including channel, windows and config
+    #[arg(long)]
+    replace: bool,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+#[derive(Debug, Serialize)]
+struct AppliedView {
+    #[serde(flatten)]
+    group: GroupView,
+    dry_run: bool,
+    created: bool,
+    changes: Vec<Change>,
+    /// Keys that the file omits and that `--replace` would reset.
+    kept_keys: Vec<String>,
+    started_rollout_id: Option<String>,
+    /// The target of the rollout that started, or would start.
+    started_target: Option<String>,
+    #[serde(flatten)]
+    start: StartView,
+}
+
+/// The group before the change, if it existed, and the peer's answer.
+type BeforeAndAfter = (Option<GroupView>, v1::ApplyGroupResponse);
+
+/// Runs the command.
+pub async fn run(ApplyArgs { file, dry_run, replace, write }: ApplyArgs, app: &App) -> Outcome {
+    let spec = group_file::load(&file)?;
+    let windows = spec.windows.iter().flat_map(|list| &list.values);
+    for warning in windows.filter_map(|window| time_zone_warning(&window.time_zone)) {
+        app.output.note(&warning);
+    }
+    let options = Some(write.into_wire());
+    let (before, response) = if dry_run {
+        preview(&spec, options, replace, app).await?
+    } else {
+        apply(&spec, options, replace, app).await?
+    };
+    let group = GroupView::from(response.group.ok_or_else(|| Failure::incomplete_answer("the group"))?);
+    let item = AppliedView {
+        dry_run,
+        created: before.is_none(),
+        kept_keys: if replace || before.is_none() { Vec::new() } else { kept_keys(&spec, &group, app).await },
+        changes: before.map(|before| changes(&before, &group)).unwrap_or_default(),
+        started_rollout_id: Some(response.started_rollout_id).filter(|id| !id.is_empty()),
+        started_target: response.started.as_ref().map(|started| started.target.clone()),
+        start: response.started.into(),
+        group,
+    };
+    show(&At { revision: response.revision, item }, app)?;
+    Ok(Exit::Done)
+}
+
+async fn apply(
+    spec: &v1::GroupSpec,
+    options: Option<v1::WriteOptions>,
+    replace: bool,
+    app: &App,
+) -> Result<BeforeAndAfter, Failure> {
+    let before = match group::fetch(&spec.name, &ReadArgs::default(), app).await {
+        Err(failure) if failure.is_refusal("unknown_group") => None,
+        found => Some(found?.item),
+    };
+    let request = v1::ApplyGroupRequest { spec: Some(spec.clone()), options };
+    let response = app.client.call(request, async |channel, request| {
+        if replace { groups(channel).replace(request).await } else { groups(channel).apply(request).await }
+    });
+    Ok((before, response.await?))
+}
+
+async fn preview(
+    spec: &v1::GroupSpec,
+    options: Option<v1::WriteOptions>,
+    replace: bool,
+    app: &App,
+) -> Result<BeforeAndAfter, Failure> {
+    let request = v1::PreviewGroupRequest { spec: Some(spec.clone()), options, replace };
+    let v1::PreviewGroupResponse { revision, current, group, started } =
+        app.client.call(request, async |channel, request| groups(channel).preview(request).await).await?;
+    let before = current.map(|spec| v1::Group { spec: Some(spec), ..v1::Group::default() }.into());
+    Ok((before, v1::ApplyGroupResponse { revision, group, started, started_rollout_id: String::new() }))
+}
+
+/// Finds what `--replace` would reset. This is only a hint, so it is empty if the peer cannot tell.
+async fn kept_keys(spec: &v1::GroupSpec, group: &GroupView, app: &App) -> Vec<String> {
+    let replaced = preview(spec, None, true, app).await.ok().and_then(|(_, response)| response.group);
+    replaced.into_iter().flat_map(|replaced| changes(group, &replaced.into())).map(|change| change.key).collect()
+}
+
+/// A real apply prints one line on stdout, which scripts read, and the details on stderr.
+fn show(view: &At<AppliedView>, app: &App) -> Result<(), Failure> {
+    let At { revision, item } = view;
+    let (name, details) = (&item.group.name, item.details().join("\n"));
+    if item.dry_run {
+        return app.output.show_change(view, &format!("dry run for group {name} at revision {revision}\n{details}"));
+    }
+    let started = item.started_rollout_id.as_ref().map(|id| format!("; it started rollout {id}")).unwrap_or_default();
+    app.output.show_change(view, &format!("group {name} applied at revision {revision}{started}"))?;
+    if app.output.format() == Format::Table {
+        app.output.note(&details);
+    }
+    Ok(())
+}
+
+impl AppliedView {
+    fn details(&self) -> Vec<String> {
+        let mut lines: Vec<_> = self.changes.iter().map(|change| format!("  {change}")).collect();
+        if self.created {
+            lines
+                .push(if self.dry_run { "  the group would be created" } else { "  the group was created" }.to_owned());
+        } else if lines.is_empty() {
+            lines.push(if self.dry_run { "  nothing would change" } else { "  nothing changed" }.to_owned());
+        }
+        if !self.kept_keys.is_empty() {
+            lines.push(format!("not in the file, but kept (--replace resets them): {}", self.kept_keys.join(", ")));
+        }
+        if let Some(target) = self.started_target.as_ref().filter(|_| self.dry_run) {
+            lines.push(format!("a rollout to {target} would start"));
+        }
+        lines.extend(self.start.notes(self.started_rollout_id.as_deref().unwrap_or("that rollout")));
+        lines
+    }
+}

@@ -1,0 +1,52 @@
+//! What a new rollout replaces and what it waits for.
+
+use rollcall_proto::v1;
+use serde::Serialize;
+
+use super::{RolloutView, WaitingOnView};
+
+/// The answer to `rollout start` and `rollout undo`.
+#[derive(Debug, Serialize)]
+pub struct StartedView {
+    #[serde(flatten)]
+    pub rollout: RolloutView,
+    #[serde(flatten)]
+    pub start: StartView,
+}
+
+/// The fields that every command which starts a rollout prints. They are empty if the peer has version 0.1.
+#[derive(Debug, Serialize)]
+pub struct StartView {
+    replaces: Option<ReplacedView>,
+    waits_for: Vec<WaitingOnView>,
+}
+
+#[derive(Debug, Serialize)]
+struct ReplacedView {
+    rollout_id: String,
+    target: String,
+    steps_done: u32,
+    steps_total: u32,
+}
+
+impl From<Option<v1::StartedRollout>> for StartView {
+    fn from(started: Option<v1::StartedRollout>) -> Self {
+        let v1::StartedRollout { replaces, waits_for, .. } = started.unwrap_or_default();
+        Self {
+            replaces: replaces.map(|v1::ReplacedRollout { rollout_id, target, steps_done, steps_total }| {
+                ReplacedView { rollout_id, target, steps_done, steps_total }
+            }),
+            waits_for: waits_for.into_iter().map(Some).filter_map(WaitingOnView::from_wire).collect(),
+        }
+    }
+}
+
+impl StartView {
+    /// Returns one sentence per fact. `subject` names the new rollout.
+    pub fn notes(&self, subject: &str) -> Vec<String> {
+        let replaces = self.replaces.iter().map(|ReplacedView { rollout_id, target, steps_done, steps_total }| {
+            format!("{subject} replaces {rollout_id}, {steps_done} of {steps_total} done (to {target})")
+        });
+        replaces.chain(self.waits_for.iter().map(|waiting| format!("{subject} waits for {}", waiting.text()))).collect()
+    }
+}
