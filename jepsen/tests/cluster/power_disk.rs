@@ -1,7 +1,5 @@
 //! The disk that forgets, mounted, with real programs on it. Needs root and `/dev/fuse`.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};

@@ -1,15 +1,12 @@
 //! Rollcall itself is upgraded, peer by peer, to a release with another feature level, while others write.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
-mod peer_care;
-
 use std::path::Path;
 use std::process::Command;
 
-use peer_care::writer::{Writers, assert_none_failed_or_lost};
-use peer_care::{Peers, done, eventually, fails, stderr};
 use rollcall_jepsen::binaries::Binaries;
+
+use crate::support::writer::{Writers, assert_none_failed_or_lost};
+use crate::support::{Peers, done, eventually, fails, stderr};
 
 fn level(peers: &Peers) -> u64 {
     peers.status()["feature_level"].as_u64().unwrap()

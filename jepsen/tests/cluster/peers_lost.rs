@@ -1,11 +1,8 @@
 //! A majority is lost for good: one peer's data becomes a new cluster, and the old peers can't get into it.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
-mod peer_care;
-
-use peer_care::{Machine, Peers, ask, done, eventually, fails, rollcall, status};
 use serde_json::Value;
+
+use crate::support::{Machine, Peers, ask, done, eventually, fails, rollcall, status};
 
 /// What the numbers of a recovered cluster begin at.
 const FIRST_RECOVERED: u64 = 1_000_000_000_000;
@@ -71,7 +68,7 @@ fn one_peers_data_becomes_a_new_cluster_that_the_old_peers_are_refused_by() {
     peers.start(1);
     peers.start(2);
     let old = [&peers.machines[1], &peers.machines[2]].map(|machine| machine.grpc.as_str()).join(",");
-    assert_eq!(peer_care::status(&peers.programs, &old)["cluster_id"], old_cluster);
+    assert_eq!(crate::support::status(&peers.programs, &old)["cluster_id"], old_cluster);
     done(&rollcall(&peers.programs, &old, &["channel", "create", "of-the-old"]));
     eventually("they are refused", || peers.machines[0].log_text().contains("refused a peer's message").then_some(()));
     assert!(peers.machines[0].log_text().contains(old_cluster.as_str().unwrap()), "and it is said whose they are");

@@ -1,7 +1,5 @@
 //! A machine with a disk that forgets, real processes in it. Needs root, `/dev/fuse`, iproute2 and util-linux.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
 use std::fs;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};

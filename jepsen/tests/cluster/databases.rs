@@ -1,10 +1,6 @@
 //! Databases go through an update and back while clients write: every acknowledged write is there afterwards. Needs Redis and
 //! PostgreSQL (`scripts/test` installs both).
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
-mod peer_care;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -16,10 +12,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use peer_care::{Peers, done, eventually};
 use rollcall_jepsen::agent::{Agent, AgentConfig, ServiceConfig};
 use rollcall_jepsen::depot::Depot;
 use rollcall_jepsen::ports::free_port;
+
+use crate::support::{Peers, done, eventually};
 
 /// Between two writes of the client.
 const PACE: Duration = Duration::from_millis(5);

@@ -1,10 +1,6 @@
 //! Peers as processes that are started, stopped and killed by name, the operator's command, and somebody who writes all
 //! the time. All of it real, on loopback.
 
-// Each test program uses a part of it.
-#![allow(dead_code)]
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
 pub mod writer;
 
 use std::path::{Path, PathBuf};

@@ -1,12 +1,9 @@
 //! Saving a snapshot of a running cluster, and making a new cluster of it.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
-mod peer_care;
-
-use peer_care::writer::{Writers, assert_none_failed_or_lost};
-use peer_care::{Peers, ask, done, fails, rollcall, status};
 use serde_json::Value;
+
+use crate::support::writer::{Writers, assert_none_failed_or_lost};
+use crate::support::{Peers, ask, done, fails, rollcall, status};
 
 #[test]
 fn a_snapshot_saved_while_others_write_is_whole_and_makes_a_new_cluster() {
@@ -38,7 +35,7 @@ fn a_snapshot_saved_while_others_write_is_whole_and_makes_a_new_cluster() {
 
     // Everybody is gone, and the file is all that is left.
     let cluster = peers.status()["cluster_id"].clone();
-    peers.machines.iter_mut().for_each(peer_care::Machine::kill);
+    peers.machines.iter_mut().for_each(crate::support::Machine::kill);
     let mut machine = peers.new_machine();
     let (data_dir, address) = (machine.dir.display().to_string(), machine.grpc.clone());
     let restore = ["snapshot", "restore", file, "--data-dir", &data_dir, "--advertise", &address, "--reason", "fire"];

@@ -4,19 +4,16 @@
 //! `RECORD_DATA=FOLDER cargo test -p rollcall-jepsen --test stored_data` writes such data for the release whose programs are in
 //! the folder: `docs/internals/formats.md` says when.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
-mod peer_care;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use peer_care::{Peers, done, eventually};
 use rollcall_jepsen::agent::{Agent, AgentConfig, ServiceConfig};
 use rollcall_jepsen::binaries::Binaries;
 use serde_json::Value;
+
+use crate::support::{Peers, done, eventually};
 
 const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/0.1.0.tar.gz");
 
@@ -142,7 +139,7 @@ fn record(programs: Binaries) {
     let mut peers = Peers::placed(programs, &PEERS);
     let folder = peers.path().to_owned();
     peers.start(0);
-    let first = |arguments: &[&str]| done(&peer_care::rollcall(&peers.programs, PEERS[0], arguments));
+    let first = |arguments: &[&str]| done(&crate::support::rollcall(&peers.programs, PEERS[0], arguments));
     first(&["--timeout", "60s", "cluster", "init"]);
     let file = folder.join("group.toml");
     let text = format!(
@@ -162,7 +159,7 @@ fn record(programs: Binaries) {
     peers.start(0);
     peers.start(1);
     peers.start(2);
-    let first = |arguments: &[&str]| done(&peer_care::rollcall(&peers.programs, PEERS[0], arguments));
+    let first = |arguments: &[&str]| done(&crate::support::rollcall(&peers.programs, PEERS[0], arguments));
     for address in &PEERS[1..] {
         first(&["--timeout", "60s", "cluster", "add-peer", address]);
     }
@@ -201,7 +198,7 @@ fn record(programs: Binaries) {
     for agent in &mut agents {
         agent.cut_power().unwrap();
     }
-    peers.machines.iter_mut().for_each(peer_care::Machine::kill);
+    peers.machines.iter_mut().for_each(crate::support::Machine::kill);
     let archive = Path::new(RECORDED).with_file_name("new.tar.gz");
     run(Command::new("tar")
         .arg("-czf")

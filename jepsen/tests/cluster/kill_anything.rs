@@ -4,8 +4,6 @@
 //! In CI a sample that has each phase and each kind of process once; with `ROLLCALL_FULL=1` all of them. Needs the
 //! product's binaries in the target folder, as `scripts/test` builds them.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,13 +1,9 @@
 //! Peers are restarted, replaced and moved while somebody writes all the time: nothing fails, nothing is lost.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
-mod peer_care;
-
 use std::time::Duration;
 
-use peer_care::writer::{Writers, assert_none_failed_or_lost, longest_gap};
-use peer_care::{Peers, done, eventually, fails};
+use crate::support::writer::{Writers, assert_none_failed_or_lost, longest_gap};
+use crate::support::{Peers, done, eventually, fails};
 
 fn writers(peers: &Peers) -> Writers {
     let endpoints: Vec<_> = peers.machines.iter().map(|machine| machine.grpc.clone()).collect();

@@ -1,8 +1,6 @@
 //! The hooks of the demo's Redis package against real Redis servers, without Rollcall: what an agent does with them is
 //! done by hand here. Needs `redis-server` (apt-get install redis-server).
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};

@@ -1,15 +1,12 @@
 //! Real agents that come twice, and come back, to real peers.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
-mod peer_care;
-
 use std::fs;
 use std::process::Command;
 
-use peer_care::{Peers, done, eventually};
 use rollcall_jepsen::agent::{Agent, AgentConfig};
 use serde_json::Value;
+
+use crate::support::{Peers, done, eventually};
 
 /// The node as the cluster knows it, once it is what it should be.
 fn node(peers: &Peers, name: &str, presence: &str) -> Value {

@@ -1,17 +1,14 @@
 //! The agents are upgraded as a package that they roll themselves, one after the other, there and back; what they look after
 //! goes on.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on, fails")]
-
-mod peer_care;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use peer_care::{Peers, done, eventually};
 use rollcall_jepsen::agent::{Agent, AgentConfig, ServiceConfig};
+
+use crate::support::{Peers, done, eventually};
 
 const NODES: [&str; 2] = ["node-1", "node-2"];
 

@@ -1,0 +1,17 @@
+//! End-to-end tests with real peers, agents and services. They share one binary to save link time.
+
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+
+mod agent_upgrade;
+mod databases;
+mod departures;
+mod kill_anything;
+mod peers_lost;
+mod peers_snapshot;
+mod peers_under_load;
+mod peers_upgrade;
+mod power_disk;
+mod power_machine;
+mod redis_hooks;
+mod stored_data;
+mod support;
