@@ -178,6 +178,23 @@ fn apply_never_asks_the_planner() {
 }
 
 #[test]
+fn raft_modules_import_only_from_lower_layers() {
+    const LAYERS: &str = "api tuning view start_error wire leadership writing reading membership consensus peer checkup \
+                          export bootstrap inbound joint_consensus_test mod";
+    for file in source_files(&["rs"]) {
+        let Ok(inside) = file.strip_prefix("coordinator/server/src/raft") else { continue };
+        let module = inside.iter().next().and_then(|name| name.to_str()).expect("a name").trim_end_matches(".rs");
+        let mut higher = LAYERS.split(' ').skip_while(|layer| *layer != module);
+        assert!(higher.next().is_some(), "add {module} to LAYERS");
+        let text = text_of(&file);
+        for layer in higher {
+            let imports = ["super", "crate::raft"].iter().any(|parent| text.contains(&format!("{parent}::{layer}::")));
+            assert!(!imports, "{} imports {layer}", file.display());
+        }
+    }
+}
+
+#[test]
 fn long_files_say_why() {
     for file in source_files(&["rs", "proto", "sh"]) {
         let text = text_of(&file);

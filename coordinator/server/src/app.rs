@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::server::NamedService;
-use tonic::transport::server::{Connected, Router, TcpIncoming};
+use tonic::transport::server::{Connected, Router};
 
 use rollcall_ident::MachineId;
 
@@ -29,8 +29,9 @@ use crate::announce::announce;
 use crate::config::Config;
 use crate::http::{self, Page};
 use crate::leader;
-use crate::listener;
+use crate::listener::{self, LimitedListener};
 use crate::metrics::Metrics;
+use crate::open_files::{self, FileBudget};
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::services::{
     Agents, Api, Channels, ClusterClock, Clusters, Events, Groups, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes,
@@ -48,6 +49,9 @@ const KEEPALIVE_PATIENCE: Duration = Duration::from_secs(5);
 
 /// BOUND: for connections to end in order, once everything that matters has ended.
 const LINGER: Duration = Duration::from_secs(1);
+
+/// BOUND: a whole shutdown, including the leadership transfer.
+const STOP_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Why a peer doesn't run, or runs no more.
 #[derive(Debug, thiserror::Error)]
@@ -94,11 +98,22 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
         failure = app.failed() => Some(failure),
     };
     tracing::info!("stopping");
+    exit_if_stop_hangs(failure.clone());
     app.stop().await;
     match failure {
         None => Ok(()),
         Some(failure) => Err(AppError::Stopped(failure)),
     }
+}
+
+/// Ends the process after [`STOP_TIMEOUT`]. Closing storage joins threads, which never end on a stalled disk.
+fn exit_if_stop_hangs(failure: Option<String>) {
+    std::thread::spawn(move || {
+        std::thread::sleep(STOP_TIMEOUT);
+        // CRASH: the same as a kill. Everything that was acknowledged is on disk.
+        tracing::error!(failure, "the peer didn't stop within {STOP_TIMEOUT:?}; check its disk");
+        std::process::exit(1);
+    });
 }
 
 /// A running peer.
@@ -123,7 +138,9 @@ impl App {
         Box::pin(async move {
             let (grpc_listener, grpc) = listen(&config.grpc, "gRPC", "--grpc").await?;
             let (http_listener, http) = listen(&config.http, "HTTP", "--http").await?;
-            let incoming = TcpIncoming::from(grpc_listener).with_nodelay(Some(true));
+            let budget = FileBudget::of(open_files::limit());
+            let incoming = LimitedListener::new(grpc_listener, budget.grpc).into_stream();
+            let http_listener = LimitedListener::new(http_listener, budget.http);
             let (mut app, page) = Self::assemble(config, grpc, incoming).await?;
             app.servers.push(spawn(http::serve(http_listener, page, app.closing.clone())));
             app.http = Some(http);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
-use rollcall_ident::{MachineId, refuse_shell_words, refuse_url};
+use rollcall_ident::{MachineId, Millis, refuse_shell_words, refuse_url};
 use serde::Deserialize;
 
 use crate::raft::Tuning;
@@ -18,7 +18,8 @@ const DEFAULT_HTTP: &str = "127.0.0.1:7480";
 #[derive(Debug, Parser)]
 #[command(name = "rollcall-coordinator", version, about, long_about = None, after_help = EXAMPLE)]
 pub struct Args {
-    /// TOML file with any of: data_dir, grpc, advertise, http, machine_id, history_revisions.
+    /// TOML file with any of: data_dir, grpc, advertise, http, machine_id, history_revisions, snapshot_every,
+    /// heartbeat_interval, leader_timeout, election_timeout.
     #[arg(long, global = true, value_name = "FILE", env = "ROLLCALL_CONFIG")]
     pub config: Option<PathBuf>,
     /// This peer's own folder: its log, its snapshots, its identity [default: /var/lib/rollcall-coordinator].
@@ -39,6 +40,18 @@ pub struct Args {
     /// For so many revisions this peer keeps the events, for watches and the audit trail [default: 100000].
     #[arg(long, value_name = "N", env = "ROLLCALL_HISTORY_REVISIONS", value_parser = clap::value_parser!(u64).range(1..))]
     pub history_revisions: Option<u64>,
+    /// Log entries between two snapshots [default: 100000].
+    #[arg(long, value_name = "N", env = "ROLLCALL_SNAPSHOT_EVERY")]
+    pub snapshot_every: Option<NonZeroU64>,
+    /// Interval between the leader's heartbeats; at least twice the round trip between peers [default: 150ms].
+    #[arg(long, value_name = "DURATION", env = "ROLLCALL_HEARTBEAT_INTERVAL")]
+    pub heartbeat_interval: Option<Millis>,
+    /// Silence of the leader after which followers elect another [default: three heartbeat intervals].
+    #[arg(long, value_name = "DURATION", env = "ROLLCALL_LEADER_TIMEOUT")]
+    pub leader_timeout: Option<Millis>,
+    /// Time for one election; must cover two disk syncs [default: 1500ms, or the leader timeout if that is longer].
+    #[arg(long, value_name = "DURATION", env = "ROLLCALL_ELECTION_TIMEOUT")]
+    pub election_timeout: Option<Millis>,
     /// How log lines look on stderr.
     #[arg(long, value_enum, default_value_t = LogFormat::Text, env = "ROLLCALL_LOG_FORMAT")]
     pub log_format: LogFormat,
@@ -166,6 +179,21 @@ struct File {
     http: Option<String>,
     machine_id: Option<String>,
     history_revisions: Option<NonZeroU64>,
+    snapshot_every: Option<NonZeroU64>,
+    #[serde(default, deserialize_with = "duration")]
+    heartbeat_interval: Option<Millis>,
+    #[serde(default, deserialize_with = "duration")]
+    leader_timeout: Option<Millis>,
+    #[serde(default, deserialize_with = "duration")]
+    election_timeout: Option<Millis>,
+}
+
+fn duration<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Millis>, D::Error> {
+    let parsed = match toml::Value::deserialize(from)? {
+        toml::Value::String(text) => text.parse::<Millis>().map_err(|error| error.to_string()),
+        _ => Err(String::from("write a duration in quotes and with a unit, like \"500ms\" or \"2s\"")),
+    };
+    parsed.map(Some).map_err(serde::de::Error::custom)
 }
 
 /// Why there is no configuration.
@@ -205,8 +233,7 @@ impl Config {
     pub fn load(args: &Args) -> Result<Self, ConfigError> {
         let file = args.config.as_deref().map(File::read).transpose()?.unwrap_or_default();
         args.check()?;
-        let history_revisions = args.history_revisions.or(file.history_revisions.map(NonZeroU64::get));
-        let defaults = Tuning::default();
+        let tuning = tuning(args, &file)?;
         let pick = |flag: &Option<String>, file: Option<String>| flag.clone().or(file);
         Ok(Self {
             data_dir: args.data_dir.clone().or(file.data_dir).unwrap_or_else(|| DEFAULT_DATA_DIR.into()),
@@ -214,9 +241,58 @@ impl Config {
             advertise: pick(&args.advertise, file.advertise),
             http: pick(&args.http, file.http).unwrap_or_else(|| DEFAULT_HTTP.to_owned()),
             machine_id: pick(&args.machine_id, file.machine_id).map_or_else(machine_id, MachineId::Given),
-            tuning: Tuning { history_revisions: history_revisions.unwrap_or(defaults.history_revisions), ..defaults },
+            tuning,
         })
     }
+}
+
+/// BOUND: the leader must hear from a follower well within the 2 s after which it counts as silent.
+const MAX_HEARTBEAT_MS: u64 = 1_000;
+
+/// BOUND: a longer timeout is a typing error.
+const MAX_TIMEOUT_MS: u64 = 600_000;
+
+fn tuning(args: &Args, file: &File) -> Result<Tuning, ConfigError> {
+    let within = |option, given: Option<Millis>, default: u64, (least, most): (u64, u64)| match given {
+        None => Ok(default.max(least)),
+        Some(Millis(given)) if (least..=most).contains(&given) => Ok(given),
+        Some(given) => {
+            let what = format!("{given} is not between {} and {}", Millis(least), Millis(most));
+            Err(ConfigError::InvalidOption { option, what })
+        }
+    };
+    let defaults = Tuning::default();
+    let heartbeat_ms = within(
+        "heartbeat_interval",
+        args.heartbeat_interval.or(file.heartbeat_interval),
+        defaults.heartbeat_ms,
+        (5, MAX_HEARTBEAT_MS),
+    )?;
+    let leader_timeout_ms = within(
+        "leader_timeout (at least three times heartbeat_interval)",
+        args.leader_timeout.or(file.leader_timeout),
+        3 * heartbeat_ms,
+        (3 * heartbeat_ms, MAX_TIMEOUT_MS),
+    )?;
+    let election_min_ms = within(
+        "election_timeout (at least leader_timeout)",
+        args.election_timeout.or(file.election_timeout),
+        defaults.election_min_ms,
+        (leader_timeout_ms, MAX_TIMEOUT_MS),
+    )?;
+    let snapshot_every = args.snapshot_every.or(file.snapshot_every).map_or(defaults.snapshot_every, NonZeroU64::get);
+    let history_revisions = args.history_revisions.or(file.history_revisions.map(NonZeroU64::get));
+    Ok(Tuning {
+        heartbeat_ms,
+        leader_timeout_ms,
+        election_min_ms,
+        election_max_ms: election_min_ms * 3 / 2,
+        snapshot_every,
+        keep_entries: defaults.keep_entries.min(snapshot_every / 2),
+        purge_batch: defaults.purge_batch.min(snapshot_every.div_ceil(10)),
+        history_revisions: history_revisions.unwrap_or(defaults.history_revisions),
+        ..defaults
+    })
 }
 
 impl Args {
@@ -289,6 +365,22 @@ mod tests {
         assert_eq!(retained("history_revisions = 5000", &["--history-revisions", "7"]).unwrap(), 7);
         let error = retained("history_revisions = 0", &[]).unwrap_err().to_string();
         assert!(error.contains("line 1") && error.contains("nonzero"), "{error}");
+    }
+
+    #[test]
+    fn timeouts_follow_each_other_and_contradictions_are_named() {
+        assert_eq!(load("", &[]).unwrap().tuning, Tuning::default());
+        let slow = load("heartbeat_interval = \"1s\"", &[]).unwrap().tuning;
+        assert_eq!((slow.leader_timeout_ms, slow.election_min_ms), (3_000, 3_000));
+        assert_eq!(load("", &["--election-timeout", "6s"]).unwrap().tuning.election_max_ms, 9_000);
+        for (text, advice) in [
+            ("leader_timeout = \"200ms\"", "between 450ms"),
+            ("election_timeout = \"100ms\"", "at least leader_timeout"),
+            ("election_timeout = 3", "with a unit"),
+        ] {
+            let error = load(text, &[]).unwrap_err().to_string();
+            assert!(error.contains(advice), "{error}");
+        }
     }
 
     #[test]

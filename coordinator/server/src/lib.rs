@@ -14,6 +14,7 @@ mod leader;
 mod listener;
 pub mod logging;
 mod metrics;
+pub mod open_files;
 pub mod raft;
 pub mod refound;
 mod services;

@@ -1,8 +1,17 @@
-//! A TCP listener whose backlog has room for the agents of a peer that has died.
+//! A TCP listener with a limit on open connections, and a backlog large enough for a dead peer's agents.
 
-use std::io;
+use std::io::{self, IoSlice};
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
 
-use tokio::net::TcpListener;
+use axum::serve::Listener;
+use futures::Stream;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tonic::transport::server::{Connected, TcpConnectInfo};
 
 /// BOUND: connections that wait to be accepted; the system takes as many of them as `net.core.somaxconn` says, 4,096 where
 /// nobody has changed it. One that finds no room isn't refused: it tries again after a second.
@@ -19,12 +28,95 @@ pub async fn bind(address: &str) -> io::Result<TcpListener> {
     Ok(listener)
 }
 
+/// Accepts up to a fixed number of connections at once. Further clients wait in the backlog.
+pub struct LimitedListener {
+    listener: TcpListener,
+    slots: Arc<Semaphore>,
+}
+
+impl LimitedListener {
+    pub fn new(listener: TcpListener, limit: usize) -> Self {
+        Self { listener, slots: Arc::new(Semaphore::new(limit)) }
+    }
+
+    pub fn into_stream(self) -> impl Stream<Item = io::Result<Connection>> + Send {
+        futures::stream::unfold(self, |mut listener| async move { Some((Ok(listener.accept().await.0), listener)) })
+    }
+}
+
+impl Listener for LimitedListener {
+    type Io = Connection;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (Connection, SocketAddr) {
+        let slot = self.slots.clone().acquire_owned().await.expect("the semaphore is never closed");
+        // axum's `accept` retries after errors.
+        let (stream, address) = Listener::accept(&mut self.listener).await;
+        // This fails only on a closed connection, which the first read reports.
+        let _ = stream.set_nodelay(true);
+        (Connection { stream, _slot: slot }, address)
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+}
+
+/// An accepted connection. Dropping it frees its slot.
+pub struct Connection {
+    stream: TcpStream,
+    _slot: OwnedSemaphorePermit,
+}
+
+impl Connected for Connection {
+    type ConnectInfo = TcpConnectInfo;
+
+    fn connect_info(&self) -> TcpConnectInfo {
+        self.stream.connect_info()
+    }
+}
+
+impl AsyncRead for Connection {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for Connection {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
     use futures::future::try_join_all;
-    use tokio::net::TcpStream;
     use tokio::time::timeout;
 
     use super::*;

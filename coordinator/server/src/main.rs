@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::Parser as _;
 use rollcall_coordinator::config::{Args, ClusterCommand, Command, Config, Origin, RefoundArgs, SnapshotCommand};
-use rollcall_coordinator::{app, inspect, logging, refound};
+use rollcall_coordinator::{app, inspect, logging, open_files, refound};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The state is persistent maps: millions of small nodes that are made and dropped. glibc's allocator searches and merges
@@ -90,6 +90,7 @@ fn run(args: &Args) -> anyhow::Result<()> {
     }
     logging::init(&args.log, args.log_format)?;
     let config = Config::load(args)?;
+    open_files::raise_limit();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(worker_threads())
         .max_blocking_threads(BLOCKING_THREADS)

@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
@@ -101,7 +101,13 @@ impl Collector for PeerCollector {
 
 fn encode_consensus(encoder: &mut DescriptorEncoder<'_>, consensus: &Consensus) -> fmt::Result {
     let leads = consensus.leadership().borrow().is_some_and(|leadership| leadership.is_me);
-    gauge(encoder, "rollcall_is_leader", "Whether this peer leads", i64::from(leads))?;
+    let is_active = leads && consensus.active_leader().is_some();
+    gauge(
+        encoder,
+        "rollcall_is_leader",
+        "Whether this peer is the leader and reaches a majority",
+        i64::from(is_active),
+    )?;
     if leads {
         let help = "Voters that may still be lost; only the leader knows";
         let margin = convert::quorum_margin(&consensus.members_here());
@@ -113,15 +119,13 @@ fn encode_consensus(encoder: &mut DescriptorEncoder<'_>, consensus: &Consensus) 
         let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
         gauge(encoder, "rollcall_snapshot_bytes", "This peer's newest snapshot", bytes)?;
     }
-    let log = consensus.log_metrics();
-    let mut fsync = encoder.encode_descriptor(
+    let fsync = encoder.encode_descriptor(
         "rollcall_fsync_duration_seconds",
         "Syncs of the log; appends that wait together share one",
         None,
         MetricType::Histogram,
     )?;
-    let buckets = [(f64::INFINITY, log.sync_count)];
-    fsync.encode_histogram::<[(&str, &str); 0]>(log.sync_time.as_secs_f64(), log.sync_count, &buckets, None)
+    consensus.sync_times().histogram().encode(fsync)
 }
 
 fn gauge(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: i64) -> fmt::Result {

@@ -6,6 +6,7 @@ mod agent_upgrade;
 mod databases;
 mod departures;
 mod kill_anything;
+mod peers_disks;
 mod peers_lost;
 mod peers_snapshot;
 mod peers_under_load;

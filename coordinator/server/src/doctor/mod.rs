@@ -47,7 +47,8 @@ pub async fn examine(
     let (view, is_confirmed) = read.map_or_else(|| (consensus.state(), stale), |view| (view, true));
     let peers = consensus.examine(&members).await;
     let peers_asked = peers.len();
-    let leader = consensus.leadership().borrow().map(|leadership| leadership.peer);
+    let leader = if stale { consensus.active_leader() } else { *consensus.leadership().borrow() }
+        .map(|leadership| leadership.peer);
     let now = Stamp { cluster_time: clock.now(consensus, &view).cluster_time, wall_time: wall_clock() };
     let (revision, me) = (view.revision, consensus.peer_id());
     // It counts over all members: not on a thread that serves others.

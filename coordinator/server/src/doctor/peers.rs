@@ -6,8 +6,8 @@ use rollcall_ident::{Millis, PeerId, Revision};
 use rollcall_rollout::{Finding, Severity};
 
 use crate::convert::quorum_margin;
-use crate::raft::{Checkup, Examined, MemberStatus, PeerProblem};
-use crate::sessions::MAX_SESSIONS;
+use crate::open_files::{FileBudget, MAX_SESSIONS};
+use crate::raft::{Capacity, Checkup, Examined, MemberStatus, PeerProblem};
 
 /// Entries that a peer may be behind the others: a second or two of a busy cluster.
 const MAX_LAG: u64 = 1_000;
@@ -17,6 +17,9 @@ const MAX_SKEW: Millis = Millis::from_secs(1);
 
 /// A sync that takes as long as this holds up every write, and keeps elections from coming to an end (`Tuning`).
 const SLOW_SYNC: Millis = Millis::from_secs(1);
+
+/// A median sync time from which operators notice the delay: a step makes about ten writes in sequence.
+const SLOW_MEDIAN_SYNC: Millis = Millis(100);
 
 /// Free space below which a disk is low: in hundredths of its size and in bytes, whichever is less.
 const LOW_PERCENT: u64 = 10;
@@ -47,7 +50,7 @@ pub(super) struct Evidence {
 }
 
 /// The checks, in the order in which their findings are told.
-pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 10] = [
+pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 11] = [
     no_leader,
     quorum,
     peer_unreachable,
@@ -58,6 +61,7 @@ pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 10] = [
     clock_skew,
     peer_versions,
     sessions_uneven,
+    open_files,
 ];
 
 impl Evidence {
@@ -193,13 +197,45 @@ fn disk_low(evidence: &Evidence, found: &mut Vec<Finding>) {
 fn disk_slow(evidence: &Evidence, found: &mut Vec<Finding>) {
     for (peer, checkup) in evidence.answers() {
         let slowest = Millis(checkup.slowest_sync_us / 1_000);
-        if slowest >= SLOW_SYNC {
-            let text =
-                format!("a sync of its log has taken {slowest} since it started; writes and elections wait for it");
-            let advice =
-                "give the log a disk of its own, or a faster one; rollcall_fsync_duration_seconds shows the rest";
-            found.push(finding(Severity::Warning, "disk_slow", of(peer.peer), text, advice.to_owned()));
-        }
+        let mut advice =
+            "move its data_dir to a faster or dedicated disk; see rollcall_fsync_duration_seconds".to_owned();
+        let (severity, text) = match peer.capacity {
+            Some(Capacity { median_sync, election_timeout, .. }) if median_sync.0 * 2 >= election_timeout.0 => {
+                advice = format!("set `election_timeout` to {} on all peers, or {advice}", Millis(median_sync.0 * 6));
+                let text = format!("its log syncs take {median_sync}; an election needs two within {election_timeout}");
+                (Severity::Error, text)
+            }
+            Some(Capacity { median_sync, .. }) if median_sync >= SLOW_MEDIAN_SYNC => {
+                (Severity::Warning, format!("its log syncs take {median_sync}, which slows writes and failover"))
+            }
+            _ if slowest >= SLOW_SYNC => {
+                (Severity::Warning, format!("its slowest log sync since it started took {slowest}"))
+            }
+            _ => continue,
+        };
+        found.push(finding(severity, "disk_slow", of(peer.peer), text, advice));
+    }
+}
+
+fn open_files(evidence: &Evidence, found: &mut Vec<Finding>) {
+    // When one peer fails, the others take over its agents.
+    let share = evidence.sessions.values().sum::<usize>().div_ceil(evidence.peers.len().saturating_sub(1).max(1));
+    for peer in &evidence.peers {
+        let Some(Capacity { open_files, .. }) = peer.capacity else { continue };
+        let limit = FileBudget::of(open_files).sessions;
+        let hosted = evidence.sessions.get(&peer.peer).copied().unwrap_or(0);
+        let (severity, effect) = if limit == MAX_SESSIONS {
+            continue;
+        } else if hosted >= limit {
+            (Severity::Error, "it refuses further agents".to_owned())
+        } else if hosted.max(share) * 10 > limit * 8 {
+            (Severity::Warning, format!("it hosts {hosted} and may need room for {}", hosted.max(share)))
+        } else {
+            continue;
+        };
+        let text = format!("its limit of {open_files} open files allows {limit} sessions; {effect}");
+        let advice = "raise its hard limit (`LimitNOFILE=65536` in a systemd unit) and restart it".to_owned();
+        found.push(finding(severity, "open_files", of(peer.peer), text, advice));
     }
 }
 
@@ -271,8 +307,13 @@ mod tests {
             disk: Ok(DiskSpace { free_bytes: 50 << 30, total_bytes: 100 << 30 }),
             slowest_sync_us: 20_000,
         };
-        let examined =
-            |peer| Examined { peer, asked_at: WallTime(NOW), answered_at: WallTime(NOW + 10), outcome: Ok(checkup()) };
+        let examined = |peer| Examined {
+            peer,
+            asked_at: WallTime(NOW),
+            answered_at: WallTime(NOW + 10),
+            outcome: Ok(checkup()),
+            capacity: None,
+        };
         Evidence {
             me: PeerId(1),
             leader: Some(PeerId(1)),
@@ -368,6 +409,19 @@ mod tests {
         for wall in [NOW - 1_001, NOW + 1_011] {
             assert_eq!(found(of_last(|peer| peer.wall_clock = WallTime(wall))), warning("clock_skew"));
         }
+    }
+
+    #[test]
+    fn sync_times_and_file_limits_are_compared_with_what_the_cluster_needs() {
+        let with = |open_files, sync_ms| {
+            let capacity = Capacity { open_files, median_sync: Millis(sync_ms), election_timeout: Millis(1_500) };
+            found(|evidence| evidence.peers[2].capacity = Some(capacity))
+        };
+        assert_eq!(with(1_024, 99), []);
+        assert_eq!(with(1_024, 250), warning("disk_slow"));
+        assert_eq!(with(1_024, 750), [error("disk_slow", "peer 7")]);
+        assert_eq!(with(150, 1), warning("open_files"), "room for its own 40 sessions, but not for 60");
+        assert_eq!(with(136, 1), [error("open_files", "peer 7")]);
     }
 
     #[test]

@@ -11,9 +11,9 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use prometheus_client::registry::Registry;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+use crate::listener::LimitedListener;
 use crate::raft::Peer;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -28,7 +28,7 @@ pub struct Page {
 }
 
 /// Serves until `closing`.
-pub async fn serve(listener: TcpListener, page: Page, closing: CancellationToken) {
+pub async fn serve(listener: LimitedListener, page: Page, closing: CancellationToken) {
     let routes = Router::new()
         .route("/", get(status_page::show))
         .route("/healthz", get(probes::healthz))

@@ -52,6 +52,9 @@ async fn running(html: &mut String, consensus: &Consensus) {
             consensus.peer_id()
         ),
     );
+    if consensus.active_leader().is_none() {
+        html.push_str("<p><strong>No majority of the peers is reachable.</strong> This page may be out of date.");
+    }
     html.push_str("<h2>Peers</h2><table><tr><th>peer<th>address<th>role<th>heard of");
     for member in consensus.members().await {
         let role = match (member.leader, member.voter) {

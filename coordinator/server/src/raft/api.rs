@@ -1,20 +1,22 @@
-//! What the rest of the coordinator sees of consensus: outcomes, errors and status, free of openraft's types.
+//! The errors and status types of consensus. They contain no openraft types.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{ClusterId, PeerId, Revision};
+use rollcall_ident::{ClusterId, Millis, PeerId, Revision, WallTime};
 use rollcall_rollout::{Actor, Command, Proposal};
 use tokio::time::Instant;
 
-/// Who leads, as this peer knows it.
+use crate::storage::DiskSpace;
+
+/// The leader, as this peer knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leadership {
     /// The peer that leads.
     pub peer: PeerId,
-    /// It is this peer, and its state already holds everything that its predecessors committed.
+    /// Whether this peer is the leader and has applied everything that earlier leaders committed.
     pub is_me: bool,
-    /// Counts leaderships over the cluster; a later one has a higher number.
+    /// The Raft term.
     pub term: u64,
-    /// When this peer saw it begin.
+    /// When this peer learned of this leader.
     pub since: Instant,
 }
 
@@ -22,16 +24,16 @@ pub struct Leadership {
 /// [`Answer`](crate::storage::types::Answer).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// It never got into any log and never will: it is safe to try again.
+    /// The write reached no log and never will. A retry is safe.
     #[error("not proposed: {reason}")]
     NotProposed {
-        /// Why.
+        /// The reason.
         reason: NotProposed,
     },
-    /// It may have taken effect, or still take it. Try again with the same request id, or read.
+    /// The write may have been applied, or may be later. Retry with the same request id, or read the state.
     #[error("outcome unknown: {reason}")]
     Unknown {
-        /// Why.
+        /// The reason.
         reason: Unknown,
     },
 }
@@ -57,27 +59,27 @@ pub enum NotProposed {
     /// The peer that was asked as the leader isn't it any more.
     #[error("leadership moved away from peer {asked} meanwhile")]
     NotLeader {
-        /// Who was asked.
+        /// The former leader.
         asked: PeerId,
     },
-    /// The leader hands its leadership over just now.
+    /// A leadership transfer is in progress.
     #[error("leadership is being handed over")]
     HandingOver,
-    /// The leader has not heard of a majority lately and takes nothing in.
-    #[error("the leader has lost touch with a majority of the peers")]
+    /// The leader has lost its majority and refuses writes.
+    #[error("the leader cannot reach a majority of the peers")]
     QuorumLost,
     /// The leader can't be reached from the peer that was asked.
     #[error("leader {leader} can't be reached: {what}")]
     LeaderUnreachable {
         /// The leader.
         leader: PeerId,
-        /// What happened.
+        /// The underlying error.
         what: String,
     },
-    /// Too many writes wait already.
-    #[error("{waiting} writes wait already; try again later")]
+    /// The write queue is full.
+    #[error("{waiting} writes are already queued; try again later")]
     Overloaded {
-        /// How many.
+        /// The queue's length.
         waiting: u64,
     },
     /// The write is too large.
@@ -107,7 +109,7 @@ pub enum Unknown {
     ConnectionLost {
         /// The leader.
         leader: PeerId,
-        /// What happened.
+        /// The underlying error.
         what: String,
     },
     /// The peer stopped meanwhile.
@@ -115,7 +117,7 @@ pub enum Unknown {
     Stopped,
 }
 
-/// Why a linearizable read has no answer. Nothing depends on it: it can always be tried again.
+/// Why a linearizable read failed. A retry is always safe.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Encode, Decode)]
 pub enum ReadError {
     /// No leader is known.
@@ -126,18 +128,18 @@ pub enum ReadError {
     NotConfirmed {
         /// The leader.
         leader: PeerId,
-        /// What happened.
+        /// The underlying error.
         what: String,
     },
-    /// This peer doesn't get to the confirmed revision in time.
+    /// This peer didn't apply the read index in time.
     #[error("this peer has applied up to revision {applied}, and revision {needed} was needed in time")]
     Behind {
-        /// What it has.
+        /// The applied revision.
         applied: Revision,
-        /// What the read needs.
+        /// The read index.
         needed: Revision,
     },
-    /// The time for the read is over.
+    /// The read's deadline has passed.
     #[error("not confirmed in time; a stale read (`--stale`) is answered from this peer's own state")]
     TimedOut,
     /// This peer is stopping.
@@ -145,28 +147,28 @@ pub enum ReadError {
     Stopping,
 }
 
-/// Who asks for a change of the peers, and why: for the audit trail.
+/// The actor and reason of a membership change, for the audit trail.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Origin {
-    /// Who.
+    /// The actor.
     pub actor: Actor,
-    /// Why.
+    /// The reason.
     pub reason: Option<String>,
 }
 
 impl Origin {
-    /// Asks for `command`.
+    /// A proposal of `command` with this actor and reason.
     pub(super) fn proposal(&self, command: Command) -> Proposal {
         let Self { actor, reason } = self.clone();
         Proposal { actor, reason, request_id: None, expected_revision: None, command }
     }
 }
 
-/// Why the peers of a cluster weren't changed.
+/// Why a membership change failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Encode, Decode)]
 pub enum MembershipError {
     /// This peer has a cluster already.
-    #[error("this peer is peer {peer} of cluster {cluster} already; `rollcall cluster add-peer` takes others in")]
+    #[error("this peer is peer {peer} of cluster {cluster} already; `rollcall cluster add-peer` adds more peers")]
     AlreadyInitialised {
         /// The cluster.
         cluster: ClusterId,
@@ -182,7 +184,7 @@ pub enum MembershipError {
          it in here, stop it, move its data directory away, start it empty, and add it again"
     )]
     OtherCluster {
-        /// Where it is.
+        /// The address.
         address: String,
         /// Its cluster.
         theirs: ClusterId,
@@ -197,18 +199,18 @@ pub enum MembershipError {
          it, move its data directory away, start it empty, and add it again"
     )]
     WasRemoved {
-        /// Where it is.
+        /// The address.
         address: String,
         /// Its former id.
         peer: PeerId,
     },
-    /// A peer with this address is a member, and what answers there has lost its data.
+    /// A member has this address, but the process there has no data.
     #[error(
-        "peer {peer} at {address} is a member, but what answers there has no data: its disk was lost or replaced. Run \
+        "peer {peer} at {address} is a member, but the process there has no data: its disk was lost or replaced. Run \
          `rollcall cluster remove-peer {peer}` first, then `rollcall cluster add-peer {address}` again"
     )]
     LostDisk {
-        /// Where it is.
+        /// The address.
         address: String,
         /// The id under which it is known.
         peer: PeerId,
@@ -216,51 +218,51 @@ pub enum MembershipError {
     /// No peer answers at the address.
     #[error("no peer answers at {address}: {what}")]
     Unreachable {
-        /// Where.
+        /// The address.
         address: String,
-        /// What happened.
+        /// The underlying error.
         what: String,
     },
-    /// What answers there is of an older release than the cluster has agreed on.
+    /// The peer doesn't support the cluster's feature level.
     #[error(
         "the peer at {address} knows feature levels up to {known}, and this cluster is at {level}: start the release \
          there that the other peers run, and add it again"
     )]
     TooOld {
-        /// Where.
+        /// The address.
         address: String,
         /// The highest level that it knows.
         known: u32,
         /// The level of the cluster.
         level: u32,
     },
-    /// The address isn't one.
+    /// The address is invalid.
     #[error("{address:?} is not an address: {expected}")]
     BadAddress {
-        /// What was given.
+        /// The given text.
         address: String,
-        /// What would be one.
+        /// The expected form.
         expected: String,
     },
     /// There is no such peer.
     #[error("the cluster has no peer {peer}; `rollcall cluster status` lists them")]
     NoSuchPeer {
-        /// Who was asked for.
+        /// The requested id.
         peer: PeerId,
     },
-    /// The last voter can't go.
+    /// The last voter can't be removed.
     #[error("peer {peer} is the only voter: without it the cluster would be gone")]
     LastVoter {
         /// The peer.
         peer: PeerId,
     },
-    /// Those who stay couldn't decide anything.
+    /// The remaining live voters would be no majority.
     #[error(
         "without peer {peer} only {live} of {voters} voters would be alive, which is no majority; bring the others \
          back first"
     )]
     WouldLoseQuorum {
-        /// The peer that should go.
+        /// The peer to remove.
         peer: PeerId,
         /// Voters that are left and alive.
         live: u64,
@@ -272,7 +274,7 @@ pub enum MembershipError {
     CantLead {
         /// The peer.
         peer: PeerId,
-        /// Why.
+        /// The reason.
         what: String,
     },
     /// Another process answers as the peer at the address that is on record.
@@ -281,7 +283,7 @@ pub enum MembershipError {
          directory was copied. Stop the one that shouldn't be, and move its data directory away"
     )]
     TwoProcesses {
-        /// Who both say they are.
+        /// The id that both processes use.
         peer: PeerId,
         /// The address on record.
         known: String,
@@ -295,28 +297,28 @@ pub enum MembershipError {
         peer: PeerId,
     },
     /// Another change is going on.
-    #[error("another change of the peers is going on; try again when it is through")]
+    #[error("another membership change is in progress; try again when it has finished")]
     InProgress,
     /// The state machine refused the registration.
     #[error("refused: {what}")]
     Refused {
-        /// Why.
+        /// The reason.
         what: String,
     },
     /// The change may have begun; the same request can be repeated.
     #[error("not finished: {what}; the same request can be repeated")]
     Unfinished {
-        /// What happened.
+        /// The underlying error.
         what: String,
     },
 }
 
-/// What keeps a peer from taking part, as this one sees it.
+/// Why this peer can't replicate with another one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Encode, Decode)]
 pub enum PeerProblem {
     /// It answers, but without data.
     #[error(
-        "it has lost its data: what answers there is blank. Run `rollcall cluster remove-peer {peer}`, then `rollcall \
+        "it has lost its data: the process there is blank. Run `rollcall cluster remove-peer {peer}`, then `rollcall \
          cluster add-peer` with its address"
     )]
     Blank {
@@ -324,11 +326,11 @@ pub enum PeerProblem {
         peer: PeerId,
     },
     /// Another peer answers at its address.
-    #[error("at its address answers peer {found} of cluster {cluster}: check its address and its data directory")]
+    #[error("peer {found} of cluster {cluster} answers at its address: check its address and its data directory")]
     SomebodyElse {
-        /// Who answers.
+        /// The id of the peer that answers.
         found: PeerId,
-        /// In which cluster.
+        /// That peer's cluster.
         cluster: ClusterId,
     },
     /// It says that this peer was removed.
@@ -337,7 +339,7 @@ pub enum PeerProblem {
     /// It doesn't answer.
     #[error("it doesn't answer: {what}")]
     Unreachable {
-        /// What happened.
+        /// The underlying error.
         what: String,
     },
 }
@@ -357,14 +359,14 @@ pub struct MemberStatus {
     pub last_heard_ms: Option<u64>,
     /// The last entry that it is known to hold. Only the leader knows.
     pub matched: Option<Revision>,
-    /// What keeps it from taking part, as far as the peer that answers can tell.
+    /// The problem that the last call to it showed.
     pub problem: Option<PeerProblem>,
 }
 
-/// How consensus stands on this peer.
+/// This peer's Raft status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RaftStatus {
-    /// Counts leaderships.
+    /// The Raft term.
     pub term: u64,
     /// The last entry in this peer's log.
     pub last_log: Revision,
@@ -372,10 +374,36 @@ pub struct RaftStatus {
     pub committed: Revision,
     /// The last entry that this peer has applied.
     pub applied: Revision,
-    /// What this peer's newest snapshot covers.
+    /// The last entry in this peer's newest snapshot.
     pub snapshot: Revision,
     /// How many entries this peer's log holds.
     pub log_entries: u64,
     /// Writes that wait on this peer to be proposed.
     pub queued_proposals: u64,
+}
+
+/// A peer's report on its own process and machine.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct Checkup {
+    /// The version it runs.
+    pub version: String,
+    /// Its machine's wall clock.
+    pub wall_clock: WallTime,
+    /// The last entry that it has applied.
+    pub applied: Revision,
+    /// Free space on the data directory's file system, or the system's error.
+    pub disk: Result<DiskSpace, String>,
+    /// How long the slowest sync of its log took since it started, in microseconds.
+    pub slowest_sync_us: u64,
+}
+
+/// The limits of a peer's machine and configuration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub struct Capacity {
+    /// The process's limit on open files.
+    pub open_files: u64,
+    /// The median duration of recent log syncs.
+    pub median_sync: Millis,
+    /// The configured `election_timeout`.
+    pub election_timeout: Millis,
 }

@@ -1,4 +1,4 @@
-//! Making a new cluster: this peer becomes its first voter, then takes the others in, one after the other.
+//! Creates a cluster. This peer becomes the first voter and then adds the others one by one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,11 +9,9 @@ use rollcall_rollout::{Command, Rejection, Reply};
 use tokio::time::Instant;
 
 use super::api::{MembershipError, Origin};
-use super::client::{Clients, check_address};
 use super::consensus::Consensus;
-use super::identify::identify;
 use super::peer::Peer;
-use super::wire;
+use super::wire::{self, Clients, check_address, identify};
 use crate::storage::Identity;
 use crate::storage::types::PeerNode;
 use crate::world;
@@ -25,24 +23,24 @@ const FIRST: PeerId = PeerId(1);
 const FIRST_WRITES: Duration = Duration::from_secs(15);
 
 impl Peer {
-    /// Makes a new cluster of this blank peer and the blank peers at `others`. Returns once all of them vote.
+    /// Creates a cluster from this blank peer and the blank peers at `others`. Returns once all are voters.
     ///
-    /// All are asked first, and nothing is made unless all are there and blank. If it is interrupted later, the cluster
-    /// exists, and `add_peer` takes in who is missing.
+    /// Nothing is created unless all peers are reachable and blank. After a later interruption the cluster exists, and
+    /// `add_peer` adds the missing peers.
     ///
     /// # Errors
-    /// [`MembershipError`] names the peer that stands in the way.
+    /// [`MembershipError`] names the peer that caused the failure.
     pub async fn init_cluster(&self, others: &[String], origin: Origin) -> Result<ClusterId, MembershipError> {
         let consensus = {
-            let _one_at_a_time = self.inner.becoming.lock().await;
+            let _one_at_a_time = self.inner.joining.lock().await;
             let identity = match self.consensus() {
                 Some(consensus) => unfinished_identity(&consensus)?,
                 None => Identity { cluster: ClusterId(world::random_id().into_bytes()), peer: FIRST },
             };
-            self.ask_all_blank(identity, others).await?;
+            self.check_all_blank(identity, others).await?;
             let consensus = match self.consensus() {
                 Some(consensus) => consensus,
-                None => self.become_durably(identity).await.map_err(|error| unfinished(error.to_string()))?,
+                None => self.store_identity_and_run(identity).await.map_err(|error| unfinished(error.to_string()))?,
             };
             self.write_first(&consensus, &origin).await?;
             consensus
@@ -53,7 +51,7 @@ impl Peer {
         Ok(consensus.cluster_id())
     }
 
-    async fn ask_all_blank(&self, me: Identity, others: &[String]) -> Result<(), MembershipError> {
+    async fn check_all_blank(&self, me: Identity, others: &[String]) -> Result<(), MembershipError> {
         let mut seen = BTreeSet::from([self.address()]);
         for address in others {
             let bad = |expected: &str| MembershipError::BadAddress {
@@ -71,7 +69,7 @@ impl Peer {
             let client = clients.to(wire::ANYBODY, address).map_err(unreachable)?;
             match identify(&client).await.map_err(unreachable)?.known_as {
                 None => {}
-                // It was taken in before the making was interrupted.
+                // An interrupted attempt has already added this peer.
                 Some((theirs, _)) if theirs == me.cluster => {}
                 Some((theirs, peer)) => {
                     return Err(MembershipError::OtherCluster {
@@ -86,11 +84,11 @@ impl Peer {
         Ok(())
     }
 
-    /// The first membership, and the registration of the first peer.
+    /// Writes the initial membership and registers the first peer.
     async fn write_first(&self, consensus: &Consensus, origin: &Origin) -> Result<(), MembershipError> {
         let node = PeerNode { grpc_addr: self.address().to_owned() };
         match consensus.inner.raft.initialize(BTreeMap::from([(FIRST.0, node)])).await {
-            // An earlier try got so far.
+            // An earlier attempt has already initialised the log.
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
             Err(error) => return Err(unfinished(error.to_string())),
         }
@@ -123,7 +121,8 @@ async fn propose_first(
         .map_err(|error| unfinished(error.to_string()))
 }
 
-/// A first peer whose making was interrupted before it wrote anything goes on; every other has its cluster.
+/// Returns the identity of a first peer that was interrupted before it registered itself. Any other peer already has a
+/// cluster.
 fn unfinished_identity(consensus: &Consensus) -> Result<Identity, MembershipError> {
     let identity = consensus.inner.identity;
     let written = consensus.state().state.peers().contains_key(&FIRST);

@@ -1,54 +1,39 @@
-//! How each peer is: what only its own process can tell, asked of all of them at once.
+//! Collects each peer's version, clock, disk and limits for `doctor`.
 
 use std::time::Duration;
 
-use bincode::{Decode, Encode};
 use futures::future::join_all;
-use rollcall_ident::{PeerId, Revision, WallTime};
+use rollcall_ident::{Millis, PeerId, WallTime};
 
-use super::api::MemberStatus;
-use super::client::Lane;
+use super::api::{Capacity, Checkup, MemberStatus};
 use super::consensus::Consensus;
-use super::wire::{BodyV1, ReplyV1};
-use crate::storage::DiskSpace;
+use super::wire::{BodyV1, Lane, ReplyV1};
+use crate::open_files;
 use crate::world::{off_the_runtime, wall_clock};
 
-/// BOUND: for a peer to answer. One that needs longer isn't well.
-const ASK: Duration = Duration::from_secs(2);
+/// BOUND: a peer that takes longer to answer is reported as unreachable.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a peer says of itself.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub struct Checkup {
-    /// The version it runs.
-    pub version: String,
-    /// Its machine's wall clock.
-    pub wall_clock: WallTime,
-    /// The last entry that it has applied.
-    pub applied: Revision,
-    /// What is free where its data lies; or what the system says.
-    pub disk: Result<DiskSpace, String>,
-    /// How long the slowest sync of its log took since it started, in microseconds.
-    pub slowest_sync_us: u64,
-}
-
-/// A peer that was asked, and by the wall clock of who asked, when.
+/// The result of querying one peer. The times are from the querying peer's wall clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Examined {
-    /// Who.
+    /// The peer.
     pub peer: PeerId,
     /// Just before it was asked.
     pub asked_at: WallTime,
     /// Just after it answered.
     pub answered_at: WallTime,
-    /// What it said; or why it didn't.
+    /// Its report, or the error.
     pub outcome: Result<Checkup, String>,
+    /// `None` if the peer is unreachable or runs version 0.1.0.
+    pub capacity: Option<Capacity>,
 }
 
 impl Consensus {
-    /// How this peer is.
+    /// Reports on this peer.
     pub(super) async fn checkup(&self) -> Checkup {
         let dir = self.inner.dir.clone();
-        // A file system that hangs must not hang the others.
+        // A hung file system must not block the runtime.
         let disk = off_the_runtime(move || dir.disk_space().map_err(|error| error.to_string()));
         Checkup {
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -59,7 +44,7 @@ impl Consensus {
         }
     }
 
-    /// Asks each of `members` how it is, this peer too.
+    /// Queries all `members` concurrently, including this peer.
     pub async fn examine(&self, members: &[MemberStatus]) -> Vec<Examined> {
         join_all(members.iter().map(|member| self.examine_one(member))).await
     }
@@ -67,16 +52,40 @@ impl Consensus {
     async fn examine_one(&self, member: &MemberStatus) -> Examined {
         let asked_at = wall_clock();
         let outcome = if member.peer == self.peer_id() {
-            tokio::time::timeout(ASK, self.checkup()).await.map_err(|_| format!("it didn't answer within {ASK:?}"))
+            tokio::time::timeout(QUERY_TIMEOUT, self.checkup())
+                .await
+                .map_err(|_| format!("it didn't answer within {QUERY_TIMEOUT:?}"))
         } else {
             self.ask_checkup(member).await
         };
-        Examined { peer: member.peer, asked_at, answered_at: wall_clock(), outcome }
+        let answered_at = wall_clock();
+        let capacity = if outcome.is_ok() { self.ask_capacity(member.peer).await } else { None };
+        Examined { peer: member.peer, asked_at, answered_at, outcome, capacity }
+    }
+
+    pub(super) fn capacity(&self) -> Capacity {
+        Capacity {
+            open_files: open_files::limit(),
+            median_sync: Millis(u64::try_from(self.sync_times().recent_median().as_millis()).unwrap_or(u64::MAX)),
+            election_timeout: Millis(self.inner.tuning.election_min_ms),
+        }
+    }
+
+    async fn ask_capacity(&self, peer: PeerId) -> Option<Capacity> {
+        if peer == self.peer_id() {
+            return Some(self.capacity());
+        }
+        // Version 0.1.0 rejects this message, and the rejection would be logged as an unreachable peer.
+        self.state().state.peers().get(&peer)?.facts.as_ref().filter(|facts| facts.feature_level > 1)?;
+        match self.inner.directory.client(peer).ok()?.call(Lane::Control, BodyV1::Capacity, QUERY_TIMEOUT).await {
+            Ok(ReplyV1::Capacity(capacity)) => Some(capacity),
+            _ => None,
+        }
     }
 
     async fn ask_checkup(&self, member: &MemberStatus) -> Result<Checkup, String> {
-        let client = self.inner.addresses.client_at(member.peer, &member.address)?;
-        match client.call(Lane::Control, BodyV1::Checkup, ASK).await {
+        let client = self.inner.directory.client_at(member.peer, &member.address)?;
+        match client.call(Lane::Control, BodyV1::Checkup, QUERY_TIMEOUT).await {
             Ok(ReplyV1::Checkup(checkup)) => Ok(*checkup),
             Ok(other) => Err(client.unexpected(&other).to_string()),
             Err(error) => Err(error.to_string()),

@@ -1,4 +1,4 @@
-//! The handle on a running peer: propose, read, watch, and ask how things stand.
+//! The handle of a running peer: writes, reads, watches, membership and status.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,56 +7,41 @@ use std::time::Duration;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use rollcall_ident::{ClusterId, ClusterTime, PeerId, Revision};
-use rollcall_rollout::{Planted, Proposal, is_planted};
-use tokio::sync::{Mutex, Semaphore, mpsc, watch};
+use rollcall_rollout::Proposal;
+use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout};
 
-use super::api::{Leadership, NotProposed, ProposeError, ReadError};
-use super::client::Clients;
-use super::clock::ClusterClock;
-use super::forward::Forwarder;
-use super::leadership::watch_leadership;
-use super::members::Addresses;
-use super::membership::settle_when_leading;
-use super::network::Network;
-use super::propose::{self, Proposer, Queued};
-use super::read::{self, Asker, Confirmer, Waiting};
+use super::api::{Leadership, MemberStatus, MembershipError, Origin, ProposeError, RaftStatus, ReadError};
+use super::leadership::{ClusterClock, FailureDetector, watch_leadership};
+use super::membership::Membership;
+use super::reading::Reader;
 use super::start_error::StartError;
 use super::tuning::Tuning;
 use super::view::{StateWatch, View};
-use super::wire::ProcessId;
-use crate::storage::types::Answer;
+use super::wire::{Clients, Directory, Network};
+use super::writing::{CommitObserver, Proposer, Writer};
+use crate::storage::types::{Answer, Raft};
 use crate::storage::{
-    AppliedState, ApplyObserver, DataDir, History, Identity, LogMetrics, LogStore, Sizes, SnapshotStore, StateMachine,
-    Storage,
+    AppliedState, ApplyObserver, DataDir, History, Identity, LogMetrics, LogStore, Sizes, SnapshotStore, Storage,
+    SyncTimes,
 };
 use crate::task::spawn;
 use crate::world;
 
-/// openraft, with what it runs on here.
-pub(super) type Raft = openraft::Raft<crate::storage::types::TypeConfig, StateMachine>;
-
-/// Is told how long each write took from its proposal on this peer, as the leader, to its outcome.
-pub type CommitObserver = Arc<dyn Fn(Duration) + Send + Sync>;
-
-/// Who is told how long things take.
+/// Callbacks that receive durations for the metrics.
 #[derive(Clone, Default)]
 pub struct Observers {
-    /// Of writes.
+    /// Receives each write's commit latency.
     pub commit: Option<CommitObserver>,
-    /// Of entries, applied one by one.
+    /// Receives the time to apply each entry.
     pub apply: Option<ApplyObserver>,
 }
 
-/// BOUND: how long [`Consensus::propose`] waits for an outcome: an election and what piles up in it fits.
-const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// BOUND: how long [`Consensus::shutdown`] waits for openraft, which may be blocked by a stalled disk.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// BOUND: pauses between tries, unless leadership changes first.
-const RETRY_FIRST: Duration = Duration::from_millis(20);
-const RETRY_LAST: Duration = Duration::from_millis(250);
-
-/// A running peer. Clones are handles on the same one.
+/// A running peer. Clones share their state.
 #[derive(Clone)]
 pub struct Consensus {
     pub(super) inner: Arc<Inner>,
@@ -66,34 +51,27 @@ pub(super) struct Inner {
     pub identity: Identity,
     pub raft: Raft,
     pub applied: watch::Receiver<AppliedState>,
-    pub addresses: Addresses,
+    pub directory: Directory,
     pub leadership: watch::Receiver<Option<Leadership>>,
     pub snapshots: SnapshotStore,
     pub log: LogStore,
     pub tuning: Tuning,
-    /// One change of the peers at a time.
-    pub changing: Mutex<()>,
-    /// One snapshot received at a time.
+    /// Held while this peer receives a snapshot.
     pub receiving: Arc<Mutex<()>>,
-    /// One snapshot written for somebody outside at a time.
+    /// Held while this peer exports a snapshot.
     pub exporting: Arc<Semaphore>,
     clock: Arc<ClusterClock>,
-    proposals: mpsc::Sender<Queued>,
-    forwards: mpsc::Sender<Queued>,
-    /// Reads of which this peer is asked as the leader.
-    confirmations: mpsc::Sender<Waiting>,
-    reads: mpsc::Sender<Waiting>,
+    pub writer: Writer,
+    pub reader: Reader,
+    pub membership: Membership,
+    pub detector: FailureDetector,
     pub history: History,
-    /// Where this process says that it is reached.
-    pub address: String,
-    /// Which process this is.
-    pub process: ProcessId,
-    /// Why this peer must not go on, once there is a reason that isn't its disk.
+    /// Stops this peer for a reason that openraft doesn't know of.
     pub fatal: watch::Sender<Option<String>>,
-    /// Other peers are told, instead of hearing errors of a core that is gone.
+    /// Once set, requests of other peers are refused with `Stopping`.
     pub stopping: AtomicBool,
     tasks: std::sync::Mutex<Vec<JoinHandle<()>>>,
-    /// The directory is this process's own until the last handle is gone.
+    /// Keeps the directory locked until the last handle is dropped.
     pub dir: Arc<DataDir>,
 }
 
@@ -104,7 +82,7 @@ impl Inner {
 }
 
 impl Consensus {
-    /// Starts openraft on what is on disk.
+    /// Opens storage and starts openraft and the background tasks.
     pub(super) async fn start(
         dir: Arc<DataDir>,
         identity: Identity,
@@ -121,216 +99,204 @@ impl Consensus {
         let config = tuning.to_config(&identity.cluster.to_string());
         let config = Arc::new(config.map_err(|error| StartError::Tuning { what: error.to_string() })?);
         let clients = Clients::new(identity);
-        let network = Network::new(clients.clone());
+        let network = Network::new(clients.clone(), Duration::from_millis(tuning.election_max_ms));
         let raft = Raft::new(identity.peer.0, config, network, log.clone(), state_machine)
             .await
             .map_err(|error| StartError::Raft { what: error.to_string() })?;
-        let addresses = Addresses::new(raft.clone(), clients);
+        let directory = Directory::new(raft.clone(), clients);
         let clock = Arc::new(ClusterClock::default());
         let (publish, leadership) = watch::channel(None);
-        let (proposals, proposal_queue) = mpsc::channel(propose::QUEUE);
-        let (forwards, forward_queue) = mpsc::channel(propose::QUEUE);
-        let (confirmations, confirmation_queue) = mpsc::channel(read::QUEUE);
-        let (reads, read_queue) = mpsc::channel(read::QUEUE);
-        let me = identity.peer;
         let proposer = Proposer {
             raft: raft.clone(),
-            me,
+            me: identity.peer,
             leadership: leadership.clone(),
             applied: applied.clone(),
             clock: clock.clone(),
             observer: observers.commit,
         };
-        let forwarder =
-            Forwarder { leadership: leadership.clone(), addresses: addresses.clone(), here: proposals.clone() };
-        let confirmer = Confirmer { raft: raft.clone(), me };
-        let asker = Asker { leadership: leadership.clone(), addresses: addresses.clone(), here: confirmations.clone() };
-        let tasks = vec![
+        let detector = FailureDetector::new(raft.clone(), tuning, log.sync_times());
+        let mut tasks = vec![
             spawn(watch_leadership(raft.clone(), applied.clone(), clock.clone(), publish)),
-            spawn(proposer.run(proposal_queue)),
-            spawn(forwarder.run(forward_queue)),
-            spawn(confirmer.run(confirmation_queue)),
-            spawn(asker.run(read_queue)),
-            spawn(addresses.clone().follow_members()),
+            spawn(detector.clone().run()),
+            spawn(directory.clone().follow_members()),
         ];
+        let writer = Writer::start(proposer, directory.clone(), &mut tasks);
+        let states = StateWatch::new(applied.clone());
+        let reader = Reader::start(raft.clone(), directory.clone(), leadership.clone(), states, &mut tasks);
+        let fatal = watch::Sender::new(None);
+        let membership = Membership {
+            identity,
+            address,
+            process: world::random_id().as_u128(),
+            tuning,
+            raft: raft.clone(),
+            directory: directory.clone(),
+            writer: writer.clone(),
+            detector: detector.clone(),
+            leadership: leadership.clone(),
+            applied: applied.clone(),
+            changing: Arc::default(),
+            fatal: fatal.clone(),
+        };
+        tasks.push(spawn(membership.clone().resume_changes()));
         let inner = Inner {
             identity,
             raft,
             applied,
-            addresses,
+            directory,
             leadership,
             snapshots,
             log,
             tuning,
-            changing: Mutex::new(()),
             receiving: Arc::default(),
             exporting: Arc::new(Semaphore::new(1)),
             clock,
-            proposals,
-            forwards,
-            confirmations,
-            reads,
+            writer,
+            reader,
+            membership,
+            detector,
             history,
-            address,
-            fatal: watch::Sender::new(None),
-            process: world::random_id().as_u128(),
+            fatal,
             stopping: AtomicBool::new(false),
             tasks: std::sync::Mutex::new(tasks),
             dir,
         };
-        let inner = Arc::new(inner);
-        let settle = settle_when_leading(Arc::downgrade(&inner), inner.leadership.clone());
-        inner.lock_tasks().push(spawn(settle));
-        Ok(Self { inner })
+        Ok(Self { inner: Arc::new(inner) })
     }
 
-    /// Has the others know where this peer is now, for as long as it takes.
-    pub(super) fn begin_to_announce(&self) {
-        let announce = self.clone().announce(self.inner.address.clone());
+    /// Announces this peer's address in the background until the cluster has recorded it.
+    pub(super) fn announce_address(&self) {
+        let announce = self.inner.membership.clone().announce();
         self.inner.lock_tasks().push(spawn(announce));
     }
 
-    /// Which cluster this is.
+    /// The cluster's id.
     pub fn cluster_id(&self) -> ClusterId {
         self.inner.identity.cluster
     }
 
-    /// Which peer this is.
+    /// This peer's id.
     pub fn peer_id(&self) -> PeerId {
         self.inner.identity.peer
     }
 
-    /// Writes, through whoever leads. A refusal by the state machine is an outcome, in [`Answer`].
+    /// Proposes a write through the leader. A rejection by the state machine is returned in [`Answer`], not as an
+    /// error.
     ///
     /// # Errors
-    /// [`ProposeError::NotProposed`] if it certainly has no effect, [`ProposeError::Unknown`] in doubt. Dropping the
-    /// future leaves the outcome unknown.
+    /// [`ProposeError::NotProposed`] if the write certainly has no effect, otherwise [`ProposeError::Unknown`].
+    /// Dropping the future leaves the outcome unknown.
     pub async fn propose(&self, proposal: impl Into<Arc<Proposal>>) -> Result<Answer, ProposeError> {
-        self.propose_once(proposal.into(), PROPOSE_TIMEOUT).await
+        self.inner.writer.propose(proposal.into()).await
     }
 
-    /// Writes, and tries again until `deadline`: whenever it certainly has no effect yet, and in doubt if it carries a
-    /// request id, so that it can't take effect twice.
+    /// Proposes a write and retries until `deadline`. After an unknown outcome it retries only writes with a request
+    /// id, which can't be applied twice.
     ///
     /// # Errors
-    /// As of [`propose`](Self::propose). Once one try was in doubt the whole is, whatever later tries say.
+    /// See [`propose`](Self::propose). If one attempt's outcome is unknown, the error is `Unknown` whatever later
+    /// attempts return.
     pub async fn propose_until(
         &self,
         proposal: impl Into<Arc<Proposal>>,
         deadline: Instant,
     ) -> Result<Answer, ProposeError> {
-        let proposal = proposal.into();
-        let repeatable = proposal.request_id.is_some();
-        let mut leadership = self.inner.leadership.clone();
-        let mut pause = RETRY_FIRST;
-        let mut doubt = None;
-        loop {
-            leadership.mark_unchanged();
-            let timeout = deadline.saturating_duration_since(Instant::now()).min(PROPOSE_TIMEOUT);
-            let error = match self.propose_once(proposal.clone(), timeout).await {
-                Ok(applied) => return Ok(applied),
-                Err(error) => error,
-            };
-            let hopeless = match &error {
-                ProposeError::Unknown { .. } => {
-                    doubt = Some(error.clone());
-                    !repeatable
-                }
-                ProposeError::NotProposed { reason } => {
-                    matches!(reason, NotProposed::TooLarge { .. } | NotProposed::Stopping)
-                }
-            };
-            if hopeless || Instant::now() + pause >= deadline {
-                return Err(doubt.unwrap_or(error));
-            }
-            tokio::select! {
-                () = sleep(pause) => {}
-                changed = leadership.changed() => if changed.is_err() {
-                    // This peer has stopped for good: no later try ends otherwise.
-                    return Err(doubt.unwrap_or(NotProposed::Stopping.into()));
-                },
-            }
-            pause = (pause * 2).min(RETRY_LAST);
-        }
+        self.inner.writer.propose_until(proposal, deadline).await
     }
 
-    async fn propose_once(&self, proposal: Arc<Proposal>, timeout: Duration) -> Result<Answer, ProposeError> {
-        let queue = if self.leads() { &self.inner.proposals } else { &self.inner.forwards };
-        propose::propose_by(queue, proposal, timeout).await
-    }
-
-    /// Writes if this peer leads, and never asks another.
-    pub(super) async fn propose_here(
-        &self,
-        proposal: impl Into<Arc<Proposal>>,
-        timeout: Duration,
-    ) -> Result<Answer, ProposeError> {
-        propose::propose_by(&self.inner.proposals, proposal.into(), timeout).await
-    }
-
-    /// A state that holds everything that was acknowledged anywhere before this call.
+    /// Returns a state that includes every write acknowledged before this call.
     ///
     /// # Errors
-    /// [`ReadError`] says why not by `deadline`.
+    /// [`ReadError`] if that isn't possible by `deadline`.
     pub async fn read(&self, deadline: Instant) -> Result<View, ReadError> {
-        let mut leadership = self.inner.leadership.clone();
-        let mut pause = RETRY_FIRST;
-        let mut last = ReadError::TimedOut;
-        let needed = loop {
-            leadership.mark_unchanged();
-            let error = match timeout_at(deadline, self.read_index()).await {
-                Ok(Ok(index)) => break index,
-                Ok(Err(error)) => error,
-                // Why the try before this one brought nothing says more than that there is no time left.
-                Err(_) => return Err(last),
-            };
-            if error == ReadError::Stopping || Instant::now() + pause >= deadline {
-                return Err(error);
-            }
-            tokio::select! {
-                () = sleep(pause) => {}
-                changed = leadership.changed() => if changed.is_err() {
-                    return Err(ReadError::Stopping);
-                },
-            }
-            last = error;
-            pause = (pause * 2).min(RETRY_LAST);
-        };
-        let mut watch = self.applied();
-        watch.wait_for(needed, deadline).await.ok_or_else(|| ReadError::Behind { applied: watch.revision(), needed })
+        self.inner.reader.read(deadline).await
     }
 
-    async fn read_index(&self) -> Result<Revision, ReadError> {
-        if is_planted(Planted::StaleRead) {
-            return Ok(Revision(0));
-        }
-        match self.leads() {
-            true => self.confirm_here().await,
-            false => read::confirmed_by(&self.inner.reads).await,
-        }
-    }
-
-    /// What is committed, if this peer leads; it never asks another leader.
-    pub(super) async fn confirm_here(&self) -> Result<Revision, ReadError> {
-        read::confirmed_by(&self.inner.confirmations).await
-    }
-
-    /// What this peer has applied: maybe stale, and labelled with its revision.
+    /// This peer's applied state. It may be stale.
     pub fn state(&self) -> View {
         View::of(&self.inner.applied.borrow())
     }
 
-    /// Follows what this peer applies.
+    /// Watches this peer's applied state.
     pub fn applied(&self) -> StateWatch {
         StateWatch::new(self.inner.applied.clone())
     }
 
-    /// Who leads, now and from now on. `None` while that isn't known, or this peer was just elected.
+    /// Watches the leader. `None` while it is unknown, or this peer is elected but hasn't applied its first entry.
     pub fn leadership(&self) -> watch::Receiver<Option<Leadership>> {
         self.inner.leadership.clone()
     }
 
-    /// Cluster time now: it runs on the leader; elsewhere it is that of the applied state.
+    /// The leader, unless it is silent or has lost its majority. [`leadership`](Self::leadership) names such a leader until
+    /// another one is elected, so anything shown to operators uses this method.
+    pub fn active_leader(&self) -> Option<Leadership> {
+        let leadership = *self.inner.leadership.borrow();
+        leadership.filter(|leadership| !self.inner.detector.has_lost(leadership.term))
+    }
+
+    /// Watches the term whose leader is silent or has lost its majority, if there is one.
+    pub fn lost_term(&self) -> watch::Receiver<Option<u64>> {
+        self.inner.detector.subscribe()
+    }
+
+    /// Adds the blank peer at `address`. Returns its id once it is a voter.
+    ///
+    /// # Errors
+    /// [`MembershipError`]. After [`Unfinished`](MembershipError::Unfinished), repeating the request resumes it.
+    pub async fn add_peer(&self, address: &str, origin: Origin) -> Result<PeerId, MembershipError> {
+        self.inner.membership.add_peer(address, origin).await
+    }
+
+    /// Removes a peer. If it is the leader, leadership is transferred first.
+    ///
+    /// # Errors
+    /// See [`add_peer`](Self::add_peer).
+    pub async fn remove_peer(&self, peer: PeerId, origin: Origin) -> Result<(), MembershipError> {
+        self.inner.membership.remove_peer(peer, origin).await
+    }
+
+    /// Transfers leadership to `to`.
+    ///
+    /// # Errors
+    /// [`MembershipError::CantLead`] gives the reason.
+    pub async fn transfer_leader(&self, to: PeerId) -> Result<(), MembershipError> {
+        self.inner.membership.transfer_leader(to).await
+    }
+
+    /// The leader's view of the peers, or this peer's view if the leader is unreachable.
+    pub async fn members(&self) -> Vec<MemberStatus> {
+        self.inner.membership.members().await
+    }
+
+    /// This peer's view of the peers. Only the leader knows their replication progress.
+    pub fn members_here(&self) -> Vec<MemberStatus> {
+        self.inner.membership.members_here()
+    }
+
+    /// This peer's Raft status.
+    pub fn status(&self) -> RaftStatus {
+        let metrics = self.inner.raft.metrics().borrow_watched().clone();
+        let index = |id: Option<crate::storage::types::LogId>| Revision(id.map_or(0, |id| id.index));
+        let last = metrics.last_log_index;
+        // The log starts after the last purged entry, or at 0.
+        let first = metrics.purged.map_or(0, |purged| purged.index + 1);
+        RaftStatus {
+            term: metrics.current_term,
+            last_log: Revision(last.unwrap_or_default()),
+            committed: index(metrics.local_committed),
+            applied: self.state().revision,
+            snapshot: index(metrics.snapshot),
+            log_entries: last.map_or(0, |last| (last + 1).saturating_sub(first)),
+            queued_proposals: self.inner.writer.backlog(),
+        }
+    }
+
+    /// The durations of this peer's log syncs.
+    pub fn sync_times(&self) -> SyncTimes {
+        self.inner.log.sync_times()
+    }
+
+    /// The current cluster time on the leader; on a follower, the time of the last applied entry.
     pub fn cluster_time(&self) -> ClusterTime {
         let applied = self.inner.applied.borrow().state.clock();
         self.inner.clock.now(applied, world::monotonic())
@@ -341,18 +307,18 @@ impl Consensus {
         &self.inner.history
     }
 
-    /// What the log's disk does.
+    /// The log's size and sync statistics.
     pub fn log_metrics(&self) -> LogMetrics {
         self.inner.log.metrics()
     }
 
-    /// How large this peer's newest snapshot is; none where it has none.
+    /// The size of this peer's newest snapshot, if it has one.
     pub fn snapshot_bytes(&self) -> Option<u64> {
         self.inner.snapshots.current().map(|current| current.snapshot.bytes())
     }
 
-    /// Resolves when this peer can't go on: the reason if its disk failed or another process has its identity, nothing if
-    /// it was told to stop. The process must end then.
+    /// Resolves when this peer has stopped: with the reason after a failure, with `None` after a shutdown. The process
+    /// must then exit.
     pub async fn stopped(&self) -> Option<String> {
         let mut fatal = self.inner.fatal.subscribe();
         tokio::select! {
@@ -362,28 +328,29 @@ impl Consensus {
     }
 
     async fn raft_stopped(&self) -> Option<String> {
-        // Of openraft's metrics those that change least: all of them end with its core, which says why in the others.
+        // All metrics channels close when openraft's core ends. This one changes least often.
         let mut ended = self.inner.raft.server_metrics();
         while ended.changed().await.is_ok() {}
         match &self.inner.raft.metrics().borrow_watched().running_state {
             Err(openraft::errors::Fatal::Stopped) => None,
             Err(fatal) => Some(fatal.to_string()),
-            Ok(()) => Some(String::from("consensus has ended without a word: it panicked (see the message above)")),
+            Ok(()) => Some(String::from("consensus panicked (see the message above)")),
         }
     }
 
-    /// Hands leadership over if this peer leads and another could take it at once, then stops. Without this call
-    /// consensus runs on, even when the last handle is gone.
+    /// Transfers leadership if a successor is ready, then stops. Dropping the last handle does not stop consensus.
     pub async fn shutdown(&self) {
         if self.is_elected()
-            && let Some(successor) = self.best_successor()
-            && let Err(error) = self.move_leader_here(successor).await
+            && let Some(successor) = self.inner.membership.best_successor()
+            && let Err(error) = self.inner.membership.move_leader_here(successor).await
         {
             tracing::warn!(%error, successor = successor.0, "stopping without handing leadership over");
         }
         self.inner.stopping.store(true, Ordering::Relaxed);
-        if let Err(error) = self.inner.raft.shutdown().await {
-            tracing::error!(%error, "consensus didn't stop in order");
+        match timeout(SHUTDOWN_TIMEOUT, self.inner.raft.shutdown()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::error!(%error, "consensus didn't stop cleanly"),
+            Err(_) => tracing::error!("consensus didn't stop within {SHUTDOWN_TIMEOUT:?}; check the disk"),
         }
         let tasks = std::mem::take(&mut *self.inner.lock_tasks());
         for task in tasks {
@@ -392,15 +359,11 @@ impl Consensus {
         }
     }
 
-    pub(super) fn is_elected(&self) -> bool {
+    fn is_elected(&self) -> bool {
         self.inner.raft.server_metrics().borrow_watched().state == ServerState::Leader
     }
 
     pub(super) fn leads(&self) -> bool {
         self.inner.leadership.borrow().is_some_and(|leadership| leadership.is_me)
-    }
-
-    pub(super) fn queued_proposals(&self) -> u64 {
-        (self.inner.proposals.max_capacity() - self.inner.proposals.capacity()) as u64
     }
 }

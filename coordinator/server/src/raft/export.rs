@@ -1,4 +1,4 @@
-//! A snapshot for somebody outside: of what this peer has applied, written while it goes on applying.
+//! Exports a snapshot of the applied state for `snapshot save`, while the peer keeps applying.
 
 use std::io;
 use std::sync::Arc;
@@ -12,39 +12,39 @@ use super::consensus::Consensus;
 use crate::storage::{SnapshotBuilder, SnapshotFile};
 use crate::world::off_the_runtime;
 
-/// Why there is no snapshot.
+/// Why an export failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
-    /// BOUND: one at a time: each takes the disk's space for the state and its history once more.
-    #[error("this peer writes a snapshot for somebody else already; ask another peer, or again in a few seconds")]
+    /// BOUND: one export at a time, since each needs disk space for a copy of the state and its history.
+    #[error("this peer is already exporting a snapshot; ask another peer, or retry in a few seconds")]
     Busy,
-    /// The history follows the state a moment later, and didn't.
+    /// The event history didn't catch up with the state in time.
     #[error("the event history of this peer doesn't get to revision {wanted} in time; ask another peer")]
     HistoryBehind {
-        /// What the snapshot would cover.
+        /// The snapshot's revision.
         wanted: Revision,
     },
-    /// The disk doesn't take it.
+    /// Writing the file failed.
     #[error(transparent)]
     Io(#[from] io::Error),
 }
 
-/// The right to write one.
+/// The permit for one export.
 pub struct ExportTurn {
     consensus: Consensus,
     permit: OwnedSemaphorePermit,
 }
 
-/// A snapshot that was written. Its file is gone with it.
+/// An exported snapshot. Dropping it deletes its file.
 pub struct Export {
-    /// Everything up to it is in the snapshot.
+    /// The last revision in the snapshot.
     pub revision: Revision,
     file: SnapshotFile,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Consensus {
-    /// Asks to write a snapshot.
+    /// Takes the export permit.
     ///
     /// # Errors
     /// [`ExportError::Busy`].
@@ -55,10 +55,10 @@ impl Consensus {
 }
 
 impl ExportTurn {
-    /// Writes all that is applied on this peer now.
+    /// Writes a snapshot of the current applied state.
     ///
     /// # Errors
-    /// [`ExportError`] says why not.
+    /// See [`ExportError`].
     pub async fn write(self, deadline: Instant) -> Result<Export, ExportError> {
         let inner = &self.consensus.inner;
         let view = inner.applied.borrow().clone();
@@ -75,7 +75,7 @@ impl ExportTurn {
 }
 
 impl Export {
-    /// How large it is.
+    /// The file's size.
     pub fn bytes(&self) -> u64 {
         self.file.bytes()
     }
@@ -83,7 +83,7 @@ impl Export {
     /// Up to `max` bytes from `offset`; empty at its end.
     ///
     /// # Errors
-    /// What the system says.
+    /// The file can't be read.
     pub async fn read_chunk(&self, offset: u64, max: usize) -> io::Result<Bytes> {
         self.file.read_chunk(offset, max).await
     }

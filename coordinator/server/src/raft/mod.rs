@@ -1,66 +1,63 @@
-//! Consensus between peers: the replicated log, who leads, and which peers there are.
+//! Consensus between peers: the replicated log, leadership and membership.
 //!
-//! [`Peer`] is what the composition root starts: a process that is blank until a cluster takes it in, and holds a
-//! [`Consensus`] from then on. Writes go through [`Consensus::propose`], reads through [`Consensus::read`], and
-//! [`Peer::peer_service`] is the one gRPC service that peers use among themselves.
+//! The composition root starts a [`Peer`]. It is blank until it joins a cluster, and holds a [`Consensus`] from then on.
+//! Writes go through [`Consensus::propose`] and reads through [`Consensus::read`].
+//!
+//! Each folder exposes only what its `mod.rs` exports, and imports only from rows above its own:
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `api`, `tuning`, `view`, `start_error` | shared types |
+//! | `wire/` | messages and clients |
+//! | `leadership/` | the current leader, failure detection, cluster time |
+//! | `writing/`, `reading/` | batching and forwarding of writes; linearizable reads |
+//! | `membership/` | adding, removing and moving peers |
+//! | `consensus` | starts the parts above and is their public handle |
+//! | `peer`, `checkup`, `export` | the process's life cycle; facts for `doctor`; saved snapshots |
+//! | `bootstrap`, `inbound/` | creating a cluster; serving other peers |
 //!
 //! # Invariants
-//! - This is the only module beside `storage` that knows openraft, and nothing of it is in the public API.
-//! - A peer's Raft id is never used again once its disk is lost: a peer that starts without its identity is blank, and a
-//!   blank peer refuses everything but to join, whoever it was before.
-//! - Every message between peers names the cluster, its sender and whom it is for; one that is wrong in any of these is
-//!   refused before openraft sees it.
-//! - A write is [`NotProposed`](ProposeError::NotProposed) only if it certainly never got into any log. In doubt it is
+//! - Only this module and `storage` use openraft, and no openraft type appears in the public API.
+//! - A Raft id is never reused after its disk is lost. A peer without an identity is blank and accepts only a join.
+//! - Every message names the cluster, the sender and the receiver. A mismatch is refused before openraft sees the message.
+//! - A write is [`NotProposed`](ProposeError::NotProposed) only if it certainly reached no log. Otherwise it is
 //!   [`Unknown`](ProposeError::Unknown).
-//! - Linearizable reads rest on a majority's word given after the read began (read index), never on a clock.
-//!
-//! # Logs
-//! What an operator must know is said here, once. openraft repeats itself at each heartbeat to a dead peer: filter it at
-//! `error`.
+//! - A linearizable read relies on a majority's confirmation after the read began (read index), never on a clock.
 //!
 //! # Deliberately absent
-//! What a command means, who may ask, and the public API: those are above.
+//! The meaning of commands, and the public API.
 
 mod api;
 mod bootstrap;
 mod checkup;
-mod client;
-mod clock;
-mod codec;
 mod consensus;
-mod convert;
 mod export;
-mod forward;
-mod identify;
-mod leadership;
-mod members;
-mod membership;
-mod moved;
-mod network;
-mod peer;
-mod peer_service;
-mod propose;
-mod read;
-mod receive;
+mod inbound;
 #[cfg(test)]
-mod settle_test;
+mod joint_consensus_test;
+mod leadership;
+mod membership;
+mod peer;
+mod reading;
 mod start_error;
 mod tuning;
 mod view;
 mod wire;
+mod writing;
 
 pub use api::{
-    Leadership, MemberStatus, MembershipError, NotProposed, Origin, PeerProblem, ProposeError, RaftStatus, ReadError,
-    Unknown,
+    Capacity, Checkup, Leadership, MemberStatus, MembershipError, NotProposed, Origin, PeerProblem, ProposeError,
+    RaftStatus, ReadError, Unknown,
 };
-pub use checkup::{Checkup, Examined};
-pub use client::check_address;
-pub use consensus::{CommitObserver, Consensus, Observers};
+pub use checkup::Examined;
+pub use consensus::{Consensus, Observers};
 pub use export::{Export, ExportError, ExportTurn};
+pub use inbound::PeerService;
 pub use peer::{Peer, PeerConfig};
-pub use peer_service::PeerService;
 pub use start_error::StartError;
 pub use tuning::Tuning;
 pub use view::{StateWatch, View};
+pub use wire::check_address;
+pub use writing::CommitObserver;
 
 pub use crate::storage::types::Answer;

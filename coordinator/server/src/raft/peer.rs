@@ -1,4 +1,4 @@
-//! A coordinator peer as a process: blank until a cluster takes it in, running from then on.
+//! The life cycle of a peer: blank until it joins a cluster, then running.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -7,29 +7,27 @@ use futures::future::BoxFuture;
 use rollcall_ident::{ClusterId, PeerId};
 use tokio::sync::{Mutex, watch};
 
-use super::client::check_address;
 use super::consensus::{Consensus, Observers};
-use super::peer_service::PeerService;
 use super::start_error::StartError;
 use super::tuning::Tuning;
-use super::wire::RefusalV1;
+use super::wire::{RefusalV1, check_address};
 use crate::storage::{DataDir, Identity};
 use crate::world::off_the_runtime;
 
-/// What a peer is started with.
+/// A peer's configuration.
 #[derive(Clone)]
 pub struct PeerConfig {
-    /// Its data directory: created if it is missing, and this process's own from then on.
+    /// The data directory. It is created if missing, and locked.
     pub data_dir: PathBuf,
     /// `host:port` of its gRPC listener, as the other peers resolve it.
     pub address: String,
-    /// The numbers of consensus.
+    /// Timeouts and sizes.
     pub tuning: Tuning,
-    /// Who is told how long things take.
+    /// Callbacks for the metrics.
     pub observers: Observers,
 }
 
-/// A peer. Clones are handles on the same one.
+/// A peer. Clones share their state.
 #[derive(Clone)]
 pub struct Peer {
     pub(super) inner: Arc<Inner>,
@@ -39,13 +37,12 @@ pub(super) struct Inner {
     pub config: PeerConfig,
     pub dir: Arc<DataDir>,
     pub running: watch::Sender<Option<Consensus>>,
-    /// One identity is taken at a time.
-    pub becoming: Mutex<()>,
+    /// Held while this peer creates or joins a cluster.
+    pub joining: Mutex<()>,
 }
 
 impl Peer {
-    /// Takes the data directory and starts what is in it: a peer with an identity runs when this returns, one without is
-    /// blank and waits to be taken in.
+    /// Locks the data directory. Starts consensus if the directory holds an identity; otherwise the peer stays blank.
     ///
     /// # Errors
     /// [`StartError`] says what to do about the directory or the configuration.
@@ -56,14 +53,15 @@ impl Peer {
         let (dir, identity) = off_the_runtime(move || {
             let dir = DataDir::lock(&path)?;
             let identity = dir.load_identity()?;
+            identity.map_or(Ok(()), |identity| dir.check_not_outdated(identity))?;
             Ok::<_, crate::storage::StorageError>((Arc::new(dir), identity))
         })
         .await??;
         let running = watch::Sender::new(None);
-        let peer = Self { inner: Arc::new(Inner { config, dir, running, becoming: Mutex::new(()) }) };
+        let peer = Self { inner: Arc::new(Inner { config, dir, running, joining: Mutex::new(()) }) };
         match identity {
             Some(identity) => {
-                peer.run_as(identity).await?.begin_to_announce();
+                peer.run_as(identity).await?.announce_address();
             }
             None => tracing::info!(
                 address = peer.address(),
@@ -73,7 +71,7 @@ impl Peer {
         Ok(peer)
     }
 
-    /// The running peer, once it runs.
+    /// Watches for consensus to start.
     pub fn running(&self) -> watch::Receiver<Option<Consensus>> {
         self.inner.running.subscribe()
     }
@@ -83,20 +81,14 @@ impl Peer {
         self.inner.running.borrow().clone()
     }
 
-    /// Where the others reach it.
+    /// The advertised address.
     pub fn address(&self) -> &str {
         &self.inner.config.address
     }
 
-    /// The gRPC service that peers use among themselves: to be served at [`address`](Self::address), beside the public
-    /// API.
-    pub fn peer_service(&self) -> PeerService {
-        PeerService::new(self.clone())
-    }
-
     /// Stops; see [`Consensus::shutdown`].
     pub async fn shutdown(&self) {
-        let _nobody_joins = self.inner.becoming.lock().await;
+        let _nobody_joins = self.inner.joining.lock().await;
         if let Some(consensus) = self.consensus() {
             consensus.shutdown().await;
         }
@@ -104,7 +96,7 @@ impl Peer {
 
     /// Starts consensus under an identity that is on disk.
     ///
-    /// Boxed, so that consensus is compiled here: what an `async fn` does is compiled anew in each program that awaits it.
+    /// The future is boxed so that it is compiled once here, not in each program that awaits it.
     pub(super) fn run_as(&self, identity: Identity) -> BoxFuture<'_, Result<Consensus, StartError>> {
         Box::pin(async move {
             let PeerConfig { address, tuning, observers, .. } = self.inner.config.clone();
@@ -117,28 +109,28 @@ impl Peer {
 
     /// Makes the identity durable and starts.
     ///
-    /// CRASH: from here on the disk is this peer's; started again it runs, and waits for its leader.
-    pub(super) async fn become_durably(&self, identity: Identity) -> Result<Consensus, StartError> {
+    /// CRASH: once the identity is stored, a restarted peer runs under it and waits for the leader.
+    pub(super) async fn store_identity_and_run(&self, identity: Identity) -> Result<Consensus, StartError> {
         let dir = self.inner.dir.clone();
         off_the_runtime(move || dir.store_identity(identity)).await??;
         self.run_as(identity).await
     }
 
-    /// Another peer takes this one in. Repeating it changes nothing.
+    /// Joins a cluster at its leader's request. Idempotent.
     pub(super) async fn join(&self, cluster: ClusterId, peer: PeerId) -> Result<(), JoinError> {
-        let _one_at_a_time = self.inner.becoming.lock().await;
+        let _one_at_a_time = self.inner.joining.lock().await;
         let wanted = Identity { cluster, peer };
         if let Some(consensus) = self.consensus() {
             let Identity { cluster, peer } = consensus.inner.identity;
             let same = consensus.inner.identity == wanted;
             return if same { Ok(()) } else { Err(RefusalV1::AlreadyJoined { cluster, peer }.into()) };
         }
-        self.become_durably(wanted).await?;
+        self.store_identity_and_run(wanted).await?;
         Ok(())
     }
 }
 
-/// Why a peer doesn't join.
+/// Why a join failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum JoinError {
     #[error(transparent)]

@@ -8,27 +8,27 @@ pub enum StartError {
     /// The data directory can't be used.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The advertised address isn't one.
-    #[error("the advertised address {address:?} is not one: {expected}")]
+    /// The advertised address is invalid.
+    #[error("the advertised address {address:?} is invalid: expected {expected}")]
     Address {
-        /// What was given.
+        /// The given text.
         address: String,
-        /// What would be one.
+        /// The expected form.
         expected: String,
     },
-    /// The numbers contradict each other.
-    #[error("the numbers for elections contradict each other: {what}")]
+    /// The timeouts contradict each other.
+    #[error("the election timeouts contradict each other: {what}")]
     Tuning {
-        /// Which, and how.
+        /// openraft's message.
         what: String,
     },
-    /// openraft couldn't be started on what is on disk.
+    /// openraft couldn't start from the stored data.
     #[error("consensus can't start on what is on disk: {what}")]
     Raft {
-        /// What happened.
+        /// The underlying error.
         what: String,
     },
-    /// A task of ours died.
+    /// The task that opens storage panicked.
     #[error("opening the data directory failed: {0}")]
     Task(#[from] tokio::task::JoinError),
 }

@@ -1,27 +1,27 @@
-//! The numbers with which a peer runs, and why.
+//! The timeouts and sizes of consensus, each with its reason.
+
+use std::time::Duration;
 
 use openraft::{Config, ConfigError, SnapshotPolicy, StepDownPolicy};
 
 use crate::storage::RETAINED_REVISIONS;
 
-/// What may be tuned. The defaults are for production; tests make snapshots small and elections short.
+/// Adjustable settings. The defaults are for production.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tuning {
-    /// A peer asks for an election once it has heard nothing of the leader for the leader's lease, which is
-    /// `election_max_ms`, and behind it for a random time between this and `election_max_ms`.
-    pub election_min_ms: u64,
-    /// The longest such time, and the leader's lease: for so long after a leader's word nobody votes against it, and a
-    /// leader that has heard of no majority for so long takes nothing in. The spread between the two keeps two peers from
-    /// asking at once.
-    pub election_max_ms: u64,
-    /// How often the leader speaks up. Two heartbeats may be lost before the earliest election (lease and the shortest
-    /// wait); each is answered within three quarters of it, or counts as lost. openraft looks at its clocks some five times
-    /// in each, and that is most of what an idle peer does, so it isn't shorter.
+    /// The interval between heartbeats. A heartbeat counts as lost after three quarters of it. openraft ticks five times per
+    /// interval, which is most of an idle peer's work.
     pub heartbeat_ms: u64,
-    /// Entries between two snapshots. Each copies the state and the event history, of up to `history_revisions`, so the fewer
-    /// the better; but at a few hundred bytes each these keep the log at some 40 MiB, and a restart re-applies as many at most.
+    /// A follower starts an election after this long without a message from the leader. Slow disks extend it.
+    pub leader_timeout_ms: u64,
+    /// An election is retried after a random time between this and `election_max_ms`. It must cover two consecutive syncs.
+    pub election_min_ms: u64,
+    /// Also the time after which a leader without a majority refuses writes, and a follower's disk counts as stalled.
+    pub election_max_ms: u64,
+    /// Entries between two snapshots. A snapshot copies the state and the event history, so it should be rare. The
+    /// default keeps the log near 40 MiB and bounds what a restart replays.
     pub snapshot_every: u64,
-    /// Entries that stay in the log behind a snapshot, so that a peer that was away shortly needs no snapshot.
+    /// Entries kept in the log after a snapshot, so that a briefly absent follower needs no snapshot.
     pub keep_entries: u64,
     /// Entries purged at once: each purge is a record in the log, and unlinks whole files only.
     pub purge_batch: u64,
@@ -34,12 +34,11 @@ pub struct Tuning {
 impl Default for Tuning {
     fn default() -> Self {
         Self {
-            // Between 0.47 and 0.62 s of silence: `scripts/bench P4` holds that against its goal. An election is two
-            // syncs, one after the other, and begins anew where it isn't through after such a time: disks have to sync within
-            // about 100 ms for it. Who leads goes on leading on a slower one, as heartbeats wait for no disk.
-            election_min_ms: 160,
-            election_max_ms: 310,
             heartbeat_ms: 150,
+            leader_timeout_ms: 450,
+            // Covers one sync of 250 ms and one of 1 s.
+            election_min_ms: 1_500,
+            election_max_ms: 2_250,
             snapshot_every: 100_000,
             keep_entries: 1_000,
             purge_batch: 256,
@@ -49,17 +48,20 @@ impl Default for Tuning {
     }
 }
 
+/// BOUND: the back-off of reads and writes. A leader change ends it early.
+pub(super) const RETRY_FIRST: Duration = Duration::from_millis(20);
+pub(super) const RETRY_LAST: Duration = Duration::from_millis(250);
+
 /// BOUND: entries in one message. The log cuts batches at 1 MiB too.
 const MAX_ENTRIES_PER_APPEND: u64 = 1_024;
 
-/// A learner counts as caught up this close to the leader: what is left takes it a moment, and as a voter it is waited
-/// for at once.
+/// A learner within this many entries of the leader may become a voter.
 const CAUGHT_UP_WITHIN: u64 = 256;
 
-/// BOUND: requests that wait for openraft's core; each is a few words here, its bytes were bounded before.
+/// BOUND: requests queued for openraft's core. Their payloads are bounded before they get here.
 const CORE_QUEUE: u64 = 4_096;
 
-/// A leader that was removed serves on for so long, so that those who stay hear of it.
+/// A removed leader keeps serving this long, so that the other peers learn of the removal.
 const STEP_DOWN_AFTER_MS: u64 = 150;
 
 impl Tuning {

@@ -14,7 +14,7 @@ use crate::storage::AppliedState;
 pub struct View {
     /// The state.
     pub state: Arc<State>,
-    /// The last entry that is in it.
+    /// The last applied entry.
     pub revision: Revision,
 }
 
@@ -24,7 +24,7 @@ impl View {
     }
 }
 
-/// Follows what this peer applies. A burst of entries may be seen as one change.
+/// Watches the applied state. A batch of entries may appear as one change.
 #[derive(Debug, Clone)]
 pub struct StateWatch {
     applied: watch::Receiver<AppliedState>,
@@ -35,12 +35,12 @@ impl StateWatch {
         Self { applied }
     }
 
-    /// What is applied now.
+    /// The current applied state.
     pub fn current(&self) -> View {
         View::of(&self.applied.borrow())
     }
 
-    /// The revision of what is applied now.
+    /// The current applied revision.
     pub fn revision(&self) -> Revision {
         self.applied.borrow().revision()
     }

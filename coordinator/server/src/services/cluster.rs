@@ -57,7 +57,7 @@ impl ClusterService for Clusters {
         };
         let leadership = *consensus.leadership().borrow();
         let (members, has_leader) = if stale {
-            (consensus.members_here(), leadership.is_some())
+            (consensus.members_here(), consensus.active_leader().is_some())
         } else {
             tokio::join!(consensus.members(), serves(&consensus))
         };

@@ -22,13 +22,18 @@ pub async fn report_health(
     report(&reporter, &services, ServingStatus::NotServing).await;
     let Ok(running) = running.wait_for(Option::is_some).await.map(|running| running.clone()) else { return };
     let Some(consensus) = running else { return };
-    let mut leadership = consensus.leadership();
+    let (mut leadership, mut lost_term) = (consensus.leadership(), consensus.lost_term());
     loop {
         leadership.mark_unchanged();
-        let status = if serves(&consensus).await { ServingStatus::Serving } else { ServingStatus::NotServing };
+        let status = if consensus.active_leader().is_some() && serves(&consensus).await {
+            ServingStatus::Serving
+        } else {
+            ServingStatus::NotServing
+        };
         report(&reporter, &services, status).await;
         let goes_on = tokio::select! {
             changed = leadership.changed() => changed.is_ok(),
+            changed = lost_term.changed() => changed.is_ok(),
             () = sleep(LOOK_EVERY) => true,
         };
         if !goes_on {

@@ -26,15 +26,17 @@ mod release_queries;
 mod reports;
 mod session;
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures::Stream;
+use futures::{FutureExt as _, Stream};
 use rollcall_proto::v1;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
 
 use crate::convert;
+use crate::open_files::{self, FileBudget};
 use crate::raft::Consensus;
 use crate::task::spawn;
 use hub::Hub;
@@ -50,9 +52,6 @@ const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
 /// services, each with about one report in flight.
 const REPORTS_IN_FLIGHT: usize = 64;
 
-/// BOUND: sessions per peer. A cluster of 5 peers can host 100,000 nodes with one peer down.
-pub const MAX_SESSIONS: usize = 40_000;
-
 /// A message to an agent. It is boxed because each session's channel allocates 32 slots at a time.
 type ToAgent = Result<Box<v1::PeerMessage>, Status>;
 
@@ -62,6 +61,9 @@ pub struct Sessions {
     /// `None` while the peer has no cluster, is disconnected from it, or is still closing its previous sessions.
     hub: watch::Receiver<Option<Hub>>,
     stopping: CancellationToken,
+    /// One permit per session, including those that have not sent their hello yet.
+    slots: Arc<Semaphore>,
+    limit: usize,
 }
 
 impl Sessions {
@@ -69,7 +71,8 @@ impl Sessions {
     pub fn start(running: watch::Receiver<Option<Consensus>>, stopping: CancellationToken) -> Self {
         let (publish, hub) = watch::channel(None);
         spawn(hosting::host_while_connected(running, publish, stopping.clone()));
-        Self { hub, stopping }
+        let limit = FileBudget::of(open_files::limit()).sessions;
+        Self { hub, stopping, slots: Arc::new(Semaphore::new(limit)), limit }
     }
 
     /// The number of open sessions on this peer.
@@ -86,16 +89,18 @@ impl Sessions {
         address: String,
         inbound: Streaming<v1::AgentMessage>,
     ) -> Result<impl Stream<Item = Result<v1::PeerMessage, Status>> + Send + use<>, Status> {
-        if self.count() >= MAX_SESSIONS {
-            let message =
-                format!("this peer has reached its limit of {MAX_SESSIONS} sessions; connect to another peer");
+        let Ok(slot) = self.slots.clone().try_acquire_owned() else {
+            let message = format!(
+                "this peer has reached its limit of {} sessions (see `rollcall doctor`); connect to another peer",
+                self.limit
+            );
             return Err(convert::retry_later("too_many_sessions", message));
-        }
+        };
         let (messages, to_send) = mpsc::channel(REPORTS_IN_FLIGHT + 2);
         let (orders, latest) = watch::channel(None);
         let senders = AgentSenders { messages, orders };
         let connection = AgentConnection { address, inbound };
-        spawn(session::run(self.hub.clone(), self.stopping.clone(), connection, senders));
+        spawn(session::run(self.hub.clone(), self.stopping.clone(), connection, senders).map(|()| drop(slot)));
         Ok(outbound(to_send, latest))
     }
 }
@@ -130,7 +135,7 @@ fn outbound(
 
 #[cfg(test)]
 mod tests {
-    use futures::{FutureExt as _, StreamExt as _};
+    use futures::StreamExt as _;
     use rollcall_proto::v1::peer_message::Kind;
 
     use super::*;

@@ -21,6 +21,18 @@ pub enum StorageError {
         /// What was found, in words.
         what: String,
     },
+    /// The log lacks entries that this peer had acknowledged.
+    #[error(
+        "{} is outdated: it lacks log entries that this peer had acknowledged. It was restored from an old copy, or its \
+         disk lost synced writes. A peer is never restored, only replaced: run `rollcall cluster remove-peer ID` (`rollcall \
+         cluster status` lists the IDs), move this data directory away, start the peer empty and run `rollcall cluster \
+         add-peer`",
+        path.display()
+    )]
+    Outdated {
+        /// The data directory.
+        path: PathBuf,
+    },
     /// The disk is full.
     #[error(
         "no space left for {}, while trying to {action}: free space on its file system and start the peer again; \
@@ -151,6 +163,7 @@ impl From<StorageError> for io::Error {
     fn from(error: StorageError) -> Self {
         let kind = match &error {
             StorageError::Damaged { .. }
+            | StorageError::Outdated { .. }
             | StorageError::Newer { .. }
             | StorageError::Unknown { .. }
             | StorageError::TooOld(_) => io::ErrorKind::InvalidData,

@@ -19,6 +19,8 @@ use super::replace;
 
 pub(super) const LOCK_FILE: &str = "lock";
 pub(super) const IDENTITY_FILE: &str = "identity";
+/// Names the identity that must not run from this folder again. `cluster recover` creates a new identity, which may.
+const OUTDATED_FILE: &str = "outdated";
 
 /// A peer's data directory, locked against other processes.
 #[derive(Debug)]
@@ -100,6 +102,22 @@ impl DataDir {
     /// A damaged file, or one of a newer version.
     pub fn load_identity(&self) -> Result<Option<Identity>, StorageError> {
         read_identity(&self.path.join(IDENTITY_FILE))
+    }
+
+    /// Records that this folder has lost acknowledged entries. Otherwise a restart could rejoin under a later leader, which
+    /// doesn't know what the peer had acknowledged.
+    pub(crate) fn mark_outdated(&self, identity: Identity) -> Result<(), StorageError> {
+        let Identity { cluster, peer } = identity;
+        write_atomic(&self.path.join(OUTDATED_FILE), &bincode::seal(Kind::PEER_IDENTITY, &IdentityV1 { cluster, peer }))
+    }
+
+    pub(crate) fn check_not_outdated(&self, identity: Identity) -> Result<(), StorageError> {
+        let marked = read_identity(&self.path.join(OUTDATED_FILE))?;
+        if marked == Some(identity) { Err(self.outdated_error()) } else { Ok(()) }
+    }
+
+    pub(crate) fn outdated_error(&self) -> StorageError {
+        StorageError::Outdated { path: self.path.clone() }
     }
 
     /// Records who lives here. It is on disk when this returns. Recording the same identity again changes nothing.

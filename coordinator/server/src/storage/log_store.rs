@@ -29,6 +29,7 @@ use super::disk::{EntryV1, LogIdV1, VoteV1};
 use super::error::{IoContext as _, StorageError};
 use super::log_open;
 use super::log_sync::{GroupCommit, half_written};
+use super::sync_times::SyncTimes;
 use super::types::{Entry, LogId, LogState, TypeConfig, Vote};
 use super::wal::{SealedPayload, Wal, check_size};
 
@@ -51,8 +52,6 @@ pub struct LogMetrics {
     pub disk_bytes: u64,
     /// How many syncs there were: appends that waited together share one.
     pub sync_count: u64,
-    /// How long they took, together.
-    pub sync_time: Duration,
     /// How long the slowest took: a disk under stress shows here first.
     pub slowest_sync: Duration,
 }
@@ -93,9 +92,13 @@ impl LogStore {
         LogMetrics {
             disk_bytes: log.on_disk_size(),
             sync_count: flushes.sync_batch_count,
-            sync_time: Duration::from_micros(flushes.sync_us),
             slowest_sync: Duration::from_micros(flushes.sync_max_us),
         }
+    }
+
+    /// The durations of the log's syncs.
+    pub fn sync_times(&self) -> SyncTimes {
+        self.shared.commit.times()
     }
 
     /// The highest index that was purged, and the last one in the log.

@@ -23,6 +23,7 @@ use raft_log::api::raft_log_writer::RaftLogWriter;
 use rollcall_rollout::{Planted, is_planted};
 use tokio::sync::Notify;
 
+use super::sync_times::SyncTimes;
 use super::types::TypeConfig;
 use super::wal::{SyncDone, Wal};
 use crate::task::spawn;
@@ -38,6 +39,7 @@ struct Queue {
     /// Waiters for the running sync.
     in_flight: Vec<Waiter>,
     is_syncing: bool,
+    times: SyncTimes,
     stopping: bool,
     failure: Option<Failure>,
 }
@@ -50,6 +52,7 @@ impl Queue {
             // ORDER: take the waiters before the sync starts, so that it covers all their records.
             self.in_flight = std::mem::take(&mut self.waiting);
             self.is_syncing = true;
+            self.times.begin();
         }
         begins
     }
@@ -102,6 +105,10 @@ impl GroupCommit {
             }
         };
         Ok(Self { queue, log, syncer })
+    }
+
+    pub(super) fn times(&self) -> SyncTimes {
+        lock(&self.queue.0).times.clone()
     }
 
     /// Completes `waiter` after a sync. Its records must already be appended.
@@ -197,6 +204,7 @@ fn finish(queue: &Shared, result: io::Result<()>) {
     });
     let in_flight = {
         let mut queue = lock(&queue.0);
+        queue.times.end();
         let mut in_flight = std::mem::take(&mut queue.in_flight);
         if let Some(failure) = &failure {
             queue.failure.get_or_insert_with(|| failure.clone());

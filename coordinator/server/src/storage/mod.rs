@@ -40,6 +40,7 @@ mod snapshot_file;
 mod snapshot_inspect;
 mod snapshot_store;
 mod state_machine;
+mod sync_times;
 pub mod types;
 mod wal;
 
@@ -55,3 +56,4 @@ pub use snapshot_file::SnapshotFile;
 pub use snapshot_inspect::{HistoryContents, SnapshotContents, StateCounts, inspect_snapshot};
 pub use snapshot_store::{SnapshotReceiver, SnapshotStore};
 pub use state_machine::{AppliedState, ApplyObserver, StateMachine};
+pub use sync_times::SyncTimes;

@@ -62,6 +62,8 @@ impl fmt::Display for PeerNode {
     }
 }
 
+/// A running openraft instance.
+pub type Raft = openraft::Raft<TypeConfig, super::StateMachine>;
 /// Term and index of an entry.
 pub type LogId = alias::LogIdOf<TypeConfig>;
 /// What stands before the index in a [`LogId`]: the term.

@@ -212,8 +212,7 @@ async fn without_a_majority_nothing_is_acknowledged_and_stale_reads_are_labelled
     cluster.peers.swap(0, leader);
     let written = cluster.peers[0].propose(write("before")).await.unwrap().revision;
     for peer in &cluster.peers {
-        let consensus = peer.consensus();
-        assert!(peer.spawn(async move { consensus.hears_leader().await }).await);
+        assert!(peer.consensus().active_leader().is_some());
     }
     for peer in cluster.peers.drain(1..).collect::<Vec<_>>() {
         peer.kill().await;
@@ -231,8 +230,7 @@ async fn without_a_majority_nothing_is_acknowledged_and_stale_reads_are_labelled
     let deadline = Instant::now() + Duration::from_secs(2);
     let error = cluster.peers[0].spawn(async move { consensus.read(deadline).await }).await.unwrap_err();
     assert!(matches!(error, ReadError::NotConfirmed { .. } | ReadError::TimedOut), "{error}");
-    let consensus = cluster.peers[0].consensus();
-    assert!(!cluster.peers[0].spawn(async move { consensus.hears_leader().await }).await);
+    assert_eq!(cluster.peers[0].consensus().active_leader(), None);
     let stale = cluster.peers[0].consensus().state();
     assert!(stale.revision >= written && has_channel(&stale, "before") && !has_channel(&stale, "refused"));
 }

@@ -23,7 +23,7 @@ pub const PATIENCE: Duration = Duration::from_secs(60);
 pub struct Machine {
     pub dir: PathBuf,
     pub grpc: String,
-    http: String,
+    pub http: String,
     log: PathBuf,
     process: Option<Process>,
 }
@@ -61,14 +61,18 @@ impl Machine {
         self.process.take().expect("it runs").kill().unwrap();
     }
 
-    /// SIGTERM, and waits for its end; how long that took.
+    /// Stops the peer, expects a clean exit, and returns how long that took.
     pub fn stop(&mut self) -> Duration {
-        let mut process = self.process.take().expect("it runs");
         let began = Instant::now();
-        kill(Pid::from_raw(process.id().try_into().unwrap()), Signal::SIGTERM).unwrap();
-        let how = eventually("it ends", || process.ended());
-        assert_eq!(how, "exit status: 0", "{}", self.log_text());
+        assert_eq!(self.terminate(), "exit status: 0", "{}", self.log_text());
         began.elapsed()
+    }
+
+    /// Sends SIGTERM and returns the exit status.
+    pub fn terminate(&mut self) -> String {
+        let process = self.process.as_ref().expect("it runs");
+        kill(Pid::from_raw(process.id().try_into().unwrap()), Signal::SIGTERM).unwrap();
+        self.await_end()
     }
 
     /// Waits until it ends by itself; how.
@@ -146,11 +150,16 @@ impl Peers {
     /// A cluster.
     pub fn of(count: usize) -> Self {
         let peers = Self::blank(count);
-        let others: Vec<_> = peers.machines[1..].iter().map(|machine| machine.grpc.clone()).collect();
+        peers.init();
+        peers
+    }
+
+    /// Creates a cluster from the blank peers.
+    pub fn init(&self) {
+        let others: Vec<_> = self.machines[1..].iter().map(|machine| machine.grpc.clone()).collect();
         let mut arguments = vec!["--timeout", "60s", "cluster", "init"];
         arguments.extend(others.iter().map(String::as_str));
-        done(&peers.rollcall(&arguments));
-        peers
+        done(&self.rollcall(&arguments));
     }
 
     /// One more machine, switched off.

@@ -3,14 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::sync::Arc;
 
-use rollcall_ident::{ClusterTime, WallTime};
-use rollcall_rollout::{Actor, Command, Rejection, Reply, Stamp};
+use bytes::Bytes;
+use rollcall_ident::{ClusterId, ClusterTime, PeerId, Revision, WallTime};
+use rollcall_rollout::{Actor, Command, Proposal, Rejection, Reply, Stamp};
 
-use super::*;
-use crate::raft::api::PeerProblem;
-use crate::storage::types::PeerNode;
-use crate::storage::{DiskSpace, MembershipV1, PayloadV1};
+use super::messages::*;
+use crate::raft::api::{Checkup, MemberStatus, MembershipError, NotProposed, Origin, PeerProblem, ReadError, Unknown};
+use crate::storage::types::{Answer, PeerNode};
+use crate::storage::{DiskSpace, EntryV1, LogIdV1, MembershipV1, PayloadV1, StoredMembershipV1, VoteV1};
 
 /// Recorded by version 0.1.0: a sample's name and its bytes.
 const RECORDED: &str = include_str!("format_1.txt");

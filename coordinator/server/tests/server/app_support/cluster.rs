@@ -182,7 +182,8 @@ impl Cluster {
 
     /// A cluster whose leader stays, however long the machine holds it up: for tests in which no peer goes.
     pub async fn steady(count: usize) -> Self {
-        let tuning = Tuning { election_min_ms: 60_000, election_max_ms: 90_000, ..Tuning::default() };
+        let tuning =
+            Tuning { leader_timeout_ms: 60_000, election_min_ms: 60_000, election_max_ms: 90_000, ..Tuning::default() };
         Self::blank_tuned(count, tuning).await.formed().await
     }
 

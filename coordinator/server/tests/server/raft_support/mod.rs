@@ -27,12 +27,18 @@ const WORKERS: usize = 2;
 
 /// Short elections; small snapshots where a test asks for them.
 pub fn quick() -> Tuning {
-    Tuning { election_min_ms: 500, election_max_ms: 1_000, heartbeat_ms: 100, ..Tuning::default() }
+    Tuning {
+        leader_timeout_ms: 1_000,
+        election_min_ms: 500,
+        election_max_ms: 1_000,
+        heartbeat_ms: 100,
+        ..Tuning::default()
+    }
 }
 
 /// Nobody is elected unasked, however long the machine holds a leader up.
 pub fn steady() -> Tuning {
-    Tuning { election_min_ms: 60_000, election_max_ms: 90_000, ..quick() }
+    Tuning { leader_timeout_ms: 60_000, election_min_ms: 60_000, election_max_ms: 90_000, ..quick() }
 }
 
 pub fn small_snapshots() -> Tuning {

@@ -1,11 +1,11 @@
-//! Between openraft's messages and what is on the wire.
+//! Converts between openraft's messages and the wire format.
 
 use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
-use super::wire::{AppendV1, AppendedV1, TransferLeaderReplyV1, TransferLeaderV1, VoteReplyV1, VoteRequestV1};
+use super::messages::{AppendV1, AppendedV1, TransferLeaderReplyV1, TransferLeaderV1, VoteReplyV1, VoteRequestV1};
 use crate::storage::types::{LogId, TypeConfig, Vote};
 use crate::storage::{EntryV1, LogIdV1, VoteV1};
 
@@ -76,8 +76,8 @@ impl TryFrom<AppendV1> for AppendEntriesRequest<TypeConfig> {
     }
 }
 
-/// openraft asserts it in debug builds only. Entries behind a hole would be refused by the log, which stops the peer; like
-/// this its leader hears of it, and sends what there is: a snapshot.
+/// Checks that the entries follow `prev_log_id` without a gap, which openraft asserts only in debug builds. A gap in
+/// the log would stop this peer; an error makes the leader send a snapshot instead.
 fn check_order(request: &AppendV1) -> Result<(), String> {
     let first = request.prev_log_id.map_or(0, |prev| prev.index + 1);
     match request.entries.iter().zip(first..).find(|(entry, next)| entry.log_id.index != *next) {
@@ -163,9 +163,9 @@ mod tests {
         Vote { leader_id: LeaderId::new(7, 3), committed: true }
     }
 
-    /// A lost flag makes voters refuse a planned change of leader that they have not heard of yet.
+    /// Without the flag, voters would refuse a leadership transfer that they haven't been told of yet.
     #[test]
-    fn a_vote_request_keeps_all_it_says() {
+    fn vote_request_round_trips() {
         for leadership_transfer in [false, true] {
             let mut request = VoteRequest::<TypeConfig>::new(vote(), Some(log_id(6, 40)));
             request.leadership_transfer = leadership_transfer;
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn replies_keep_all_they_say() {
+    fn replies_round_trip() {
         let voted = VoteResponse::<TypeConfig> { vote: vote(), vote_granted: true, last_log_id: Some(log_id(6, 40)) };
         assert_eq!(VoteResponse::from(VoteReplyV1::from(voted.clone())), voted);
         let results: [StreamAppendResult<TypeConfig>; 4] = [
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transfer_and_an_append_keep_all_they_say() {
+    fn transfer_and_append_round_trip() {
         let transfer = TransferLeaderRequest::<TypeConfig>::new(vote(), 9, Some(log_id(6, 40)));
         assert_eq!(TransferLeaderRequest::from(TransferLeaderV1::from(&transfer)), transfer);
         let append = AppendEntriesRequest::<TypeConfig> {
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_behind_a_hole_are_not_taken() {
+    fn entries_after_a_gap_are_refused() {
         let entries = |indexes: &[u64]| {
             let blank = |index: &u64| Entry { log_id: log_id(7, *index), payload: openraft::EntryPayload::Blank };
             indexes.iter().map(blank).collect()

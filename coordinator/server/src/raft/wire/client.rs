@@ -1,7 +1,7 @@
 //! Calls to other peers.
 //!
-//! Each peer is reached over two connections, so that a snapshot or a long batch never stands in front of a heartbeat
-//! or a vote. Both are opened when they are needed, again and again, and kept alive.
+//! Each peer is reached over two connections, so that a snapshot or a large batch never delays a heartbeat or a vote.
+//! Both connect on demand and use keep-alives.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,59 +18,58 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status, Streaming};
 use tower::service_fn;
 
-use super::api::PeerProblem;
 use super::codec::{FrameCodec, MAX_FRAME_BYTES};
-use super::wire::{self, BodyV1, RefusalV1, ReplyV1, RequestV1};
+use super::messages::{self, BodyV1, RefusalV1, ReplyV1, RequestV1};
+use crate::raft::api::PeerProblem;
 use crate::storage::Identity;
 use crate::world::simulated;
 
-/// BOUND: a machine that is off doesn't answer at all; on a network where a handshake takes longer Raft's own deadlines
-/// don't hold either.
+/// BOUND: a machine that is off never answers. Raft's deadlines couldn't hold on a network with slower handshakes.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A connection that went dead without a word is given up after both of these.
+/// A dead connection is closed after the sum of these two.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// BOUND: what may be in flight to a peer on one stream, and on all of a connection.
+/// BOUND: bytes in flight per stream and per connection.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
 
-/// How much longer than its caller the receiver of a call works on it.
+/// The receiver's deadline is this much later than the caller's.
 const RECEIVER_GRACE: Duration = Duration::from_millis(50);
 
 /// Which of the two connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Lane {
+pub enum Lane {
     /// Small and urgent: heartbeats, votes, questions, forwarded writes.
     Control,
     /// Entries and snapshots.
     Bulk,
 }
 
-/// Why a call brought no reply.
+/// Why a call failed.
 #[derive(Debug, Clone, thiserror::Error)]
-pub(super) enum CallError {
+pub enum CallError {
     /// No connection: nothing was sent.
     #[error("no connection to {address}: {what}")]
     NotConnected { address: String, what: String },
     /// The connection broke, or the peer's server failed: the request may have arrived.
     #[error("{address} gave no answer: {what}")]
     Broken { address: String, what: String },
-    /// The time was over: the request may have arrived.
+    /// The deadline passed. The request may have arrived.
     #[error("{address} didn't answer within {timeout:?}")]
     TimedOut { address: String, timeout: Duration },
-    /// The peer looked at the envelope only, and refused.
+    /// The peer refused the request by its header.
     #[error("{address} refuses: {refusal}")]
     Refused { address: String, refusal: RefusalV1 },
-    /// The answer makes no sense.
+    /// The reply can't be decoded, or doesn't match the request.
     #[error("{address} gave an answer that can't be read: {what}")]
     Malformed { address: String, what: String },
 }
 
 impl CallError {
-    /// The request was certainly never looked at.
-    pub(super) fn is_unsent(&self) -> bool {
+    /// Whether the request was certainly not processed.
+    pub fn is_unsent(&self) -> bool {
         match self {
             Self::NotConnected { .. } | Self::Refused { .. } => true,
             Self::Broken { .. } | Self::TimedOut { .. } | Self::Malformed { .. } => false,
@@ -78,9 +77,9 @@ impl CallError {
     }
 }
 
-/// Connections to the other peers, and what is wrong with them. Clones share both.
+/// The connections to other peers and their last known problems. Clones share both.
 #[derive(Debug, Clone)]
-pub(super) struct Clients {
+pub struct Clients {
     me: Identity,
     shared: Arc<Shared>,
 }
@@ -89,7 +88,7 @@ pub(super) struct Clients {
 struct Shared {
     connections: Mutex<BTreeMap<String, Connections>>,
     problems: Mutex<BTreeMap<PeerId, PeerProblem>>,
-    /// Where the peers are by the membership in force.
+    /// The addresses in the current membership.
     addresses: Mutex<BTreeMap<PeerId, String>>,
 }
 
@@ -102,7 +101,7 @@ struct Connections {
 /// Checks that `address` is `host:port`, and nothing else.
 ///
 /// # Errors
-/// What is expected.
+/// The expected form.
 pub fn check_address(address: &str) -> Result<(), String> {
     let expected = || String::from("host:port, as the other peers resolve it");
     let (host, port) = address.rsplit_once(':').ok_or_else(expected)?;
@@ -114,15 +113,15 @@ pub fn check_address(address: &str) -> Result<(), String> {
 }
 
 impl Clients {
-    pub(super) fn new(me: Identity) -> Self {
+    pub fn new(me: Identity) -> Self {
         Self { me, shared: Arc::default() }
     }
 
     /// A client for one peer. Nothing is connected yet.
     ///
     /// # Errors
-    /// The address isn't one.
-    pub(super) fn to(&self, peer: PeerId, address: &str) -> Result<PeerClient, String> {
+    /// The address is invalid.
+    pub fn to(&self, peer: PeerId, address: &str) -> Result<PeerClient, String> {
         check_address(address)?;
         let mut connections = self.shared.connections.lock().unwrap_or_else(PoisonError::into_inner);
         let connections = match connections.get(address) {
@@ -137,17 +136,17 @@ impl Clients {
         Ok(PeerClient { clients: self.clone(), to: peer, address: address.to_owned(), connections })
     }
 
-    /// A client for a peer where the membership in force says that it is; at `address` where it says nothing.
+    /// A client for the peer's address in the current membership, or for `address` if the peer isn't a member.
     ///
     /// # Errors
-    /// The address isn't one.
-    pub(super) fn to_member(&self, peer: PeerId, address: &str) -> Result<PeerClient, String> {
+    /// The address is invalid.
+    pub fn to_member(&self, peer: PeerId, address: &str) -> Result<PeerClient, String> {
         let known = self.shared.addresses.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).cloned();
         self.to(peer, known.as_deref().unwrap_or(address))
     }
 
-    /// Takes in where the peers are: drops the connections to others, and what was noted about them.
-    pub(super) fn keep_to(&self, peers: BTreeMap<PeerId, String>) {
+    /// Updates the members' addresses, and drops the connections and problems of former members.
+    pub fn set_members(&self, peers: BTreeMap<PeerId, String>) {
         let mut connections = self.shared.connections.lock().unwrap_or_else(PoisonError::into_inner);
         connections.retain(|address, _| peers.values().any(|known| known == address));
         let mut problems = self.shared.problems.lock().unwrap_or_else(PoisonError::into_inner);
@@ -155,19 +154,19 @@ impl Clients {
         *self.shared.addresses.lock().unwrap_or_else(PoisonError::into_inner) = peers;
     }
 
-    /// What is wrong with a peer, as its last call showed.
-    pub(super) fn problem(&self, peer: PeerId) -> Option<PeerProblem> {
+    /// The problem that the last call to `peer` showed.
+    pub fn problem(&self, peer: PeerId) -> Option<PeerProblem> {
         self.shared.problems.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).cloned()
     }
 
-    /// Notes what a call showed, and logs it when it is news: heartbeats would say it four times a second.
+    /// Records the result of a call. Logs only changes, since heartbeats repeat it several times a second.
     fn note(&self, peer: PeerId, address: &str, problem: Option<PeerProblem>) {
         let mut problems = self.shared.problems.lock().unwrap_or_else(PoisonError::into_inner);
         match (problems.get(&peer), problem) {
             (None, None) => {}
             (Some(_), None) => {
                 problems.remove(&peer);
-                tracing::info!(peer = peer.0, address, "peer takes part again");
+                tracing::info!(peer = peer.0, address, "peer is reachable again");
             }
             (known, Some(problem)) => {
                 let news = known.is_none_or(|known| std::mem::discriminant(known) != std::mem::discriminant(&problem));
@@ -197,7 +196,7 @@ fn endpoint(address: &str) -> Result<Endpoint, String> {
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES))
 }
 
-/// A connection that is made when it is needed, again and again.
+/// A channel that connects and reconnects on demand.
 fn connect(endpoint: &Endpoint) -> Channel {
     match simulated() {
         Some(world) => endpoint.connect_with_connector_lazy(service_fn(move |to: Uri| {
@@ -210,7 +209,7 @@ fn connect(endpoint: &Endpoint) -> Channel {
 
 /// Calls to one peer.
 #[derive(Debug, Clone)]
-pub(super) struct PeerClient {
+pub struct PeerClient {
     clients: Clients,
     to: PeerId,
     address: String,
@@ -218,38 +217,38 @@ pub(super) struct PeerClient {
 }
 
 impl PeerClient {
-    pub(super) fn me(&self) -> PeerId {
+    pub fn me(&self) -> PeerId {
         self.clients.me.peer
     }
 
     /// The peer that is called.
-    pub(super) fn peer(&self) -> PeerId {
+    pub fn peer(&self) -> PeerId {
         self.to
     }
 
     /// A message for this peer, ready to be sent.
-    pub(super) fn frame(&self, body: BodyV1) -> Bytes {
+    pub fn frame(&self, body: BodyV1) -> Bytes {
         let Identity { cluster, peer } = self.clients.me;
-        wire::seal(&RequestV1 { cluster, from: peer, to: self.to, body })
+        messages::seal(&RequestV1 { cluster, from: peer, to: self.to, body })
     }
 
     /// One request, one reply.
-    pub(super) async fn call(&self, lane: Lane, body: BodyV1, timeout: Duration) -> Result<ReplyV1, CallError> {
+    pub async fn call(&self, lane: Lane, body: BodyV1, timeout: Duration) -> Result<ReplyV1, CallError> {
         let mut request = Request::new(self.frame(body));
-        // The receiver gives up when we do, but not before.
+        // The receiver must not time out before the caller.
         request.set_timeout(timeout + RECEIVER_GRACE);
         let mut grpc = self.grpc(lane);
         let work = async {
             grpc.ready().await.map_err(|error| self.not_connected(&error))?;
-            let reply = grpc.unary(request, PathAndQuery::from_static(wire::CALL), FrameCodec).await;
+            let reply = grpc.unary(request, PathAndQuery::from_static(messages::CALL), FrameCodec).await;
             reply.map(tonic::Response::into_inner).map_err(|status| self.failed(&status))
         };
         let reply = self.within(timeout, work).await;
-        self.settle(reply)
+        self.decode_reply(reply)
     }
 
     /// Sends a stream of messages, and gets one reply when it has ended.
-    pub(super) async fn send_stream(
+    pub async fn send_stream(
         &self,
         path: &'static str,
         frames: impl Stream<Item = Bytes> + Send + 'static,
@@ -261,11 +260,11 @@ impl PeerClient {
             reply.map(tonic::Response::into_inner).map_err(|status| self.failed(&status))
         };
         let reply = work.await;
-        self.settle(reply)
+        self.decode_reply(reply)
     }
 
     /// Opens a stream in both directions.
-    pub(super) async fn open_stream(
+    pub async fn open_stream(
         &self,
         path: &'static str,
         frames: impl Stream<Item = Bytes> + Send + 'static,
@@ -284,10 +283,10 @@ impl PeerClient {
         opened
     }
 
-    /// Takes what came as a reply; refusals become errors, and either is noted.
-    pub(super) fn settle(&self, reply: Result<Bytes, CallError>) -> Result<ReplyV1, CallError> {
+    /// Decodes a reply, turns a refusal into an error, and records the result.
+    pub fn decode_reply(&self, reply: Result<Bytes, CallError>) -> Result<ReplyV1, CallError> {
         let address = self.address.clone();
-        let reply = reply.and_then(|frame| match wire::open(&frame) {
+        let reply = reply.and_then(|frame| match messages::open(&frame) {
             Ok(ReplyV1::Refused(refusal)) => Err(CallError::Refused { address, refusal }),
             Ok(reply) => Ok(reply),
             Err(error) => Err(CallError::Malformed { address, what: error.to_string() }),
@@ -299,8 +298,8 @@ impl PeerClient {
         reply
     }
 
-    /// What a broken stream, or a failed call, means.
-    pub(super) fn failed(&self, status: &Status) -> CallError {
+    /// Classifies a gRPC error.
+    pub fn failed(&self, status: &Status) -> CallError {
         let address = self.address.clone();
         if let Some(connect) = find_source::<tonic::ConnectError>(status) {
             return CallError::NotConnected { address, what: innermost(connect) };
@@ -308,17 +307,17 @@ impl PeerClient {
         CallError::Broken { address, what: describe(status) }
     }
 
-    /// An answer of the wrong kind.
-    pub(super) fn unexpected(&self, reply: &ReplyV1) -> CallError {
+    /// The error for a reply of the wrong kind.
+    pub fn unexpected(&self, reply: &ReplyV1) -> CallError {
         let what = match reply {
             ReplyV1::Failed(what) => what.clone(),
-            _ => String::from("a reply to another question"),
+            _ => String::from("a reply of the wrong kind"),
         };
         CallError::Malformed { address: self.address.clone(), what }
     }
 
-    /// The time for something on this connection is over.
-    pub(super) fn timed_out(&self, timeout: Duration) -> CallError {
+    /// The error for a timeout.
+    pub fn timed_out(&self, timeout: Duration) -> CallError {
         CallError::TimedOut { address: self.address.clone(), timeout }
     }
 
@@ -337,9 +336,9 @@ impl PeerClient {
         CallError::NotConnected { address: self.address.clone(), what: innermost(error) }
     }
 
-    /// Keeps what an error says about the peer.
-    pub(super) fn note_error(&self, error: &CallError) {
-        if self.to == wire::ANYBODY {
+    /// Records an error as the peer's current problem.
+    pub fn note_error(&self, error: &CallError) {
+        if self.to == messages::ANYBODY {
             return;
         }
         let problem = match error {
@@ -378,7 +377,7 @@ fn find_source<'a, T: std::error::Error + 'static>(error: &'a (dyn std::error::E
     None
 }
 
-/// The cause at the bottom: what is above it says only that something failed.
+/// The root cause. The outer errors add no information.
 fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
     let mut last = error;
     while let Some(source) = last.source() {

@@ -1,4 +1,4 @@
-//! What this peer answers to the others.
+//! Validates and dispatches the messages of other peers.
 
 use std::mem::{Discriminant, discriminant};
 use std::sync::atomic::Ordering;
@@ -9,45 +9,44 @@ use async_stream::stream;
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::{Stream, StreamExt as _};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult};
+use openraft::raft::AppendEntriesRequest;
 use rollcall_ident::{PeerId, Revision};
 use rollcall_rollout::Proposal;
 use tonic::{Status, Streaming};
 
-use super::api::{NotProposed, ProposeError, ReadError};
-use super::consensus::Consensus;
-use super::peer::{JoinError, Peer};
-use super::wire::{
-    self, AppendV1, AppendedV1, BodyV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1,
-};
+use super::heartbeat;
+use crate::raft::api::{NotProposed, ProposeError, ReadError};
+use crate::raft::consensus::Consensus;
+use crate::raft::peer::{JoinError, Peer};
+use crate::raft::wire::{self, BodyV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1};
 use crate::storage::types::TypeConfig;
 use crate::storage::{LogIdV1, SnapshotReceiver};
 use crate::world::off_the_runtime;
 
-/// BOUND: whom refusals were logged for.
+/// BOUND: refusals remembered to avoid logging them again.
 const LOGGED: usize = 64;
 
-/// BOUND: how long this peer works on a write or a read of another; who asks is gone by then.
-const LONGEST: Duration = Duration::from_secs(10);
+/// BOUND: the longest timeout that a forwarded read or write may ask for.
+const MAX_FORWARDED_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Answers other peers.
 #[derive(Clone)]
-pub(super) struct Receiver {
+pub struct Receiver {
     peer: Peer,
-    /// Heartbeats would log the same refusal four times a second.
+    /// Without this, every heartbeat would log the same refusal.
     logged: Arc<Mutex<Vec<Logged>>>,
 }
 
-/// Who was refused, and for which kind of reason.
+/// The sender and the kind of refusal.
 type Logged = (PeerId, Discriminant<RefusalV1>);
 
 impl Receiver {
-    pub(super) fn new(peer: Peer) -> Self {
+    pub fn new(peer: Peer) -> Self {
         Self { peer, logged: Arc::default() }
     }
 
     /// Answers one message.
-    pub(super) async fn answer(&self, frame: &[u8]) -> Result<ReplyV1, Status> {
+    pub async fn answer(&self, frame: &[u8]) -> Result<ReplyV1, Status> {
         let request = open(frame)?;
         match request.body {
             BodyV1::Identify => Ok(ReplyV1::Identity(IdentityV1 {
@@ -66,7 +65,7 @@ impl Receiver {
         }
     }
 
-    /// Checks that a message is from one of ours, for this peer.
+    /// Checks that a message comes from a member of this cluster and is addressed to this peer.
     fn admit(&self, request: &RequestV1) -> Result<Consensus, RefusalV1> {
         let addressed = request.to;
         let consensus = self.peer.consensus().ok_or(RefusalV1::Blank { addressed })?;
@@ -102,9 +101,8 @@ impl Receiver {
         ReplyV1::Refused(refusal)
     }
 
-    /// Appends what comes, in order, and answers in the same order. A message that can't be admitted ends the stream with
-    /// its refusal.
-    pub(super) fn append(&self, frames: Streaming<Bytes>) -> impl Stream<Item = ReplyV1> + Send + 'static {
+    /// Handles an append stream and replies in order. A refused message ends the stream.
+    pub fn append(&self, frames: Streaming<Bytes>) -> impl Stream<Item = ReplyV1> + Send + 'static {
         let this = self.clone();
         stream! {
             let mut frames = frames;
@@ -158,7 +156,7 @@ impl Receiver {
 
     fn admit_append(&self, frame: &[u8]) -> Result<(Consensus, AppendEntriesRequest<TypeConfig>), ReplyV1> {
         let request = open(frame).map_err(|status| {
-            self.give_up_if_too_old(frame);
+            self.stop_if_too_old(frame);
             ReplyV1::Failed(status.message().to_owned())
         })?;
         let consensus = self.admit(&request).map_err(|refusal| self.refuse(&request, refusal))?;
@@ -168,10 +166,10 @@ impl Receiver {
         }
     }
 
-    /// INVARIANT: an entry that this build doesn't know ends it, and isn't skipped. Its leader has checked who knows what
-    /// before it was written, so this peer was put back to an older release while it was away.
-    fn give_up_if_too_old(&self, frame: &[u8]) {
-        let Some(RequestHeadV1 { cluster, from, to }) = wire::not_understood(frame) else { return };
+    /// INVARIANT: an entry that this build can't decode stops the peer and is never skipped. The leader checks feature
+    /// levels before it writes, so this peer must have been downgraded.
+    fn stop_if_too_old(&self, frame: &[u8]) {
+        let Some(RequestHeadV1 { cluster, from, to }) = wire::header_if_unknown(frame) else { return };
         let Ok(consensus) = self.admit(&RequestV1 { cluster, from, to, body: BodyV1::Members }) else { return };
         let why = format!(
             "peer {from} sends entries that this binary ({}, feature level {}) doesn't know: the cluster runs a newer \
@@ -183,7 +181,7 @@ impl Receiver {
     }
 
     /// Receives a snapshot and installs it.
-    pub(super) async fn snapshot(&self, mut frames: Streaming<Bytes>) -> Result<ReplyV1, Status> {
+    pub async fn snapshot(&self, mut frames: Streaming<Bytes>) -> Result<ReplyV1, Status> {
         let Some(first) = frames.message().await? else { return Err(Status::invalid_argument("no snapshot came")) };
         let request = open(&first)?;
         let consensus = match self.admit(&request) {
@@ -235,52 +233,34 @@ async fn install(
 }
 
 async fn answer_admitted(consensus: &Consensus, body: BodyV1) -> ReplyV1 {
-    let raft = &consensus.inner.raft;
+    let (raft, membership) = (&consensus.inner.raft, &consensus.inner.membership);
     match body {
         BodyV1::Vote(request) => reply(raft.vote(request.into()).await, |vote| ReplyV1::Vote(vote.into())),
-        BodyV1::PreVote(request) => reply(raft.pre_vote(request.into()).await, |vote| ReplyV1::Vote(vote.into())),
-        BodyV1::Append(request) => append_once(consensus, request).await,
+        BodyV1::PreVote(request) => {
+            reply(consensus.inner.detector.pre_vote(request.into()).await, |vote| ReplyV1::Vote(vote.into()))
+        }
+        BodyV1::Append(request) => reply(heartbeat::handle(consensus, request).await, ReplyV1::Appended),
         BodyV1::TransferLeader(request) => {
             reply(raft.handle_transfer_leader(request.into()).await, |answer| ReplyV1::TransferLeader(answer.into()))
         }
         BodyV1::Propose { writes, timeout_ms } => {
-            let timeout = Duration::from_millis(timeout_ms).min(LONGEST);
-            let proposed = writes.into_iter().map(|write| consensus.propose_for_another(write.proposal, timeout));
+            let timeout = Duration::from_millis(timeout_ms).min(MAX_FORWARDED_TIMEOUT);
+            let proposed = writes.into_iter().map(|write| consensus.propose_forwarded(write.proposal, timeout));
             ReplyV1::Proposed(join_all(proposed).await)
         }
-        BodyV1::ReadIndex { timeout_ms } => {
-            ReplyV1::ReadIndex(consensus.confirm_for_another(Duration::from_millis(timeout_ms).min(LONGEST)).await)
-        }
-        BodyV1::Change(change) => ReplyV1::Changed(consensus.change_here(change).await),
-        BodyV1::Members => ReplyV1::Members(consensus.check_leads().map(|()| consensus.members_here())),
+        BodyV1::ReadIndex { timeout_ms } => ReplyV1::ReadIndex(
+            consensus.confirm_forwarded_read(Duration::from_millis(timeout_ms).min(MAX_FORWARDED_TIMEOUT)).await,
+        ),
+        BodyV1::Change(change) => ReplyV1::Changed(membership.change_here(change).await),
+        BodyV1::Members => ReplyV1::Members(membership.check_leads().map(|()| consensus.members_here())),
         BodyV1::Checkup => ReplyV1::Checkup(Box::new(consensus.checkup().await)),
-        BodyV1::WhichProcess => ReplyV1::Process(consensus.inner.process),
+        BodyV1::WhichProcess => ReplyV1::Process(membership.process),
+        BodyV1::Capacity => ReplyV1::Capacity(consensus.capacity()),
         BodyV1::SnapshotHead(_) | BodyV1::SnapshotChunk(_) => {
             ReplyV1::Failed(String::from("a snapshot has a stream of its own"))
         }
         BodyV1::Identify | BodyV1::Join => ReplyV1::Failed(String::from("answered before")),
     }
-}
-
-/// A heartbeat, or a batch outside a stream.
-async fn append_once(consensus: &Consensus, request: AppendV1) -> ReplyV1 {
-    let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
-    let prev = request.prev_log_id;
-    let request = match AppendEntriesRequest::<TypeConfig>::try_from(request) {
-        Ok(request) => request,
-        Err(what) => return ReplyV1::Failed(what),
-    };
-    reply(consensus.inner.raft.append_entries(request).await, |response| match response {
-        AppendEntriesResponse::Success => ReplyV1::Appended(AppendedV1::Upto(last)),
-        AppendEntriesResponse::PartialSuccess(upto) => {
-            ReplyV1::Appended(StreamAppendResult::<TypeConfig>::Ok(upto).into())
-        }
-        AppendEntriesResponse::HigherVote(vote) => ReplyV1::Appended(AppendedV1::HigherVote((&vote).into())),
-        AppendEntriesResponse::Conflict => match prev {
-            Some(prev) => ReplyV1::Appended(AppendedV1::Conflict(prev)),
-            None => ReplyV1::Failed(String::from("a conflict with the beginning of the log")),
-        },
-    })
 }
 
 fn reply<T, E: std::fmt::Display>(result: Result<T, E>, convert: impl FnOnce(T) -> ReplyV1) -> ReplyV1 {
@@ -299,32 +279,32 @@ async fn blocking<T: Send + 'static>(
 }
 
 impl Consensus {
-    /// The peer had an id of this cluster and has it no more. Ids come from indexes of the log, so one that is not above
-    /// what is applied here, and isn't registered, can't be one that is still to come.
+    /// Whether `peer` was removed. Ids are log indexes, so an unregistered id at or below the applied index can't
+    /// belong to a new peer.
     fn was_removed(&self, peer: PeerId) -> bool {
         let view = self.state();
         peer.0 <= view.revision.0
             && !view.state.peers().contains_key(&peer)
-            && self.inner.addresses.membership().get_node(&peer.0).is_none()
+            && self.inner.directory.membership().get_node(&peer.0).is_none()
     }
 
-    async fn propose_for_another(&self, proposal: Arc<Proposal>, timeout: Duration) -> ProposedV1 {
+    async fn propose_forwarded(&self, proposal: Arc<Proposal>, timeout: Duration) -> ProposedV1 {
         if !self.leads() {
             return ProposedV1::NotProposed(NotProposed::NotLeader { asked: self.peer_id() });
         }
-        match self.propose_here(proposal, timeout).await {
+        match self.inner.writer.propose_here(proposal, timeout).await {
             Ok(answer) => ProposedV1::Answered(answer),
             Err(ProposeError::NotProposed { reason }) => ProposedV1::NotProposed(reason),
             Err(ProposeError::Unknown { reason }) => ProposedV1::Unknown(reason),
         }
     }
 
-    async fn confirm_for_another(&self, timeout: Duration) -> Result<Revision, ReadError> {
+    async fn confirm_forwarded_read(&self, timeout: Duration) -> Result<Revision, ReadError> {
         let not_confirmed = |what: &str| Err(ReadError::NotConfirmed { leader: self.peer_id(), what: what.to_owned() });
         if !self.leads() {
             return not_confirmed("it doesn't lead, or not yet");
         }
-        let confirmed = tokio::time::timeout(timeout, self.confirm_here()).await;
+        let confirmed = tokio::time::timeout(timeout, self.inner.reader.confirm_here()).await;
         confirmed.unwrap_or_else(|_| not_confirmed("it doesn't reach a majority of the peers in time"))
     }
 }

@@ -1,6 +1,6 @@
-//! Writes, proposed by the leader; the others [forward](super::forward) theirs.
+//! Batches the leader's writes. Followers [forward](super::forward) theirs.
 //!
-//! Writes that wait are proposed together: one stamp, one message to openraft's core, one sync of the log.
+//! All pending writes form one batch, with one time stamp, one message to openraft and one log sync.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,60 +13,61 @@ use rollcall_ident::PeerId;
 use rollcall_rollout::{LogEntry, Proposal};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
-use super::api::{Leadership, NotProposed, ProposeError, Unknown};
-use super::clock::ClusterClock;
-use super::consensus::{CommitObserver, Raft};
+use crate::raft::api::{Leadership, NotProposed, ProposeError, Unknown};
+use crate::raft::leadership::ClusterClock;
 use crate::storage::AppliedState;
-use crate::storage::types::{Answer, TypeConfig};
+use crate::storage::types::{Answer, Raft, TypeConfig};
 use crate::task::spawn;
 
-/// BOUND: writes that wait to be proposed. Behind a disk that syncs a hundred times a second, batches of 256 empty it
-/// at once; what doesn't fit is refused, not queued.
-pub(super) const QUEUE: usize = 4_096;
+/// BOUND: pending writes. Further writes are refused.
+pub const QUEUE: usize = 4_096;
 
-/// BOUND: writes proposed together: they become visible together, and wait for each other.
+/// BOUND: writes per batch.
 const BATCH: usize = 256;
 
-/// BOUND: batches that wait for the log. Behind a slow disk further writes stay in the queue.
+/// BOUND: batches in flight. On a slow disk, further writes stay in the queue.
 const IN_FLIGHT: usize = 64;
 
-/// BOUND: one write. Entries of the log and messages between peers are bounded above it.
-pub(super) const MAX_PROPOSAL_BYTES: usize = 1 << 20;
+/// BOUND: the size of one write. The limits on log entries and peer messages are higher.
+pub const MAX_PROPOSAL_BYTES: usize = 1 << 20;
 
-pub(super) type Outcome = Result<Answer, ProposeError>;
+/// Receives the time from queueing a write on the leader to its outcome.
+pub type CommitObserver = Arc<dyn Fn(Duration) + Send + Sync>;
 
-/// A write that waits.
-pub(super) struct Queued {
+pub type Outcome = Result<Answer, ProposeError>;
+
+/// A write in a queue.
+pub struct PendingWrite {
     pub proposal: Arc<Proposal>,
-    /// What it takes in a message.
+    /// The encoded size.
     pub bytes: usize,
-    /// For so long somebody waits for its outcome.
+    /// The caller's deadline.
     pub until: tokio::time::Instant,
     queued_at: Instant,
     done: oneshot::Sender<Outcome>,
 }
 
-impl Queued {
-    pub(super) fn answer(self, outcome: Outcome) {
-        // Whoever asked may have given up.
+impl PendingWrite {
+    pub fn answer(self, outcome: Outcome) {
+        // The caller may have timed out.
         let _ = self.done.send(outcome);
     }
 
-    /// Whether somebody still waits for its outcome.
-    pub(super) fn is_wanted(&self) -> bool {
+    /// Whether the caller still waits for the outcome.
+    pub fn has_caller(&self) -> bool {
         !self.done.is_closed()
     }
 }
 
-/// Has a write proposed by whoever takes it off the queue; refuses what can't be an entry.
-pub(super) async fn propose_by(queue: &mpsc::Sender<Queued>, proposal: Arc<Proposal>, timeout: Duration) -> Outcome {
+/// Queues a write and waits for its outcome. Refuses it if it is too large or the queue is full.
+pub async fn submit(queue: &mpsc::Sender<PendingWrite>, proposal: Arc<Proposal>, timeout: Duration) -> Outcome {
     let bytes = bincode::sealed_len(&*proposal);
     if bytes > MAX_PROPOSAL_BYTES {
         return Err(NotProposed::TooLarge { bytes: bytes as u64, limit: MAX_PROPOSAL_BYTES as u64 }.into());
     }
     let (done, answer) = oneshot::channel();
     let until = tokio::time::Instant::now() + timeout;
-    let queued = Queued { proposal, bytes, until, queued_at: Instant::now(), done };
+    let queued = PendingWrite { proposal, bytes, until, queued_at: Instant::now(), done };
     queue.try_send(queued).map_err(|error| match error {
         mpsc::error::TrySendError::Full(_) => NotProposed::Overloaded { waiting: QUEUE as u64 },
         mpsc::error::TrySendError::Closed(_) => NotProposed::Stopping,
@@ -78,8 +79,8 @@ pub(super) async fn propose_by(queue: &mpsc::Sender<Queued>, proposal: Arc<Propo
     }
 }
 
-/// Takes writes off the queue and proposes them, for as long as somebody holds its other end.
-pub(super) struct Proposer {
+/// Proposes batches from the queue until the queue is closed.
+pub struct Proposer {
     pub raft: Raft,
     pub me: PeerId,
     pub leadership: watch::Receiver<Option<Leadership>>,
@@ -89,7 +90,7 @@ pub(super) struct Proposer {
 }
 
 impl Proposer {
-    pub(super) async fn run(self, mut queue: mpsc::Receiver<Queued>) {
+    pub async fn run(self, mut queue: mpsc::Receiver<PendingWrite>) {
         let mut batch = Vec::with_capacity(BATCH);
         let in_flight = Arc::new(Semaphore::new(IN_FLIGHT));
         while let Ok(permit) = in_flight.clone().acquire_owned().await {
@@ -100,9 +101,9 @@ impl Proposer {
         }
     }
 
-    async fn propose(&self, mut batch: Vec<Queued>, permit: OwnedSemaphorePermit) {
-        // Nobody is told any more what became of these, and they were not proposed yet.
-        batch.retain(Queued::is_wanted);
+    async fn propose(&self, mut batch: Vec<PendingWrite>, permit: OwnedSemaphorePermit) {
+        // Drop writes whose callers have timed out.
+        batch.retain(PendingWrite::has_caller);
         let leads = self.leadership.borrow().is_some_and(|leadership| leadership.is_me);
         if !leads {
             let reason = NotProposed::NotLeader { asked: self.me };
@@ -112,7 +113,7 @@ impl Proposer {
         let entries: Vec<_> = batch.iter().map(|queued| LogEntry::new(stamp, queued.proposal.clone()).into()).collect();
         let results = match self.raft.client_write_many(entries).await {
             Ok(results) => results,
-            // The core is gone and took nothing in.
+            // openraft has stopped and appended nothing.
             Err(_) => return batch.into_iter().for_each(|queued| queued.answer(Err(NotProposed::Stopping.into()))),
         };
         let answered = answer_all(batch.into(), results, self.observer.clone());
@@ -124,7 +125,7 @@ impl Proposer {
 }
 
 async fn answer_all(
-    mut batch: VecDeque<Queued>,
+    mut batch: VecDeque<PendingWrite>,
     mut results: openraft::base::BoxStream<'static, Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>>,
     observer: Option<CommitObserver>,
 ) {
@@ -141,8 +142,8 @@ async fn answer_all(
     }
 }
 
-/// openraft says `ForwardToLeader` only before it appends (`docs/adr/0002-openraft-alpha.md`); whatever it appended and
-/// lost sight of is `LogEntryDiscarded`.
+/// openraft returns `ForwardToLeader` only before it appends (`docs/adr/0002-openraft-alpha.md`). An entry that was
+/// appended and then truncated or purged gets `LogEntryDiscarded`.
 fn outcome(result: Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>) -> Outcome {
     match result {
         Ok(Ok(written)) => written.response.ok_or_else(|| {

@@ -1,4 +1,4 @@
-//! A change of the voters whose leader goes between its two steps.
+//! Tests a leader change between the two steps of a voter change.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,8 +16,9 @@ const PATIENCE: Duration = Duration::from_secs(30);
 async fn start(disk: &std::path::Path) -> Peer {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    // Nobody is elected unasked, however busy the machine is.
-    let tuning = Tuning { election_min_ms: 60_000, election_max_ms: 90_000, heartbeat_ms: 100, ..Tuning::default() };
+    // Long timeouts prevent elections on a busy machine.
+    let tuning =
+        Tuning { election_min_ms: 60_000, election_max_ms: 90_000, leader_timeout_ms: 60_000, ..Tuning::default() };
     let config =
         PeerConfig { data_dir: disk.to_owned(), address, tuning, observers: super::consensus::Observers::default() };
     let peer = Peer::start(config).await.unwrap();
@@ -27,11 +28,11 @@ async fn start(disk: &std::path::Path) -> Peer {
 }
 
 fn voter_sets(consensus: &Consensus) -> Vec<BTreeSet<u64>> {
-    consensus.inner.addresses.membership().get_joint_config().clone()
+    consensus.inner.directory.membership().get_joint_config().clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_next_leader_finishes_what_was_left_half_done() {
+async fn new_leader_finishes_an_interrupted_voter_change() {
     let disks = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let (first, second) = (start(disks[0].path()).await, start(disks[1].path()).await);
     first.init_cluster(&[second.address().to_owned()], Origin::default()).await.unwrap();
@@ -39,8 +40,8 @@ async fn the_next_leader_finishes_what_was_left_half_done() {
     let both = BTreeSet::from([first.peer_id().0, second.peer_id().0]);
     assert_eq!(voter_sets(&first), std::slice::from_ref(&both));
 
-    // The first step alone: both sets of voters are asked from here on.
-    let membership = first.inner.addresses.membership();
+    // Append only the joint configuration.
+    let membership = first.inner.directory.membership();
     let nodes = membership.nodes().map(|(id, node)| (*id, node.clone())).collect::<std::collections::BTreeMap<_, _>>();
     let joint = Membership::new(vec![BTreeSet::from([first.peer_id().0]), both.clone()], nodes).unwrap();
     first.inner.raft.append_membership(joint, EntryPayload::Blank, []).await.unwrap();

@@ -9,50 +9,48 @@ use rollcall_ident::PeerId;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::Instant;
 
-use super::api::{Leadership, NotProposed, ProposeError, Unknown};
-use super::client::{CallError, Lane, PeerClient};
-use super::members::Addresses;
-use super::propose::Queued;
-use super::wire::{BodyV1, ForwardedV1, ProposedV1, ReplyV1};
+use super::batching::PendingWrite;
+use crate::raft::api::{Leadership, NotProposed, ProposeError, Unknown};
+use crate::raft::wire::{BodyV1, CallError, Directory, ForwardedV1, Lane, PeerClient, ProposedV1, ReplyV1};
 use crate::task::spawn;
 
 /// BOUND: calls in flight at once. With more, writes wait less; with fewer, more of them share a call.
 const CALLS: usize = 4;
 
-/// BOUND: writes that share a call, and their bytes (one that is larger goes alone): far below the largest message.
+/// BOUND: writes per call.
 const WRITES: usize = 128;
-/// See above.
+/// BOUND: bytes per call, far below the message limit. A larger write is sent alone.
 const BYTES: usize = 1 << 20;
 
-/// The leader answers within the time-out, if only that it doesn't know; its answer needs time to get here.
+/// Extra time for the leader's reply to arrive after its own timeout.
 const GRACE: Duration = Duration::from_millis(100);
 
-/// Takes writes off the queue and has the leader propose them, for as long as somebody holds its other end.
-pub(super) struct Forwarder {
+/// Forwards batches from the queue until the queue is closed.
+pub struct Forwarder {
     pub leadership: watch::Receiver<Option<Leadership>>,
-    pub addresses: Addresses,
-    /// Where writes are proposed once this peer leads.
-    pub here: mpsc::Sender<Queued>,
+    pub directory: Directory,
+    /// The queue to use once this peer is the leader.
+    pub here: mpsc::Sender<PendingWrite>,
 }
 
 impl Forwarder {
-    pub(super) async fn run(self, mut queue: mpsc::Receiver<Queued>) {
+    pub async fn run(self, mut queue: mpsc::Receiver<PendingWrite>) {
         let this = Arc::new(self);
         let calls = Arc::new(Semaphore::new(CALLS));
         let mut waiting = Vec::new();
-        // ORDER: writes are taken once a call is free, so that all that wait by then share it.
+        // ORDER: wait for a free call first, so that the batch includes writes that arrive meanwhile.
         while let Ok(call) = calls.clone().acquire_owned().await {
             if waiting.is_empty() && queue.recv_many(&mut waiting, WRITES).await == 0 {
                 return;
             }
-            let (this, batch) = (this.clone(), cut(&mut waiting));
+            let (this, batch) = (this.clone(), take_batch(&mut waiting));
             let mut leadership = this.leadership.clone();
             leadership.mark_unchanged();
             spawn(async move {
                 let mut forwarded = std::pin::pin!(this.forward(batch));
                 tokio::select! {
                     () = &mut forwarded => return,
-                    // Whoever leads no more may never answer: what comes from now on doesn't wait for that.
+                    // A former leader may never answer, so free the slot for calls to the new one.
                     _ = leadership.changed() => drop(call),
                 }
                 forwarded.await;
@@ -60,9 +58,9 @@ impl Forwarder {
         }
     }
 
-    async fn forward(&self, mut batch: Vec<Queued>) {
-        // Nobody is told any more what became of these, and they were not proposed yet.
-        batch.retain(Queued::is_wanted);
+    async fn forward(&self, mut batch: Vec<PendingWrite>) {
+        // Drop writes whose callers have timed out.
+        batch.retain(PendingWrite::has_caller);
         let Some(last) = batch.iter().map(|queued| queued.until).max() else { return };
         let leader = match *self.leadership.borrow() {
             None => return fail(batch, &NotProposed::NoLeader.into()),
@@ -71,12 +69,12 @@ impl Forwarder {
         };
         let Some(leader) = leader else {
             for queued in batch {
-                // Its task ends with this peer; whoever waits is told so.
+                // This fails only during shutdown. Dropping the write tells its caller.
                 let _ = self.here.send(queued).await;
             }
             return;
         };
-        let client = match self.addresses.client(leader) {
+        let client = match self.directory.client(leader) {
             Ok(client) => client,
             Err(what) => return fail(batch, &NotProposed::LeaderUnreachable { leader, what }.into()),
         };
@@ -95,8 +93,8 @@ impl Forwarder {
     }
 }
 
-/// As many as one call may carry, the first of them at least.
-fn cut(waiting: &mut Vec<Queued>) -> Vec<Queued> {
+/// Takes as many writes as fit in one call, and at least one.
+fn take_batch(waiting: &mut Vec<PendingWrite>) -> Vec<PendingWrite> {
     let mut bytes = 0;
     let fits = waiting.iter().take_while(|queued| {
         bytes += queued.bytes;
@@ -106,12 +104,16 @@ fn cut(waiting: &mut Vec<Queued>) -> Vec<Queued> {
     waiting.drain(..count).collect()
 }
 
-fn fail(batch: Vec<Queued>, error: &ProposeError) {
+fn fail(batch: Vec<PendingWrite>, error: &ProposeError) {
     batch.into_iter().for_each(|queued| queued.answer(Err(error.clone())));
 }
 
-/// One outcome for each write.
-async fn propose_there(leader: &PeerClient, batch: &[Queued], timeout: Duration) -> Result<Vec<ProposedV1>, CallError> {
+/// Returns one outcome per write.
+async fn propose_there(
+    leader: &PeerClient,
+    batch: &[PendingWrite],
+    timeout: Duration,
+) -> Result<Vec<ProposedV1>, CallError> {
     let writes =
         batch.iter().map(|queued| ForwardedV1 { proposal: queued.proposal.clone(), reserved: false }).collect();
     let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);

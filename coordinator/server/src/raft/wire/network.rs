@@ -1,8 +1,7 @@
 //! openraft's network, on top of the peer service.
 //!
-//! Single calls obey openraft's soft deadline. Two things last longer by design and have deadlines of their own: the
-//! stream of appends, which is given up when nothing that is on its way is acknowledged for [`APPEND_STALL`], and a
-//! snapshot, which is given up when a chunk isn't taken for [`SNAPSHOT_STALL`].
+//! Unary calls use openraft's soft deadline. Streams have their own: the append stream fails when an append stays
+//! unacknowledged, and a snapshot fails when a chunk isn't accepted within [`SNAPSHOT_STALL`].
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -24,38 +23,43 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::client::{CallError, Clients, Lane, PeerClient};
-use super::wire::{self, AppendedV1, BodyV1, CHUNK_BYTES, ReplyV1, SnapshotHeadV1};
+use super::messages::{self, AppendedV1, BodyV1, CHUNK_BYTES, ReplyV1, SnapshotHeadV1};
 use crate::storage::types::{PeerNode, Snapshot, TypeConfig, Vote};
 use crate::storage::{LogIdV1, SnapshotFile, VoteV1, watch_purged_reads};
 
 type RpcError = RPCError<TypeConfig>;
 
-/// BOUND: a slow disk under a follower is waited for for so long; a connection that swallows everything isn't any longer.
-const APPEND_STALL: Duration = Duration::from_secs(1);
-
-/// BOUND: for one chunk of a snapshot to be taken: a disk that needs longer for 1 MiB is broken.
+/// BOUND: the time for the follower to accept one chunk of 1 MiB.
 const SNAPSHOT_STALL: Duration = Duration::from_secs(10);
 
 /// BOUND: chunks of a snapshot that are read ahead of the socket.
 const CHUNKS_AHEAD: usize = 2;
 
-/// How long to leave a peer alone that can't be reached: the first three, then the last of them for ever. A peer that
-/// comes back is noticed within it.
+/// The back-off for an unreachable peer. The last value repeats.
 const BACKOFF_MS: [u64; 4] = [50, 100, 200, 500];
 
 /// Makes connections for openraft.
 #[derive(Debug, Clone)]
-pub(super) struct Network {
+pub struct Network {
     clients: Clients,
+    /// BOUND: an append stream is reopened after at least this long without an acknowledgement.
+    append_timeout: Duration,
 }
 
 impl Network {
-    pub(super) fn new(clients: Clients) -> Self {
-        Self { clients }
+    pub fn new(clients: Clients, append_timeout: Duration) -> Self {
+        Self { clients, append_timeout }
     }
 
     fn connection(&self, target: u64, node: &PeerNode, lane: Lane) -> Connection {
-        Connection { clients: self.clients.clone(), target: PeerId(target), address: node.grpc_addr.clone(), lane }
+        Connection {
+            clients: self.clients.clone(),
+            target: PeerId(target),
+            address: node.grpc_addr.clone(),
+            lane,
+            append_timeout: self.append_timeout,
+            acknowledged: None,
+        }
     }
 }
 
@@ -71,15 +75,17 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// What openraft says to one peer. openraft keeps it when the peer's address changes, so where the peer is is looked up
-/// at each call.
-pub(super) struct Connection {
+/// openraft's client for one peer. It outlives address changes, so each call looks up the address.
+pub struct Connection {
     clients: Clients,
     target: PeerId,
-    /// Where the peer was when this was made.
+    /// The peer's address when this client was created.
     address: String,
-    /// Where appends go; votes and the like are always urgent.
+    /// The lane for appends. Votes always use the control lane.
     lane: Lane,
+    append_timeout: Duration,
+    /// The highest log index that the follower has acknowledged to this leader.
+    acknowledged: Option<u64>,
 }
 
 impl Connection {
@@ -88,6 +94,20 @@ impl Connection {
         client.map_err(|expected| {
             RPCError::Unreachable(Unreachable::from_string(format!("peer {} has no address: {expected}", self.target)))
         })
+    }
+
+    /// Records an acknowledgement. A follower that has lost acknowledged entries counts as unreachable, because openraft
+    /// would resend to it without a pause. That follower stops itself at the next heartbeat.
+    fn track(&mut self, appended: AppendedV1) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
+        match &appended {
+            AppendedV1::Upto(last) => self.acknowledged = self.acknowledged.max(last.map(|last| last.index)),
+            AppendedV1::Conflict(missing) if Some(missing.index) <= self.acknowledged => {
+                let what = format!("peer {} has lost entry {}, which it had acknowledged", self.target, missing.index);
+                return Err(RPCError::Unreachable(Unreachable::from_string(what)));
+            }
+            AppendedV1::Conflict(_) | AppendedV1::HigherVote(_) => {}
+        }
+        Ok(appended.into())
     }
 
     async fn call(&self, lane: Lane, body: BodyV1, option: &RPCOption) -> Result<ReplyV1, RpcError> {
@@ -121,7 +141,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         match self.lane {
             // A heartbeat is one request: a call is cheaper than a stream.
             Lane::Control => openraft::network::stream_append_sequential(self, input, option),
-            Lane::Bulk => Box::pin(async move { pipeline(self.client()?, input, &option).await }),
+            Lane::Bulk => Box::pin(async move { pipeline(self, input, &option).await }),
         }
     }
 
@@ -180,17 +200,18 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     }
 }
 
-/// Sends appends as they come, without waiting for the answers to those before; answers come in the same order.
-async fn pipeline<S>(
-    client: PeerClient,
+/// Sends appends without waiting for earlier replies. Replies arrive in order.
+async fn pipeline<'c, S>(
+    connection: &'c mut Connection,
     input: S,
     option: &RPCOption,
-) -> Result<BoxStream<'static, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>
+) -> Result<BoxStream<'c, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
 {
-    // openraft waits out its back-off in front of the first request. Nobody is dialled before: a peer that refuses at once would
-    // be dialled again at once, for as long as it is down.
+    let client = connection.client()?;
+    // openraft applies its back-off before it yields the first request. Connecting earlier would redial a dead peer
+    // without a pause.
     let purged = Arc::new(AtomicBool::new(false));
     let mut input = UntilPurged { requests: input, purged: purged.clone() }.peekable();
     if Pin::new(&mut input).peek().await.is_none() {
@@ -208,15 +229,16 @@ where
             client.frame(BodyV1::Append(request.into()))
         })
     };
-    let opened = client.open_stream(wire::APPEND, frames, option.soft_ttl()).await;
+    let opened = client.open_stream(messages::APPEND, frames, option.soft_ttl()).await;
     let mut replies = opened.map_err(|error| rpc_error(&client, &error))?;
     Ok(Box::pin(async_stream::stream! {
         let mut received = 0;
         loop {
-            let reply = match tokio::time::timeout(APPEND_STALL, replies.message()).await {
-                // Nothing is on its way: an idle stream is a good stream.
-                Err(_) if sent.load(Ordering::Relaxed) == received => continue,
-                Err(_) => Err(client.timed_out(APPEND_STALL)),
+            let was_idle = sent.load(Ordering::Relaxed) == received;
+            let reply = match tokio::time::timeout(connection.append_timeout, replies.message()).await {
+                // A request that was sent during this wait gets a full timeout of its own.
+                Err(_) if was_idle => continue,
+                Err(_) => Err(client.timed_out(connection.append_timeout)),
                 Ok(Ok(None)) => {
                     if purged.load(Ordering::Relaxed) {
                         yield Err(purged_error());
@@ -227,8 +249,8 @@ where
                 Ok(Err(status)) => Err(client.failed(&status)),
             };
             received += 1;
-            let result = match client.settle(reply) {
-                Ok(ReplyV1::Appended(appended)) => Ok(StreamAppendResult::<TypeConfig>::from(appended)),
+            let result = match client.decode_reply(reply) {
+                Ok(ReplyV1::Appended(appended)) => connection.track(appended),
                 Ok(other) => Err(unexpected(&client, &other)),
                 Err(error) => Err(rpc_error(&client, &error)),
             };
@@ -241,7 +263,7 @@ where
     }))
 }
 
-/// Requests up to the one whose entries are purged; see [`watch_purged_reads`].
+/// Ends the request stream at the first request whose entries were purged; see [`watch_purged_reads`].
 struct UntilPurged<S> {
     requests: S,
     purged: Arc<AtomicBool>,
@@ -260,7 +282,7 @@ impl<S: Stream + Unpin> Stream for UntilPurged<S> {
     }
 }
 
-/// openraft thinks again what that peer needs: a snapshot.
+/// This error makes openraft send a snapshot instead.
 fn purged_error() -> RpcError {
     RPCError::Network(NetworkError::from_string("what the peer needs next is purged"))
 }
@@ -288,7 +310,7 @@ async fn send_snapshot(
             let frame = client.frame(next);
             match tokio::time::timeout(SNAPSHOT_STALL, chunks.send(frame)).await {
                 Ok(Ok(())) => {}
-                // The call has ended; it says why.
+                // The call has ended, and its result has the reason.
                 Ok(Err(_)) => return Ok(()),
                 Err(_) => return Err(client.timed_out(SNAPSHOT_STALL)),
             }
@@ -305,7 +327,7 @@ async fn send_snapshot(
             next = BodyV1::SnapshotChunk(chunk.into());
         }
     };
-    let call = client.send_stream(wire::SNAPSHOT, ReceiverStream::new(frames));
+    let call = client.send_stream(messages::SNAPSHOT, ReceiverStream::new(frames));
     let work = async {
         let mut call = std::pin::pin!(call);
         let mut feed = std::pin::pin!(feed);
@@ -313,7 +335,7 @@ async fn send_snapshot(
             reply = &mut call => return reply,
             fed = &mut feed => fed?,
         }
-        // What is left is to take the last chunks, sync, check and install.
+        // The follower still has to receive the last chunks, then sync, verify and install the snapshot.
         tokio::time::timeout(option.soft_ttl(), call).await.unwrap_or_else(|_| Err(client.timed_out(option.soft_ttl())))
     };
     match work.await.map_err(|error| rpc_error(&client, &error))? {
@@ -330,7 +352,7 @@ fn append_response(appended: AppendedV1) -> AppendEntriesResponse<TypeConfig> {
     }
 }
 
-/// A peer that can't be reached, or refuses, is left alone for a while; after a slow answer it is asked again at once.
+/// openraft backs off after `Unreachable`, and retries at once after a timeout.
 fn rpc_error(client: &PeerClient, error: &CallError) -> RpcError {
     match error {
         CallError::NotConnected { .. } | CallError::Broken { .. } | CallError::Refused { .. } => {
@@ -360,9 +382,9 @@ mod tests {
     use crate::storage::LogStore;
     use crate::storage::types::{Entry, log_id};
 
-    /// What openraft has asked for before a purge may be read after it.
+    /// A read that openraft planned before a purge may run after it.
     #[tokio::test]
-    async fn requests_end_where_what_they_would_carry_is_purged() {
+    async fn request_stream_ends_at_purged_entries() {
         let folder = tempfile::tempdir().unwrap();
         let mut log = LogStore::open(folder.path()).unwrap();
         let blank = |index| Entry { log_id: log_id(1, index), payload: EntryPayload::Blank };

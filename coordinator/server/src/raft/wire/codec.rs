@@ -5,7 +5,7 @@ use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
 /// BOUND: a message between peers. Batches of entries are cut at 1 MiB plus one entry, chunks of snapshots at 1 MiB.
-pub(super) const MAX_FRAME_BYTES: usize = 8 << 20;
+pub const MAX_FRAME_BYTES: usize = 8 << 20;
 
 /// Messages that wait for the socket are sent together up to this size.
 const YIELD_BYTES: usize = 64 << 10;
@@ -14,7 +14,7 @@ const INITIAL_BYTES: usize = 4 << 10;
 
 /// Hands gRPC messages through as they are.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct FrameCodec;
+pub struct FrameCodec;
 
 impl Codec for FrameCodec {
     type Encode = Bytes;

@@ -1,10 +1,9 @@
-//! Cluster time on the leader: what it had applied when it took over, plus what its own monotonic clock has measured
-//! since.
+//! Cluster time on the leader: the applied time at its election, plus the monotonic time since.
 //!
 //! # Invariants
-//! - It never runs ahead of real time: a new leader begins where the log stood and counts from there. So deadlines fire
-//!   late, never early.
-//! - It never goes back within one leadership. `apply` clamps what is left: stamps of two leaders may cross in the log.
+//! - Cluster time never runs faster than real time, because a new leader continues from the log. Deadlines may fire
+//!   late, but never early.
+//! - It never goes back within a term. Across terms, `apply` clamps it.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -17,7 +16,7 @@ use crate::world::{monotonic, wall_clock};
 
 /// The clock of one peer. It runs only while the peer leads.
 #[derive(Debug, Default)]
-pub(super) struct ClusterClock {
+pub struct ClusterClock {
     running: Mutex<Option<Running>>,
 }
 
@@ -28,18 +27,18 @@ struct Running {
 }
 
 impl ClusterClock {
-    /// This peer leads from now on, and has applied everything that its predecessors committed.
-    pub(super) fn start(&self, applied: ClusterTime, now: Instant) {
+    /// Starts the clock. This peer must have applied everything that earlier leaders committed.
+    pub fn start(&self, applied: ClusterTime, now: Instant) {
         *self.lock() = Some(Running { base: applied, since: now });
     }
 
-    /// This peer doesn't lead any more.
-    pub(super) fn stop(&self) {
+    /// Stops the clock when this peer loses leadership.
+    pub fn stop(&self) {
         *self.lock() = None;
     }
 
-    /// Cluster time now: that of the applied state while this peer doesn't lead.
-    pub(super) fn now(&self, applied: ClusterTime, now: Instant) -> ClusterTime {
+    /// The current cluster time, or `applied` while the clock is stopped.
+    pub fn now(&self, applied: ClusterTime, now: Instant) -> ClusterTime {
         match *self.lock() {
             None => applied,
             Some(Running { base, since }) => {
@@ -50,12 +49,12 @@ impl ClusterClock {
     }
 
     /// The stamp of an entry that is proposed now.
-    pub(super) fn stamp(&self, applied: ClusterTime) -> Stamp {
+    pub fn stamp(&self, applied: ClusterTime) -> Stamp {
         Stamp { cluster_time: self.now(applied, monotonic()), wall_time: wall_clock() }
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Option<Running>> {
-        // What is stored under it is replaced as a whole.
+        // The value is replaced as a whole, so a poisoned lock is harmless.
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -69,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_stands_still_without_leadership_and_runs_with_it() {
+    fn clock_runs_only_on_the_leader() {
         let clock = ClusterClock::default();
         let begin = Instant::now();
         let later = |ms| begin + Duration::from_millis(ms);
@@ -86,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_leader_begins_where_the_log_stood() {
+    fn new_leader_continues_from_the_applied_time() {
         let clock = ClusterClock::default();
         let begin = Instant::now();
         clock.start(ClusterTime(1_000), begin + Duration::from_secs(3600));

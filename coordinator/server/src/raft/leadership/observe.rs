@@ -1,7 +1,7 @@
-//! Who leads: watches openraft, starts and stops cluster time, and tells the rest of the coordinator.
+//! Publishes leader changes from openraft, and starts and stops cluster time.
 //!
-//! A peer that was just elected isn't shown as leading until it has applied the first entry of its own term: from then on
-//! its state holds everything that its predecessors committed.
+//! A newly elected peer counts as leader only after it has applied the first entry of its term. Its state then includes
+//! everything that earlier leaders committed.
 
 use std::sync::Arc;
 
@@ -12,15 +12,14 @@ use rollcall_ident::PeerId;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::api::Leadership;
 use super::clock::ClusterClock;
-use super::consensus::Raft;
+use crate::raft::api::Leadership;
 use crate::storage::AppliedState;
-use crate::storage::types::TypeConfig;
+use crate::storage::types::{Raft, TypeConfig};
 use crate::world::monotonic;
 
 /// Watches until openraft has stopped.
-pub(super) async fn watch_leadership(
+pub async fn watch_leadership(
     raft: Raft,
     mut applied: watch::Receiver<AppliedState>,
     clock: Arc<ClusterClock>,
@@ -49,7 +48,7 @@ pub(super) async fn watch_leadership(
     }
 }
 
-/// Publishes what is so now. Says whether this peer is elected but not there yet.
+/// Publishes the current leader. Returns whether this peer is elected but hasn't applied its first entry.
 fn update(
     metrics: &RaftServerMetrics<TypeConfig>,
     applied: &AppliedState,

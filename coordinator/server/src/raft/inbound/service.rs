@@ -1,4 +1,4 @@
-//! The gRPC service `rollcall.peer.v1.Peer`: what other peers ask this one.
+//! The gRPC service `rollcall.peer.v1.Peer`.
 //!
 //! Its frames are raw bytes, so there is no `.proto` for it: see the `wire` module.
 
@@ -12,10 +12,9 @@ use tonic::codegen::{BoxFuture, Service, StdError, http};
 use tonic::server::{ClientStreamingService, Grpc, NamedService, StreamingService, UnaryService};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::codec::{FrameCodec, MAX_FRAME_BYTES};
-use super::peer::Peer;
 use super::receive::Receiver;
-use super::wire;
+use crate::raft::peer::Peer;
+use crate::raft::wire::{self, FrameCodec, MAX_FRAME_BYTES};
 
 type Frames = std::pin::Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 type FrameFuture = BoxFuture<Response<Bytes>, Status>;
@@ -26,9 +25,11 @@ pub struct PeerService {
     receiver: Receiver,
 }
 
-impl PeerService {
-    pub(super) fn new(peer: Peer) -> Self {
-        Self { receiver: Receiver::new(peer) }
+impl Peer {
+    /// The gRPC service that peers use among themselves: to be served at [`address`](Self::address), beside the public
+    /// API.
+    pub fn peer_service(&self) -> PeerService {
+        PeerService { receiver: Receiver::new(self.clone()) }
     }
 }
 
@@ -56,7 +57,7 @@ where
                 .max_decoding_message_size(MAX_FRAME_BYTES)
                 .max_encoding_message_size(MAX_FRAME_BYTES);
             Ok(match request.uri().path() {
-                wire::CALL => grpc.unary(Call(receiver), request).await,
+                wire::CALL => grpc.unary(Unary(receiver), request).await,
                 wire::APPEND => grpc.streaming(Append(receiver), request).await,
                 wire::SNAPSHOT => grpc.client_streaming(Snapshot(receiver), request).await,
                 _ => Status::unimplemented("peers of another version? this one doesn't know the call").into_http(),
@@ -65,9 +66,9 @@ where
     }
 }
 
-struct Call(Receiver);
+struct Unary(Receiver);
 
-impl UnaryService<Bytes> for Call {
+impl UnaryService<Bytes> for Unary {
     type Response = Bytes;
     type Future = FrameFuture;
 
@@ -118,11 +119,11 @@ mod tests {
     use tonic::codegen::http::uri::PathAndQuery;
     use tonic::transport::{Channel, Endpoint, Server};
 
-    use super::super::peer::PeerConfig;
-    use super::super::wire::{BodyV1, RefusalV1, ReplyV1, RequestV1};
     use super::*;
+    use crate::raft::peer::PeerConfig;
+    use crate::raft::wire::{BodyV1, RefusalV1, ReplyV1, RequestV1};
 
-    /// A blank peer, and a client that keeps to no limit.
+    /// A blank peer, and a client without size limits.
     async fn blank_peer() -> (tempfile::TempDir, tonic::client::Grpc<Channel>) {
         let disk = tempfile::tempdir().unwrap();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -130,8 +131,8 @@ mod tests {
         let config = PeerConfig {
             data_dir: disk.path().to_owned(),
             address: address.clone(),
-            tuning: super::super::tuning::Tuning::default(),
-            observers: super::super::consensus::Observers::default(),
+            tuning: crate::raft::tuning::Tuning::default(),
+            observers: crate::raft::consensus::Observers::default(),
         };
         let service = Peer::start(config).await.unwrap().peer_service();
         let incoming = tonic::transport::server::TcpIncoming::from(listener);
@@ -153,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_can_not_be_a_message_is_refused_and_the_peer_goes_on() {
+    async fn malformed_messages_are_refused_and_the_peer_keeps_serving() {
         let (_disk, mut client) = blank_peer().await;
         let large = send(&mut client, wire::CALL, vec![0; MAX_FRAME_BYTES + 1].into()).await.unwrap_err();
         assert_eq!(large.code(), Code::OutOfRange, "{large}");

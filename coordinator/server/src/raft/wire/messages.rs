@@ -1,7 +1,7 @@
-//! What peers say to each other, as it is on the wire.
+//! The messages between peers.
 //!
-//! openraft's own encoding is no stable format, so each of its messages has a twin here: named with its version, never
-//! edited once released. Every message is sealed as [`Kind::PEER_MESSAGE`].
+//! openraft's encoding isn't stable, so each of its messages has a versioned counterpart here. A released struct never
+//! changes, and new variants go at the end. Every message is sealed as [`Kind::PEER_MESSAGE`].
 
 use std::sync::Arc;
 
@@ -10,51 +10,49 @@ use bytes::Bytes;
 use rollcall_ident::{ClusterId, PeerId, Revision};
 use rollcall_rollout::Proposal;
 
-use super::api::{MemberStatus, MembershipError, NotProposed, Origin, ReadError, Unknown};
-use super::checkup::Checkup;
+use crate::raft::api::{Capacity, Checkup, MemberStatus, MembershipError, NotProposed, Origin, ReadError, Unknown};
 use crate::storage::types::Answer;
 use crate::storage::{EntryV1, LogIdV1, StoredMembershipV1, VoteV1};
 
 /// The gRPC service.
-pub(super) const SERVICE: &str = "rollcall.peer.v1.Peer";
+pub const SERVICE: &str = "rollcall.peer.v1.Peer";
 /// One request, one reply.
-pub(super) const CALL: &str = "/rollcall.peer.v1.Peer/Call";
+pub const CALL: &str = "/rollcall.peer.v1.Peer/Call";
 /// A stream of appends, each with its reply, in order.
-pub(super) const APPEND: &str = "/rollcall.peer.v1.Peer/Append";
+pub const APPEND: &str = "/rollcall.peer.v1.Peer/Append";
 /// A snapshot: its head, then its chunks; one reply at the end.
-pub(super) const SNAPSHOT: &str = "/rollcall.peer.v1.Peer/Snapshot";
+pub const SNAPSHOT: &str = "/rollcall.peer.v1.Peer/Snapshot";
 
-/// BOUND: how much of a snapshot one message carries. Heartbeats share the connection with none of them, and a receiver
-/// holds one at a time.
-pub(super) const CHUNK_BYTES: usize = 1 << 20;
+/// BOUND: snapshot bytes per message. The receiver holds one chunk at a time.
+pub const CHUNK_BYTES: usize = 1 << 20;
 
-/// Addressed to whoever answers: only to ask who that is.
-pub(super) const ANYBODY: PeerId = PeerId(0);
+/// The receiver of `Identify`, whose id isn't known yet.
+pub const ANYBODY: PeerId = PeerId(0);
 
-/// A message, from whom and for whom.
+/// A request with its sender and receiver.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) struct RequestV1 {
+pub struct RequestV1 {
     /// The sender's cluster.
     pub cluster: ClusterId,
     /// The sender.
     pub from: PeerId,
-    /// Whom it is for.
+    /// The receiver.
     pub to: PeerId,
-    /// What it says.
+    /// The payload.
     pub body: BodyV1,
 }
 
-/// What every [`RequestV1`] begins with.
+/// The header of every [`RequestV1`].
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) struct RequestHeadV1 {
+pub struct RequestHeadV1 {
     pub cluster: ClusterId,
     pub from: PeerId,
     pub to: PeerId,
 }
 
-/// What a message says.
+/// The payload of a request.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) enum BodyV1 {
+pub enum BodyV1 {
     Vote(VoteRequestV1),
     PreVote(VoteRequestV1),
     Append(AppendV1),
@@ -69,22 +67,23 @@ pub(super) enum BodyV1 {
     Members,
     Checkup,
     WhichProcess,
+    Capacity,
 }
 
 /// A write that a follower forwards to the leader.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) struct ForwardedV1 {
+pub struct ForwardedV1 {
     pub proposal: Arc<Proposal>,
     /// Always `false`, and ignored by the receiver. Peers of version 0.1.0 send and expect it.
     pub reserved: bool,
 }
 
-/// Drawn at each start: two processes with one identity aren't one.
-pub(super) type ProcessId = u128;
+/// A random id per process start. It tells two processes with the same peer id apart.
+pub type ProcessId = u128;
 
-/// Asks for a vote, or whether it would be given.
+/// A vote or pre-vote request.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) struct VoteRequestV1 {
+pub struct VoteRequestV1 {
     pub vote: VoteV1,
     pub last_log_id: Option<LogIdV1>,
     pub leadership_transfer: bool,
@@ -92,16 +91,16 @@ pub(super) struct VoteRequestV1 {
 
 /// Entries to append; none in a heartbeat.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) struct AppendV1 {
+pub struct AppendV1 {
     pub vote: VoteV1,
     pub prev_log_id: Option<LogIdV1>,
     pub entries: Vec<EntryV1>,
     pub leader_commit: Option<LogIdV1>,
 }
 
-/// What a snapshot covers, in front of its chunks.
+/// A snapshot's metadata, sent before its chunks.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) struct SnapshotHeadV1 {
+pub struct SnapshotHeadV1 {
     pub vote: VoteV1,
     pub last_log_id: Option<LogIdV1>,
     pub membership: StoredMembershipV1,
@@ -110,15 +109,15 @@ pub(super) struct SnapshotHeadV1 {
 
 /// The leader asks a follower to take over.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) struct TransferLeaderV1 {
+pub struct TransferLeaderV1 {
     pub from_leader: VoteV1,
     pub to: u64,
     pub last_log_id: Option<LogIdV1>,
 }
 
-/// A change of the peers, asked of the leader.
+/// A membership change, forwarded to the leader.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) enum ChangeV1 {
+pub enum ChangeV1 {
     AddPeer { address: String, origin: Origin },
     RemovePeer { peer: PeerId, origin: Origin },
     MoveLeader { to: PeerId },
@@ -127,7 +126,7 @@ pub(super) enum ChangeV1 {
 
 /// The answer to a message.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) enum ReplyV1 {
+pub enum ReplyV1 {
     Refused(RefusalV1),
     Vote(VoteReplyV1),
     Appended(AppendedV1),
@@ -143,24 +142,25 @@ pub(super) enum ReplyV1 {
     /// With the id of the peer that was added.
     Changed(Result<Option<PeerId>, MembershipError>),
     Members(Result<Vec<MemberStatus>, MembershipError>),
-    /// It was understood, and something went wrong on the peer.
+    /// The request was decoded, but handling it failed.
     Failed(String),
     Checkup(Box<Checkup>),
     Process(ProcessId),
+    Capacity(Capacity),
 }
 
-/// Who answers.
+/// The reply to `Identify`.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub(super) struct IdentityV1 {
-    /// None: it is blank.
+pub struct IdentityV1 {
+    /// `None` on a blank peer.
     pub known_as: Option<(ClusterId, PeerId)>,
     /// The highest feature level that it knows.
     pub feature_level: u32,
 }
 
-/// Why a message was not even looked at. Whoever is refused has the wrong peer, or is wrong itself.
+/// Why a request was refused without being processed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Encode, Decode)]
-pub(super) enum RefusalV1 {
+pub enum RefusalV1 {
     /// The receiver has no identity.
     #[error(
         "peer {addressed} was addressed and this peer is blank: it has no data. If it was peer {addressed}, its disk was \
@@ -191,25 +191,25 @@ pub(super) enum RefusalV1 {
     /// The receiver is stopping.
     #[error("the peer is stopping")]
     Stopping,
-    /// The receiver can't take more of this at once.
+    /// The receiver is at its concurrency limit.
     #[error("busy: {what}")]
     Busy { what: String },
 }
 
-/// A vote given, or not.
+/// The reply to a vote or pre-vote request.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) struct VoteReplyV1 {
+pub struct VoteReplyV1 {
     pub vote: VoteV1,
     pub granted: bool,
     pub last_log_id: Option<LogIdV1>,
 }
 
-/// What became of an append.
+/// The reply to an append.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) enum AppendedV1 {
-    /// All up to here is on disk.
+pub enum AppendedV1 {
+    /// The log is synced up to this entry.
     Upto(Option<LogIdV1>),
-    /// The entry in front of them isn't there.
+    /// The log doesn't contain `prev_log_id`.
     Conflict(LogIdV1),
     /// The sender doesn't lead any more.
     HigherVote(VoteV1),
@@ -217,55 +217,52 @@ pub(super) enum AppendedV1 {
 
 /// Whether the follower takes over.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) enum TransferLeaderReplyV1 {
+pub enum TransferLeaderReplyV1 {
     Accepted,
     VoteChanged { expected: VoteV1, actual: VoteV1 },
     LogNotFlushed { expected: Option<LogIdV1>, actual: Option<LogIdV1> },
 }
 
-/// What became of a forwarded write.
+/// The outcome of a forwarded write.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
-pub(super) enum ProposedV1 {
+pub enum ProposedV1 {
     Answered(Answer),
     NotProposed(NotProposed),
     Unknown(Unknown),
 }
 
-pub(super) fn seal<T: Encode>(message: &T) -> Bytes {
+pub fn seal<T: Encode>(message: &T) -> Bytes {
     bincode::seal(Kind::PEER_MESSAGE, message).into()
 }
 
-pub(super) fn open<T: Decode<()>>(frame: &[u8]) -> Result<T, CodecError> {
+pub fn open<T: Decode<()>>(frame: &[u8]) -> Result<T, CodecError> {
     bincode::open(Kind::PEER_MESSAGE, frame)
 }
 
-/// Who says what this version doesn't understand to whom, where that is so: the message came whole.
-pub(super) fn not_understood(frame: &[u8]) -> Option<RequestHeadV1> {
+/// Returns the header of a message whose checksum is valid but whose body this version can't decode.
+pub fn header_if_unknown(frame: &[u8]) -> Option<RequestHeadV1> {
     let is_whole = matches!(open::<RequestV1>(frame), Err(CodecError::Malformed(_)));
     is_whole.then(|| bincode::open_beginning(Kind::PEER_MESSAGE, frame).ok()).flatten()
 }
-
-#[cfg(test)]
-mod format;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn who_says_what_is_not_understood_is_known() {
+    fn header_of_a_newer_message_is_readable() {
         let head = RequestHeadV1 { cluster: ClusterId([0xAB; 16]), from: PeerId(1), to: PeerId(3) };
         let from_a_newer_version: Bytes = bincode::seal(Kind::PEER_MESSAGE, &(head.clone(), 99_u8)).into();
-        assert_eq!(not_understood(&from_a_newer_version), Some(head.clone()));
+        assert_eq!(header_if_unknown(&from_a_newer_version), Some(head.clone()));
         let mut damaged = from_a_newer_version.to_vec();
         *damaged.last_mut().unwrap() ^= 1;
-        assert_eq!(not_understood(&damaged), None);
+        assert_eq!(header_if_unknown(&damaged), None);
         let RequestHeadV1 { cluster, from, to } = head;
-        assert_eq!(not_understood(&seal(&RequestV1 { cluster, from, to, body: BodyV1::Join })), None);
+        assert_eq!(header_if_unknown(&seal(&RequestV1 { cluster, from, to, body: BodyV1::Join })), None);
     }
 
     #[test]
-    fn what_is_cut_short_or_of_another_kind_is_refused() {
+    fn truncated_frames_and_wrong_kinds_are_refused() {
         let frame = seal(&ReplyV1::Joined);
         assert_eq!(open::<ReplyV1>(&frame), Ok(ReplyV1::Joined));
         for cut in 0..frame.len() {

@@ -1,11 +1,11 @@
-//! A peer whose address has changed: it tells the cluster by itself, and the others reach it at the new one.
+//! Updates the address of a peer that has moved.
 //!
-//! It can't wait to be asked: nobody knows where it is. It knows where the others were when it last heard of them, so it
-//! asks them one after the other until the leader has it on record.
+//! The other peers don't know the new address, so the moved peer announces it to each of them until it reaches the
+//! leader.
 //!
 //! # Invariants
-//! - Of two processes with one identity the one that isn't known to the cluster ends: the leader looks at both addresses
-//!   first, and refuses where another process answers as this peer at the old one. Its data directory was copied then.
+//! - If a data directory was copied, the process at the new address stops. The leader queries both addresses and
+//!   refuses the change if two processes answer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,34 +16,33 @@ use rollcall_ident::PeerId;
 use rollcall_rollout::{Actor, Command};
 use tokio::time::timeout;
 
-use super::api::{MembershipError, Origin};
-use super::client::{Lane, check_address};
-use super::consensus::Consensus;
-use super::wire::{BodyV1, ChangeV1, ProcessId, ReplyV1};
+use super::Membership;
+use crate::raft::api::{MembershipError, Origin};
+use crate::raft::wire::{BodyV1, ChangeV1, Lane, ProcessId, ReplyV1, check_address};
 use crate::storage::types::PeerNode;
 
-/// BOUND: for a peer to say which process it is.
-const ASK: Duration = Duration::from_secs(2);
+/// BOUND: the query for a process id.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// BOUND: for the leader to look at both addresses and to have the change committed.
+/// BOUND: the leader queries both addresses and commits the change.
 const ANNOUNCE: Duration = Duration::from_secs(20);
 
-/// Between two rounds over the others, unless somebody begins to lead.
+/// The pause between attempts. A leader change ends it early.
 const PAUSE: Duration = Duration::from_secs(1);
 
-impl Consensus {
-    /// Has the cluster know that this peer is reached at `address`. Returns once it does. Not for a peer that is just
-    /// being taken in: whoever does that knows where it is.
-    pub(super) async fn announce(self, address: String) {
+impl Membership {
+    /// Announces this peer's address, and returns once the cluster has recorded it. A joining peer doesn't need this.
+    pub async fn announce(self) {
+        let address = self.address.clone();
         let me = self.peer_id();
-        // openraft tells what is on disk a moment after it was started.
-        let mut metrics = self.inner.raft.server_metrics();
-        while self.inner.addresses.address(me).is_none() {
+        // openraft publishes the stored membership shortly after it starts.
+        let mut metrics = self.raft.server_metrics();
+        while self.directory.address(me).is_none() {
             if metrics.changed().await.is_err() {
                 return;
             }
         }
-        let mut leadership = self.leadership();
+        let mut leadership = self.leadership.clone();
         let mut told = None;
         while !self.is_known_at(&address) {
             leadership.mark_unchanged();
@@ -53,12 +52,12 @@ impl Consensus {
                     return;
                 }
                 Err(error @ MembershipError::TwoProcesses { .. }) => {
-                    // One of the two must end, and the other one is known.
-                    self.inner.fatal.send_replace(Some(error.to_string()));
+                    // The process at the recorded address keeps running.
+                    self.fatal.send_replace(Some(error.to_string()));
                     return;
                 }
                 Err(error) => {
-                    // The same thing isn't said every second.
+                    // Log each error once.
                     if told.as_ref() != Some(&error) {
                         tracing::warn!(peer = me.0, address, %error, "the cluster doesn't know this peer's address yet");
                     }
@@ -74,8 +73,8 @@ impl Consensus {
 
     fn is_known_at(&self, address: &str) -> bool {
         let me = self.peer_id();
-        let registered = self.state().state.peers().get(&me).is_none_or(|peer| peer.address == address);
-        registered && self.inner.addresses.address(me).is_some_and(|known| known == address)
+        let registered = self.state().peers().get(&me).is_none_or(|peer| peer.address == address);
+        registered && self.directory.address(me).is_some_and(|known| known == address)
     }
 
     async fn announce_once(&self, address: &str) -> Result<(), MembershipError> {
@@ -86,11 +85,11 @@ impl Consensus {
         let members = self.members_here();
         let mut error = MembershipError::Unfinished { what: String::from("no other peer answers") };
         for member in members.iter().filter(|member| member.peer != self.peer_id()) {
-            let Ok(client) = self.inner.addresses.client_at(member.peer, &member.address) else { continue };
+            let Ok(client) = self.directory.client_at(member.peer, &member.address) else { continue };
             match client.call(Lane::Control, BodyV1::Change(change.clone()), ANNOUNCE).await {
                 Ok(ReplyV1::Changed(Ok(_))) => return Ok(()),
                 Ok(ReplyV1::Changed(Err(refused))) => {
-                    // What the leader says is the last word.
+                    // The leader's refusal is final.
                     if !matches!(refused, MembershipError::NotLeading { .. }) {
                         return Err(refused);
                     }
@@ -103,19 +102,19 @@ impl Consensus {
         Err(error)
     }
 
-    /// On the leader: puts a peer's new address on record, if that peer is there and nowhere else.
-    pub(super) async fn move_peer_here(&self, peer: PeerId, address: &str) -> Result<(), MembershipError> {
+    /// On the leader: records a peer's new address, unless another process answers at the old one.
+    pub async fn move_peer_here(&self, peer: PeerId, address: &str) -> Result<(), MembershipError> {
         check_address(address)
             .map_err(|expected| MembershipError::BadAddress { address: address.to_owned(), expected })?;
-        let _one_at_a_time = self.inner.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
-        self.settle_membership().await?;
-        let known = self.inner.addresses.address(peer).ok_or(MembershipError::NoSuchPeer { peer })?;
+        let _one_at_a_time = self.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
+        self.finish_joint_consensus().await?;
+        let known = self.directory.address(peer).ok_or(MembershipError::NoSuchPeer { peer })?;
         let unreachable = |what| MembershipError::Unreachable { address: address.to_owned(), what };
         let there = self.process_at(peer, address).await.map_err(unreachable)?;
         if known != address && self.process_at(peer, &known).await.is_ok_and(|process| process != there) {
             return Err(MembershipError::TwoProcesses { peer, known, announced: address.to_owned() });
         }
-        let registered = self.state().state.peers().get(&peer).is_some_and(|known| known.address != address);
+        let registered = self.state().peers().get(&peer).is_some_and(|known| known.address != address);
         if registered {
             let origin = Origin { actor: Actor::coordinator(), reason: Some(format!("it was at {known}")) };
             self.change_registry(Command::MovePeer { peer, address: address.to_owned() }, &origin).await?;
@@ -128,13 +127,13 @@ impl Consensus {
         Ok(())
     }
 
-    /// Which process answers as `peer` at an address.
+    /// The id of the process that answers as `peer` at `address`.
     async fn process_at(&self, peer: PeerId, address: &str) -> Result<ProcessId, String> {
-        if peer == self.peer_id() && address == self.inner.address {
-            return Ok(self.inner.process);
+        if peer == self.peer_id() && address == self.address {
+            return Ok(self.process);
         }
-        let client = self.inner.addresses.client_at(peer, address)?;
-        match client.call(Lane::Control, BodyV1::WhichProcess, ASK).await {
+        let client = self.directory.client_at(peer, address)?;
+        match client.call(Lane::Control, BodyV1::WhichProcess, QUERY_TIMEOUT).await {
             Ok(ReplyV1::Process(process)) => Ok(process),
             Ok(other) => Err(client.unexpected(&other).to_string()),
             Err(error) => Err(error.to_string()),

@@ -1,28 +1,26 @@
-//! Changes of the peers: each is one request that can be repeated until it is through, whoever died in the middle.
+//! Adds and removes peers. Repeating an interrupted request resumes it.
 //!
-//! Adding, on the leader: register the address, which gives the new peer its id; have the blank peer join under it;
-//! replicate to it as a learner until it has caught up; let it vote. Removing goes the other way round.
+//! To add a peer, the leader registers its address, which assigns the id. It then tells the peer to join, replicates to
+//! it as a learner, and promotes it to voter. Removal reverses these steps.
 //!
 //! # Invariants
-//! - An id goes to a peer once. A blank peer is given a new one, whoever was at its address before.
-//! - A peer is given up only if those who stay are a live majority.
+//! - An id is assigned once. A blank peer always gets a new one, even at a former peer's address.
+//! - A peer is removed only if a majority of the remaining voters is alive.
 
 use std::collections::BTreeSet;
-use std::sync::Weak;
 use std::time::Duration;
 
 use openraft::ChangeMembers;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use rollcall_ident::PeerId;
 use rollcall_rollout::{Command, Reply, State};
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
-use super::api::{Leadership, MemberStatus, MembershipError, Origin, ProposeError};
-use super::client::{CallError, Lane, check_address};
-use super::consensus::{Consensus, Inner};
-use super::identify::identify;
-use super::wire::{self, BodyV1, ChangeV1, IdentityV1, RefusalV1, ReplyV1};
+use super::Membership;
+use crate::raft::api::{Leadership, MemberStatus, MembershipError, Origin, ProposeError};
+use crate::raft::wire::{
+    self, BodyV1, CallError, ChangeV1, IdentityV1, Lane, RefusalV1, ReplyV1, check_address, identify,
+};
 use crate::storage::Identity;
 use crate::storage::types::{PeerNode, TypeConfig};
 use crate::task::spawn;
@@ -33,29 +31,22 @@ const CATCH_UP: Duration = Duration::from_secs(120);
 /// BOUND: for a change of the membership to be committed.
 const COMMIT: Duration = Duration::from_secs(15);
 
-/// BOUND: for a forwarded change: the leader's own bounds and a little.
+/// BOUND: a forwarded change. Slightly longer than the leader's own timeouts.
 const FORWARDED: Duration = Duration::from_secs(150);
 
-/// BOUND: for a change to find its leader: longer than an election.
+/// BOUND: the wait for a leader. Longer than an election.
 const FIND_LEADER: Duration = Duration::from_secs(10);
 
-/// How soon to ask again who leads, if nothing is heard.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+/// The pause before retrying with the same leader.
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// BOUND: for a peer to say who it is, or to make its identity durable and start.
-const ASK: Duration = Duration::from_secs(2);
+/// BOUND: a query of another peer, and a join, which stores the identity and starts consensus.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 const JOIN: Duration = Duration::from_secs(10);
-
-/// BOUND: for a successor to be elected once it was asked to take over.
-const HAND_OVER: Duration = Duration::from_secs(3);
 
 type WriteError = RaftError<TypeConfig, ClientWriteError<TypeConfig>>;
 
-impl Consensus {
-    /// Takes the blank peer at `address` in. Returns its id once it votes.
-    ///
-    /// # Errors
-    /// [`MembershipError`]; after [`Unfinished`](MembershipError::Unfinished) the same request goes on where it stood.
+impl Membership {
     pub async fn add_peer(&self, address: &str, origin: Origin) -> Result<PeerId, MembershipError> {
         check_address(address)
             .map_err(|expected| MembershipError::BadAddress { address: address.to_owned(), expected })?;
@@ -63,38 +54,29 @@ impl Consensus {
         added.ok_or_else(|| unfinished(String::from("the leader didn't say which id it has")))
     }
 
-    /// Gives a peer up. If it leads, another takes over first.
-    ///
-    /// # Errors
-    /// As of [`add_peer`](Self::add_peer).
     pub async fn remove_peer(&self, peer: PeerId, origin: Origin) -> Result<(), MembershipError> {
         self.change(ChangeV1::RemovePeer { peer, origin }).await.map(drop)
     }
 
-    /// Hands leadership to `to`.
-    ///
-    /// # Errors
-    /// [`MembershipError::CantLead`] says why not.
     pub async fn transfer_leader(&self, to: PeerId) -> Result<(), MembershipError> {
         self.change(ChangeV1::MoveLeader { to }).await.map(drop)
     }
 
-    /// The peers, as the leader knows them; as this peer does if the leader can't be asked.
     pub async fn members(&self) -> Vec<MemberStatus> {
-        let leadership = *self.inner.leadership.borrow();
+        let leadership = *self.leadership.borrow();
         if let Some(Leadership { peer, is_me: false, .. }) = leadership
-            && let Ok(client) = self.inner.addresses.client(peer)
-            && let Ok(ReplyV1::Members(Ok(members))) = client.call(Lane::Control, BodyV1::Members, ASK).await
+            && let Ok(client) = self.directory.client(peer)
+            && let Ok(ReplyV1::Members(Ok(members))) = client.call(Lane::Control, BodyV1::Members, QUERY_TIMEOUT).await
         {
             return members;
         }
         self.members_here()
     }
 
-    /// Has the leader do it, whoever that is by then.
+    /// Runs the change on the leader, and retries across leader changes.
     async fn change(&self, change: ChangeV1) -> Result<Option<PeerId>, MembershipError> {
         let deadline = Instant::now() + FIND_LEADER;
-        let mut leadership = self.inner.leadership.clone();
+        let mut leadership = self.leadership.clone();
         loop {
             let now = *leadership.borrow_and_update();
             let error = match now {
@@ -111,15 +93,15 @@ impl Consensus {
             if Instant::now() >= deadline {
                 return Err(error);
             }
-            // Leadership moves, as part of the change or not; here and there it isn't seen at the same moment.
-            if let Ok(Err(_)) = timeout(LOOK_AGAIN, leadership.changed()).await {
+            // Peers learn of a leader change at different times.
+            if let Ok(Err(_)) = timeout(RETRY_PAUSE, leadership.changed()).await {
                 return Err(error);
             }
         }
     }
 
     async fn change_there(&self, leader: PeerId, change: ChangeV1) -> Result<Option<PeerId>, MembershipError> {
-        let client = self.inner.addresses.client(leader).map_err(unfinished)?;
+        let client = self.directory.client(leader).map_err(unfinished)?;
         match client.call(Lane::Control, BodyV1::Change(change), FORWARDED).await {
             Ok(ReplyV1::Changed(result)) => result,
             Ok(other) => Err(unfinished(client.unexpected(&other).to_string())),
@@ -127,9 +109,9 @@ impl Consensus {
         }
     }
 
-    /// Does it if this peer leads. It runs to its end even if whoever asked is gone: half a change of the peers is worse
-    /// than a whole one.
-    pub(super) async fn change_here(&self, change: ChangeV1) -> Result<Option<PeerId>, MembershipError> {
+    /// Runs the change if this peer is the leader. The change continues if the caller disconnects, so it isn't left
+    /// half done.
+    pub async fn change_here(&self, change: ChangeV1) -> Result<Option<PeerId>, MembershipError> {
         self.check_leads()?;
         let this = self.clone();
         let work = spawn(async move {
@@ -143,15 +125,15 @@ impl Consensus {
         work.await.unwrap_or_else(|_| Err(unfinished(String::from("the leader is stopping"))))
     }
 
-    pub(super) fn check_leads(&self) -> Result<(), MembershipError> {
+    pub fn check_leads(&self) -> Result<(), MembershipError> {
         if self.leads() { Ok(()) } else { Err(MembershipError::NotLeading { peer: self.peer_id() }) }
     }
 
     async fn add_peer_here(&self, address: &str, origin: Origin) -> Result<PeerId, MembershipError> {
-        let _one_at_a_time = self.inner.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
-        self.settle_membership().await?;
+        let _one_at_a_time = self.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
+        self.finish_joint_consensus().await?;
         let found = self.identify(address).await?;
-        let level = self.state().state.feature_level();
+        let level = self.state().feature_level();
         if found.feature_level < level {
             let address = address.to_owned();
             return Err(MembershipError::TooOld { address, known: found.feature_level, level });
@@ -163,29 +145,27 @@ impl Consensus {
         };
         self.join(peer, address).await?;
         self.replicate_to(peer, address).await?;
-        self.let_vote(peer).await?;
+        self.promote_to_voter(peer).await?;
         tracing::info!(peer = peer.0, address, "a peer was added");
         Ok(peer)
     }
 
-    /// Who answers at `address`.
+    /// Asks the process at `address` for its identity.
     async fn identify(&self, address: &str) -> Result<IdentityV1, MembershipError> {
         let unreachable = |what| MembershipError::Unreachable { address: address.to_owned(), what };
-        let client = self.inner.addresses.client_at(wire::ANYBODY, address).map_err(unreachable)?;
+        let client = self.directory.client_at(wire::ANYBODY, address).map_err(unreachable)?;
         identify(&client).await.map_err(unreachable)
     }
 
-    /// A peer that has an identity already may go on where it stood, if it is one of ours.
+    /// Accepts an existing identity only if it belongs to a current peer of this cluster.
     fn known_peer(&self, address: &str, found: Identity) -> Result<PeerId, MembershipError> {
-        let ours = self.inner.identity.cluster;
+        let ours = self.identity.cluster;
         if found.cluster != ours {
             let address = address.to_owned();
             return Err(MembershipError::OtherCluster { address, theirs: found.cluster, peer: found.peer, ours });
         }
-        let state = self.state().state;
-        if !state.peers().contains_key(&found.peer)
-            && self.inner.addresses.membership().get_node(&found.peer.0).is_none()
-        {
+        let state = self.state();
+        if !state.peers().contains_key(&found.peer) && self.directory.membership().get_node(&found.peer.0).is_none() {
             return Err(MembershipError::WasRemoved { address: address.to_owned(), peer: found.peer });
         }
         Ok(found.peer)
@@ -193,13 +173,13 @@ impl Consensus {
 
     /// Gives the peer at `address` a new id.
     async fn register(&self, address: &str, origin: &Origin) -> Result<PeerId, MembershipError> {
-        let membership = self.inner.addresses.membership();
+        let membership = self.directory.membership();
         let same_address = membership.nodes().find(|(_, node)| node.grpc_addr == address);
         if let Some((id, _)) = same_address {
             return Err(MembershipError::LostDisk { address: address.to_owned(), peer: PeerId(*id) });
         }
-        // An earlier try that got no further. The peer may have had that id and lost it: it gets another.
-        let stale = registered_at(&self.state().state, address);
+        // Remove the registration of an interrupted attempt. The peer may have used that id and lost its disk.
+        let stale = registered_at(&self.state(), address);
         if let Some(peer) = stale {
             self.change_registry(Command::RemovePeer { peer }, origin).await?;
         }
@@ -209,18 +189,19 @@ impl Consensus {
         }
     }
 
-    pub(super) async fn change_registry(&self, command: Command, origin: &Origin) -> Result<Reply, MembershipError> {
-        let applied = self.propose_here(origin.proposal(command), COMMIT).await.map_err(|error| match error {
-            ProposeError::NotProposed { reason } => unfinished(reason.to_string()),
-            ProposeError::Unknown { reason } => unfinished(reason.to_string()),
-        })?;
+    pub async fn change_registry(&self, command: Command, origin: &Origin) -> Result<Reply, MembershipError> {
+        let applied =
+            self.writer.propose_here(origin.proposal(command), COMMIT).await.map_err(|error| match error {
+                ProposeError::NotProposed { reason } => unfinished(reason.to_string()),
+                ProposeError::Unknown { reason } => unfinished(reason.to_string()),
+            })?;
         applied.outcome.map_err(|rejection| MembershipError::Refused { what: rejection.to_string() })
     }
 
-    /// Has the peer take its identity, durably, and start.
+    /// Tells the peer to store its identity and start.
     async fn join(&self, peer: PeerId, address: &str) -> Result<(), MembershipError> {
         let unreachable = |what| MembershipError::Unreachable { address: address.to_owned(), what };
-        let client = self.inner.addresses.client_at(peer, address).map_err(unreachable)?;
+        let client = self.directory.client_at(peer, address).map_err(unreachable)?;
         match client.call(Lane::Control, BodyV1::Join, JOIN).await {
             Ok(ReplyV1::Joined) => Ok(()),
             Ok(other) => Err(unfinished(client.unexpected(&other).to_string())),
@@ -233,45 +214,60 @@ impl Consensus {
     }
 
     async fn replicate_to(&self, peer: PeerId, address: &str) -> Result<(), MembershipError> {
-        if self.inner.addresses.membership().voter_ids().any(|voter| voter == peer.0) {
+        if self.directory.membership().voter_ids().any(|voter| voter == peer.0) {
             return Ok(());
         }
         let node = PeerNode { grpc_addr: address.to_owned() };
-        match timeout(CATCH_UP, self.inner.raft.add_learner(peer.0, node, true)).await {
+        match timeout(CATCH_UP, self.raft.add_learner(peer.0, node, true)).await {
             Ok(result) => result.map(drop).map_err(|error| changing(&error)),
             Err(_) => Err(unfinished(format!("peer {peer} has not caught up within {CATCH_UP:?}"))),
         }
     }
 
-    async fn let_vote(&self, peer: PeerId) -> Result<(), MembershipError> {
-        if self.inner.addresses.membership().voter_ids().any(|voter| voter == peer.0) {
+    async fn promote_to_voter(&self, peer: PeerId) -> Result<(), MembershipError> {
+        if self.directory.membership().voter_ids().any(|voter| voter == peer.0) {
             return Ok(());
         }
         self.change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([peer.0]))).await
     }
 
-    pub(super) async fn change_membership(&self, change: ChangeMembers<u64, PeerNode>) -> Result<(), MembershipError> {
-        match timeout(COMMIT, self.inner.raft.change_membership(change, false)).await {
+    pub async fn change_membership(&self, change: ChangeMembers<u64, PeerNode>) -> Result<(), MembershipError> {
+        // ORDER: a leader may change the membership only after it has committed an entry of its own term.
+        self.check_leads()?;
+        match timeout(COMMIT, self.raft.change_membership(change, false)).await {
             Ok(result) => result.map(drop).map_err(|error| changing(&error)),
             Err(_) => Err(unfinished(String::from("it was not committed in time"))),
         }
     }
 
     /// Finishes a change of the voters that was interrupted between its two steps.
-    pub(super) async fn settle_membership(&self) -> Result<(), MembershipError> {
-        if self.inner.addresses.membership().get_joint_config().len() > 1 {
+    pub async fn finish_joint_consensus(&self) -> Result<(), MembershipError> {
+        if self.directory.membership().get_joint_config().len() > 1 {
             self.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new())).await?;
         }
         Ok(())
     }
 
+    /// Finishes an interrupted voter change whenever this peer becomes leader. Until then, commits need both the old and
+    /// the new majority.
+    pub async fn resume_changes(self) {
+        let mut leadership = self.leadership.clone();
+        while leadership.changed().await.is_ok() {
+            if self.leads()
+                && let Err(error) = self.finish_joint_consensus().await
+            {
+                tracing::warn!(%error, "could not finish an interrupted membership change");
+            }
+        }
+    }
+
     async fn remove_peer_here(&self, peer: PeerId, origin: Origin) -> Result<(), MembershipError> {
-        let one_at_a_time = self.inner.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
-        self.settle_membership().await?;
+        let one_at_a_time = self.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
+        self.finish_joint_consensus().await?;
         let members = self.members_here();
-        let registered = self.state().state.peers().contains_key(&peer);
+        let registered = self.state().peers().contains_key(&peer);
         let Some(member) = members.iter().find(|member| member.peer == peer) else {
-            // An earlier try that got so far, or a registration whose peer never joined.
+            // Only the registration is left, from an interrupted removal or join.
             return match registered {
                 true => self.change_registry(Command::RemovePeer { peer }, &origin).await.map(drop),
                 false => Err(MembershipError::NoSuchPeer { peer }),
@@ -285,13 +281,13 @@ impl Consensus {
             })?;
             self.move_leader_here(successor).await?;
             drop(one_at_a_time);
-            // The successor does it.
+            // The caller retries on the new leader.
             return Err(MembershipError::NotLeading { peer });
         }
         if member.voter {
             self.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([peer.0]))).await?;
         }
-        if self.inner.addresses.membership().get_node(&peer.0).is_some() {
+        if self.directory.membership().get_node(&peer.0).is_some() {
             self.change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([peer.0]))).await?;
         }
         if registered {
@@ -301,7 +297,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// Those who stay must be able to decide.
+    /// Checks that a majority of the remaining voters is alive.
     fn check_quorum_without(&self, gone: &MemberStatus, members: &[MemberStatus]) -> Result<(), MembershipError> {
         if !gone.voter {
             return Ok(());
@@ -318,72 +314,15 @@ impl Consensus {
         }
         Ok(())
     }
-
-    /// The live voter that holds the most of the log.
-    pub(super) fn best_successor(&self) -> Option<PeerId> {
-        let members = self.members_here();
-        let live = self.live_peers();
-        let others = members.iter().filter(|member| member.voter && !member.leader && live.contains(&member.peer));
-        others.max_by_key(|member| member.matched).map(|member| member.peer)
-    }
-
-    /// Hands leadership to a peer, and returns once it leads.
-    pub(super) async fn move_leader_here(&self, to: PeerId) -> Result<(), MembershipError> {
-        let cant = |what: &str| MembershipError::CantLead { peer: to, what: what.to_owned() };
-        if to == self.peer_id() {
-            return Ok(());
-        }
-        let deadline = Instant::now() + HAND_OVER;
-        // A follower refuses while the last entries are on their way to it, and openraft doesn't ask twice.
-        loop {
-            let members = self.members_here();
-            let member = members.iter().find(|member| member.peer == to);
-            let member = member.ok_or(MembershipError::NoSuchPeer { peer: to })?;
-            if !member.voter {
-                return Err(cant("it doesn't vote"));
-            }
-            if !self.live_peers().contains(&to) {
-                return Err(cant("the leader has not heard of it lately"));
-            }
-            if member.matched >= Some(self.status().last_log) {
-                break;
-            }
-            if Instant::now() >= deadline {
-                return Err(cant("it has not caught up with the log"));
-            }
-            sleep(Duration::from_millis(5)).await;
-        }
-        let mut leadership = self.inner.leadership.clone();
-        self.inner.raft.trigger().transfer_leader(to.0).await.map_err(|error| cant(&error.to_string()))?;
-        let moved = leadership.wait_for(|now| now.is_some_and(|now| now.peer != self.peer_id()));
-        match timeout(HAND_OVER, moved).await {
-            Ok(Ok(now)) if now.is_some_and(|now| now.peer == to) => Ok(()),
-            Ok(Ok(_)) => Err(cant("another peer was elected meanwhile")),
-            Ok(Err(_)) => Err(cant("this peer is stopping")),
-            Err(_) => Err(cant("it was not elected in time")),
-        }
-    }
 }
 
-/// The registry holds an address once.
+/// Addresses are unique in the registry.
 fn registered_at(state: &State, address: &str) -> Option<PeerId> {
     state.peers().values().find(|peer| peer.address == address).map(|peer| peer.id)
 }
 
 fn unfinished(what: String) -> MembershipError {
     MembershipError::Unfinished { what }
-}
-
-/// Whenever this peer comes to lead, it finishes what its predecessor left half done: until then the old majority is
-/// needed beside the new one.
-pub(super) async fn settle_when_leading(peer: Weak<Inner>, mut leadership: watch::Receiver<Option<Leadership>>) {
-    while leadership.changed().await.is_ok() {
-        let leads = leadership.borrow_and_update().is_some_and(|now| now.is_me);
-        let Some(inner) = peer.upgrade() else { return };
-        if leads && let Err(error) = (Consensus { inner }).settle_membership().await {
-            tracing::warn!(%error, "a change of the peers that was interrupted is not finished yet");
-        }
-    }
 }
 
 fn changing(error: &WriteError) -> MembershipError {

@@ -1,0 +1,7 @@
+//! Serves the requests of other peers.
+
+mod heartbeat;
+mod receive;
+mod service;
+
+pub use service::PeerService;
