@@ -1,5 +1,4 @@
-//! The composition root: the only place that knows every part of a peer, what it is made with, and in which order it
-//! begins and ends.
+//! The composition root: builds the parts of a peer, and starts and stops them in order.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -43,32 +42,32 @@ use crate::task::spawn;
 /// BOUND: calls and streams on one connection: a peer forwards the writes of all its sessions over one.
 const STREAMS_PER_CONNECTION: u32 = 4_096;
 
-/// A connection whose other end is gone is noticed within these two, whatever TCP says.
+/// A dead connection is closed after the sum of these two.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(10);
-const KEEPALIVE_PATIENCE: Duration = Duration::from_secs(5);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// BOUND: for connections to end in order, once everything that matters has ended.
+/// BOUND: the time that open connections get to close during shutdown.
 const LINGER: Duration = Duration::from_secs(1);
 
 /// BOUND: a whole shutdown, including the leadership transfer.
 const STOP_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Why a peer doesn't run, or runs no more.
+/// Why a peer failed to start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum AppError {
-    /// It can't listen.
+    /// Binding a port failed.
     #[error("can't listen at {address} for {what}; is another process there? `{option}` chooses another address")]
     Listen {
-        /// Where.
+        /// The address.
         address: String,
-        /// For what.
+        /// The protocol.
         what: &'static str,
-        /// The option that says where.
+        /// The option that sets the address.
         option: &'static str,
-        /// What the system said.
+        /// The system's error.
         source: std::io::Error,
     },
-    /// Others can't reach what it would advertise.
+    /// The peer listens on a wildcard address and has no `advertise`.
     #[error(
         "the peer listens at {listens}, which others can't reach by that name; say how they do with `--advertise HOST:PORT`"
     )]
@@ -90,7 +89,7 @@ pub enum AppError {
 /// Runs a peer until `shutdown`.
 ///
 /// # Errors
-/// [`AppError`] says why it doesn't run, or runs no more, and what to do.
+/// [`AppError`] names the cause and the remedy.
 pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(), AppError> {
     let app = App::start(config).await?;
     let failure = tokio::select! {
@@ -129,10 +128,10 @@ pub struct App {
 }
 
 impl App {
-    /// Starts a peer: listens first, so that a port in use is told before anything is touched.
+    /// Starts a peer. Binds the ports first, so that a port in use is reported before storage is opened.
     ///
     /// # Errors
-    /// [`AppError`] names what stands in the way, and the way out.
+    /// [`AppError`] names the cause and the remedy.
     pub fn start(config: Config) -> BoxFuture<'static, Result<Self, AppError>> {
         // Boxed for the same reason as `Peer::run_as`: the servers are compiled here, and not with each program.
         Box::pin(async move {
@@ -149,11 +148,10 @@ impl App {
         })
     }
 
-    /// Starts a peer whose connections come from elsewhere, as if it listened for them at `grpc`: from a simulated network.
-    /// There is nobody who listens for HTTP.
+    /// Starts a peer on connections from a simulated network, without HTTP.
     ///
     /// # Errors
-    /// As of [`start`](Self::start).
+    /// See [`start`](Self::start).
     pub async fn start_on<IO: Incoming>(
         config: Config,
         grpc: SocketAddr,
@@ -162,7 +160,7 @@ impl App {
         Ok(Self::assemble(config, grpc, incoming).await?.0)
     }
 
-    /// Everything but what is served by HTTP: the page is what would be.
+    /// Starts everything except the HTTP server, and returns that server's state.
     async fn assemble<IO: Incoming>(
         config: Config,
         grpc: SocketAddr,
@@ -213,7 +211,7 @@ impl App {
         self.http
     }
 
-    /// Resolves when the peer can't go on, with the reason.
+    /// Resolves with the reason when the peer fails.
     pub async fn failed(&self) -> String {
         let mut running = self.peer.running();
         let consensus = match running.wait_for(Option::is_some).await {
@@ -223,15 +221,15 @@ impl App {
         match consensus {
             Some(consensus) => match consensus.stopped().await {
                 Some(reason) => reason,
-                // It was told to.
+                // A requested shutdown is no failure.
                 None => std::future::pending().await,
             },
             None => std::future::pending().await,
         }
     }
 
-    /// Stops in order: sessions and watches end, so that agents go elsewhere while this peer can still pass their hellos
-    /// on; leadership is handed over; then nobody is listened to any more.
+    /// Ends sessions and watches first, so that agents reconnect while this peer can still commit their hellos. Then
+    /// transfers leadership and closes the listeners.
     pub async fn stop(self) {
         self.stopping.cancel();
         self.peer.shutdown().await;
@@ -244,7 +242,7 @@ impl App {
     }
 }
 
-/// A connection that comes in.
+/// An accepted connection.
 pub trait Incoming: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static> Incoming for T {}
@@ -260,7 +258,7 @@ async fn listen(
     Ok((listener, bound))
 }
 
-/// What begins when the peer has a cluster.
+/// Starts the tasks that need a cluster.
 async fn once_running(
     mut running: watch::Receiver<Option<Consensus>>,
     machine: MachineId,
@@ -275,7 +273,7 @@ async fn once_running(
     }
 }
 
-/// All that is served at the one gRPC port.
+/// The services of the gRPC port.
 fn services(peer: &Peer, api: &Api, sessions: &Sessions) -> Result<Router, AppError> {
     macro_rules! limited {
         ($service:expr) => {
@@ -293,7 +291,7 @@ fn services(peer: &Peer, api: &Api, sessions: &Sessions) -> Result<Router, AppEr
     spawn(report_health(reporter, names(), peer.running()));
     Ok(tonic::transport::Server::builder()
         .http2_keepalive_interval(Some(KEEPALIVE_EVERY))
-        .http2_keepalive_timeout(Some(KEEPALIVE_PATIENCE))
+        .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .max_concurrent_streams(Some(STREAMS_PER_CONNECTION))
         .add_service(peer.peer_service())
         .add_service(limited!(AgentServiceServer::new(Agents { api: api.clone(), sessions: sessions.clone() })))

@@ -1,4 +1,4 @@
-//! What a peer is configured with: flags over environment over file over defaults.
+//! A peer's configuration. Flags override the environment, which overrides the file.
 
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
@@ -28,16 +28,16 @@ pub struct Args {
     /// Where to listen for gRPC: agents, operators and the other peers [default: 127.0.0.1:7400].
     #[arg(long, value_name = "HOST:PORT", env = "ROLLCALL_GRPC")]
     pub grpc: Option<String>,
-    /// How the others reach it [default: the address of --grpc].
+    /// The address at which other peers and agents reach it [default: the address of --grpc].
     #[arg(long, global = true, value_name = "HOST:PORT", env = "ROLLCALL_ADVERTISE")]
     pub advertise: Option<String>,
     /// Where to listen for HTTP: status page, metrics, probes [default: 127.0.0.1:7480].
     #[arg(long, value_name = "HOST:PORT", env = "ROLLCALL_HTTP")]
     pub http: Option<String>,
-    /// The machine it runs on, as agents on it name it [default: what /etc/machine-id says].
+    /// The machine's id; an agent on the same machine must use the same [default: from /etc/machine-id].
     #[arg(long, value_name = "ID", env = "ROLLCALL_MACHINE_ID")]
     pub machine_id: Option<String>,
-    /// For so many revisions this peer keeps the events, for watches and the audit trail [default: 100000].
+    /// Revisions of event history to keep for watches and the audit trail [default: 100000].
     #[arg(long, value_name = "N", env = "ROLLCALL_HISTORY_REVISIONS", value_parser = clap::value_parser!(u64).range(1..))]
     pub history_revisions: Option<u64>,
     /// Log entries between two snapshots [default: 100000].
@@ -55,36 +55,36 @@ pub struct Args {
     /// How log lines look on stderr.
     #[arg(long, value_enum, default_value_t = LogFormat::Text, env = "ROLLCALL_LOG_FORMAT")]
     pub log_format: LogFormat,
-    /// What is logged: off, error, warn, info, debug, or per module like info,rollcall_coordinator=debug. Libraries
-    /// say their warnings at most, unless they are named: info,openraft=info.
+    /// Log level: off, error, warn, info, debug, or per module like info,rollcall_coordinator=debug. Libraries log only
+    /// warnings unless they are named: info,openraft=info.
     #[arg(long, value_name = "FILTER", default_value = "info", env = "ROLLCALL_LOG")]
     pub log: String,
-    /// Something else than to run.
+    /// An offline command to run instead of the peer.
     #[command(subcommand)]
     pub command: Option<Command>,
 }
 
-/// What the binary does beside running a peer.
+/// The offline commands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Look into snapshots, and restore them.
+    /// Inspect and restore snapshots.
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
-    /// Where a majority of the peers is lost for good.
+    /// Recover after a majority of the peers is permanently lost.
     #[command(subcommand)]
     Cluster(ClusterCommand),
 }
 
-/// What is done with the data directory of a stopped peer.
+/// Commands on the data directory of a stopped peer.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Make a new cluster of this peer's data, of which the other peers are no members.
+    /// Create a new cluster of one peer from this peer's data.
     #[command(after_help = "\
-Example: what this peer has, and what would be made of it; then to do it
+Example: preview the recovery, then run it
   rollcall-coordinator cluster recover --data-dir /var/lib/rollcall
   rollcall-coordinator cluster recover --data-dir /var/lib/rollcall --force")]
     Recover {
-        /// Do it: the other peers' data counts for nothing from then on.
+        /// Recover instead of showing a preview. The other peers' data becomes unusable.
         #[arg(long)]
         force: bool,
         /// For the audit trail.
@@ -93,30 +93,30 @@ Example: what this peer has, and what would be made of it; then to do it
     },
 }
 
-/// Who does something, and why: for the audit trail.
+/// The actor and reason for the audit trail.
 #[derive(Debug, Clone, ClapArgs)]
 pub struct Origin {
-    /// Who does it.
+    /// The name to record in the audit trail.
     #[arg(long, value_name = "NAME", default_value = "rollcall-coordinator", env = "ROLLCALL_ACTOR")]
     pub actor: String,
-    /// Why.
+    /// The reason to record in the audit trail.
     #[arg(long, value_name = "TEXT", env = "ROLLCALL_REASON")]
     pub reason: Option<String>,
 }
 
-/// What the new cluster is made with.
+/// The options for a recovered or restored cluster.
 #[derive(Debug, Clone)]
 pub struct RefoundArgs {
-    /// How others reach its peer; none: as before.
+    /// The peer's new address; `None` keeps the old one.
     pub advertise: Option<String>,
     /// For the audit trail.
     pub origin: Origin,
 }
 
-/// What is done with a snapshot's file. No peer needs to run, or is disturbed.
+/// Commands on a snapshot file. They need no running peer.
 #[derive(Debug, Subcommand)]
 pub enum SnapshotCommand {
-    /// Check a file, and print as JSON what is in it; `rollcall snapshot inspect` shows the same to people.
+    /// Verify a snapshot and print a summary as JSON; `rollcall snapshot inspect` prints it as a table.
     #[command(after_help = "Example:\n  rollcall-coordinator snapshot inspect /var/lib/rollcall/snapshots/*.snap")]
     Inspect {
         /// The file.
@@ -152,24 +152,24 @@ pub enum LogFormat {
     Json,
 }
 
-/// What a peer runs with.
+/// A peer's resolved configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     /// Its own folder.
     pub data_dir: PathBuf,
     /// Where it listens for gRPC.
     pub grpc: String,
-    /// How the others reach it; none: the address it listens at.
+    /// The advertised address; `None` means the gRPC address.
     pub advertise: Option<String>,
     /// Where it listens for HTTP.
     pub http: String,
     /// The machine it runs on.
     pub machine_id: MachineId,
-    /// The numbers it runs with.
+    /// Timeouts and sizes.
     pub tuning: Tuning,
 }
 
-/// What the file may say.
+/// The keys of the config file.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
@@ -196,7 +196,7 @@ fn duration<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Millis>,
     parsed.map(Some).map_err(serde::de::Error::custom)
 }
 
-/// Why there is no configuration.
+/// Why the configuration is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file can't be read.
@@ -204,10 +204,10 @@ pub enum ConfigError {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         source: std::io::Error,
     },
-    /// The file isn't what it should be.
+    /// The file's content is invalid.
     #[error("{}: {what}", path.display())]
     Invalid {
         /// The file.
@@ -215,7 +215,7 @@ pub enum ConfigError {
         /// Line, key, and what was expected.
         what: String,
     },
-    /// An option isn't what it should be.
+    /// An option's value is invalid.
     #[error("{option}: {what}")]
     InvalidOption {
         /// The option, and its environment variable.
@@ -226,7 +226,7 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// Brings flags, environment and file together.
+    /// Merges flags, environment and file.
     ///
     /// # Errors
     /// Names the file, and the line and key in it.
@@ -296,7 +296,7 @@ fn tuning(args: &Args, file: &File) -> Result<Tuning, ConfigError> {
 }
 
 impl Args {
-    /// What the file is checked for, too.
+    /// Applies the config file's checks to the flags.
     fn check(&self) -> Result<(), ConfigError> {
         let invalid = |option| move |what| ConfigError::InvalidOption { option, what };
         if let Some(data_dir) = &self.data_dir {
@@ -314,7 +314,7 @@ impl Args {
     }
 }
 
-/// What `/etc/machine-id` says.
+/// Reads `/etc/machine-id`.
 fn machine_id() -> MachineId {
     MachineId::System(fs::read_to_string("/etc/machine-id").map(|text| text.trim().to_owned()).unwrap_or_default())
 }
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn retention_is_configured_and_never_nothing() {
+    fn retention_is_configurable_and_not_zero() {
         let retained = |file: &str, flags: &[&str]| load(file, flags).map(|config| config.tuning.history_revisions);
         assert_eq!(retained("", &[]).unwrap(), Tuning::default().history_revisions);
         assert_eq!(retained("history_revisions = 5000", &[]).unwrap(), 5000);

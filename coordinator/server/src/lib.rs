@@ -1,7 +1,7 @@
 //! The coordinator peer: storage, consensus, sessions, services.
 //!
-//! [`app`] puts it together. Writes go down from `services`, `sessions` and `leader` through [`raft`] into the log; what
-//! the log says comes back up as applied states, from which answers, orders and plans are derived.
+//! [`app`] assembles the parts. `services`, `sessions` and `leader` write to the log through [`raft`], and derive
+//! responses, orders and plans from the applied state.
 
 mod announce;
 pub mod app;

@@ -13,17 +13,17 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
-/// BOUND: connections that wait to be accepted; the system takes as many of them as `net.core.somaxconn` says, 4,096 where
-/// nobody has changed it. One that finds no room isn't refused: it tries again after a second.
+/// BOUND: the accept backlog. The kernel caps it at `net.core.somaxconn`, 4,096 by default. A client that doesn't fit
+/// retries after a second.
 const BACKLOG: i32 = 65_535;
 
 /// Listens at `address`.
 ///
 /// # Errors
-/// The system's: the address isn't one of this machine, or somebody listens there already.
+/// The address isn't local, or is in use.
 pub async fn bind(address: &str) -> io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?;
-    // It listens already, with room for 128; asked again, the system makes more.
+    // Calling `listen` again raises tokio's backlog of 128.
     rustix::net::listen(&listener, BACKLOG)?;
     Ok(listener)
 }
@@ -121,12 +121,12 @@ mod tests {
 
     use super::*;
 
-    /// Four times what there is room for by default, and below the files that a process may have open.
+    /// Four times the default backlog, and below the usual limit on open files.
     const AGENTS: usize = 512;
 
-    /// Nobody is accepted here, so who finds no room at once never does.
+    /// Nothing accepts here, so a client that doesn't fit into the backlog times out.
     #[tokio::test]
-    async fn agents_find_room_that_come_all_at_once() {
+    async fn backlog_holds_a_burst_of_agents() {
         let listener = bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let all = try_join_all((0..AGENTS).map(|_| TcpStream::connect(address)));

@@ -5,12 +5,12 @@ use tracing_subscriber::filter::LevelFilter;
 
 use crate::config::LogFormat;
 
-/// Begins to log.
+/// Installs the global logger.
 ///
 /// # Errors
-/// The filter can't be parsed, or somebody logs already.
+/// The filter is invalid, or a logger is already installed.
 pub fn init(filter: &str, format: LogFormat) -> anyhow::Result<()> {
-    let filter = EnvFilter::try_new(speak_of_rollcall(filter))
+    let filter = EnvFilter::try_new(limit_libraries(filter))
         .map_err(|error| anyhow::anyhow!("--log {filter:?} (ROLLCALL_LOG) is no filter: {error}"))?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     let done = match format {
@@ -20,13 +20,11 @@ pub fn init(filter: &str, format: LogFormat) -> anyhow::Result<()> {
     done.map_err(|error| anyhow::anyhow!("logging can't begin: {error}"))
 }
 
-/// What libraries say where nobody asks for more: their warnings. openraft's come with each message that a dead peer misses,
-/// eight a second, and Rollcall says that once.
+/// Libraries log only warnings by default. openraft warns at every message to a dead peer, which Rollcall reports once.
 const LIBRARIES: &str = "warn,openraft=error";
 
-/// A level alone is Rollcall's, beyond warnings: the "info" of libraries is for their authors, and the log's has a line for
-/// each sync.
-fn speak_of_rollcall(filter: &str) -> String {
+/// Applies a bare level to Rollcall's own modules only. At `info`, the log library prints a line per sync.
+fn limit_libraries(filter: &str) -> String {
     let directives = filter.split(',').map(|directive| match directive.trim().parse::<LevelFilter>() {
         Ok(level) if level >= LevelFilter::WARN => format!("{LIBRARIES},rollcall={level}"),
         _ => directive.to_owned(),
@@ -36,7 +34,7 @@ fn speak_of_rollcall(filter: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::speak_of_rollcall;
+    use super::limit_libraries;
 
     #[test]
     fn a_level_alone_lets_libraries_warn_only() {
@@ -48,7 +46,7 @@ mod tests {
             ("off", "off"),
             ("raft_log=info", "raft_log=info"),
         ] {
-            assert_eq!(speak_of_rollcall(given), meant, "{given}");
+            assert_eq!(limit_libraries(given), meant, "{given}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `rollcall-coordinator`: parses what it is given, and runs the peer until it is told to stop.
+//! `rollcall-coordinator`: parses the arguments and runs the peer until a signal stops it.
 
 use std::io::Write as _;
 use std::num::NonZero;
@@ -10,34 +10,33 @@ use rollcall_coordinator::config::{Args, ClusterCommand, Command, Config, Origin
 use rollcall_coordinator::{app, inspect, logging, open_files, refound};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// The state is persistent maps: millions of small nodes that are made and dropped. glibc's allocator searches and merges
-/// its free lists for a third of each step at 100,000 nodes; this one costs the same at any size.
+/// The state's persistent maps allocate and free millions of small nodes. At 100,000 nodes glibc's allocator takes a
+/// third of each step; mimalloc's cost doesn't grow with the heap.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The allocator spreads small pieces over the address space that it reserves, and asks for huge pages there: each piece
-/// made 2 MiB resident, and more than half of an idle peer's memory was zeros.
-fn keep_to_small_pages() {
+/// With transparent huge pages, each of mimalloc's scattered small allocations makes 2 MiB resident, which doubles an
+/// idle peer's memory.
+fn disable_huge_pages() {
     // A kernel without huge pages knows no such setting, and needs none.
     let _ = rustix::thread::disable_transparent_huge_pages(true);
 }
 
-/// BOUND: a peer is a guest on a machine that has a service to run, and disks have threads of their own. One thread serves
-/// agents by the thousand; a second took up to a fifth of the writes away where peers share processors, as they wake each
-/// other.
-const MOST_WORKERS: usize = 2;
+/// BOUND: a peer often shares its machine with a service, and storage has its own threads. One worker serves thousands
+/// of agents. On shared processors a second one costs up to a fifth of the throughput in wake-ups.
+const MAX_WORKERS: usize = 2;
 
 /// Half of the processors.
 fn worker_threads() -> usize {
     let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
-    (processors / 2).clamp(1, MOST_WORKERS)
+    (processors / 2).clamp(1, MAX_WORKERS)
 }
 
 /// BOUND: for work that blocks: reading the log at the start, snapshots, plans.
 const BLOCKING_THREADS: usize = 8;
 
 fn main() -> ExitCode {
-    keep_to_small_pages();
+    disable_huge_pages();
     let args = Args::parse();
     match run(&args) {
         Ok(()) => ExitCode::SUCCESS,
@@ -48,7 +47,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// What is done to files while no peer runs on them; what came of it, as JSON.
+/// Runs an offline command and returns its result as JSON.
 fn offline(args: &Args, command: &Command) -> anyhow::Result<serde_json::Value> {
     let refounding = |origin: &Origin| {
         let Config { data_dir, advertise, .. } = Config::load(args)?;
@@ -67,10 +66,9 @@ fn offline(args: &Args, command: &Command) -> anyhow::Result<serde_json::Value> 
     })
 }
 
-/// What tests ask of a debug build: to be the next release, where its file is called so, and to have a fault that their checks
-/// must find.
+/// Test switches of debug builds: act as the next release if the program's path says so, and plant a fault.
 #[cfg(debug_assertions)]
-fn play_for_tests() -> anyhow::Result<()> {
+fn apply_test_switches() -> anyhow::Result<()> {
     if std::env::current_exe()?.ends_with("next-release/rollcall-coordinator") {
         rollcall_rollout::play_next_release();
     }
@@ -84,7 +82,7 @@ fn play_for_tests() -> anyhow::Result<()> {
 
 fn run(args: &Args) -> anyhow::Result<()> {
     #[cfg(debug_assertions)]
-    play_for_tests()?;
+    apply_test_switches()?;
     if let Some(command) = &args.command {
         return Ok(writeln!(std::io::stdout(), "{}", offline(args, command)?)?);
     }

@@ -1,7 +1,7 @@
-//! Metrics. Their names are a contract (`docs/`): dashboards and alarms are written against them.
+//! The peer's metrics. Their names are a contract (`docs/monitoring.md`).
 //!
-//! What can be seen in the applied state is read from it when somebody scrapes: nothing is counted twice, and what is
-//! gone is gone from the metrics too. BOUND: labels are names of groups, nodes and enums, never free text.
+//! Gauges are computed from the applied state at each scrape, so deleted groups and nodes disappear from them. BOUND:
+//! labels are names of groups, nodes and enums, never free text.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,7 +31,7 @@ fn compute_buckets() -> impl Iterator<Item = f64> {
     exponential_buckets(0.00001, 2.0, 16)
 }
 
-/// What is measured as it happens.
+/// The histograms that are updated on each event.
 #[derive(Debug, Clone)]
 pub struct Metrics {
     commit_duration: Histogram,
@@ -45,7 +45,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Are told how long things take.
+    /// Callbacks that feed the histograms.
     pub fn observers(&self) -> Observers {
         let (commit, apply) = (self.commit_duration.clone(), self.apply_duration.clone());
         Observers {
@@ -59,12 +59,12 @@ impl Metrics {
         let mut registry = Registry::default();
         registry.register(
             "rollcall_commit_duration_seconds",
-            "From the proposal of a write, on the leader, to its outcome",
+            "Commit latency of a write on the leader",
             self.commit_duration.clone(),
         );
         registry.register(
             "rollcall_apply_duration_seconds",
-            "Of one entry, applied to this peer's state",
+            "Time to apply one log entry",
             self.apply_duration.clone(),
         );
         registry.register_collector(Box::new(PeerCollector { peer, sessions, clock }));
@@ -72,7 +72,7 @@ impl Metrics {
     }
 }
 
-/// Reads the applied state when somebody scrapes.
+/// Reads the applied state at each scrape.
 struct PeerCollector {
     peer: Peer,
     sessions: Sessions,
@@ -117,7 +117,7 @@ fn encode_consensus(encoder: &mut DescriptorEncoder<'_>, consensus: &Consensus) 
     gauge(encoder, "rollcall_log_entries", "Entries in this peer's log", entries)?;
     if let Some(bytes) = consensus.snapshot_bytes() {
         let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
-        gauge(encoder, "rollcall_snapshot_bytes", "This peer's newest snapshot", bytes)?;
+        gauge(encoder, "rollcall_snapshot_bytes", "Size of the newest snapshot", bytes)?;
     }
     let fsync = encoder.encode_descriptor(
         "rollcall_fsync_duration_seconds",
@@ -153,12 +153,11 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
     let family = |name, help| Family { name, help, values: Vec::new() };
     let mut states = family("rollcall_rollout_state", "1 for the state of the group's active or else latest rollout");
     let mut steps = family("rollcall_rollout_steps", "Steps of that rollout by phase");
-    let mut durations = family("rollcall_rollout_duration_seconds", "For how long that rollout has run, or ran");
-    let mut paused =
-        family("rollcall_rollout_paused_seconds", "For how long the group's rollout has been paused as it is");
+    let mut durations = family("rollcall_rollout_duration_seconds", "How long that rollout has run, or ran");
+    let mut paused = family("rollcall_rollout_paused_seconds", "How long the current pause has lasted");
     let mut waiting = family("rollcall_waiting_on", "1 for the reason why the group's active rollout doesn't move");
     let mut health = family("rollcall_node_health", "Members by their health");
-    let mut tokens = family("rollcall_token_held_seconds", "For how long a node may have been down");
+    let mut tokens = family("rollcall_token_held_seconds", "How long a node has held its token");
     for group in state.groups().values() {
         let name = || ("group", group.name.to_string());
         health.values.extend(counted(

@@ -3,7 +3,8 @@
 use futures::future::BoxFuture;
 use tokio::task::JoinHandle;
 
-/// Spawns a task. Boxed: what tokio has around a task is compiled once for each type, which was a tenth of this crate.
+/// Spawns a boxed task. tokio's task code is compiled once per future type, so boxing saves a tenth of this crate's
+/// compile time.
 pub fn spawn<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     let future: BoxFuture<'static, T> = Box::pin(future);
     tokio::spawn(future)

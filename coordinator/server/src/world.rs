@@ -1,9 +1,7 @@
-//! What a peer takes from the machine that it runs on, beside its files: connections, the time, chance, and how long work
-//! on a disk takes. It is the system's, unless a simulator stands in for it on this thread.
+//! The peer's environment: network, clocks, randomness and disk latency. A simulator can replace it.
 //!
-//! openraft asks for its random numbers by a static function and tonic opens connections where no caller is left to ask, so
-//! what stands in belongs to the thread: a simulator runs all of its peers on one. Nothing of the product ever calls
-//! [`stand_in`].
+//! The replacement is thread-local, because openraft and tonic ask for random numbers and connections without a
+//! context. A simulator runs all its peers on one thread. The product never calls [`stand_in`].
 
 use std::cell::RefCell;
 use std::io;
@@ -23,12 +21,12 @@ pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
-/// What stands in for the machine. Whoever asks is the peer whose task runs.
+/// A simulated machine. Each call refers to the peer whose task is running.
 pub trait World: Send + Sync {
     /// The machine's wall clock.
     fn wall_clock(&self) -> WallTime;
 
-    /// The machine's monotonic clock, as cluster time is measured by it. It may go slower or faster than what tasks sleep by.
+    /// The monotonic clock that measures cluster time. It may drift from the runtime's timers.
     fn monotonic(&self) -> Instant;
 
     /// A random number.
@@ -37,10 +35,10 @@ pub trait World: Send + Sync {
     /// Opens a connection to `host:port`.
     fn connect(&self, address: String) -> BoxFuture<'static, io::Result<Box<dyn Connection>>>;
 
-    /// The log in this folder is about to be synced: returns once the disk is done with it, or says what it answers instead.
+    /// Waits as long as a sync of the log in this folder takes, and returns the disk's result.
     fn sync(&self, log: &Path) -> BoxFuture<'static, io::Result<()>>;
 
-    /// All that stands in the files of the log in this folder is durable now.
+    /// Marks the current content of the log's files as durable.
     fn synced(&self, log: &Path);
 }
 
@@ -48,17 +46,17 @@ thread_local! {
     static STAND_IN: RefCell<Option<Arc<dyn World>>> = const { RefCell::new(None) };
 }
 
-/// Has every peer of this thread take from `world` what it takes from its machine. For simulators.
+/// Replaces the environment of every peer on this thread.
 pub fn stand_in(world: Arc<dyn World>) {
     STAND_IN.set(Some(world));
 }
 
-/// What stands in for the machine on this thread; none: the machine.
+/// This thread's simulated environment, if it has one.
 pub(crate) fn simulated() -> Option<Arc<dyn World>> {
     STAND_IN.with_borrow(Clone::clone)
 }
 
-/// This machine's wall clock: for people, for windows, and for whatever people have set for a day and an hour.
+/// The wall clock, used for time stamps, windows, freezes and holds.
 pub(crate) fn wall_clock() -> WallTime {
     match simulated() {
         Some(world) => world.wall_clock(),
@@ -74,13 +72,13 @@ pub(crate) fn monotonic() -> Instant {
     simulated().map_or_else(Instant::now, |world| world.monotonic())
 }
 
-/// Chance, for one use.
+/// A freshly seeded random number generator.
 pub(crate) fn random() -> rand::rngs::StdRng {
     let seed = simulated().map_or_else(|| rand::rng().random(), |world| world.random());
     rand::rngs::StdRng::seed_from_u64(seed)
 }
 
-/// An id that nobody else has.
+/// A random UUID.
 pub(crate) fn random_id() -> uuid::Uuid {
     match simulated() {
         Some(_) => uuid::Builder::from_random_bytes(random().random()).into_uuid(),
@@ -88,8 +86,7 @@ pub(crate) fn random_id() -> uuid::Uuid {
     }
 }
 
-/// Does what blocks, or takes long, on a thread where nobody waits for it. In a simulation it is done here and at once:
-/// time stands still meanwhile, and nothing depends on which of two threads is faster.
+/// Runs blocking or long work on the blocking pool. A simulation runs it inline, which keeps it deterministic.
 pub(crate) async fn off_the_runtime<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {

@@ -1,8 +1,7 @@
-//! `rollcall doctor`, the server's half: looks at the state, asks the peers, and brings together what somebody should
-//! look at.
+//! The server's part of `rollcall doctor`: checks the state, queries the peers, and merges the findings.
 //!
 //! # Invariants
-//! - It answers on any peer that belongs to a cluster, whatever is broken elsewhere: what can't be asked is a finding.
+//! - Any peer of a cluster answers, even without a majority. A failed query becomes a finding.
 //! - It changes nothing.
 
 mod peers;
@@ -18,13 +17,13 @@ use crate::services::ClusterClock;
 use crate::world::{off_the_runtime, wall_clock};
 use peers::Evidence;
 
-/// BOUND: for a majority to confirm the state; without it what this peer has is looked at.
-const PATIENCE: std::time::Duration = std::time::Duration::from_millis(1_500);
+/// BOUND: the wait for a linearizable read. After it, the local state is checked instead.
+const READ_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(1_500);
 
-/// What was found.
+/// The result of all checks.
 #[derive(Debug)]
 pub struct Diagnosis {
-    /// Of the state that was looked at.
+    /// The revision that was checked.
     pub revision: Revision,
     /// The worst first.
     pub findings: Vec<Finding>,
@@ -34,10 +33,10 @@ pub struct Diagnosis {
     pub peers_asked: usize,
 }
 
-/// Looks at everything. `stale`: doesn't ask for a majority's word.
+/// Runs all checks. With `stale`, uses the local state without asking a majority.
 ///
 /// # Errors
-/// A defect: looking at the state panicked.
+/// A check panicked.
 pub async fn examine(
     consensus: &Consensus,
     clock: &ClusterClock,
@@ -51,7 +50,7 @@ pub async fn examine(
         .map(|leadership| leadership.peer);
     let now = Stamp { cluster_time: clock.now(consensus, &view).cluster_time, wall_time: wall_clock() };
     let (revision, me) = (view.revision, consensus.peer_id());
-    // It counts over all members: not on a thread that serves others.
+    // The checks visit every node, so they must not block the runtime.
     let looked = off_the_runtime(move || {
         let sessions = sessions_by_host(&view.state, &members);
         let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions };
@@ -63,15 +62,15 @@ pub async fn examine(
     Ok(Diagnosis { revision, findings: looked.await?, checks: STATE_CHECKS + peers::CHECKS.len(), peers_asked })
 }
 
-/// The state with a majority's word for it, if that is wanted and there is one.
+/// A linearizable read, unless `stale` is set or the read fails.
 async fn confirmed(consensus: &Consensus, stale: bool) -> Option<View> {
     if stale {
         return None;
     }
-    consensus.read(Instant::now() + PATIENCE).await.ok()
+    consensus.read(Instant::now() + READ_TIMEOUT).await.ok()
 }
 
-/// How many sessions the log knows of on each peer.
+/// The number of sessions per peer, according to the log.
 fn sessions_by_host(state: &State, members: &[crate::raft::MemberStatus]) -> BTreeMap<rollcall_ident::PeerId, usize> {
     members.iter().map(|member| (member.peer, state.sessions_of(member.peer).count())).collect()
 }

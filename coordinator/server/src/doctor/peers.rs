@@ -1,4 +1,4 @@
-//! What the peers say of themselves and of each other, judged.
+//! `doctor`'s checks of the peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ const MAX_LAG: u64 = 1_000;
 /// How far two wall clocks may be apart: NTP keeps them within some milliseconds.
 const MAX_SKEW: Millis = Millis::from_secs(1);
 
-/// A sync that takes as long as this holds up every write, and keeps elections from coming to an end (`Tuning`).
+/// A single sync this slow delays every write and can make an election fail.
 const SLOW_SYNC: Millis = Millis::from_secs(1);
 
 /// A median sync time from which operators notice the delay: a step makes about ten writes in sequence.
@@ -28,28 +28,28 @@ const LOW_BYTES: u64 = 1 << 30;
 const CRITICAL_PERCENT: u64 = 2;
 const CRITICAL_BYTES: u64 = 200 << 20;
 
-/// Sessions elsewhere from which on a peer that hosts none is conspicuous.
+/// From this many sessions in the cluster, a peer without any is reported.
 const MANY_SESSIONS: usize = 100;
 
-/// All that is known of the peers.
+/// The input of the checks.
 pub(super) struct Evidence {
-    /// Who looks.
+    /// The peer that runs the checks.
     pub me: PeerId,
-    /// Who leads, to its knowledge.
+    /// The leader that it knows.
     pub leader: Option<PeerId>,
-    /// A majority has confirmed what it knows, or wasn't asked.
+    /// Whether a majority confirmed the state, or a stale read was requested.
     pub is_confirmed: bool,
-    /// What it has applied.
+    /// The revision that is checked.
     pub revision: Revision,
-    /// As the leader knows them.
+    /// The leader's view of the peers.
     pub members: Vec<MemberStatus>,
-    /// As they are themselves.
+    /// Each peer's own report.
     pub peers: Vec<Examined>,
-    /// Sessions on each.
+    /// The number of sessions per peer.
     pub sessions: BTreeMap<PeerId, usize>,
 }
 
-/// The checks, in the order in which their findings are told.
+/// The checks, in the order of their findings.
 pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 11] = [
     no_leader,
     quorum,
@@ -65,14 +65,14 @@ pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 11] = [
 ];
 
 impl Evidence {
-    /// What somebody should look at.
+    /// Runs all checks.
     pub fn findings(&self) -> Vec<Finding> {
         let mut found = Vec::new();
         CHECKS.iter().for_each(|examine| examine(self, &mut found));
         found
     }
 
-    /// Those that answered.
+    /// The peers that answered.
     fn answers(&self) -> impl Iterator<Item = (&Examined, &Checkup)> {
         self.peers.iter().filter_map(|peer| Some((peer, peer.outcome.as_ref().ok()?)))
     }
@@ -106,7 +106,7 @@ fn no_leader(evidence: &Evidence, found: &mut Vec<Finding>) {
 fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
     let voters = evidence.members.iter().filter(|member| member.voter).count();
     let (severity, text, advice) = match (quorum_margin(&evidence.members), voters) {
-        // Said by `no_leader`; who leads knows whom it hears.
+        // `no_leader` reports this case.
         (i32::MIN..=-1, _) => return,
         (0, 1) => (
             Severity::Warning,
@@ -120,7 +120,7 @@ fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
         ),
         (0, voters) => (
             Severity::Error,
-            format!("of {voters} voters none may be lost any more before nothing moves"),
+            format!("losing one more of the {voters} voters stops the cluster"),
             "bring back those that are down before anything else is restarted",
         ),
         _ => return,
@@ -141,7 +141,7 @@ fn peer_unreachable(evidence: &Evidence, found: &mut Vec<Finding>) {
                 peer.peer
             ),
         };
-        let text = format!("it doesn't tell peer {} how it is: {what}", evidence.me);
+        let text = format!("it does not answer peer {}: {what}", evidence.me);
         found.push(finding(Severity::Error, "peer_unreachable", of(peer.peer), text, advice));
     }
 }
@@ -173,7 +173,7 @@ fn disk_low(evidence: &Evidence, found: &mut Vec<Finding>) {
         let disk = match &checkup.disk {
             Ok(disk) => disk,
             Err(what) => {
-                let text = format!("what is free where its data lies isn't known: {what}");
+                let text = format!("the free space of its data_dir is unknown: {what}");
                 let advice = "look at the file system of its data_dir".to_owned();
                 found.push(finding(Severity::Warning, "disk_low", of(peer.peer), text, advice));
                 continue;
@@ -188,7 +188,7 @@ fn disk_low(evidence: &Evidence, found: &mut Vec<Finding>) {
             continue;
         };
         let (free, total) = (disk.free_bytes >> 20, disk.total_bytes >> 20);
-        let text = format!("{free} MiB of {total} MiB are free where its data lies; it stops when they are used up");
+        let text = format!("{free} MiB of {total} MiB are free in its data_dir; it stops when they are used up");
         let advice = "make room on the file system of its data_dir, or move it to a larger one".to_owned();
         found.push(finding(severity, "disk_low", of(peer.peer), text, advice));
     }
@@ -241,13 +241,13 @@ fn open_files(evidence: &Evidence, found: &mut Vec<Finding>) {
 
 fn clock_skew(evidence: &Evidence, found: &mut Vec<Finding>) {
     for (peer, checkup) in evidence.answers() {
-        // What the clock showed lies between question and answer, unless it is wrong.
+        // A correct clock was read between the request and the reply.
         let behind = peer.asked_at.0.saturating_sub(checkup.wall_clock.0);
         let ahead = checkup.wall_clock.0.saturating_sub(peer.answered_at.0);
         let (apart, which) = if behind > ahead { (behind, "behind") } else { (ahead, "ahead of") };
         if apart > MAX_SKEW.0 {
             let text = format!("its wall clock is {} {which} that of peer {}", Millis(apart), evidence.me);
-            let advice = "set both by NTP: windows, freezes, holds and pauses go by the clock of whoever leads";
+            let advice = "set both by NTP: windows, freezes, holds and pauses use the leader's clock";
             found.push(finding(Severity::Warning, "clock_skew", of(peer.peer), text, advice.to_owned()));
         }
     }
@@ -268,7 +268,7 @@ fn sessions_uneven(evidence: &Evidence, found: &mut Vec<Finding>) {
     let all: usize = evidence.sessions.values().sum();
     for (peer, count) in &evidence.sessions {
         if *count > MAX_SESSIONS / 10 * 8 {
-            let text = format!("it hosts {count} sessions of agents; it takes {MAX_SESSIONS}");
+            let text = format!("it hosts {count} sessions of agents; its limit is {MAX_SESSIONS}");
             let advice = "name more peers in the agents' `endpoints`, or add one".to_owned();
             found.push(finding(Severity::Warning, "sessions_uneven", of(*peer), text, advice));
         } else if *count == 0 && all >= MANY_SESSIONS {
@@ -288,7 +288,7 @@ mod tests {
 
     const NOW: u64 = 1_780_000_000_000;
 
-    /// Three peers that are well.
+    /// Three healthy peers.
     fn evidence() -> Evidence {
         let peers = [1, 5, 7].map(PeerId);
         let member = |peer| MemberStatus {
@@ -325,7 +325,7 @@ mod tests {
         }
     }
 
-    /// The checks that find something, and how bad, once `change` is made.
+    /// The findings after `change`.
     fn found(change: impl FnOnce(&mut Evidence)) -> Vec<(&'static str, Severity, String)> {
         let mut evidence = evidence();
         change(&mut evidence);
@@ -345,12 +345,12 @@ mod tests {
     }
 
     #[test]
-    fn peers_that_are_well_have_no_findings() {
+    fn healthy_peers_have_no_findings() {
         assert_eq!(found(|_| {}), []);
     }
 
     #[test]
-    fn a_peer_that_does_not_answer_is_named_and_so_is_what_is_left() {
+    fn unreachable_peer_and_lost_margin_are_reported() {
         let down = |evidence: &mut Evidence| {
             evidence.members[2].last_heard_ms = Some(9_000);
             evidence.peers[2].outcome = Err("no connection".to_owned());
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn few_voters_are_told_of_though_all_are_there() {
+    fn fewer_than_three_voters_are_reported() {
         for voters in [1, 2] {
             let few = found(|evidence| {
                 evidence.members.truncate(voters);
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_is_behind_is_told_from_a_limit_on() {
+    fn lag_above_the_limit_is_reported() {
         assert_eq!(found(of_last(|peer| peer.applied = Revision(9_000))), []);
         assert_eq!(found(of_last(|peer| peer.applied = Revision(8_999))), warning("peer_lags"));
     }
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn clocks_that_are_apart_are_told_with_the_time_the_question_took_off() {
+    fn clock_skew_excludes_the_round_trip() {
         for wall in [NOW - 1_000, NOW + 1_010] {
             assert_eq!(found(of_last(|peer| peer.wall_clock = WallTime(wall))), []);
         }
@@ -425,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_disks_other_versions_and_idle_hosts_are_told() {
+    fn slow_disks_mixed_versions_and_idle_peers_are_reported() {
         assert_eq!(found(of_last(|peer| peer.slowest_sync_us = 1_000_000)), warning("disk_slow"));
         let versions = found(of_last(|peer| peer.version = "0.2.0".to_owned()));
         assert_eq!(versions, [("peer_versions", Severity::Warning, "cluster".to_owned())]);

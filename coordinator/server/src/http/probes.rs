@@ -1,4 +1,4 @@
-//! Probes: whether the process lives, and whether it serves.
+//! The liveness and readiness probes.
 
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -6,12 +6,12 @@ use axum::http::StatusCode;
 use super::Page;
 use crate::services::serves;
 
-/// The process answers: restarting it helps nobody.
+/// Succeeds whenever the process answers.
 pub async fn healthz() -> &'static str {
     "ok\n"
 }
 
-/// It belongs to a cluster whose leader answers, and has applied what that one has committed.
+/// Succeeds if this peer can serve a linearizable read.
 pub async fn readyz(State(page): State<Page>) -> (StatusCode, String) {
     let not_ready = |why: &str| (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n"));
     let Some(consensus) = page.peer.consensus() else {

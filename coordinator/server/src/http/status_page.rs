@@ -1,4 +1,4 @@
-//! The status page: one look at the cluster, its groups and their rollouts. Rendered here, without a script.
+//! The status page: peers, groups and rollouts. It is rendered on the server and needs no script.
 
 use std::fmt::Write as _;
 
@@ -16,7 +16,7 @@ table{border-collapse:collapse;width:100%;margin:.5rem 0 1.5rem}\
 th,td{text-align:left;padding:.25rem .75rem .25rem 0;border-bottom:1px solid #8884;vertical-align:top}\
 th{font-weight:600}small{opacity:.7}:root{color-scheme:light dark}</style>";
 
-/// BOUND: rows of what people have set; `rollcall node list` and its like show all.
+/// BOUND: rows of operator restrictions. The CLI's `list` commands show all.
 const MAX_ROWS: usize = 200;
 
 /// `/`
@@ -55,7 +55,7 @@ async fn running(html: &mut String, consensus: &Consensus) {
     if consensus.active_leader().is_none() {
         html.push_str("<p><strong>No majority of the peers is reachable.</strong> This page may be out of date.");
     }
-    html.push_str("<h2>Peers</h2><table><tr><th>peer<th>address<th>role<th>heard of");
+    html.push_str("<h2>Peers</h2><table><tr><th>peer<th>address<th>role<th>last contact");
     for member in consensus.members().await {
         let role = match (member.leader, member.voter) {
             (true, _) => "leader",
@@ -70,11 +70,11 @@ async fn running(html: &mut String, consensus: &Consensus) {
         group_row(html, state, group);
     }
     html.push_str("</table>");
-    set_by_people(html, state);
+    restrictions(html, state);
 }
 
-/// What people have said that keeps something from moving: freezes, held nodes, releases in quarantine.
-fn set_by_people(html: &mut String, state: &State) {
+/// Lists freezes, held nodes and quarantined releases.
+fn restrictions(html: &mut String, state: &State) {
     let freezes = state.freezes().values().map(|freeze| {
         let groups: Vec<String> = freeze.groups.iter().map(ToString::to_string).collect();
         let whom = if groups.is_empty() { "all groups".to_owned() } else { groups.join(", ") };
@@ -91,7 +91,7 @@ fn set_by_people(html: &mut String, state: &State) {
     if rows.peek().is_none() {
         return;
     }
-    html.push_str("<h2>Set by people</h2><table><tr><th>what<th>by<th>why");
+    html.push_str("<h2>Restrictions</h2><table><tr><th>what<th>by<th>why");
     for (what, by, why) in rows {
         let why = why.map_or("–".to_owned(), |why| escaped(&why));
         push(html, format_args!("<tr><td>{}<td>{}<td>{why}", escaped(&what), escaped(&by)));
@@ -125,7 +125,7 @@ fn group_row(html: &mut String, state: &State, group: &Group) {
         push(html, format_args!(", batch {}", rollout.batch.number));
     }
     if let Some(back) = rollout.going_back.as_ref().filter(|_| rollout.is_active()) {
-        push(html, format_args!("<br><small>goes back: {}</small>", escaped(&back.why)));
+        push(html, format_args!("<br><small>rolling back: {}</small>", escaped(&back.why)));
     }
     let waits = rollout.waiting.as_ref().filter(|_| rollout.is_active());
     let waits = waits.map_or("–".to_owned(), |waiting| escaped(&waiting.on.to_string()));
@@ -137,7 +137,7 @@ fn push(html: &mut String, text: std::fmt::Arguments<'_>) {
     let _ = html.write_fmt(text);
 }
 
-/// Details of health checks are anybody's text.
+/// Escapes untrusted text, such as a health check's output.
 fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn foreign_text_is_no_markup() {
+    fn untrusted_text_is_escaped() {
         assert_eq!(escaped("<b a=\"1\">&"), "&lt;b a=&quot;1&quot;&gt;&amp;");
     }
 }

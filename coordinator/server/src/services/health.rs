@@ -10,8 +10,8 @@ use tonic_health::server::HealthReporter;
 use super::serving::serves;
 use crate::raft::Consensus;
 
-/// A majority that is lost makes no noise, so it is asked for: one round of heartbeats, nothing in the log.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// Catches a peer that hears the leader but falls behind. A check costs one round of heartbeats and no log entry.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps `reporter` up to date, for the process and each of `services`, for as long as the peer lives.
 pub async fn report_health(
@@ -34,7 +34,7 @@ pub async fn report_health(
         let goes_on = tokio::select! {
             changed = leadership.changed() => changed.is_ok(),
             changed = lost_term.changed() => changed.is_ok(),
-            () = sleep(LOOK_EVERY) => true,
+            () = sleep(CHECK_INTERVAL) => true,
         };
         if !goes_on {
             return report(&reporter, &services, ServingStatus::NotServing).await;

@@ -1,4 +1,4 @@
-//! What can go wrong with a peer's disk, said so that an operator knows what to do.
+//! Storage errors. Each message tells the operator what to do.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ pub enum StorageError {
     Damaged {
         /// The file, or the folder if no single file is to blame.
         path: PathBuf,
-        /// What was found, in words.
+        /// A description of the damage.
         what: String,
     },
     /// The log lacks entries that this peer had acknowledged.
@@ -40,11 +40,11 @@ pub enum StorageError {
         path.display()
     )]
     Full {
-        /// What was to be done.
+        /// The action that failed.
         action: &'static str,
         /// The file or folder.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         source: io::Error,
     },
     /// The file system or the folder doesn't let us write.
@@ -54,21 +54,21 @@ pub enum StorageError {
         path.display()
     )]
     ReadOnly {
-        /// What was to be done.
+        /// The action that failed.
         action: &'static str,
         /// The file or folder.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         source: io::Error,
     },
     /// Any other failure of the system.
     #[error("can't {action} {}: {source}", path.display())]
     Io {
-        /// What was to be done.
+        /// The action that failed.
         action: &'static str,
         /// The file or folder.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         source: io::Error,
     },
     /// Another process works in the folder.
@@ -81,7 +81,7 @@ pub enum StorageError {
         /// The data directory.
         path: PathBuf,
     },
-    /// The data directory belongs to somebody else.
+    /// The data directory belongs to another peer.
     #[error(
         "{} belongs to {found}, but this peer is configured as {expected}: point `data_dir` to its own folder, or \
          correct the configuration",
@@ -90,9 +90,9 @@ pub enum StorageError {
     Foreign {
         /// The identity file.
         path: PathBuf,
-        /// Who it says it is.
+        /// The stored identity.
         found: String,
-        /// Who was expected.
+        /// The expected identity.
         expected: String,
     },
     /// The files were written by a newer version of Rollcall.
@@ -109,7 +109,7 @@ pub enum StorageError {
         /// The newest that this binary reads.
         supported: u16,
     },
-    /// Whole, and not to be understood: its checksum is right.
+    /// The checksum is valid, but this version can't decode the content.
     #[error(
         "{} holds what this binary ({version}, feature level {level}) doesn't know ({what}), and is undamaged: another \
          version of Rollcall wrote it. Start that version, or a newer one",
@@ -120,10 +120,10 @@ pub enum StorageError {
     Unknown {
         /// The file or folder.
         path: PathBuf,
-        /// What the decoder says.
+        /// The decoder's error.
         what: String,
     },
-    /// The cluster has agreed on more than this binary knows.
+    /// The cluster's feature level is higher than this binary supports.
     #[error(transparent)]
     TooOld(#[from] TooOld),
 }
@@ -146,7 +146,7 @@ impl StorageError {
         Self::Damaged { path: path.into(), what: what.into() }
     }
 
-    /// What a value that doesn't open means: an envelope from the future, or damage.
+    /// Classifies a decoding error as a newer format or as damage.
     pub(crate) fn codec(path: impl Into<PathBuf>, error: bincode::CodecError) -> Self {
         match error {
             bincode::CodecError::Version { found, supported, .. } if found != 0 => {
@@ -158,7 +158,7 @@ impl StorageError {
     }
 }
 
-/// Through openraft's traits every failure is an `io::Error`; ours stays inside, with its message.
+/// openraft's traits need an `io::Error`. This wraps ours and keeps its message.
 impl From<StorageError> for io::Error {
     fn from(error: StorageError) -> Self {
         let kind = match &error {
@@ -177,7 +177,7 @@ impl From<StorageError> for io::Error {
     }
 }
 
-/// Adds what was being done, and where, to a system error.
+/// Adds the action and the path to a system error.
 pub(crate) trait IoContext<T> {
     /// The error says that it couldn't `action` `path`.
     fn at(self, action: &'static str, path: &Path) -> Result<T, StorageError>;

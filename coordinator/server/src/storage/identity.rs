@@ -1,4 +1,4 @@
-//! Whose disk this is: the data directory, its lock, and the identity of the peer that lives in it.
+//! The data directory, its lock, and the peer's stored identity.
 //!
 //! # Invariants
 //! - One process works in a data directory: the lock is held for as long as a [`DataDir`] lives, and the system lets go
@@ -39,12 +39,12 @@ pub struct Identity {
     pub peer: PeerId,
 }
 
-/// What is free on a disk.
+/// The size and free space of a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct DiskSpace {
-    /// To be used by everybody.
+    /// Bytes available to unprivileged users.
     pub free_bytes: u64,
-    /// In all.
+    /// The file system's size.
     pub total_bytes: u64,
 }
 
@@ -56,7 +56,7 @@ struct IdentityV1 {
 }
 
 impl DataDir {
-    /// Takes the folder for this process, creates it if it's missing, and removes what interrupted writes left.
+    /// Creates and locks the folder, and removes the leftovers of interrupted writes.
     ///
     /// # Errors
     /// [`StorageError::Locked`] if another process has it, otherwise what the system says.
@@ -85,18 +85,18 @@ impl DataDir {
         &self.path
     }
 
-    /// What is free on the file system of the folder. Blocks.
+    /// The free space on the folder's file system. Blocks.
     ///
     /// # Errors
-    /// What the system says.
+    /// `statvfs` failed.
     pub fn disk_space(&self) -> io::Result<DiskSpace> {
         let stat = rustix::fs::statvfs(&self.path)?;
         let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-        // What only root may still use isn't free.
+        // Blocks reserved for root don't count.
         Ok(DiskSpace { free_bytes: bytes(stat.f_bavail), total_bytes: bytes(stat.f_blocks) })
     }
 
-    /// Who lives here: `None` in a folder that is new.
+    /// The stored identity, or `None` in a new folder.
     ///
     /// # Errors
     /// A damaged file, or one of a newer version.
@@ -120,7 +120,7 @@ impl DataDir {
         StorageError::Outdated { path: self.path.clone() }
     }
 
-    /// Records who lives here. It is on disk when this returns. Recording the same identity again changes nothing.
+    /// Stores and syncs the identity. Storing the same one again has no effect.
     ///
     /// # Errors
     /// [`StorageError::Foreign`] if another one is recorded already.
@@ -139,7 +139,7 @@ impl DataDir {
     }
 }
 
-/// Who a file says that it is; `None` where there is no file.
+/// Reads an identity file. `None` if it doesn't exist.
 pub(super) fn read_identity(path: &Path) -> Result<Option<Identity>, StorageError> {
     let bytes = match std::fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -160,11 +160,11 @@ impl std::fmt::Display for Identity {
 mod tests {
     use super::*;
 
-    const SOMEBODY: Identity = Identity { cluster: ClusterId([7; 16]), peer: PeerId(300) };
+    const IDENTITY: Identity = Identity { cluster: ClusterId([7; 16]), peer: PeerId(300) };
 
     #[test]
     fn golden_bytes_of_version_1() {
-        let sealed = bincode::seal(Kind::PEER_IDENTITY, &IdentityV1 { cluster: SOMEBODY.cluster, peer: SOMEBODY.peer });
+        let sealed = bincode::seal(Kind::PEER_IDENTITY, &IdentityV1 { cluster: IDENTITY.cluster, peer: IDENTITY.peer });
         let mut golden = vec![0xC5, 6, 1, 0, 19, 0, 0, 0];
         golden.extend(&sealed[8..12]);
         golden.extend([7; 16]);
@@ -178,13 +178,13 @@ mod tests {
         let path = folder.path().join("deep/data");
         let dir = DataDir::lock(&path).unwrap();
         assert_eq!(dir.load_identity().unwrap(), None);
-        dir.store_identity(SOMEBODY).unwrap();
-        dir.store_identity(SOMEBODY).unwrap();
+        dir.store_identity(IDENTITY).unwrap();
+        dir.store_identity(IDENTITY).unwrap();
         drop(dir);
 
         let dir = DataDir::lock(&path).unwrap();
-        assert_eq!(dir.load_identity().unwrap(), Some(SOMEBODY));
-        let other = Identity { peer: PeerId(301), ..SOMEBODY };
+        assert_eq!(dir.load_identity().unwrap(), Some(IDENTITY));
+        let other = Identity { peer: PeerId(301), ..IDENTITY };
         let error = dir.store_identity(other).unwrap_err();
         assert!(matches!(error, StorageError::Foreign { .. }), "{error}");
         assert!(error.to_string().contains("data_dir"), "{error}");
@@ -212,7 +212,7 @@ mod tests {
     fn a_damaged_identity_names_the_file_and_the_way_out() {
         let folder = tempfile::tempdir().unwrap();
         let dir = DataDir::lock(folder.path()).unwrap();
-        dir.store_identity(SOMEBODY).unwrap();
+        dir.store_identity(IDENTITY).unwrap();
         let path = folder.path().join(IDENTITY_FILE);
         let whole = std::fs::read(&path).unwrap();
         for byte in 0..whole.len() {

@@ -33,7 +33,7 @@ use super::sync_times::SyncTimes;
 use super::types::{Entry, LogId, LogState, TypeConfig, Vote};
 use super::wal::{SealedPayload, Wal, check_size};
 
-/// BOUND: how much is read for a follower, or for the state machine, under one lock: appends wait for it.
+/// BOUND: bytes read under one lock, which blocks appends.
 const READ_BATCH_BYTES: usize = 1 << 20;
 
 /// BOUND: the same in entries, for many small ones.
@@ -45,19 +45,19 @@ pub struct LogStore {
     shared: Arc<Shared>,
 }
 
-/// What the log has done since it was opened.
+/// Statistics since the log was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LogMetrics {
     /// Bytes of its files.
     pub disk_bytes: u64,
-    /// How many syncs there were: appends that waited together share one.
+    /// The number of syncs. Concurrent appends share one.
     pub sync_count: u64,
-    /// How long the slowest took: a disk under stress shows here first.
+    /// The duration of the slowest sync.
     pub slowest_sync: Duration,
 }
 
 struct Shared {
-    /// Ends, and answers who waits, before the log is dropped.
+    /// Declared first, so that it completes pending syncs before the log is dropped.
     commit: GroupCommit,
     log: Arc<RwLock<RaftLog<Wal>>>,
     dir: PathBuf,
@@ -86,7 +86,7 @@ impl LogStore {
 
     /// Numbers for the metrics page.
     pub fn metrics(&self) -> LogMetrics {
-        // Somebody panicked under the lock: the peer is ending, and nobody reads its metrics.
+        // The lock is poisoned only while the peer is failing.
         let Ok(log) = self.shared.log.read() else { return LogMetrics::default() };
         let flushes = log.stat().flush_metrics;
         LogMetrics {
@@ -108,10 +108,11 @@ impl LogStore {
         Ok((state.purged().copied().map(LogId::from), state.last().copied().map(LogId::from)))
     }
 
-    /// Drops what the log holds instead of an entry that is committed, and all behind it; whether there was anything.
+    /// Truncates the log from the index of the committed entry `by` if it holds a different entry there. Returns
+    /// whether it did.
     ///
     /// # Errors
-    /// [`StorageError::Damaged`] if that counts as committed here, too.
+    /// [`StorageError::Damaged`] if the conflicting entry is marked as committed too.
     pub(super) fn drop_overruled(&self, by: LogId) -> Result<bool, StorageError> {
         let dir = &self.shared.dir;
         let (by, from) = (LogIdV1::from(&by), by.index);
@@ -142,7 +143,7 @@ impl LogStore {
         self.shared.log.read().map_err(|_| half_written())
     }
 
-    /// The log, to be changed. Refused once a write has failed.
+    /// Locks the log for writing. Fails after any write has failed.
     fn write(&self) -> io::Result<RwLockWriteGuard<'_, RaftLog<Wal>>> {
         if let Some(failure) = self.shared.commit.failure() {
             return Err(failure.to_error());
@@ -150,7 +151,7 @@ impl LogStore {
         self.shared.log.write().map_err(|_| half_written())
     }
 
-    /// Makes a failed change fatal, and says where it was.
+    /// Marks the log as failed and adds the path to the error.
     fn failed(&self, action: &'static str, error: io::Error) -> io::Error {
         let error = io::Error::from(StorageError::io(action, &self.shared.dir, error));
         self.shared.commit.fail(&error);
@@ -265,14 +266,14 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.sync().await.map_err(|_| io::Error::other("the thread that syncs the log has ended"))?
     }
 
-    /// Written with the next entries, and never synced on its own: a restart that finds an older one applies less at first,
-    /// and the leader says the rest.
+    /// The commit index is synced only with later entries. After a restart with an older one, the leader supplies the
+    /// rest.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         let Some(committed) = committed.as_ref().map(LogIdV1::from) else { return Ok(()) };
         let mut log = self.write()?;
         let state = log.log_state();
         if Some(&committed) <= state.committed() || Some(&committed) > state.last() {
-            // A snapshot got there first; the log knows nothing of that entry and needs no note of it.
+            // A snapshot already covers this entry.
             return Ok(());
         }
         log.commit(committed).map_err(|error| self.failed("write the committed index to", error))?;
@@ -317,17 +318,16 @@ tokio::task_local! {
     static PURGED_READ: Arc<AtomicBool>;
 }
 
-/// Polls what reads the log for a follower, and sets the flag where that asks for entries that are purged.
+/// Runs `poll`, which reads the log for a follower, and sets `flag` if it asks for purged entries.
 ///
-/// openraft may still have such a reading under way when it has decided for a snapshot: then it would send what is left
-/// behind the hole. A reader that says nothing of it is asked again and again, and one that fails stops the leader, so who
-/// sends the entries ends the stream.
+/// openraft may still run such a read after it has purged, and would send the entries after the gap. An empty result
+/// alone makes it retry for ever, and an error stops the leader. So the network layer uses the flag to end the stream.
 pub fn watch_purged_reads<T>(flag: &Arc<AtomicBool>, poll: impl FnOnce() -> T) -> T {
     PURGED_READ.sync_scope(flag.clone(), poll)
 }
 
 fn note_purged_read() {
-    // Outside of it nobody sends what was read.
+    // Other readers send nothing to followers.
     let _ = PURGED_READ.try_with(|flag| flag.store(true, Ordering::Relaxed));
 }
 

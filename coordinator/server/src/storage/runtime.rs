@@ -1,4 +1,4 @@
-//! What openraft runs on: tokio, with chance that a simulator can seed.
+//! openraft's runtime: tokio, with randomness that a simulator can seed.
 
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        // For the reason of `crate::task`.
+        // Boxed to save compile time; see `crate::task`.
         let future: BoxFuture<'static, T::Output> = Box::pin(future);
         TokioRuntime::spawn(future)
     }

@@ -1,4 +1,4 @@
-//! The types with which consensus runs here, and short names for openraft's generics over them.
+//! openraft's type configuration, and aliases for its generic types.
 //!
 //! Leader ids are the standard ones (`leader_id_std`): at most one leader per term, log ids are `(term, index)`, as in
 //! the Raft paper. Everything else in the coordinator names openraft's types through this module.
@@ -11,7 +11,7 @@ use rollcall_ident::Revision;
 use rollcall_rollout::{LogEntry, Rejection, Reply};
 
 openraft::declare_raft_types!(
-    /// What consensus is configured with.
+    /// openraft's type configuration.
     pub TypeConfig:
         D = Logged,
         R = Option<Answer>,
@@ -22,9 +22,9 @@ openraft::declare_raft_types!(
         AsyncRuntime = super::runtime::Runtime,
 );
 
-/// What is proposed to the log: one command of the state machine.
+/// A log entry's payload: one command of the state machine.
 ///
-/// openraft wants to print its data; the command itself is not made for that.
+/// The wrapper provides the `Display` that openraft requires.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Logged(pub LogEntry);
 
@@ -40,12 +40,12 @@ impl From<LogEntry> for Logged {
     }
 }
 
-/// What whoever proposed a command is told of it.
+/// The result of a committed write.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Answer {
-    /// The index of its entry; of the first one where a retry was answered.
+    /// The entry's index. For a repeated request id, the index of the first entry.
     pub revision: Revision,
-    /// What the state machine says to it. A refusal is an outcome, too; boxed, as it is rare and ten times as large.
+    /// The state machine's reply or rejection. Rejections are boxed because they are rare and ten times as large.
     pub outcome: Result<Reply, Box<Rejection>>,
 }
 
@@ -66,7 +66,7 @@ impl fmt::Display for PeerNode {
 pub type Raft = openraft::Raft<TypeConfig, super::StateMachine>;
 /// Term and index of an entry.
 pub type LogId = alias::LogIdOf<TypeConfig>;
-/// What stands before the index in a [`LogId`]: the term.
+/// The term in a [`LogId`].
 pub type CommittedLeaderId = alias::CommittedLeaderIdOf<TypeConfig>;
 /// Term and node that is, or wants to be, leader.
 pub type LeaderId = alias::LeaderIdOf<TypeConfig>;

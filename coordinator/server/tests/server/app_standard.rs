@@ -146,7 +146,7 @@ async fn the_status_page_shows_what_people_have_set_and_why() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
     declare(peer, "web.default").await;
-    assert!(!get(peer, "/").await.1.contains("Set by people"));
+    assert!(!get(peer, "/").await.1.contains("Restrictions"));
     let options = Some(v1::WriteOptions { reason: "<year end>".into(), actor: "alice".into(), ..Default::default() });
     let freeze = v1::CreateFreezeRequest { options: options.clone(), ..v1::CreateFreezeRequest::default() };
     let id = peer.windows().await.create_freeze(freeze).await.unwrap().into_inner().freeze_id;

@@ -14,7 +14,7 @@ use crate::raft::api::{Checkup, MemberStatus, MembershipError, NotProposed, Orig
 use crate::storage::types::{Answer, PeerNode};
 use crate::storage::{DiskSpace, EntryV1, LogIdV1, MembershipV1, PayloadV1, StoredMembershipV1, VoteV1};
 
-/// Recorded by version 0.1.0: a sample's name and its bytes.
+/// Each line holds a sample's name and its bytes.
 const RECORDED: &str = include_str!("format_1.txt");
 
 fn proposal() -> Proposal {
