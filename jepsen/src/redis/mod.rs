@@ -1,5 +1,6 @@
 //! The workload of the main job: a Redis Cluster whose acknowledged writes must stay readable, looked at from outside.
 
+pub mod deployment;
 pub mod form;
 pub mod ledger;
 pub mod link;

@@ -129,12 +129,12 @@ impl Disturber {
 
     fn cut_power(&mut self, scene: &mut Scene, step: &Step) -> Result<()> {
         let node = step.node_name.clone();
-        let look = scene.seen.ask(|seen| seen.latest.get(&node).cloned()).unwrap_or_default();
+        let look = scene.redis.seen.ask(|seen| seen.latest.get(&node).cloned()).unwrap_or_default();
         let count = scene.cluster.agent_named(&node)?.cut_power()?;
         if look.pid.is_some_and(procfs::is_alive) {
             bail!("the power of {node} was cut, and its Redis runs on");
         }
-        scene.witness.killed(&node, "all")?;
+        scene.redis.witness.killed(&node, "all")?;
         let role = match look.primary {
             Some(true) => "a primary",
             Some(false) => "a replica since its drain",

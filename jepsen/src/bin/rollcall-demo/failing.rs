@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rollcall_jepsen::check::{Verdict, accepted_release, lost_writes, runs, untouched, width};
+use rollcall_jepsen::redis::deployment::{GROUP, NODE_COUNT};
 use rollcall_jepsen::redis::form;
 use rollcall_jepsen::redis::read_back::read_back;
 use rollcall_jepsen::report;
 use rollcall_proto::v1::{Rollout, RolloutStatus};
 
 use crate::progress;
-use crate::scene::{GROUP, NODE_COUNT, Scene};
+use crate::scene::Scene;
 use crate::update::conclude;
 
 /// How long a node may take to become healthy.
@@ -23,14 +24,14 @@ pub async fn play(scene: &mut Scene) -> Result<Vec<Verdict>> {
     scene.screen.heading("Release 3, which never becomes healthy");
     let load = scene.start_load().await?;
     let begun_at = scene.clock.now();
-    let before = scene.seen.snapshot().latest;
-    let (first, failing) = (scene.releases.first.clone(), scene.releases.failing.clone());
+    let before = scene.redis.seen.snapshot().latest;
+    let (first, failing) = (scene.redis.releases.first.clone(), scene.redis.releases.failing.clone());
 
     let rollout_id = scene.promote(&failing).await?;
     let paused = progress::follow(scene, &rollout_id).await?;
     scene.screen.say("the rollout moves no more by itself; five nodes were not touched");
-    let at_pause = scene.seen.snapshot().latest;
-    let untouched = untouched::check(&scene.witness.history(), &failing, &before, &at_pause);
+    let at_pause = scene.redis.seen.snapshot().latest;
+    let untouched = untouched::check(&scene.redis.witness.history(), &failing, &before, &at_pause);
     let explained = scene.rollcall.show(&["explain", GROUP]).await?;
 
     scene.screen.heading("The way back");
@@ -38,13 +39,13 @@ pub async fn play(scene: &mut Scene) -> Result<Vec<Verdict>> {
     let back_id = progress::rollout_to(scene, &first).await?;
     let back = progress::follow(scene, &back_id).await?;
     progress::ensure_succeeded(&back)?;
-    form::wait_until_healthy(&scene.seen, NODE_COUNT).await?;
+    form::wait_until_healthy(&scene.redis.seen, NODE_COUNT).await?;
     load.stop().await;
-    let writes = scene.ledger.writes();
-    let read_back = read_back(&scene.topology, &writes).await?;
+    let writes = scene.redis.ledger.writes();
+    let read_back = read_back(&scene.redis.topology, &writes).await?;
     scene.rollcall.show(&["rollout", "history", GROUP]).await?;
 
-    let seen = scene.seen.snapshot();
+    let seen = scene.redis.seen.snapshot();
     let release = first.rsplit('/').next().unwrap_or(&first);
     let least_looks = seen.looks.values().copied().min().unwrap_or(0);
     let failed_node = paused.steps.iter().find(|step| step.failure.is_some()).map(|step| step.node_name.clone());
@@ -53,8 +54,8 @@ pub async fn play(scene: &mut Scene) -> Result<Vec<Verdict>> {
         untouched,
         accepted_release::check(&seen.latest, release, NODE_COUNT),
         width::check(&seen.outages_since(begun_at), least_looks, 1),
-        lost_writes::check(&writes, &read_back, &scene.ledger.missed()),
-        runs::check(&scene.witness.history(), &failing, &failed_node.into_iter().collect::<Vec<_>>()),
+        lost_writes::check(&writes, &read_back, &scene.redis.ledger.missed()),
+        runs::check(&scene.redis.witness.history(), &failing, &failed_node.into_iter().collect::<Vec<_>>()),
     ];
     scene.screen.heading("Steps of the way back");
     let rows = report::step_rows(&back);

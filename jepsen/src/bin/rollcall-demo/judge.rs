@@ -6,16 +6,14 @@ use std::time::Duration;
 use rollcall_jepsen::check::{
     Verdict, accepted_release, fences, installs, lost_writes, no_repeat, no_skip, order, runs, serial, width,
 };
+use rollcall_jepsen::redis::deployment::{BUDGET, NODE_COUNT, node_names};
 use rollcall_jepsen::redis::ledger::{Fate, Write, longest_gap};
 use rollcall_jepsen::redis::writer::SHARD_COUNT;
 use rollcall_jepsen::report::{StepRow, mebibytes, median, milliseconds, seconds};
 use rollcall_proto::v1::Rollout;
 
 use crate::disturb::{CutMachine, Disturber};
-use crate::scene::{NODE_COUNT, Scene};
-
-/// The budget of the group.
-const BUDGET: usize = 1;
+use crate::scene::Scene;
 
 /// Targets, not promises: shown, and not part of the exit code.
 const COORDINATION_TARGET: Duration = Duration::from_millis(50);
@@ -42,9 +40,9 @@ pub struct Evidence {
 
 /// The judgements of the main job.
 pub fn update(scene: &Scene, evidence: &Evidence, with_faults: bool) -> Vec<Verdict> {
-    let history = scene.witness.history();
-    let seen = scene.seen.snapshot();
-    let nodes = scene.node_names();
+    let history = scene.redis.witness.history();
+    let seen = scene.redis.seen.snapshot();
+    let nodes = node_names();
     let target = &evidence.target;
     let release = target.rsplit('/').next().unwrap_or(target);
     let turns = order::turns(&history, target, |node, at| seen.was_primary(node, at));
@@ -54,7 +52,7 @@ pub fn update(scene: &Scene, evidence: &Evidence, with_faults: bool) -> Vec<Verd
         width::check(&seen.outages_since(evidence.begun_at), least_looks, BUDGET),
         serial::check(&history, target),
         order::check(&turns),
-        lost_writes::check(&evidence.writes, &evidence.read_back, &scene.ledger.missed()),
+        lost_writes::check(&evidence.writes, &evidence.read_back, &scene.redis.ledger.missed()),
         installs::check(&history, target, &nodes),
         runs::check(&history, target, &nodes),
         no_skip::check(&history, &evidence.rollout.rollout_id, target, &nodes),
@@ -91,8 +89,8 @@ fn leadership_was_elsewhere(cuts: &[CutMachine], machines: usize) -> Verdict {
 
 /// The role that a node had when its turn came, and what we did to it.
 pub fn note(scene: &Scene, evidence: &Evidence, node: &str) -> String {
-    let turns = order::turns(&scene.witness.history(), &evidence.target, |node, at| {
-        scene.seen.ask(|seen| seen.was_primary(node, at))
+    let turns = order::turns(&scene.redis.witness.history(), &evidence.target, |node, at| {
+        scene.redis.seen.ask(|seen| seen.was_primary(node, at))
     });
     let role = match turns.iter().find(|turn| turn.node == node).and_then(|turn| turn.primary) {
         Some(true) => "primary",
@@ -118,7 +116,7 @@ pub fn facts(scene: &mut Scene, evidence: &Evidence, rows: &[StepRow]) -> Vec<(S
     let gaps: Vec<String> =
         (0..SHARD_COUNT).map(|shard| seconds(longest_gap(&evidence.writes, from, to, Some(shard)))).collect();
     let coordination: Vec<Duration> = rows.iter().filter_map(StepRow::coordination).collect();
-    let outages = scene.seen.ask(|seen| seen.outages_since(from));
+    let outages = scene.redis.seen.ask(|seen| seen.outages_since(from));
     let peers = scene.cluster.peers.iter_mut().map(|peer| peer.measure()).max().unwrap_or(0);
     let agents = scene.cluster.agents.iter_mut().map(|agent| agent.measure()).max().unwrap_or(0);
     let row = |name: &str, value: String| (name.to_owned(), value);
@@ -128,7 +126,7 @@ pub fn facts(scene: &mut Scene, evidence: &Evidence, rows: &[StepRow]) -> Vec<(S
         row("members not healthy at once, at most", width::widest(&outages).0.to_string()),
         row("writes acknowledged / lost", format!("{acknowledged} / {missing}")),
         row("writes of unknown fate", (evidence.writes.len() - acknowledged).to_string()),
-        row("read back meanwhile", scene.ledger.read_count().to_string()),
+        row("read back meanwhile", scene.redis.ledger.read_count().to_string()),
         row("longest gap between acknowledged writes", seconds(longest_gap(&evidence.writes, from, to, None))),
         row("the same per shard (its replica is away then)", gaps.join(", ")),
         row("memory of a peer, at most", limited(peers, PEER_MEMORY_TARGET)),

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use rollcall_jepsen::redis::deployment::GROUP;
 use rollcall_jepsen::report::seconds;
 use rollcall_jepsen::screen::Tone;
 use rollcall_proto::ShortName;
 use rollcall_proto::v1::{Phase, Rollout, RolloutStatus, Step};
 
-use crate::scene::{GROUP, Scene};
+use crate::scene::Scene;
 
 /// BOUND: a rollout of six nodes, with two faults in it.
 const ENDS_WITHIN: Duration = Duration::from_secs(150);
@@ -68,8 +69,8 @@ fn live_line(scene: &Scene, rollout: &Rollout) -> String {
         (None, Some(waiting)) => format!("waits: {}", waiting.detail),
         (None, None) => rollout.status().short_name(),
     };
-    let writes = scene.ledger.acknowledged_count();
-    let healthy = scene.seen.ask(|seen| (seen.healthy_count(), seen.latest.len()));
+    let writes = scene.redis.ledger.acknowledged_count();
+    let healthy = scene.redis.seen.ask(|seen| (seen.healthy_count(), seen.latest.len()));
     let members = if healthy.1 == 0 { String::new() } else { format!("  {}/{} healthy", healthy.0, healthy.1) };
     let written = if writes == 0 { String::new() } else { format!("  {writes} writes acknowledged") };
     format!("          {bar}  {what}{members}{written}")

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rollcall_jepsen::check::{Outcome, Verdict, overall};
+use rollcall_jepsen::redis::deployment::NODE_COUNT;
 use rollcall_jepsen::redis::form;
 use rollcall_jepsen::redis::read_back::read_back;
 use rollcall_jepsen::report;
@@ -15,7 +16,7 @@ use crate::disturb::Disturber;
 use crate::idle;
 use crate::judge::{self, Evidence};
 use crate::progress::{self, Teller};
-use crate::scene::{NODE_COUNT, Scene};
+use crate::scene::Scene;
 
 /// BOUND: the rollout with both faults in it.
 const ENDS_WITHIN: Duration = Duration::from_secs(150);
@@ -26,17 +27,17 @@ pub async fn play(args: &Args, scene: &mut Scene) -> Result<Vec<Verdict>> {
     scene.screen.heading("Release 2, under load");
     let load = scene.start_load().await?;
     let begun_at = scene.clock.now();
-    let target = scene.releases.second.clone();
+    let target = scene.redis.releases.second.clone();
     let rollout_id = scene.promote(&target).await?;
     let mut disturber = Disturber::default();
     let rollout = follow(args, scene, &rollout_id, &mut disturber).await?;
-    form::wait_until_healthy(&scene.seen, NODE_COUNT).await?;
+    form::wait_until_healthy(&scene.redis.seen, NODE_COUNT).await?;
     let ended_at = scene.clock.now();
     load.stop().await;
 
     scene.screen.say("the writers stop; every write of the run is read back");
-    let writes = scene.ledger.writes();
-    let read_back = read_back(&scene.topology, &writes).await?;
+    let writes = scene.redis.ledger.writes();
+    let read_back = read_back(&scene.redis.topology, &writes).await?;
     scene.rollcall.show(&["rollout", "status", &rollout_id]).await?;
 
     let evidence = Evidence { begun_at, ended_at, target, rollout, writes, read_back, disturber };

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use rollcall_jepsen::power::disk::Loss;
 use rollcall_jepsen::power::machine::{End, Machine};
+use rollcall_jepsen::redis::deployment::NODE_COUNT;
 use rollcall_jepsen::report::seconds;
 use rollcall_jepsen::screen::Tone;
 use rollcall_jepsen::witness::Told;
@@ -14,7 +15,7 @@ use rollcall_proto::v1::{Phase, Rollout, RolloutStatus};
 use tokio::time::Instant;
 
 use crate::plan::{Moment, Plan, Point};
-use crate::site::{NODE_COUNT, Site, wait_until_listening};
+use crate::site::{Site, wait_until_listening};
 
 /// BOUND: how long no step of a rollout may enter another phase. Longer than what a change of leader and an election of
 /// Redis take.
@@ -74,7 +75,7 @@ impl<'a> Cutter<'a> {
 
     /// Follows the rollout to its end, or until it waits for a person; by then every machine has power again.
     pub async fn follow(&mut self, site: &mut Site) -> Result<Rollout> {
-        let mut held = site.witness.hold();
+        let mut held = site.redis.witness.hold();
         let mut watch = site.api.watch(&self.rollout_id);
         let mut at_rest: Option<Rollout> = None;
         let mut moved_at = Instant::now();
@@ -118,7 +119,7 @@ impl<'a> Cutter<'a> {
     /// A hook waits for its answer: now or never.
     async fn hear(&mut self, site: &mut Site, told: Told) -> Result<()> {
         let record = &told.record;
-        let of_rollout = record.rollout == self.rollout_id && record.to == site.releases.second;
+        let of_rollout = record.rollout == self.rollout_id && record.to == site.redis.releases.second;
         let Some(moment) = Moment::of(record).filter(|_| of_rollout) else {
             told.answer();
             return Ok(());
@@ -147,7 +148,7 @@ impl<'a> Cutter<'a> {
             return Ok(());
         }
         cut.loss = node.cut_power().await?;
-        site.witness.killed(&cut.machine, "all")?;
+        site.redis.witness.killed(&cut.machine, "all")?;
         self.tell_cut(site, &cut, away);
         self.away.insert(cut.machine.clone(), Instant::now() + away);
         self.done.nodes.insert(cut.point.clone(), cut);
@@ -186,7 +187,7 @@ impl<'a> Cutter<'a> {
         }
         let loss = machine.clean_up().await?;
         let name = machine.name().to_owned();
-        site.witness.killed(&name, "all")?;
+        site.redis.witness.killed(&name, "all")?;
         site.screen.say(&format!("{name} reboots itself in its install hook{}", lost(loss)));
         self.away.insert(name.clone(), Instant::now() + REBOOT_TAKES);
         self.done.reboots.push(name);
@@ -215,7 +216,7 @@ impl<'a> Cutter<'a> {
 
     /// That person: once all members are healthy, from outside and by Rollcall's own word, it goes on.
     async fn resume_if_all_are_healthy(&mut self, site: &Site) -> Result<bool> {
-        if site.seen.ask(|seen| seen.healthy_count()) < NODE_COUNT || !site.members_are_healthy().await? {
+        if site.redis.seen.ask(|seen| seen.healthy_count()) < NODE_COUNT || !site.members_are_healthy().await? {
             return Ok(false);
         }
         self.resumed_at = site.api.resume_rollout(&self.rollout_id).await?;

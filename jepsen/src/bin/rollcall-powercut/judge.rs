@@ -10,16 +10,14 @@ use rollcall_jepsen::check::{
     width,
 };
 use rollcall_jepsen::history::{EventKind, History};
+use rollcall_jepsen::redis::deployment::{BUDGET, NODE_COUNT, node_names};
 use rollcall_jepsen::redis::ledger::Write;
 use rollcall_jepsen::redis::sampler::LINK_DOWN;
 use rollcall_proto::v1::Rollout;
 
 use crate::cutter::{Cut, Done};
 use crate::plan::Plan;
-use crate::site::{NODE_COUNT, Site};
-
-/// The budget of the group.
-const BUDGET: usize = 1;
+use crate::site::Site;
 
 /// How long after its primary answers again a replica may still be without its link: it asks once a second.
 const LINKED_WITHIN: Duration = Duration::from_secs(2);
@@ -42,10 +40,10 @@ pub struct Evidence<'a> {
 
 /// The judgements.
 pub fn judge(site: &Site, evidence: &Evidence) -> Result<Vec<Verdict>> {
-    let history = site.witness.history();
-    let seen = site.seen.snapshot();
-    let nodes = site.node_names();
-    let target = &site.releases.second;
+    let history = site.redis.witness.history();
+    let seen = site.redis.seen.snapshot();
+    let nodes = node_names();
+    let target = &site.redis.releases.second;
     let release = target.rsplit('/').next().unwrap_or(target);
     let least_looks = seen.looks.values().copied().min().unwrap_or(0);
     let rollout_id = &evidence.rollout.rollout_id;
@@ -56,7 +54,7 @@ pub fn judge(site: &Site, evidence: &Evidence) -> Result<Vec<Verdict>> {
         one_outcome::check(&evidence.rollout, &nodes),
         hook_journal::check(&site.journals()?, &history.records),
         with_note(width::check(&outages, least_looks, BUDGET), waiting),
-        lost_writes::check(&evidence.writes, &evidence.read_back, &site.ledger.missed()),
+        lost_writes::check(&evidence.writes, &evidence.read_back, &site.redis.ledger.missed()),
         serial::check(&history, target),
         order::check(&turns(&history, rollout_id, &seen)),
         no_skip::check(&history, rollout_id, target, &nodes),
@@ -73,7 +71,7 @@ fn outages_by_themselves(seen: &Availability, since: Duration, site: &Site) -> V
     let outages = seen.outages_since(since);
     let primary_of = |outage: &Outage| {
         let address = outage.why.strip_prefix(LINK_DOWN)?.trim();
-        site.members.iter().find(|member| member.address.to_string() == address).map(|member| member.name.clone())
+        site.redis.members.iter().find(|member| member.address.to_string() == address).map(|member| member.name.clone())
     };
     let belongs_to_another = |outage: &Outage| {
         primary_of(outage).is_some_and(|primary| {

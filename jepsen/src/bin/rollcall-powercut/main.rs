@@ -18,6 +18,7 @@ use clap::Parser;
 use rollcall_jepsen::check::{Outcome, Verdict, overall};
 use rollcall_jepsen::interrupt::interrupted;
 use rollcall_jepsen::power::{apart, first, network};
+use rollcall_jepsen::redis::deployment::{GROUP, NODE_COUNT, PEER_COUNT, node_names};
 use rollcall_jepsen::redis::form;
 use rollcall_jepsen::redis::read_back::read_back;
 use rollcall_jepsen::report;
@@ -27,7 +28,7 @@ use args::{Args, Part};
 use cutter::Cutter;
 use judge::Evidence;
 use plan::Plan;
-use site::{GROUP, NODE_COUNT, PEER_COUNT, Site};
+use site::Site;
 
 fn main() -> ExitCode {
     let args = Args::parse();
@@ -56,8 +57,7 @@ fn run_apart(args: &Args) -> Result<Outcome> {
 /// Everything that was started is ended when the site is dropped: at the end, after an error, and when interrupted.
 async fn run(args: &Args) -> Result<Outcome> {
     let seed = args.seed.unwrap_or_else(|| u64::from(rand::random::<u16>()));
-    let names: Vec<String> = (1..=NODE_COUNT).map(|number| format!("redis-{number}")).collect();
-    let plan = Plan::draw(seed, &names, PEER_COUNT, (!args.full).then_some(args.sample));
+    let plan = Plan::draw(seed, &node_names(), PEER_COUNT, (!args.full).then_some(args.sample));
     let mut site = Site::lay_out(args, &plan.rebooting).await?;
     site.screen.say(&format!("seed {seed}: {} cuts of nodes, {} of peers", plan.nodes.len(), plan.peers.len()));
     let outcome = tokio::select! {
@@ -72,26 +72,28 @@ async fn run(args: &Args) -> Result<Outcome> {
 
 async fn play(site: &mut Site, plan: &Plan) -> Result<Vec<Verdict>> {
     site.start().await?;
-    let first = site.releases.first.clone();
+    let first = site.redis.releases.first.clone();
     let nothing = Plan { nodes: Default::default(), peers: Default::default(), rebooting: Default::default() };
     let rollout_id = site.api.start_rollout(GROUP, &first, "powercut-first").await?.rollout_id;
     let installed = Cutter::new(&nothing, &rollout_id).follow(site).await?;
     cutter::ensure_succeeded(&installed)?;
-    site.form_redis_cluster().await?;
+    site.redis.form(&site.api).await?;
+    site.screen.say("the Redis Cluster is healthy: 3 primaries, 3 replicas, each sampled every 50 ms");
 
     site.screen.heading("Release 2, under load");
-    let load = site.start_load().await?;
+    let load = site.redis.start_load().await?;
+    site.screen.say("six clients write; a write counts once it is synced and a replica has it (WAIT 1)");
     let begun_at = site.clock.now();
-    let second = site.releases.second.clone();
+    let second = site.redis.releases.second.clone();
     let rollout_id = site.api.start_rollout(GROUP, &second, "powercut-second").await?.rollout_id;
     let mut cutter = Cutter::new(plan, &rollout_id);
     let rollout = cutter.follow(site).await?;
     cutter::ensure_succeeded(&rollout)?;
-    form::wait_until_healthy(&site.seen, NODE_COUNT).await?;
+    form::wait_until_healthy(&site.redis.seen, NODE_COUNT).await?;
     load.stop().await;
 
-    let writes = site.ledger.writes();
-    let read_back = read_back(&site.topology, &writes).await?;
+    let writes = site.redis.ledger.writes();
+    let read_back = read_back(&site.redis.topology, &writes).await?;
     let evidence = Evidence { begun_at, rollout, writes, read_back, plan, done: cutter.done };
     judge::judge(site, &evidence)
 }
