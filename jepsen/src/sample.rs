@@ -54,9 +54,14 @@ pub fn add_release(depot: &Depot, number: usize) -> Result<String> {
     add(depot, "1.0", number, &[])
 }
 
+/// Adds a release whose health check is slow and reports to the witness.
+pub fn add_soak_release(depot: &Depot, number: usize) -> Result<String> {
+    add(depot, "1.0", number, &["soak"])
+}
+
 /// The same, of which the third node's install fails.
 pub fn add_broken_release(depot: &Depot, number: usize) -> Result<String> {
-    add(depot, BROKEN, number, &["broken"])
+    add(depot, BROKEN, number, &["soak", "broken"])
 }
 
 /// Whether a release can't be installed everywhere.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::check::{
     Outcome, Verdict, available, control, coverage, fences, grants, linearizable, no_repeat, no_skip, one_plan,
-    one_token, overall, registers, same_log, unhealthy_stops, watches, way_back,
+    one_token, overall, registers, same_log, soak, unhealthy_stops, watches, way_back,
 };
 use crate::history::History;
 use crate::hosts::evidence::Logged;
@@ -17,7 +17,7 @@ use crate::nemesis::conductor::Inflicted;
 use crate::ops::book::read_lines;
 use crate::ops::{Kind, Op};
 use crate::workload::crew::last_revision_of;
-use crate::workload::rollout::Steered;
+use crate::workload::rollout::{MIN_HEALTHY_TIME, Steered};
 use crate::workload::{Plant, Workload};
 
 /// What was asked for, and how it ended.
@@ -64,6 +64,9 @@ pub struct Ending {
     /// What each node runs at the end, where there are nodes.
     #[serde(default)]
     pub runs: BTreeMap<String, String>,
+    /// How many peers have a snapshot at the end.
+    #[serde(default)]
+    pub peers_with_snapshot: usize,
     /// Nanoseconds since the run began when the first fault might have come, and when all were over.
     pub faults_from: u64,
     /// See above.
@@ -122,7 +125,8 @@ impl Stored {
 
     /// Judges it, and writes what came of it into its folder.
     pub fn judge(&self) -> Result<Results> {
-        let deeds: Vec<&str> = self.settings.workloads.iter().flat_map(|workload| workload.deeds()).copied().collect();
+        let operations: Vec<&str> =
+            self.settings.workloads.iter().flat_map(|workload| workload.operations()).copied().collect();
         let mut verdicts = Vec::new();
         for workload in &self.settings.workloads {
             match workload {
@@ -139,7 +143,8 @@ impl Stored {
         verdicts.push(same_log::check(&self.log, self.settings.peers));
         let Ending { faults_from, faults_to, .. } = self.ending;
         verdicts.push(available::check(&self.history, &self.faults, self.settings.peers, faults_from, faults_to));
-        verdicts.extend(coverage::check(&self.history, &self.faults, &deeds, &self.settings.faults));
+        verdicts.extend(coverage::check(&self.history, &self.faults, &operations, &self.settings.faults));
+        verdicts.push(coverage::snapshots(self.ending.peers_with_snapshot, last_revision_of(&self.history)));
         verdicts.push(self.judge_ending());
         let mut operations = BTreeMap::new();
         for op in self.history.iter().filter(|op| op.process.is_some()) {
@@ -175,6 +180,7 @@ impl Stored {
             no_repeat::check(witness, &self.faults),
             unhealthy_stops::check(&witness.records, log),
             way_back::check(&witness.records, log, &rolled_back.collect(), &self.faults),
+            soak::check(&witness.records, log, MIN_HEALTHY_TIME),
             one_plan::check(&witness.records),
         ];
         verdicts.extend(control::check(&self.history, &witness.records, log));

@@ -15,3 +15,25 @@ acts() {
         fill) dd if=/dev/zero of="$state/filler" bs=64k count=16 2>/dev/null ;;
     esac
 }
+
+# check_health: exits with 2 unless this release is up.
+check_health() {
+    if [ -f "$state/mood" ] && read -r mood <"$state/mood" && [ "$mood" = sick ]; then
+        echo health-check >>"$state/mood.seen"
+        echo "injected failure"
+        exit 2
+    fi
+    [ -f "$state/up" ] || {
+        echo "not up yet"
+        exit 2
+    }
+    read -r pid running <"$state/up"
+    if ! kill -0 "$pid" 2>/dev/null; then
+        echo "its process is gone"
+        exit 2
+    fi
+    [ "$running" = "$ident" ] || {
+        echo "$running still runs"
+        exit 2
+    }
+}

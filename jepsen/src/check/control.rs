@@ -127,9 +127,9 @@ mod tests {
     use serde_json::json;
     use std::time::Duration;
 
-    fn history(deeds: &[(&str, u64, &str)]) -> Vec<Op> {
+    fn history(operations: &[(&str, u64, &str)]) -> Vec<Op> {
         let mut ops = Vec::new();
-        for (f, revision, status) in deeds {
+        for (f, revision, status) in operations {
             for kind in [Kind::Invoke, Kind::Ok] {
                 let value = json!({"rollout": "r1", "revision": revision, "status": status});
                 let index = ops.len() as u64;
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn a_rollout_that_goes_forward_again_is_seen() {
-        let judge = |deeds: &[(&str, u64, &str)]| check(&history(deeds), &[], &[])[2].outcome;
+        let judge = |operations: &[(&str, u64, &str)]| check(&history(operations), &[], &[])[2].outcome;
         let back = ("look", 2, "rolling_back");
         assert_eq!(
             judge(&[("look", 1, "running"), back, ("look", 3, "paused"), ("look", 4, "rolled_back")]),
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_rollout_that_comes_back_is_seen() {
-        let judge = |deeds: &[(&str, u64, &str)]| check(&history(deeds), &[], &[])[1].outcome;
+        let judge = |operations: &[(&str, u64, &str)]| check(&history(operations), &[], &[])[1].outcome;
         assert_eq!(judge(&[("look", 1, "running"), ("look", 2, "stopped"), ("look", 3, "stopped")]), Outcome::Held);
         assert_eq!(judge(&[("look", 2, "stopped"), ("look", 3, "running")]), Outcome::Violated);
     }

@@ -12,29 +12,42 @@ use crate::ops::{Kind, Op};
 pub const TRAFFIC_FLOOR: usize = 50;
 
 /// Whether there was enough of everything: `wanted` operations and faults.
-pub fn check(history: &[Op], inflicted: &[Inflicted], deeds: &[&str], faults: &[Fault]) -> Vec<Verdict> {
-    vec![traffic(history, deeds), bites(inflicted, faults)]
+pub fn check(history: &[Op], inflicted: &[Inflicted], operations: &[&str], faults: &[Fault]) -> Vec<Verdict> {
+    vec![traffic(history, operations), bites(inflicted, faults)]
 }
 
-fn traffic(history: &[Op], deeds: &[&str]) -> Verdict {
+/// Log entries between two snapshots of a peer. It is low, so that restarts and lagging peers use snapshots.
+pub const SNAPSHOT_EVERY: u64 = 300;
+
+/// Checks that the peers wrote snapshots. `peer_count` peers have one at the end of the run.
+pub fn snapshots(peer_count: usize, last_revision: u64) -> Verdict {
+    let promise = format!("peers took a snapshot every {SNAPSHOT_EVERY} entries");
+    let evidence = format!("{peer_count} peers have a snapshot after {last_revision} entries");
+    if peer_count == 0 && last_revision > 2 * SNAPSHOT_EVERY {
+        return Verdict::unknown(&promise, evidence);
+    }
+    Verdict::held(&promise, evidence)
+}
+
+fn traffic(history: &[Op], operations: &[&str]) -> Verdict {
     const PROMISE: &str = "there was traffic before the first fault, and each kind of operation worked";
     let first_fault = history.iter().position(|op| op.process.is_none()).unwrap_or(history.len());
     let well = |op: &&Op| op.kind == Kind::Ok && op.process.is_some();
     let before = history[..first_fault].iter().filter(well).count();
-    let mut counts: BTreeMap<&str, usize> = deeds.iter().map(|deed| (*deed, 0)).collect();
+    let mut counts: BTreeMap<&str, usize> = operations.iter().map(|name| (*name, 0)).collect();
     for op in history.iter().filter(well) {
         if let Some(count) = counts.get_mut(op.f.as_str()) {
             *count += 1;
         }
     }
-    let missing: Vec<&str> = counts.iter().filter(|(_, count)| **count == 0).map(|(deed, _)| *deed).collect();
+    let missing: Vec<&str> = counts.iter().filter(|(_, count)| **count == 0).map(|(name, _)| *name).collect();
     if !missing.is_empty() {
         return Verdict::unknown(PROMISE, format!("never ok: {}", missing.join(", ")));
     }
     if before < TRAFFIC_FLOOR {
         return Verdict::unknown(PROMISE, format!("{before} operations before the first fault are too few to tell"));
     }
-    let listed: Vec<String> = counts.iter().map(|(deed, count)| format!("{deed} {count}")).collect();
+    let listed: Vec<String> = counts.iter().map(|(name, count)| format!("{name} {count}")).collect();
     Verdict::held(PROMISE, format!("{before} before it; ok in all: {}", listed.join(", ")))
 }
 
@@ -77,6 +90,11 @@ mod tests {
     fn fault(fault: Fault, fate: Fate) -> Inflicted {
         let (what, evidence) = (String::new(), String::new());
         Inflicted { number: 0, fault, what, targets: Vec::new(), fate, evidence, began: 0, ended: 0 }
+    }
+
+    #[test]
+    fn long_run_without_a_snapshot_is_unknown() {
+        assert_eq!([snapshots(3, 5_000).outcome, snapshots(0, 5_000).outcome], [Outcome::Held, Outcome::Unknown]);
     }
 
     /// Missing evidence is never [`Outcome::Violated`]: it says nothing of the product.

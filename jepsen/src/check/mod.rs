@@ -23,6 +23,7 @@ pub mod registers;
 pub mod runs;
 pub mod same_log;
 pub mod serial;
+pub mod soak;
 pub mod unhealthy_stops;
 pub mod untouched;
 pub mod watches;

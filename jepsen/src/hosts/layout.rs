@@ -9,6 +9,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use crate::agent::AgentConfig;
 use crate::api::Api;
 use crate::binaries::Binaries;
+use crate::check::coverage::SNAPSHOT_EVERY;
 use crate::clock::Clock;
 use crate::depot::Depot;
 use crate::hosts::Hosts;
@@ -117,6 +118,7 @@ impl<'a> Maker<'a> {
         let mut environment =
             self.layout.faketime.as_deref().map_or(Ok(Vec::new()), |library| fake(&machine, library))?;
         environment.extend(self.layout.planted.iter().map(|fault| format!("ROLLCALL_PLANT={fault}")));
+        environment.push(format!("ROLLCALL_SNAPSHOT_EVERY={SNAPSHOT_EVERY}"));
         machine.set_command(self.kept(&machine, &self.binaries.coordinator, &config, environment)?);
         Ok(Host::new(machine, self.binaries.coordinator.clone(), data, Some(grpc)))
     }

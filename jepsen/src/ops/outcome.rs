@@ -33,9 +33,10 @@ pub fn of_write(status: &Status) -> Kind {
 
 /// Whether a refusal is the log's own word: it holds for each earlier try with the same request id, too. Otherwise only the
 /// peer that was asked refuses this try: it can't reach a leader, or belongs to no cluster.
-pub fn is_the_logs_word(status: &Status) -> bool {
+pub fn is_decided(status: &Status) -> bool {
     let reason = status.get_details_error_info().map(|info| info.reason).unwrap_or_default();
-    of_write(status) == Kind::Fail && status.code() != Code::Unavailable && reason != "not_initialized"
+    let is_temporary = matches!(status.code(), Code::Unavailable | Code::ResourceExhausted);
+    of_write(status) == Kind::Fail && !is_temporary && reason != "not_initialized"
 }
 
 /// For the history: the reason as the contract names it, or else the code, and the message.
@@ -74,10 +75,11 @@ mod tests {
     #[test]
     fn a_blank_peer_knows_nothing_of_an_earlier_try() {
         let blank = status(Code::FailedPrecondition, "not_initialized");
-        assert_eq!((of_write(&blank), is_the_logs_word(&blank)), (Kind::Fail, false));
-        assert!(!is_the_logs_word(&status(Code::Unavailable, "not_proposed")));
-        assert!(is_the_logs_word(&status(Code::Aborted, "revision_moved")));
-        assert!(!is_the_logs_word(&Status::cancelled("")), "nobody's word");
+        assert_eq!((of_write(&blank), is_decided(&blank)), (Kind::Fail, false));
+        assert!(!is_decided(&status(Code::Unavailable, "not_proposed")));
+        assert!(!is_decided(&status(Code::ResourceExhausted, "busy")));
+        assert!(is_decided(&status(Code::Aborted, "revision_moved")));
+        assert!(!is_decided(&Status::cancelled("")), "nobody's word");
     }
 
     #[test]

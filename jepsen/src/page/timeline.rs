@@ -112,7 +112,7 @@ fn draw_peers(sheet: &mut Sheet, sights: &[Sight], last: u64) {
 
 fn draw_nodes(sheet: &mut Sheet, sights: &[Sight], records: &[Record], last: u64) {
     let mut nodes: BTreeMap<&str, Vec<&Record>> = BTreeMap::new();
-    for record in records {
+    for record in records.iter().filter(|record| record.hook != "health-check") {
         nodes.entry(&record.node).or_default().push(record);
     }
     if nodes.is_empty() {

@@ -117,7 +117,7 @@ impl Crew {
         self.writers.stop(STOPS_WITHIN).await?;
         let Settings { clients, keys, seed, .. } = self.settings;
         let mut last = Client::new(clients, &hosts.doors, &self.book, keys, seed, Duration::ZERO);
-        failed = failed.or(last.last_look().await.err());
+        failed = failed.or(last.finish().await.err());
         self.goal.store(last_revision(&self.book), Ordering::SeqCst);
         self.followers.stop(CONVERGES_WITHIN).await?;
         Ok((runs, failed.map(|error| format!("{error:#}"))))

@@ -33,11 +33,11 @@ impl Workload {
     }
 
     /// What its clients do; a run has at least one of each that came out well.
-    pub fn deeds(self) -> &'static [&'static str] {
+    pub fn operations(self) -> &'static [&'static str] {
         match self {
-            Self::Register => &register::DEEDS,
-            Self::Watch => &watch::DEEDS,
-            Self::Rollout => &rollout::DEEDS,
+            Self::Register => &register::OPERATIONS,
+            Self::Watch => &watch::OPERATIONS,
+            Self::Rollout => &rollout::OPERATIONS,
         }
     }
 

@@ -26,10 +26,13 @@ use crate::ops::outcome;
 use crate::sample;
 
 /// What this workload asks; the other verbs come by chance.
-pub const DEEDS: [&str; 5] = ["start", "pause", "resume", "abort", "look"];
+pub const OPERATIONS: [&str; 5] = ["start", "pause", "resume", "abort", "look"];
 
 /// All that its operator does.
 pub const VERBS: [&str; 8] = ["start", "pause", "resume", "stop", "abort", "retry", "revoke", "look"];
+
+/// The length of the soak. The health check in `packages/soak` must take at least as long.
+pub const MIN_HEALTHY_TIME: Duration = Duration::from_millis(300);
 
 /// Of a hundred releases so many can't be installed everywhere.
 const BROKEN: u32 = 10;
@@ -184,7 +187,7 @@ impl Operator {
 
     async fn start(&mut self, is_broken: bool) -> Option<String> {
         self.releases += 1;
-        let add = if is_broken { sample::add_broken_release } else { sample::add_release };
+        let add = if is_broken { sample::add_broken_release } else { sample::add_soak_release };
         let target = add(&self.depot, self.releases).ok()?;
         let asked = Steered { target, request_id: self.request_id(), ..Steered::default() };
         self.write("start", asked).await.map(|rollout| rollout.rollout_id)
@@ -224,7 +227,7 @@ impl Operator {
                     return Some(rollout);
                 }
                 Err(status) => {
-                    let is_decided = outcome::is_the_logs_word(&status);
+                    let is_decided = outcome::is_decided(&status);
                     match outcome::of_write(&status) {
                         Kind::Fail if doubt.is_none() || is_decided => {
                             self.note(Kind::Fail, f, &asked, &door, Some(outcome::name(&status)));
@@ -365,7 +368,7 @@ async fn within_try<T>(call: impl Future<Output = Result<tonic::Response<T>, Sta
 
 fn group() -> v1::GroupSpec {
     let policy = v1::Policy {
-        min_healthy_time_ms: Some(300),
+        min_healthy_time_ms: MIN_HEALTHY_TIME.as_millis().try_into().ok(),
         healthy_deadline_ms: Some(60_000),
         progress_deadline_ms: Some(180_000),
         // A hook that hangs.

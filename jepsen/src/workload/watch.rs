@@ -20,7 +20,7 @@ use crate::ops::book::{Book, Entry};
 use crate::ops::outcome;
 
 /// What this workload asks.
-pub const DEEDS: [&str; 1] = ["watch"];
+pub const OPERATIONS: [&str; 1] = ["watch"];
 
 /// How many follow.
 pub const FOLLOWERS: u64 = 4;

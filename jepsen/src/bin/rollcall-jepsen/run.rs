@@ -121,6 +121,7 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
         screen.say(&screen.tint(Tone::Red, note));
     }
     ending.notes = notes;
+    ending.peers_with_snapshot = hosts.peers.iter().filter(|peer| has_snapshot(peer.data())).count();
     store_json(&folder.join("ending.json"), &ending)?;
     let lines: Vec<String> = log.iter().map(serde_json::to_string).collect::<Result<_, serde_json::Error>>()?;
     std::fs::write(folder.join("log.jsonl"), lines.join("\n"))?;
@@ -141,6 +142,11 @@ async fn end(hosts: &Hosts, crew: Crew, ending: &mut Ending, screen: &Screen) ->
     ending.runs = runs;
     ending.failed = ending.failed.take().or(failed);
     Ok(())
+}
+
+fn has_snapshot(data_dir: &Path) -> bool {
+    let mut files = std::fs::read_dir(data_dir.join("snapshots")).into_iter().flatten().flatten();
+    files.any(|file| file.path().extension().is_some_and(|extension| extension == "snap"))
 }
 
 async fn wait_for_traffic(book: &Book, floor: usize) -> Result<()> {
