@@ -1,50 +1,50 @@
-//! Since when each member is, and was, not healthy, and which role and release it had, as seen from outside.
+//! Each member's outages, role and release over time, as sampled from outside.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// One look at one member.
+/// One sample of one member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Look {
-    /// Why it isn't healthy; `None`: it is.
+    /// Why the member is unhealthy, or `None` if it is healthy.
     pub ailment: Option<String>,
-    /// Whether it is a primary; `None`: it could not be told.
+    /// Whether it is a primary, if known.
     pub primary: Option<bool>,
-    /// The release that it was started from, where it could be told.
+    /// The release that it runs, if known.
     pub release: Option<String>,
-    /// Its process, where it could be told.
+    /// Its process id, if known.
     pub pid: Option<u32>,
 }
 
 /// A time in which a member was not healthy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outage {
-    /// Whose.
+    /// The member's name.
     pub member: String,
-    /// The first bad look.
+    /// The time of the first bad sample.
     pub from: Duration,
-    /// The first good look after it; `None`: it lasts.
+    /// The time of the next good sample, or `None` while the outage lasts.
     pub to: Option<Duration>,
-    /// What the first bad look said.
+    /// The problem that the first bad sample found.
     pub why: String,
 }
 
-/// All that was seen.
+/// A summary of all samples.
 #[derive(Debug, Clone, Default)]
 pub struct Availability {
-    /// How often each member was looked at.
+    /// The number of samples of each member.
     pub looks: BTreeMap<String, u64>,
-    /// In the order of their beginnings.
+    /// Outages, ordered by start.
     pub outages: Vec<Outage>,
     /// Changes of role, in order.
     pub roles: Vec<(Duration, String, bool)>,
-    /// The latest look at each member; role, release and process stay as last told.
+    /// The latest sample of each member. Role, release and process id keep their last known values.
     pub latest: BTreeMap<String, Look>,
 }
 
 impl Availability {
-    /// Adds a look that was finished at `at`.
+    /// Adds a sample that ended at `at`.
     pub fn add(&mut self, at: Duration, member: &str, look: Look) {
         *self.looks.entry(member.to_owned()).or_default() += 1;
         let open = self.outages.iter_mut().rev().find(|outage| outage.member == member && outage.to.is_none());
@@ -74,33 +74,33 @@ impl Availability {
         self.roles.iter().rev().find(|(when, whose, _)| whose == member && *when <= at).map(|(_, _, primary)| *primary)
     }
 
-    /// Members that are healthy now.
+    /// The number of members that are healthy now.
     pub fn healthy_count(&self) -> usize {
         self.latest.values().filter(|look| look.ailment.is_none()).count()
     }
 
-    /// Outages that touch the time from `from` on.
+    /// The outages that had not ended before `from`.
     pub fn outages_since(&self, from: Duration) -> Vec<Outage> {
         self.outages.iter().filter(|outage| outage.to.is_none_or(|to| to > from)).cloned().collect()
     }
 }
 
-/// What samplers write and everybody reads.
+/// An [`Availability`] shared between the samplers and their readers.
 #[derive(Debug, Clone, Default)]
 pub struct SharedAvailability(Arc<Mutex<Availability>>);
 
 impl SharedAvailability {
-    /// Adds a look.
+    /// Adds a sample.
     pub fn add(&self, at: Duration, member: &str, look: Look) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).add(at, member, look);
     }
 
-    /// Asks for something without a copy of it all.
+    /// Runs a query without copying the data.
     pub fn ask<T>(&self, question: impl FnOnce(&Availability) -> T) -> T {
         question(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// All that was seen so far.
+    /// Copies the data.
     pub fn snapshot(&self) -> Availability {
         self.ask(Clone::clone)
     }
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_lasts_from_the_first_bad_to_the_first_good_look() {
+    fn outage_lasts_from_the_first_bad_to_the_next_good_sample() {
         let mut seen = Availability::default();
         let at = Duration::from_millis;
         for (ms, look) in [(0, Look::default()), (50, bad()), (100, bad()), (150, Look::default()), (200, bad())] {
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_role_holds_until_another_one_is_seen() {
+    fn a_role_holds_until_another_one_is_found() {
         let mut seen = Availability::default();
         let role = |primary| Look { primary: Some(primary), ..Look::default() };
         seen.add(Duration::from_secs(1), "a", role(true));

@@ -1,4 +1,4 @@
-//! The operator's CLI, run as an operator would and shown as it was run.
+//! Runs the `rollcall` CLI and prints each command with its output.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -26,7 +26,7 @@ impl Rollcall {
         Self { program, endpoints: endpoints.join(","), screen }
     }
 
-    /// Shows the command and what it prints. An error where it ends with one.
+    /// Runs a command and prints it with its output. Fails if the command fails.
     pub async fn show(&self, arguments: &[&str]) -> Result<String> {
         self.screen.command(&format!("rollcall {}", shown(arguments)));
         let output = self.run(arguments).await?;
@@ -34,7 +34,7 @@ impl Rollcall {
         Ok(output)
     }
 
-    /// Runs the command without a word and reads its answer, `-o json`.
+    /// Runs a command silently with `-o json` and parses its output.
     pub async fn json(&self, arguments: &[&str]) -> Result<serde_json::Value> {
         let mut all = arguments.to_vec();
         all.extend(["-o", "json"]);
@@ -60,7 +60,7 @@ impl Rollcall {
     }
 }
 
-/// As it would be typed: a file by its name only, for the run's folder is of no interest.
+/// Formats a command line for display. Paths are shortened to file names.
 fn shown(arguments: &[&str]) -> String {
     let short = |argument: &&str| match argument.strip_prefix('/') {
         Some(path) => path.rsplit('/').next().unwrap_or(path).to_owned(),

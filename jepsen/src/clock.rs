@@ -1,8 +1,8 @@
-//! The one clock of a run: time since it began, monotonic, shared by witness, samplers and clients.
+//! The monotonic clock of a run, shared by the witness, the samplers and the clients.
 
 use std::time::{Duration, Instant};
 
-/// Time since the run began. Copies go on from the same beginning.
+/// Measures time since the run began. Copies share that start.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     begun: Instant,

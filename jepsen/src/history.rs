@@ -1,4 +1,4 @@
-//! What the witness saw, in its order: the begins and ends of hooks, and our own kills between them.
+//! The witness's records: the begin and end of each hook, and the harness's kills.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,30 +9,30 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EventKind {
-    /// A hook is about to act; it acts only after this was on the recorder's disk.
+    /// A hook is about to act. It waits until the witness has synced this record.
     Begin,
     /// A hook ended.
     End,
-    /// The harness killed something of this node and nothing of it is left; `hook` says what: `agent`, `service`, `all`.
+    /// The harness killed processes of this node, and they have exited. `hook` is `agent`, `service` or `all`.
     Killed,
 }
 
 /// One record. Fields that the environment did not name are empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// When the recorder had it, since the run began.
+    /// When the witness received it, measured from the start of the run.
     pub at: Duration,
     /// What happened.
     pub event: EventKind,
-    /// Of which hook.
+    /// The hook's name.
     pub hook: String,
     /// The hook's process.
     pub pid: u32,
-    /// Its exit code; ends only.
+    /// The hook's exit code, in an `End` record.
     pub exit: Option<i32>,
-    /// The release whose hook it is.
+    /// The release that the hook belongs to.
     pub ident: String,
-    /// As `ROLLCALL_ROLLOUT` and so on say.
+    /// The rollout id. This field and the next ones come from the hook's `ROLLCALL_*` variables.
     pub rollout: String,
     /// The group.
     pub group: String,
@@ -50,12 +50,12 @@ pub struct Record {
     pub fence: u64,
     /// Why the hook runs: `update`, `crash`, …
     pub reason: String,
-    /// The boot that it runs in.
+    /// The machine's boot id.
     pub boot: String,
 }
 
 impl Record {
-    /// A record with everything empty but these.
+    /// Creates a record whose other fields are empty.
     pub fn new(at: Duration, event: EventKind, node: &str, hook: &str) -> Self {
         Self {
             at,
@@ -77,7 +77,7 @@ impl Record {
         }
     }
 
-    /// From a hook's line: `key=value` separated by tabs. `None` where it isn't one.
+    /// Parses a line of tab-separated `key=value` fields. Returns `None` if a required field is missing.
     pub fn parse(at: Duration, line: &str) -> Option<Self> {
         let fields: BTreeMap<&str, &str> =
             line.trim_end_matches(['\n', '\r']).split('\t').filter_map(|field| field.split_once('=')).collect();
@@ -108,7 +108,7 @@ impl Record {
     }
 }
 
-/// Records in the order in which the recorder had them.
+/// Records in the order in which the witness received them.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     /// The records.
@@ -116,12 +116,12 @@ pub struct History {
 }
 
 impl History {
-    /// Begins of a hook, over all nodes.
+    /// The `Begin` records of a hook on all nodes.
     pub fn begins<'a>(&'a self, hook: &'a str) -> impl Iterator<Item = &'a Record> {
         self.records.iter().filter(move |record| record.event == EventKind::Begin && record.hook == hook)
     }
 
-    /// Kills of a node that took its service.
+    /// The kills that included a node's service.
     pub fn service_kills<'a>(&'a self, node: &'a str) -> impl Iterator<Item = &'a Record> {
         self.records.iter().filter(move |record| {
             record.event == EventKind::Killed
@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hooks_line_is_understood() {
+    fn line_from_a_hook_is_parsed() {
         let line = "event=end\thook=install\tpid=77\texit=75\trollout=r2\tnode=redis-1\tattempt=1\tfence=42\n";
         let record = Record::parse(Duration::from_secs(1), line).unwrap();
         assert_eq!((record.event, record.exit, record.attempt, record.fence), (EventKind::End, Some(75), 1, 42));

@@ -1,18 +1,18 @@
-//! Fault injection and judgement from outside the system.
+//! Black-box fault injection and checking.
 //!
-//! Nothing here links a crate of the product but its generated API: what is judged is the released binaries, started
-//! as real processes with their own data folders. The parts:
+//! This crate links only the product's generated API. It runs the product's programs as real processes, each with its
+//! own data folder.
 //!
-//! * [`cluster`]: peers and agents as processes that can be killed and brought back;
-//! * [`witness`]: a recorder outside of the system that hooks must reach before they act; with [`history`], what it saw;
-//! * [`redis`]: the workload (writes that are acknowledged, and must stay readable) and the sampler of its members;
-//! * [`check`]: one judgement per file, each a pure function that a planted fault makes fail;
-//! * [`hosts`]: peers and nodes as machines of their own; [`nemesis`] hurts them, [`workload`] uses them, [`ops`] writes down
-//!   what clients asked and got, and [`stored`] is a run as it lies in its folder;
-//! * [`report`]: the tables at the end; [`page`]: the same as a page with a timeline.
+//! - [`cluster`] starts, kills and restarts peers and agents.
+//! - [`witness`] records hooks before they act, and [`history`] holds its records.
+//! - [`redis`] sets up a Redis Cluster, writes to it and samples its members.
+//! - [`check`] has one check per file. Each is a pure function.
+//! - [`hosts`] runs peers and nodes as separate machines. [`nemesis`] injects faults, [`workload`] runs clients,
+//!   [`ops`] records their operations, and [`stored`] loads a run from its folder.
+//! - [`report`] prints the result as tables, and [`page`] writes it as HTML with a timeline.
 //!
-//! Deliberately absent: any trust in what the system says about itself. Its logs and its API serve to time faults and
-//! to explain; verdicts come from the witness, the samplers and the clients.
+//! Verdicts rest on the witness, the samplers, the clients and the audit trail. The product's log lines and status only
+//! time faults and help with diagnosis.
 
 #![forbid(unsafe_code)]
 

@@ -18,29 +18,30 @@ const COLUMNS: [(Phase, &str); 6] = [
     (Phase::Verifying, "verify"),
 ];
 
-/// How long one step took, in which phase, and for what.
+/// The timings of one step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StepRow {
     /// The node.
     pub node: String,
-    /// Per column.
+    /// The time spent in each column's phase.
     pub phases: [Duration; COLUMNS.len()],
     /// From its grant to its end.
     pub total: Duration,
     /// From the end of the step before it (or the rollout's start) to its grant.
     pub handover: Duration,
-    /// Inside the step: neither a hook, nor the service on its way, nor the soak. `None`: the node told nothing.
+    /// The time in the step outside hooks, service start and stop, and the soak. `None` if the node reported no
+    /// timings.
     pub inside: Option<Duration>,
 }
 
 impl StepRow {
-    /// All that was neither hook nor service nor soak.
+    /// Rollcall's overhead: the hand-over plus [`Self::inside`].
     pub fn coordination(&self) -> Option<Duration> {
         self.inside.map(|inside| inside + self.handover)
     }
 }
 
-/// One row for each step that has ended, in the order of their turns.
+/// One row for each finished step, in rollout order.
 pub fn step_rows(rollout: &v1::Rollout) -> Vec<StepRow> {
     let mut before = cluster_ms(rollout.started_at.as_ref());
     let mut rows = Vec::new();
@@ -83,13 +84,13 @@ fn cluster_ms(moment: Option<&v1::Moment>) -> u64 {
     moment.map_or(0, |moment| moment.cluster_time_ms)
 }
 
-/// The middle one; of an even number the upper one of both.
+/// The median. For an even count, the upper of the two middle values.
 pub fn median(mut values: Vec<Duration>) -> Option<Duration> {
     values.sort_unstable();
     values.get(values.len() / 2).copied()
 }
 
-/// The table of steps; `note` tells what else there is to say of a node (its role, a fault).
+/// The table of steps. `note` gives a remark on a node, such as its role or a fault.
 pub fn steps_table(rows: &[StepRow], note: impl Fn(&str) -> String, terminal: bool) -> String {
     let mut table = new_table(terminal);
     let mut header = vec!["", "node", "was"];
@@ -120,7 +121,7 @@ pub fn facts_table(facts: &[(String, String)], terminal: bool) -> String {
     table.to_string()
 }
 
-/// The table of judgements.
+/// The table of verdicts.
 pub fn verdicts_table(verdicts: &[Verdict], terminal: bool) -> String {
     let mut table = new_table(terminal);
     for verdict in verdicts {
@@ -180,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_steps_time_is_told_by_phase_and_what_is_left_is_coordination() {
+    fn step_time_is_split_into_phases_and_coordination() {
         let first = [
             (Phase::Queued, 1_000),
             (Phase::Granted, 1_030),

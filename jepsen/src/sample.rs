@@ -1,4 +1,4 @@
-//! A sample service without any dependency, for tests that are about Rollcall and not about a service.
+//! A small shell service without dependencies, for tests of Rollcall itself.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,18 +20,18 @@ pub const GROUP: &str = "sample.default";
 /// Its package.
 pub const PACKAGE: &str = "acme/sample";
 
-/// How often each member is looked at.
+/// The sampling interval.
 const EVERY: Duration = Duration::from_millis(10);
 
-/// The folder with all templates of this repository.
+/// The root of the repository.
 fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The version of releases that can't be installed on each node.
+/// The version of releases whose install fails on the third node.
 const BROKEN: &str = "1.0-broken";
 
-/// A service that is stopped within seconds, and hooks that are ended where they hang.
+/// Short timeouts, so that a hanging service or hook is killed within seconds.
 const MANIFEST: &str = r#"
 [service]
 stop_timeout = "3s"
@@ -49,7 +49,7 @@ timeout = "8s"
 timeout = "8s"
 "#;
 
-/// Adds its n-th release to a depot; the ident.
+/// Adds a numbered release to a depot and returns its ident.
 pub fn add_release(depot: &Depot, number: usize) -> Result<String> {
     add(depot, "1.0", number, &[])
 }
@@ -59,12 +59,12 @@ pub fn add_soak_release(depot: &Depot, number: usize) -> Result<String> {
     add(depot, "1.0", number, &["soak"])
 }
 
-/// The same, of which the third node's install fails.
+/// Like [`add_soak_release`], but the install fails on the third node.
 pub fn add_broken_release(depot: &Depot, number: usize) -> Result<String> {
     add(depot, BROKEN, number, &["soak", "broken"])
 }
 
-/// Whether a release can't be installed everywhere.
+/// Whether a release comes from [`add_broken_release`].
 pub fn is_broken(ident: &str) -> bool {
     ident.split('/').any(|part| part == BROKEN)
 }
@@ -79,7 +79,7 @@ fn add(depot: &Depot, version: &str, number: usize, more: &[&str]) -> Result<Str
     Ok(ident)
 }
 
-/// The config of a node that runs it; what can be seen from outside lies in `state`.
+/// The configuration of an agent that runs the service. The service writes its status into the folder `state`.
 pub fn agent_config(name: &str, endpoints: &[String], depot: &Depot, witness: &Witness, state: &Path) -> AgentConfig {
     let config = BTreeMap::from([
         ("state".to_owned(), toml::Value::String(state.display().to_string())),
@@ -108,7 +108,7 @@ pub struct Samplers {
 }
 
 impl Samplers {
-    /// Starts to look at all members: name and state folder.
+    /// Starts sampling the members, each given by name and state folder.
     pub fn start(members: &[(String, PathBuf)], seen: &SharedAvailability, clock: Clock) -> Self {
         let watch = |(name, state): &(String, PathBuf)| {
             let (name, state, seen) = (name.clone(), state.clone(), seen.clone());
@@ -130,7 +130,7 @@ impl Drop for Samplers {
     }
 }
 
-/// Healthy is a member whose process says that it is up, and is.
+/// A member is healthy if the process named in its `up` file is alive.
 fn look_at(state: &Path) -> Look {
     let text = std::fs::read_to_string(state.join("up")).unwrap_or_default();
     let mut words = text.split_whitespace();

@@ -1,11 +1,11 @@
-//! What the viewer sees: calm lines with the time since the beginning, and on a terminal one live line below them.
+//! Console output: timestamped lines and, on a terminal, a live status line below them.
 
 use std::io::{IsTerminal, Write};
 use std::sync::{Mutex, PoisonError};
 
 use crate::clock::Clock;
 
-/// Where lines go. Without a terminal there are no colours and no live line.
+/// Writes to standard output. Colours and the live line need a terminal.
 #[derive(Debug)]
 pub struct Screen {
     clock: Clock,
@@ -18,11 +18,11 @@ pub struct Screen {
 pub enum Tone {
     /// Headings and commands.
     Bold,
-    /// What may be skipped.
+    /// Details.
     Dim,
     /// Good.
     Green,
-    /// To be noticed: a fault that we inject.
+    /// An injected fault.
     Yellow,
     /// Bad.
     Red,
@@ -40,7 +40,7 @@ impl Screen {
         self.terminal
     }
 
-    /// The same text in a tone, where there is a terminal.
+    /// Colours `text` if the output is a terminal.
     pub fn tint(&self, tone: Tone, text: &str) -> String {
         if !self.terminal {
             return text.to_owned();
@@ -55,29 +55,29 @@ impl Screen {
         format!("\x1b[{code}m{text}\x1b[0m")
     }
 
-    /// A heading, with room above it.
+    /// Prints a heading after an empty line.
     pub fn heading(&self, text: &str) {
         self.print(&format!("\n{}\n", self.tint(Tone::Bold, text)));
     }
 
-    /// Something happened now.
+    /// Prints a line with the current time.
     pub fn say(&self, text: &str) {
         let time = format!("{:6.1} s", self.clock.now().as_secs_f64());
         self.print(&format!("{}  {text}\n", self.tint(Tone::Dim, &time)));
     }
 
-    /// A command that the viewer could type.
+    /// Prints a command line.
     pub fn command(&self, line: &str) {
         self.print(&format!("          {} {}\n", self.tint(Tone::Dim, "$"), self.tint(Tone::Bold, line)));
     }
 
-    /// What a command printed, moved in.
+    /// Prints a command's output, indented.
     pub fn output(&self, text: &str) {
         let lines: String = text.trim_end().lines().map(|line| format!("          {line}\n")).collect();
         self.print(&lines);
     }
 
-    /// As it is.
+    /// Prints `text` unchanged.
     pub fn raw(&self, text: &str) {
         self.print(&format!("{}\n", text.trim_end()));
     }
@@ -102,7 +102,7 @@ impl Screen {
     }
 }
 
-/// A reader that went away (`| head`) is no reason to stop: the judgement is in the exit code.
+/// Ignores a closed pipe (`| head`), because the exit code still carries the verdict.
 fn write(text: &str) {
     let mut output = std::io::stdout().lock();
     let _ = output.write_all(text.as_bytes());

@@ -1,4 +1,4 @@
-//! A run as it lies in its folder: everything that a judgement needs, so that it can be judged again without a cluster.
+//! The files of a run. They hold all the evidence, so a run can be checked again without a cluster.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::check::{
     Outcome, Verdict, available, control, coverage, fences, grants, linearizable, no_repeat, no_skip, one_plan,
-    one_token, overall, registers, same_log, soak, unhealthy_stops, watches, way_back,
+    one_token, overall, registers, rollback, same_log, soak, unhealthy_stops, watches,
 };
 use crate::history::History;
 use crate::hosts::evidence::Logged;
@@ -20,16 +20,16 @@ use crate::workload::crew::last_revision_of;
 use crate::workload::rollout::{MIN_HEALTHY_TIME, Steered};
 use crate::workload::{Plant, Workload};
 
-/// What was asked for, and how it ended.
+/// The parameters of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// What clients did.
+    /// The workloads.
     pub workloads: Vec<Workload>,
-    /// Which faults were asked for.
+    /// The requested kinds of fault.
     pub faults: Vec<Fault>,
-    /// For how long, in seconds.
+    /// How long faults are injected, in seconds.
     pub time_limit_s: u64,
-    /// What everything was drawn from.
+    /// The random seed.
     pub seed: u64,
     /// How many peers.
     pub peers: usize,
@@ -41,71 +41,71 @@ pub struct Settings {
     pub keys: usize,
     /// Operations that each client tries in a second.
     pub rate: u64,
-    /// Disks that keep a name only when its folder is synced.
+    /// Whether a file name survives a power cut only if its folder was synced.
     pub strict: bool,
-    /// What is wrong with the clients.
+    /// The fault planted in the clients.
     #[serde(default)]
     pub plant: Option<Plant>,
-    /// What is wrong with the peers.
+    /// The fault planted in the peers.
     #[serde(default)]
     pub plant_in_peers: Option<String>,
 }
 
-/// How the end of a run went: whether everything worked again once the faults were over.
+/// How the cluster recovered after the last fault.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ending {
-    /// How long until all peers served again, in milliseconds; none: they didn't.
+    /// Milliseconds until all peers served again, or `None` if they did not.
     pub recovered_in_ms: Option<u64>,
     /// What failed.
     pub failed: Option<String>,
-    /// What was odd at the end, though it broke no promise.
+    /// Anomalies that broke no promise.
     #[serde(default)]
     pub notes: Vec<String>,
-    /// What each node runs at the end, where there are nodes.
+    /// The release that each node runs at the end.
     #[serde(default)]
     pub runs: BTreeMap<String, String>,
     /// How many peers have a snapshot at the end.
     #[serde(default)]
     pub peers_with_snapshot: usize,
-    /// Nanoseconds since the run began when the first fault might have come, and when all were over.
+    /// The start of fault injection, in nanoseconds since the run began.
     pub faults_from: u64,
-    /// See above.
+    /// The end of fault injection, on the same clock.
     pub faults_to: u64,
 }
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Results {
-    /// The worst of all judgements.
+    /// The worst outcome of all verdicts.
     pub outcome: Outcome,
-    /// What was asked for.
+    /// The run's parameters.
     pub settings: Settings,
     /// How it ended.
     pub ending: Ending,
-    /// All judgements.
+    /// All verdicts.
     pub verdicts: Vec<Verdict>,
     /// All faults.
     pub faults: Vec<Inflicted>,
-    /// Client operations by what was asked and how it came out.
+    /// The number of client operations by name and outcome.
     pub operations: BTreeMap<String, usize>,
 }
 
 /// A run.
 #[derive(Debug)]
 pub struct Stored {
-    /// Where it lies.
+    /// The run's folder.
     pub folder: PathBuf,
-    /// What was asked for.
+    /// The run's parameters.
     pub settings: Settings,
     /// How it ended.
     pub ending: Ending,
-    /// What clients did.
+    /// The clients' operations.
     pub history: Vec<Op>,
-    /// What was done to the hosts.
+    /// The injected faults.
     pub faults: Vec<Inflicted>,
-    /// What the peers' logs say.
+    /// The peers' audit trails.
     pub log: Vec<Logged>,
-    /// What the nodes' hooks told.
+    /// The witness's records.
     pub witness: History,
 }
 
@@ -123,7 +123,7 @@ impl Stored {
         })
     }
 
-    /// Judges it, and writes what came of it into its folder.
+    /// Runs all checks and writes `results.json`.
     pub fn judge(&self) -> Result<Results> {
         let operations: Vec<&str> =
             self.settings.workloads.iter().flat_map(|workload| workload.operations()).copied().collect();
@@ -179,7 +179,7 @@ impl Stored {
             grants::check(&witness.records, log),
             no_repeat::check(witness, &self.faults),
             unhealthy_stops::check(&witness.records, log),
-            way_back::check(&witness.records, log, &rolled_back.collect(), &self.faults),
+            rollback::check(&witness.records, log, &rolled_back.collect(), &self.faults),
             soak::check(&witness.records, log, MIN_HEALTHY_TIME),
             one_plan::check(&witness.records),
         ];
@@ -196,7 +196,7 @@ impl Stored {
     }
 
     fn judge_ending(&self) -> Verdict {
-        const PROMISE: &str = "R13 once the faults are over everything works again";
+        const PROMISE: &str = "R13 the cluster recovers after the faults";
         match (&self.ending.failed, self.ending.recovered_in_ms) {
             (None, Some(ms)) => Verdict::held(PROMISE, format!("after {ms} ms; the last reads and writes succeeded")),
             (Some(why), _) => Verdict::violated(PROMISE, why),
@@ -205,20 +205,21 @@ impl Stored {
     }
 }
 
-/// R5, by the nodes' own processes.
+/// Checks R5 against the processes that run on the nodes.
 fn runs_target(runs: &BTreeMap<String, String>, target: &str) -> Verdict {
     let others = runs.iter().filter(|(_, release)| *release != target);
     let violations: Vec<String> = others.map(|(node, release)| format!("{node}: {release}")).collect();
     Verdict::from_violations("R5 at the end every node runs the last target", target, &violations)
 }
 
-/// Writes a value for people and programs.
+/// Writes a value as indented JSON.
 pub fn store_json(path: &Path, value: &impl Serialize) -> Result<()> {
     std::fs::write(path, serde_json::to_string_pretty(value)?)
         .with_context(|| format!("can't write {}", path.display()))
 }
 
 fn load_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<T> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("{} is no run's folder", path.display()))?;
-    serde_json::from_str(&text).with_context(|| format!("can't understand {}", path.display()))
+    let text = std::fs::read_to_string(path)
+        .with_context(|| format!("can't read {}; is this the folder of a run?", path.display()))?;
+    serde_json::from_str(&text).with_context(|| format!("can't parse {}", path.display()))
 }

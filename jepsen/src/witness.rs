@@ -1,7 +1,7 @@
 //! The witness: a recorder outside of the system that hooks must reach before they act.
 //!
-//! A hook sends one line and goes on only after the answer `ok`, which is given once the record is on the recorder's
-//! disk. So what the witness does not know did not happen, and its order of begins is the order of deeds.
+//! A hook sends one line and waits for `ok`, which the witness sends after syncing the record. So every action of a
+//! hook is recorded, in order.
 
 use std::fs::File;
 use std::io::Write;
@@ -19,50 +19,50 @@ use tokio::task::JoinHandle;
 use crate::clock::Clock;
 use crate::history::{EventKind, History, Record};
 
-/// BOUND: a line of a hook is some 400 bytes.
+/// BOUND: a hook's line has about 400 bytes.
 const LONGEST_LINE: u64 = 16 * 1024;
 
-/// BOUND: a hook that connects and says nothing isn't waited for.
-const SPEAKS_WITHIN: Duration = Duration::from_secs(5);
+/// BOUND: the wait for a connected hook to send its line.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A running recorder. Dropping it ends it.
+/// A running witness. Dropping it stops it.
 #[derive(Debug)]
 pub struct Witness {
     address: String,
-    book: Arc<Book>,
+    store: Arc<Store>,
     clock: Clock,
     accepting: JoinHandle<()>,
 }
 
 /// What was recorded, in memory and on disk.
 #[derive(Debug)]
-struct Book {
-    pages: Mutex<(File, History)>,
-    /// Who is asked before an answer is given.
-    gate: Mutex<Option<mpsc::UnboundedSender<Told>>>,
+struct Store {
+    records: Mutex<(File, History)>,
+    /// If set, the receiver decides when each hook may continue.
+    gate: Mutex<Option<mpsc::UnboundedSender<HeldHook>>>,
 }
 
-/// A record that is on disk, while its hook still waits for the answer. Dropped, it leaves the hook without one.
+/// A synced record whose hook still waits for `ok`. Dropping it closes the connection without a reply.
 #[derive(Debug)]
-pub struct Told {
-    /// What the hook said.
+pub struct HeldHook {
+    /// The hook's record.
     pub record: Record,
     answer: oneshot::Sender<()>,
 }
 
-impl Told {
-    /// The hook may go on.
+impl HeldHook {
+    /// Lets the hook continue.
     pub fn answer(self) {
-        // Where the hook is gone, nobody needs the answer.
+        // The hook may have been killed.
         let _ = self.answer.send(());
     }
 }
 
-impl Book {
+impl Store {
     /// Returns once the record is on disk.
     fn record(&self, record: Record) -> Result<()> {
-        let mut pages = self.pages.lock().unwrap_or_else(PoisonError::into_inner);
-        let (file, history) = &mut *pages;
+        let mut records = self.records.lock().unwrap_or_else(PoisonError::into_inner);
+        let (file, history) = &mut *records;
         serde_json::to_writer(&mut *file, &record)?;
         file.write_all(b"\n")?;
         file.sync_data()?;
@@ -72,41 +72,41 @@ impl Book {
 }
 
 impl Witness {
-    /// Listens on a free port of loopback; records into the file at `path` as JSON lines.
+    /// Listens on a free loopback port and writes JSON lines to `path`.
     pub async fn start(path: &Path, clock: Clock) -> Result<Self> {
         Self::start_at(Ipv4Addr::LOCALHOST.into(), path, clock).await
     }
 
-    /// The same on another of this machine's addresses.
+    /// Like [`Self::start`], but listens on `host`.
     pub async fn start_at(host: IpAddr, path: &Path, clock: Clock) -> Result<Self> {
         let file = File::create(path).with_context(|| format!("can't create {}", path.display()))?;
         let listener = TcpListener::bind((host, 0)).await?;
         let address = listener.local_addr()?.to_string();
-        let book = Arc::new(Book { pages: Mutex::new((file, History::default())), gate: Mutex::default() });
-        let accepting = tokio::spawn(accept(listener, book.clone(), clock));
-        Ok(Self { address, book, clock, accepting })
+        let store = Arc::new(Store { records: Mutex::new((file, History::default())), gate: Mutex::default() });
+        let accepting = tokio::spawn(accept(listener, store.clone(), clock));
+        Ok(Self { address, store, clock, accepting })
     }
 
-    /// host:port, as hooks reach it.
+    /// The `host:port` that hooks connect to.
     pub fn address(&self) -> &str {
         &self.address
     }
 
-    /// From here on every record waits for an answer from whoever holds the receiver, until that is dropped.
-    pub fn hold(&self) -> mpsc::UnboundedReceiver<Told> {
+    /// Holds each hook until the receiver releases it. Dropping the receiver ends this.
+    pub fn hold(&self) -> mpsc::UnboundedReceiver<HeldHook> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        *self.book.gate.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        *self.store.gate.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
         receiver
     }
 
-    /// What it saw so far.
+    /// The records so far.
     pub fn history(&self) -> History {
-        self.book.pages.lock().unwrap_or_else(PoisonError::into_inner).1.clone()
+        self.store.records.lock().unwrap_or_else(PoisonError::into_inner).1.clone()
     }
 
-    /// The harness killed `what` of a node, and nothing of that is left.
+    /// Records a kill. Call this after the processes have exited.
     pub fn killed(&self, node: &str, what: &str) -> Result<()> {
-        self.book.record(Record::new(self.clock.now(), EventKind::Killed, node, what))
+        self.store.record(Record::new(self.clock.now(), EventKind::Killed, node, what))
     }
 }
 
@@ -116,26 +116,26 @@ impl Drop for Witness {
     }
 }
 
-async fn accept(listener: TcpListener, book: Arc<Book>, clock: Clock) {
+async fn accept(listener: TcpListener, store: Arc<Store>, clock: Clock) {
     loop {
         let Ok((stream, _)) = listener.accept().await else { continue };
-        let book = book.clone();
+        let store = store.clone();
         tokio::spawn(async move {
-            // A hook that can't be answered does not act; there is nothing to do here.
-            let _ = serve(stream, book, clock).await;
+            // A hook that gets no reply does not act, so errors need no handling.
+            let _ = serve(stream, store, clock).await;
         });
     }
 }
 
-async fn serve(stream: TcpStream, book: Arc<Book>, clock: Clock) -> Result<()> {
+async fn serve(stream: TcpStream, store: Arc<Store>, clock: Clock) -> Result<()> {
     let mut stream = BufReader::new(stream.take(LONGEST_LINE));
     let mut line = String::new();
-    tokio::time::timeout(SPEAKS_WITHIN, stream.read_line(&mut line)).await??;
+    tokio::time::timeout(READ_TIMEOUT, stream.read_line(&mut line)).await??;
     let answer: &[u8] = match Record::parse(clock.now(), &line) {
         Some(record) => {
-            let (kept, told) = (book.clone(), record.clone());
+            let (kept, held_hook) = (store.clone(), record.clone());
             tokio::task::spawn_blocking(move || kept.record(record)).await??;
-            if !may_go_on(&book, told).await {
+            if !may_continue(&store, held_hook).await {
                 return Ok(());
             }
             b"ok\n"
@@ -146,13 +146,13 @@ async fn serve(stream: TcpStream, book: Arc<Book>, clock: Clock) -> Result<()> {
     Ok(())
 }
 
-/// Whether the hook gets its answer.
-async fn may_go_on(book: &Book, record: Record) -> bool {
-    let gate = book.gate.lock().unwrap_or_else(PoisonError::into_inner).clone();
+/// Waits while the hook is held. Returns whether it may continue.
+async fn may_continue(store: &Store, record: Record) -> bool {
+    let gate = store.gate.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let Some(gate) = gate else { return true };
     let (answer, answered) = oneshot::channel();
-    // Nobody holds hooks any more.
-    gate.send(Told { record, answer }).is_err() || answered.await.is_ok()
+    // A closed channel means that hooks are no longer held.
+    gate.send(HeldHook { record, answer }).is_err() || answered.await.is_ok()
 }
 
 #[cfg(test)]
@@ -181,17 +181,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_held_hook_goes_on_only_once_it_is_answered() {
+    async fn a_held_hook_resumed_at_only_once_it_is_answered() {
         let folder = tempfile::tempdir().unwrap();
         let witness = Witness::start(&folder.path().join("witness"), Clock::start()).await.unwrap();
         let mut held = witness.hold();
         let line = "event=begin\thook=install\tpid=1\tnode=n1\n";
         let address = witness.address().to_owned();
         let hook = tokio::spawn(async move { tell(&address, line).await });
-        let told = held.recv().await.unwrap();
-        assert_eq!((told.record.hook.as_str(), witness.history().records.len()), ("install", 1));
+        let held_hook = held.recv().await.unwrap();
+        assert_eq!((held_hook.record.hook.as_str(), witness.history().records.len()), ("install", 1));
         assert!(!hook.is_finished());
-        told.answer();
+        held_hook.answer();
         assert_eq!(hook.await.unwrap(), "ok\n");
 
         let address = witness.address().to_owned();

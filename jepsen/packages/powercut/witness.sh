@@ -1,7 +1,7 @@
-# The witness, and a journal of the machine's own. Sourced, not run. Lies over the witness's file of the same name.
+# Replaces the demo's witness.sh, and adds a journal on the machine's own disk. Sourced, not run.
 #
-# What a hook is about to do, or has done, stands on this machine's disk, synced, before the recorder hears of it. So the
-# journal of a machine that lost its power tells what it did, whatever its agent remembers.
+# A hook syncs each record to the journal before it sends it to the witness. So the
+# journal of a machine that lost its power shows what its hooks did, independently of the agent.
 
 # This package's ident, from its own manifest: a hook also runs outside of any rollout.
 ident=
@@ -25,7 +25,7 @@ tell_witness() {
 witnessed() {
     hook=$1
     tell_witness begin "$hook" $$ || {
-        echo "neither journal nor witness has it: not acting"
+        echo "can't write to the journal or the witness: not acting"
         exit 1
     }
     trap 'tell_witness end "$hook" $$ $?' EXIT

@@ -1,9 +1,9 @@
-# What the hooks of the sample service share. Its hooks take their time, so that there is a moment to kill them in.
+# Shared code of the sample service's hooks. The hooks are slow on purpose, so that tests can kill them midway.
 set -u
 . "$ROLLCALL_PKG_PATH/witness.sh"
 state=${ROLLCALL_CONFIG_STATE:?}
 
-# acts HOOK: tells the witness, and then does what a bad script does, where somebody wants it to.
+# acts HOOK: reports to the witness, then misbehaves if the hook nemesis asks for it.
 acts() {
     witnessed "$1"
     [ -f "$state/mood" ] || return 0

@@ -1,11 +1,11 @@
-//! Every member runs the release it should, as its process itself shows from outside.
+//! Every member's process runs the expected release.
 
 use std::collections::BTreeMap;
 
 use crate::availability::Look;
 use crate::check::Verdict;
 
-/// Judges the latest look at each member.
+/// Checks the latest sample of each member.
 pub fn check(latest: &BTreeMap<String, Look>, release: &str, member_count: usize) -> Verdict {
     let promise = format!("every node runs {release} and is healthy");
     if latest.len() != member_count {
@@ -16,7 +16,7 @@ pub fn check(latest: &BTreeMap<String, Look>, release: &str, member_count: usize
         .filter_map(|(member, look)| match (&look.ailment, look.release.as_deref()) {
             (Some(why), _) => Some(format!("{member}: {why}")),
             (None, Some(runs)) if runs == release => None,
-            (None, runs) => Some(format!("{member} runs {}", runs.unwrap_or("nobody knows what"))),
+            (None, runs) => Some(format!("{member} runs {}", runs.unwrap_or("an unknown release"))),
         })
         .collect();
     Verdict::from_violations(&promise, format!("{member_count} of {member_count}"), &violations)
@@ -28,7 +28,7 @@ mod tests {
     use crate::check::Outcome;
 
     #[test]
-    fn a_member_on_another_release_is_seen() {
+    fn a_member_on_another_release_is_found() {
         let look = |release: &str| Look { release: Some(release.into()), ..Look::default() };
         let mut latest: BTreeMap<String, Look> = [("a".into(), look("2")), ("b".into(), look("2"))].into();
         assert_eq!(check(&latest, "2", 2).outcome, Outcome::Held);

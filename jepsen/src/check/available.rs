@@ -1,4 +1,4 @@
-//! A1: while a majority of the peers is unhurt, and has been for as long as an election may take, writes succeed.
+//! A1: writes succeed while a majority of the peers is free of faults and has had time to recover.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,15 +7,15 @@ use crate::check::Verdict;
 use crate::nemesis::conductor::{Fate, Inflicted};
 use crate::ops::{Kind, Op, pairs};
 
-const PROMISE: &str = "A1 while a majority is unhurt, writes succeed";
+const PROMISE: &str = "A1 writes succeed while a majority is healthy";
 
-/// How long whoever was hurt may take to be back: its program starts, catches up, and there may be an election.
+/// The time for a peer to restart and catch up after a fault, including an election.
 const COMES_BACK_WITHIN: Duration = Duration::from_secs(10);
 
-/// How long nothing may succeed: an election with its doubts, on a busy machine.
+/// The longest time without a successful write. It allows for several election rounds on a busy machine.
 const LONGEST_SILENCE: Duration = Duration::from_secs(8);
 
-/// Judges the time from `from` to `to` (nanoseconds since the run began) among `peers` peers.
+/// Checks the period from `from` to `to`, in nanoseconds since the run began.
 pub fn check(history: &[Op], inflicted: &[Inflicted], peers: usize, from: u64, to: u64) -> Verdict {
     let mut writes: Vec<u64> = pairs(history)
         .iter()
@@ -23,11 +23,11 @@ pub fn check(history: &[Op], inflicted: &[Inflicted], peers: usize, from: u64, t
         .filter_map(|pair| Some(pair.completed?.time))
         .collect();
     writes.sort_unstable();
-    let spells = unhurt(inflicted, peers, from, to);
+    let periods = healthy_periods(inflicted, peers, from, to);
     let longest = nanos(LONGEST_SILENCE);
     let mut violations = Vec::new();
     let mut worst = 0;
-    for (begins, ends) in &spells {
+    for (begins, ends) in &periods {
         let within = writes.iter().copied().filter(|at| (begins..=ends).contains(&at));
         let mut before = *begins;
         for at in within.chain([*ends]) {
@@ -39,46 +39,46 @@ pub fn check(history: &[Op], inflicted: &[Inflicted], peers: usize, from: u64, t
             before = at;
         }
     }
-    let all: u64 = spells.iter().map(|(begins, ends)| ends - begins).sum();
+    let all: u64 = periods.iter().map(|(begins, ends)| ends - begins).sum();
     if all < longest {
-        return Verdict::unknown(PROMISE, format!("a majority was unhurt for {:.1} s only", seconds(all)));
+        return Verdict::unknown(PROMISE, format!("a majority was healthy for {:.1} s only", seconds(all)));
     }
-    let evidence = format!("unhurt for {:.0} s, at most {:.1} s without a write", seconds(all), seconds(worst));
+    let evidence = format!("healthy for {:.0} s, at most {:.1} s without a write", seconds(all), seconds(worst));
     Verdict::from_violations(PROMISE, evidence, &violations)
 }
 
-/// Spells in which fewer than a majority of the peers are hurt.
-fn unhurt(inflicted: &[Inflicted], peers: usize, from: u64, to: u64) -> Vec<(u64, u64)> {
-    let bearable = peers.saturating_sub(1) / 2;
-    let hurts: Vec<(u64, u64, &Inflicted)> = inflicted
+/// The periods in which a majority of the peers is free of faults.
+fn healthy_periods(inflicted: &[Inflicted], peers: usize, from: u64, to: u64) -> Vec<(u64, u64)> {
+    let tolerated = peers.saturating_sub(1) / 2;
+    let faults: Vec<(u64, u64, &Inflicted)> = inflicted
         .iter()
         .filter(|it| it.fate != Fate::Skipped)
         .map(|it| (it.began, it.ended.saturating_add(nanos(COMES_BACK_WITHIN)), it))
         .collect();
     let mut edges: BTreeSet<u64> = BTreeSet::from([from, to]);
-    edges.extend(hurts.iter().flat_map(|(begins, ends, _)| [*begins, *ends]).filter(|at| (from..to).contains(at)));
+    edges.extend(faults.iter().flat_map(|(begins, ends, _)| [*begins, *ends]).filter(|at| (from..to).contains(at)));
     let edges: Vec<u64> = edges.into_iter().collect();
-    let mut spells: Vec<(u64, u64)> = Vec::new();
+    let mut periods: Vec<(u64, u64)> = Vec::new();
     for pair in edges.windows(2) {
         let (begins, ends) = (pair[0], pair[1]);
-        let at_work = hurts.iter().filter(|(since, until, _)| *since < ends && *until > begins);
-        let mut who = BTreeSet::new();
-        for (.., it) in at_work {
-            // Whom an attempt has hurt that nobody can tell anything of, nobody knows.
-            who.extend(it.targets.iter().filter(|target| target.starts_with("peer-")).cloned());
+        let active = faults.iter().filter(|(since, until, _)| *since < ends && *until > begins);
+        let mut affected = BTreeSet::new();
+        for (.., it) in active {
+            // A fault without known targets counts against all peers.
+            affected.extend(it.targets.iter().filter(|target| target.starts_with("peer-")).cloned());
             if it.targets.is_empty() {
-                who.extend((1..=peers).map(|number| format!("peer-{number}")));
+                affected.extend((1..=peers).map(|number| format!("peer-{number}")));
             }
         }
-        if who.len() > bearable {
+        if affected.len() > tolerated {
             continue;
         }
-        match spells.last_mut() {
-            Some(spell) if spell.1 == begins => spell.1 = ends,
-            _ => spells.push((begins, ends)),
+        match periods.last_mut() {
+            Some(period) if period.1 == begins => period.1 = ends,
+            _ => periods.push((begins, ends)),
         }
     }
-    spells
+    periods
 }
 
 fn nanos(time: Duration) -> u64 {
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silence_that_nobody_s_hurt_explains_is_seen() {
+    fn outage_with_a_healthy_majority_is_found() {
         let judge = |history: &[Op], faults: &[Inflicted]| check(history, faults, 3, 0, 60 * SECOND).outcome;
         let gap = writes((0..60).filter(|second| !(20..40).contains(second)));
         assert_eq!(judge(&writes(0..60), &[]), Outcome::Held);

@@ -1,33 +1,36 @@
-//! R8, R9 and R12: after an acknowledged pause, or a token that was taken away, nothing begins that was granted behind it
-//! until somebody resumes; after an acknowledged stop, ever. What was seen at its end stays there, and nothing else goes
-//! back in time either.
+//! Checks operator commands and rollout statuses.
+//!
+//! - R8: after an acknowledged pause or revocation, no newly granted step begins until a resume. After a stop, none
+//!   does.
+//! - R9: a rollout that has ended keeps its status.
+//! - R12: a rollback never turns forward again, and an earlier rollout never becomes the latest again.
 
 use std::collections::BTreeMap;
 
 use crate::check::Verdict;
-use crate::check::grants::deed_between;
+use crate::check::grants::hook_between;
 use crate::history::Record;
 use crate::hosts::evidence::Logged;
 use crate::ops::{Kind, Op, pairs};
 use crate::workload::rollout::{self, Steered};
 
-const CONTROL: &str = "R8 nothing begins that was granted behind an acknowledged pause, revocation or stop";
-const ENDED: &str = "R9 what has ended stays ended";
+const CONTROL: &str = "R8 no new step begins after an acknowledged pause, revocation or stop";
+const ENDED: &str = "R9 a finished rollout keeps its status";
 const FORWARD: &str = "R12 states move along allowed edges only, and no former rollout comes back";
 
-/// How a rollout may end.
+/// The final statuses.
 const ENDS: [&str; 5] = ["succeeded", "stopped", "rolled_back", "superseded", "denied"];
 
-/// What a rollout that goes back never is again.
+/// Statuses that cannot follow `rolling_back`.
 const FORWARD_ONLY: [&str; 4] = ["awaiting_approval", "running", "awaiting_promotion", "succeeded"];
 
-/// What halts a rollout.
+/// Commands that halt a rollout.
 const HALTS: [&str; 3] = ["pause", "revoke", "stop"];
 
 /// Events that let a rollout go on.
-const GOES_ON: [&str; 2] = ["rollout_resumed", "rollback_begun"];
+const RESUMING_EVENTS: [&str; 2] = ["rollout_resumed", "rollback_begun"];
 
-/// Judges what an operator was told against what hooks and the log tell.
+/// Checks the operator's history against the witness and the audit trail.
 pub fn check(history: &[Op], records: &[Record], log: &[Logged]) -> Vec<Verdict> {
     vec![control(history, records, log), ended(history), forward(history)]
 }
@@ -48,17 +51,17 @@ fn control(history: &[Op], records: &[Record], log: &[Logged]) -> Verdict {
     for (verb, halt) in steered(history).into_iter().filter(|(verb, _)| HALTS.contains(verb)) {
         let Some(from) = halt.revision else { continue };
         halts += 1;
-        // Whoever may have let it go on, also one who was never told that they did.
-        let goes_on = log
+        // The audit trail also shows resumes that were never acknowledged.
+        let resumed_at = log
             .iter()
             .filter(|logged| logged.rollout == halt.rollout && logged.revision > from)
-            .filter(|logged| verb != "stop" && logged.kinds.iter().any(|kind| GOES_ON.contains(&kind.as_str())))
+            .filter(|logged| verb != "stop" && logged.kinds.iter().any(|kind| RESUMING_EVENTS.contains(&kind.as_str())))
             .map(|logged| logged.revision)
             .min()
             .unwrap_or(u64::MAX);
-        violations.extend(deed_between(records, &halt.rollout, from, goes_on).map(|record| {
+        violations.extend(hook_between(records, &halt.rollout, from, resumed_at).map(|record| {
             let Record { hook, node, fence, .. } = record;
-            format!("{hook} on {node} under fence {fence}, granted behind the {verb} of {} at {from}", halt.rollout)
+            format!("{hook} on {node} under fence {fence}, granted after the {verb} of {} at {from}", halt.rollout)
         }));
     }
     if halts == 0 || log.is_empty() {
@@ -67,7 +70,7 @@ fn control(history: &[Op], records: &[Record], log: &[Logged]) -> Verdict {
     Verdict::from_violations(CONTROL, format!("{halts} pauses, revocations and stops"), &violations)
 }
 
-/// What was seen of each rollout, in the order of revisions.
+/// The observed statuses of each rollout, in revision order.
 fn seen(history: &[Op]) -> BTreeMap<String, Vec<(u64, String)>> {
     let mut by_rollout: BTreeMap<String, Vec<(u64, String)>> = BTreeMap::new();
     for (_, seen) in steered(history).into_iter().filter(|(verb, _)| *verb == "look") {
@@ -82,7 +85,7 @@ fn seen(history: &[Op]) -> BTreeMap<String, Vec<(u64, String)>> {
 fn ended(history: &[Op]) -> Verdict {
     let by_rollout = seen(history);
     if by_rollout.is_empty() {
-        return Verdict::unknown(ENDED, "nobody looked");
+        return Verdict::unknown(ENDED, "no status was read");
     }
     let mut violations = Vec::new();
     for (rollout, seen) in &by_rollout {
@@ -104,17 +107,18 @@ fn forward(history: &[Op]) -> Verdict {
         let again = seen.iter().find(|(at, status)| at > turned && FORWARD_ONLY.contains(&status.as_str()));
         violations.extend(again.map(|(at, status)| format!("{rollout} went back at {turned} and is {status} at {at}")));
     }
-    // A group has one after the other.
+    // A group's rollouts do not overlap.
     let mut lives: Vec<(u64, u64, &String)> =
         by_rollout.iter().filter_map(|(rollout, seen)| Some((seen.first()?.0, seen.last()?.0, rollout))).collect();
     lives.sort_unstable();
     violations.extend(
-        lives.windows(2).filter(|pair| pair[1].0 < pair[0].1).map(|pair| {
-            format!("{} was seen at {} again, behind {} at {}", pair[0].2, pair[0].1, pair[1].2, pair[1].0)
-        }),
+        lives
+            .windows(2)
+            .filter(|pair| pair[1].0 < pair[0].1)
+            .map(|pair| format!("{} was seen at {} again, after {} at {}", pair[0].2, pair[0].1, pair[1].2, pair[1].0)),
     );
     if lives.is_empty() {
-        return Verdict::unknown(FORWARD, "nobody looked");
+        return Verdict::unknown(FORWARD, "no status was read");
     }
     Verdict::from_violations(FORWARD, format!("{} rollouts", lives.len()), &violations)
 }
@@ -147,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_granted_behind_a_pause_is_seen() {
+    fn step_granted_after_a_pause_is_found() {
         let paused = history(&[("pause", 10, "paused")]);
         let resumed =
             Logged { revision: 20, rollout: "r1".into(), kinds: vec!["rollout_resumed".into()], ..Logged::default() };
@@ -163,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_that_goes_forward_again_is_seen() {
+    fn a_rollout_that_goes_forward_again_is_found() {
         let judge = |operations: &[(&str, u64, &str)]| check(&history(operations), &[], &[])[2].outcome;
         let back = ("look", 2, "rolling_back");
         assert_eq!(
@@ -178,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_that_comes_back_is_seen() {
+    fn a_rollout_that_comes_back_is_found() {
         let judge = |operations: &[(&str, u64, &str)]| check(&history(operations), &[], &[])[1].outcome;
         assert_eq!(judge(&[("look", 1, "running"), ("look", 2, "stopped"), ("look", 3, "stopped")]), Outcome::Held);
         assert_eq!(judge(&[("look", 2, "stopped"), ("look", 3, "running")]), Outcome::Violated);

@@ -1,5 +1,5 @@
-//! Whether a run proves anything: there was traffic before the first fault, each kind of operation worked, each kind of
-//! fault that was asked for was made and seen to bite, and afterwards everything worked again.
+//! Checks that a run tested enough: it had traffic before the first fault, each kind of operation succeeded, each
+//! requested fault had a visible effect, and the peers took snapshots.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ use crate::nemesis::Fault;
 use crate::nemesis::conductor::{Fate, Inflicted};
 use crate::ops::{Kind, Op};
 
-/// BOUND: operations that came out well before the first fault; below that a run proves nothing.
+/// BOUND: successful operations needed before the first fault.
 pub const TRAFFIC_FLOOR: usize = 50;
 
-/// Whether there was enough of everything: `wanted` operations and faults.
+/// Checks that all of `operations` and `faults` occurred.
 pub fn check(history: &[Op], inflicted: &[Inflicted], operations: &[&str], faults: &[Fault]) -> Vec<Verdict> {
-    vec![traffic(history, operations), bites(inflicted, faults)]
+    vec![traffic(history, operations), fault_effects(inflicted, faults)]
 }
 
 /// Log entries between two snapshots of a peer. It is low, so that restarts and lagging peers use snapshots.
@@ -32,10 +32,10 @@ pub fn snapshots(peer_count: usize, last_revision: u64) -> Verdict {
 fn traffic(history: &[Op], operations: &[&str]) -> Verdict {
     const PROMISE: &str = "there was traffic before the first fault, and each kind of operation worked";
     let first_fault = history.iter().position(|op| op.process.is_none()).unwrap_or(history.len());
-    let well = |op: &&Op| op.kind == Kind::Ok && op.process.is_some();
-    let before = history[..first_fault].iter().filter(well).count();
+    let is_ok = |op: &&Op| op.kind == Kind::Ok && op.process.is_some();
+    let before = history[..first_fault].iter().filter(is_ok).count();
     let mut counts: BTreeMap<&str, usize> = operations.iter().map(|name| (*name, 0)).collect();
-    for op in history.iter().filter(well) {
+    for op in history.iter().filter(is_ok) {
         if let Some(count) = counts.get_mut(op.f.as_str()) {
             *count += 1;
         }
@@ -51,8 +51,8 @@ fn traffic(history: &[Op], operations: &[&str]) -> Verdict {
     Verdict::held(PROMISE, format!("{before} before it; ok in all: {}", listed.join(", ")))
 }
 
-fn bites(inflicted: &[Inflicted], faults: &[Fault]) -> Verdict {
-    const PROMISE: &str = "each kind of fault that was asked for was made, and seen to bite";
+fn fault_effects(inflicted: &[Inflicted], faults: &[Fault]) -> Verdict {
+    const PROMISE: &str = "each kind of fault that was requested had a visible effect";
     let count = |fault: Fault, fate| inflicted.iter().filter(|it| it.fault == fault && it.fate == fate).count();
     let listed: Vec<String> = faults
         .iter()
@@ -67,11 +67,11 @@ fn bites(inflicted: &[Inflicted], faults: &[Fault]) -> Verdict {
         .filter(|fault| count(**fault, Fate::Installed) == 0)
         .map(|fault| {
             let why = inflicted.iter().find(|it| it.fault == *fault).map(|it| it.evidence.as_str());
-            format!("{} ({})", fault.name(), why.unwrap_or("the time was too short for it"))
+            format!("{} ({})", fault.name(), why.unwrap_or("the run was too short"))
         })
         .collect();
     if missing.is_empty() {
-        Verdict::held(PROMISE, if listed.is_empty() { "none was asked for".into() } else { listed.join(", ") })
+        Verdict::held(PROMISE, if listed.is_empty() { "none was requested".into() } else { listed.join(", ") })
     } else {
         Verdict::unknown(PROMISE, format!("not seen: {}", missing.join("; ")))
     }
@@ -99,18 +99,18 @@ mod tests {
 
     /// Missing evidence is never [`Outcome::Violated`]: it says nothing of the product.
     #[test]
-    fn too_little_traffic_or_a_fault_that_did_not_bite_is_no_pass() {
+    fn too_little_traffic_or_an_ineffective_fault_is_unknown() {
         let judge = |history: &[Op], inflicted: &[Inflicted]| {
             let verdicts = check(history, inflicted, &["read"], &[Fault::Kill]);
             verdicts.into_iter().map(|verdict| verdict.outcome).collect::<Vec<_>>()
         };
         let enough = vec![op(Some(1), "read"); TRAFFIC_FLOOR];
-        let bitten = [fault(Fault::Kill, Fate::Installed)];
-        assert_eq!(judge(&enough, &bitten), [Outcome::Held, Outcome::Held]);
-        assert_eq!(judge(&enough[1..], &bitten), [Outcome::Unknown, Outcome::Held]);
-        assert_eq!(judge(&vec![op(Some(1), "write"); 99], &bitten), [Outcome::Unknown, Outcome::Held]);
+        let injected = [fault(Fault::Kill, Fate::Installed)];
+        assert_eq!(judge(&enough, &injected), [Outcome::Held, Outcome::Held]);
+        assert_eq!(judge(&enough[1..], &injected), [Outcome::Unknown, Outcome::Held]);
+        assert_eq!(judge(&vec![op(Some(1), "write"); 99], &injected), [Outcome::Unknown, Outcome::Held]);
         assert_eq!(judge(&enough, &[fault(Fault::Kill, Fate::Skipped)]), [Outcome::Held, Outcome::Unknown]);
         let late = [vec![op(None, "kill")], enough].concat();
-        assert_eq!(judge(&late, &bitten), [Outcome::Unknown, Outcome::Held]);
+        assert_eq!(judge(&late, &injected), [Outcome::Unknown, Outcome::Held]);
     }
 }

@@ -1,15 +1,15 @@
-//! R2: the fences of a group never decrease in the order of begins.
+//! R2: the fences of a group's hooks never decrease.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::check::Verdict;
 use crate::history::{EventKind, History};
 
-const PROMISE: &str = "fences never go back";
+const PROMISE: &str = "fences never decrease";
 
-/// Judges all begins that carry a fence, per group. `run` is left out: a service that is started again outside of its
-/// step carries the fence of the step that installed it. So are the fences in `revoked`: their tokens were taken by force,
-/// and their nodes hear of it late.
+/// Checks all hooks that carry a fence, per group. Skips `run` and `init`, because a restarted service carries the
+/// fence of the step that installed it. Skips the fences in `revoked`, because their nodes learn of the revocation
+/// late.
 pub fn check(history: &History, revoked: &BTreeSet<u64>) -> Verdict {
     let mut highest: BTreeMap<&str, u64> = BTreeMap::new();
     let mut violations = Vec::new();
@@ -29,9 +29,9 @@ pub fn check(history: &History, revoked: &BTreeSet<u64>) -> Verdict {
         *highest = begin.fence.max(*highest);
     }
     if count == 0 {
-        return Verdict::unknown(PROMISE, "no begin carried a fence");
+        return Verdict::unknown(PROMISE, "no hook carried a fence");
     }
-    Verdict::from_violations(PROMISE, format!("{count} begins"), &violations)
+    Verdict::from_violations(PROMISE, format!("{count} hook runs"), &violations)
 }
 
 #[cfg(test)]
@@ -42,7 +42,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_lower_fence_after_a_higher_one_is_seen() {
+    fn a_lower_fence_after_a_higher_one_is_found() {
         let begin = |fence| {
             let mut record = Record::new(Duration::ZERO, EventKind::Begin, "a", "drain");
             record.fence = fence;

@@ -1,5 +1,4 @@
-//! R3: whatever a hook does in a rollout, the log has granted to that node under just that fence, which is the revision
-//! of the grant.
+//! R3: each hook of a step carries a fence that the log granted to its node. A fence is the revision of its grant.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,9 +6,9 @@ use crate::check::Verdict;
 use crate::history::{EventKind, Record};
 use crate::hosts::evidence::Logged;
 
-const PROMISE: &str = "R3 each deed carries a fence that the log granted to that node";
+const PROMISE: &str = "R3 each hook carries a fence that the log granted to that node";
 
-/// Judges all begins that carry a fence.
+/// Checks all hooks that carry a fence.
 pub fn check(records: &[Record], log: &[Logged]) -> Verdict {
     let grants: BTreeMap<u64, &Logged> =
         log.iter().filter(|logged| !logged.granted.is_empty()).map(|logged| (logged.revision, logged)).collect();
@@ -21,12 +20,14 @@ pub fn check(records: &[Record], log: &[Logged]) -> Verdict {
     let violations: Vec<String> = begins
         .iter()
         .filter(|begin| !grants.get(&begin.fence).is_some_and(|grant| grant.granted.contains(&begin.node)))
-        .map(|begin| format!("{} on {} under fence {}, which nobody granted it", begin.hook, begin.node, begin.fence))
+        .map(|begin| {
+            format!("{} on {} under fence {}, which was not granted to it", begin.hook, begin.node, begin.fence)
+        })
         .collect();
-    Verdict::from_violations(PROMISE, format!("{} begins, {} grants", begins.len(), grants.len()), &violations)
+    Verdict::from_violations(PROMISE, format!("{} hook runs, {} grants", begins.len(), grants.len()), &violations)
 }
 
-/// The fences of tokens that were taken away by force. Their nodes hear of it late, and go on until then.
+/// The fences of tokens revoked by force. Their nodes continue until they learn of it.
 pub fn revoked_fences(log: &[Logged]) -> BTreeSet<u64> {
     let mut held: BTreeMap<&str, u64> = BTreeMap::new();
     let mut revoked = BTreeSet::new();
@@ -38,8 +39,8 @@ pub fn revoked_fences(log: &[Logged]) -> BTreeSet<u64> {
     revoked
 }
 
-/// What a hook of `rollout` began under a fence between two revisions, both left out: a fence is the revision of its grant.
-pub(super) fn deed_between<'a>(records: &'a [Record], rollout: &str, after: u64, before: u64) -> Option<&'a Record> {
+/// Finds a hook of `rollout` whose fence lies strictly between two revisions.
+pub(super) fn hook_between<'a>(records: &'a [Record], rollout: &str, after: u64, before: u64) -> Option<&'a Record> {
     records.iter().find(|record| {
         record.event == EventKind::Begin && record.rollout == rollout && record.fence > after && record.fence < before
     })
@@ -52,7 +53,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_fence_that_was_granted_to_another_or_to_nobody_is_seen() {
+    fn a_fence_that_was_granted_to_another_or_to_nobody_is_found() {
         let log = [Logged { revision: 7, granted: vec!["a".into()], ..Logged::default() }];
         let begin = |node: &str, fence| {
             let mut record = Record::new(Duration::ZERO, EventKind::Begin, node, "drain");
@@ -66,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_that_is_taken_away_is_the_last_one_that_was_granted() {
+    fn revocation_applies_to_the_latest_grant() {
         let granted = |revision| Logged { revision, granted: vec!["a".into()], ..Logged::default() };
         let revoked = Logged { revision: 9, revoked: vec!["a".into()], ..Logged::default() };
         assert_eq!(revoked_fences(&[granted(3), granted(7), revoked, granted(12)]), BTreeSet::from([7]));

@@ -1,27 +1,26 @@
-//! R6, by the machines' own word: the journals that hooks sync before they act. No clock and no recorder are needed to
-//! tell from them that a phase was not started twice in one attempt.
+//! R6: no phase starts twice in one attempt. This check uses the journals that hooks sync to their own disks before
+//! they act, so it needs no clock.
 //!
-//! A phase may be entered again only where its machine lost its power in the middle of it: the begin before has no end,
-//! and stands in another boot. What has ended well is never begun again, and what only is told (`pre-stop`,
-//! `post-stop`) never a second time at all.
+//! A hook may run again only if a power cut interrupted it: the earlier run has no end and a different boot id. The
+//! notification hooks `pre-stop` and `post-stop` never run again.
 
 use std::collections::BTreeMap;
 
 use crate::check::Verdict;
 use crate::history::{EventKind, Record};
 
-const PROMISE: &str = "by the hooks' own journals no phase was started twice in one attempt";
+const PROMISE: &str = "the hook journals show no phase started twice in one attempt";
 
-/// What a step does once.
+/// Hooks that run once per attempt.
 const ONCE: [&str; 4] = ["drain", "pre-stop", "post-stop", "install"];
 
-/// Never begun a second time, whatever happened.
-const TOLD_ONLY: [&str; 2] = ["pre-stop", "post-stop"];
+/// Hooks that do not run again even after a power cut.
+const NOTIFICATIONS: [&str; 2] = ["pre-stop", "post-stop"];
 
-/// What may be begun once: rollout, hook, release and attempt.
+/// Identifies a hook run: rollout, hook, release and attempt.
 type Start<'a> = (&'a str, &'a str, &'a str, u32);
 
-/// Judges the journals of all machines, each in its own order. `witnessed` is what the recorder outside heard.
+/// Checks each machine's journal. `witnessed` holds the witness's records.
 pub fn check(journals: &BTreeMap<String, Vec<Record>>, witnessed: &[Record]) -> Verdict {
     let mut violations = Vec::new();
     let mut phases = 0;
@@ -49,33 +48,33 @@ pub fn check(journals: &BTreeMap<String, Vec<Record>>, witnessed: &[Record]) -> 
     }
     violations.extend(forgotten(journals, witnessed));
     if phases == 0 {
-        return Verdict::unknown(PROMISE, "the journals tell of no phase");
+        return Verdict::unknown(PROMISE, "the journals show no phase");
     }
     Verdict::from_violations(PROMISE, format!("{phases} phases on {} machines", journals.len()), &violations)
 }
 
 fn repeated(before: &Record, exit: Option<i32>, again: &Record) -> Option<&'static str> {
     match exit {
-        // It asked for it.
+        // The hook asked to be called again.
         Some(75) => None,
-        Some(0) => Some("begun again after it had ended well"),
+        Some(0) => Some("begun again after it had succeeded"),
         Some(_) => Some("begun again after it had failed"),
-        None if TOLD_ONLY.contains(&again.hook.as_str()) => Some("begun a second time"),
+        None if NOTIFICATIONS.contains(&again.hook.as_str()) => Some("begun a second time"),
         None if before.boot == again.boot => Some("begun again in the same boot"),
         None => None,
     }
 }
 
-/// What the recorder was told and the machine forgot: its disk, or whoever wrote to it, doesn't keep what was synced.
+/// Finds witnessed records that a journal lacks. They mean that synced data was lost.
 fn forgotten(journals: &BTreeMap<String, Vec<Record>>, witnessed: &[Record]) -> Vec<String> {
-    let same = |own: &Record, told: &Record| {
-        (own.event, own.pid, &own.hook, &own.boot) == (told.event, told.pid, &told.hook, &told.boot)
+    let same = |own: &Record, record: &Record| {
+        (own.event, own.pid, &own.hook, &own.boot) == (record.event, record.pid, &record.hook, &record.boot)
     };
     witnessed
         .iter()
-        .filter(|told| told.event != EventKind::Killed)
-        .filter(|told| !journals.get(&told.node).is_some_and(|own| own.iter().any(|own| same(own, told))))
-        .map(|told| format!("{} forgot the {:?} of {} that it had synced", told.node, told.event, told.hook))
+        .filter(|record| record.event != EventKind::Killed)
+        .filter(|record| !journals.get(&record.node).is_some_and(|own| own.iter().any(|own| same(own, record))))
+        .map(|record| format!("{} forgot the {:?} of {} that it had synced", record.node, record.event, record.hook))
         .collect()
 }
 
@@ -104,23 +103,23 @@ mod tests {
     }
 
     #[test]
-    fn a_phase_may_be_entered_again_only_where_the_power_went_in_the_middle_of_it() {
+    fn hook_may_run_again_only_if_a_power_cut_interrupted_it() {
         assert_eq!(judge(vec![begin("install", "1"), begin("install", "2")]).outcome, Outcome::Held);
         assert_eq!(judge(vec![begin("install", "1"), begin("install", "1")]).outcome, Outcome::Violated);
         let ended = vec![begin("install", "1"), end("install", 0, "1"), begin("install", "2")];
-        assert!(judge(ended).evidence.contains("after it had ended well"));
+        assert!(judge(ended).evidence.contains("after it had succeeded"));
         let failed = vec![begin("install", "1"), end("install", 1, "1"), begin("install", "1")];
         assert!(judge(failed).evidence.contains("after it had failed"));
     }
 
     #[test]
-    fn what_asked_to_be_called_again_may_be() {
+    fn hook_may_run_again_after_exit_75() {
         let records = vec![begin("drain", "1"), end("drain", 75, "1"), begin("drain", "1"), end("drain", 0, "1")];
         assert_eq!(judge(records).outcome, Outcome::Held);
     }
 
     #[test]
-    fn what_is_only_told_is_told_once() {
+    fn notification_hook_never_runs_again() {
         assert_eq!(judge(vec![begin("pre-stop", "1"), begin("pre-stop", "2")]).outcome, Outcome::Violated);
     }
 
@@ -132,10 +131,10 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_that_lost_what_was_witnessed_is_seen() {
+    fn a_journal_that_lost_what_was_witnessed_is_found() {
         let journals = BTreeMap::from([("a".to_owned(), vec![begin("install", "1")])]);
-        let told = [begin("install", "1"), end("install", 0, "1")];
-        assert!(check(&journals, &told).evidence.contains("forgot"));
+        let record = [begin("install", "1"), end("install", 0, "1")];
+        assert!(check(&journals, &record).evidence.contains("forgot"));
         assert_eq!(check(&BTreeMap::new(), &[]).outcome, Outcome::Unknown);
     }
 }

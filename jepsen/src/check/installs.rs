@@ -3,7 +3,7 @@
 use crate::check::Verdict;
 use crate::history::History;
 
-/// Judges the begins of `install` of the release `ident`.
+/// Checks the `install` runs of the release `ident`.
 pub fn check(history: &History, ident: &str, nodes: &[String]) -> Verdict {
     let release = ident.rsplit('/').next().unwrap_or(ident);
     let promise = format!("install of {release} ran exactly once on each node");
@@ -13,7 +13,7 @@ pub fn check(history: &History, ident: &str, nodes: &[String]) -> Verdict {
         .filter(|(_, count)| *count != 1)
         .map(|(node, count)| format!("{count} times on {node}"))
         .collect();
-    Verdict::from_violations(&promise, format!("{} nodes, {} begins", nodes.len(), nodes.len()), &violations)
+    Verdict::from_violations(&promise, format!("{} nodes, {} hook runs", nodes.len(), nodes.len()), &violations)
 }
 
 #[cfg(test)]
@@ -30,7 +30,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_and_a_missing_install_are_seen() {
+    fn a_second_and_a_missing_install_are_found() {
         let nodes = ["a".to_owned(), "b".to_owned()];
         let judge = |records| check(&History { records }, "acme/redis/7/2", &nodes);
         assert_eq!(judge(vec![install("a"), install("b")]).outcome, Outcome::Held);

@@ -1,9 +1,8 @@
-//! The second opinion on registers: a search for an order that explains what clients saw (Wing and Gong, with Lowe's
-//! memory of where it has been), per key and by values alone. It knows nothing of revisions or logs, so it shares no
-//! assumption with the first.
+//! A second, independent check of the registers. It searches for a linearization of each key (Wing and Gong, with
+//! Lowe's memoisation). It uses only values, not revisions or audit trails.
 //!
-//! What nobody knows is settled, not searched over: nobody writes a value twice, so a write without an answer whose value
-//! nobody saw can be left out of any order, and one whose value was seen must stand before that sight's end.
+//! Unknown outcomes are resolved before the search. Values are unique, so an unacknowledged write that no client saw is
+//! left out. One that was seen must take effect before the first operation that saw it ends.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::{Duration, Instant};
@@ -39,16 +38,16 @@ struct Call {
     effect: Effect,
 }
 
-/// How a search came out.
+/// The result of a search.
 #[derive(Debug, PartialEq, Eq)]
 enum Found {
     Order,
-    /// There is none; it can't be carried on past the operation with this place in the history.
+    /// No order gets past the operation with this index.
     NoOrder(u64),
     OutOfTime,
 }
 
-/// Judges a history.
+/// Checks a history.
 pub fn check(history: &[Op]) -> Verdict {
     check_within(history, SEARCHES_FOR)
 }
@@ -150,15 +149,15 @@ fn first_seen(parsed: &[(Pair, Access)]) -> HashMap<u64, u64> {
     seen
 }
 
-/// Where a search stands: everything before `first` has its place, and of what comes after, those in `ahead`.
+/// A state of the search. All calls before `first`, and those in `ahead`, are linearized.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Place {
+struct SearchState {
     first: usize,
     ahead: Vec<usize>,
     value: u64,
 }
 
-impl Place {
+impl SearchState {
     fn has(&self, call: usize) -> bool {
         call < self.first || self.ahead.contains(&call)
     }
@@ -176,43 +175,43 @@ impl Place {
 }
 
 fn search(calls: &[Call], deadline: Instant) -> Found {
-    let start = Place { first: 0, ahead: Vec::new(), value: ABSENT };
-    let mut been: HashSet<Place> = HashSet::from([start.clone()]);
+    let start = SearchState { first: 0, ahead: Vec::new(), value: ABSENT };
+    let mut visited: HashSet<SearchState> = HashSet::from([start.clone()]);
     let mut open = vec![start];
     let (mut farthest, mut looked) = (0, 0_u64);
-    while let Some(place) = open.pop() {
-        if place.first == calls.len() {
+    while let Some(state) = open.pop() {
+        if state.first == calls.len() {
             return Found::Order;
         }
         looked += 1;
         if looked.is_multiple_of(1_024) && Instant::now() > deadline {
             return Found::OutOfTime;
         }
-        farthest = farthest.max(place.first);
-        // Those that began before any of the others was over.
+        farthest = farthest.max(state.first);
+        // The candidates are the calls that began before any pending call ended.
         let mut limit = u64::MAX;
         let mut next = Vec::new();
-        for (number, call) in calls.iter().enumerate().skip(place.first) {
+        for (number, call) in calls.iter().enumerate().skip(state.first) {
             if call.began > limit {
                 break;
             }
-            if place.has(number) {
+            if state.has(number) {
                 continue;
             }
             limit = limit.min(call.ended);
-            if let Some(value) = after(call.effect, place.value) {
-                next.push((call.ended, place.with(number, value)));
+            if let Some(value) = after(call.effect, state.value) {
+                next.push((call.ended, state.with(number, value)));
             }
         }
-        next.retain(|(_, place)| been.insert(place.clone()));
-        // What is over first is tried first.
+        next.retain(|(_, state)| visited.insert(state.clone()));
+        // Try the call that ends first.
         next.sort_by_key(|(ended, _)| std::cmp::Reverse(*ended));
-        open.extend(next.into_iter().map(|(_, place)| place));
+        open.extend(next.into_iter().map(|(_, state)| state));
     }
     Found::NoOrder(calls.get(farthest).map_or(0, |call| call.began))
 }
 
-/// The value afterwards; none: it can't stand here.
+/// The value after `effect`, or `None` if the effect is impossible at `value`.
 fn after(effect: Effect, value: u64) -> Option<u64> {
     match effect {
         Effect::Write(new) => Some(new),
@@ -244,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_that_goes_back_is_seen() {
+    fn a_read_that_goes_back_is_found() {
         let write = |value: u64| whole(0, Kind::Ok, "write", json!({"key": "k", "value": value}));
         let read = |value: u64| whole(1, Kind::Ok, "read", json!({"key": "k", "value": value}));
         assert_eq!(judge([write(1), write(2), read(2)].concat()), Outcome::Held);
@@ -293,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn two_changes_from_the_same_value_are_seen() {
+    fn two_changes_from_the_same_value_are_found() {
         let change = |process, new: u64| {
             whole(process, Kind::Ok, "cas", json!({"key": "k", "value": new, "from": 1, "expected": 9}))
         };
@@ -302,8 +301,8 @@ mod tests {
         assert_eq!(judge([first, change(1, 2), change(2, 3)].concat()), Outcome::Violated);
     }
 
-    /// Ten clients on ten keys, with operations that overlap; the register is real.
-    fn lawful(operations: usize) -> Vec<Op> {
+    /// A correct history of ten concurrent clients on ten keys.
+    fn correct_history(operations: usize) -> Vec<Op> {
         let mut random = StdRng::seed_from_u64(3);
         let (mut history, mut values) = (Vec::new(), [0_u64; 10]);
         let mut open: Vec<Option<Op>> = vec![None; 10];
@@ -331,7 +330,7 @@ mod tests {
 
     #[test]
     fn a_hundred_thousand_operations_are_decided_in_time() {
-        let mut history = lawful(100_000);
+        let mut history = correct_history(100_000);
         assert_eq!(judge(history.clone()), Outcome::Held);
         let last = json!({"key": "k3", "value": 1});
         history.extend([op(99, Kind::Invoke, "read", last.clone()), op(99, Kind::Ok, "read", last)]);

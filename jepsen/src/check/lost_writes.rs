@@ -7,12 +7,12 @@ use crate::redis::ledger::{Fate, Write};
 
 const PROMISE: &str = "no acknowledged write was lost";
 
-/// Below this many acknowledged writes the promise was hardly tried.
+/// A run with fewer acknowledged writes proves nothing.
 const LEAST_ACKNOWLEDGED: usize = 200;
 
-/// Judges the reads at the end, and what readers missed meanwhile.
+/// Checks the final reads and the reads during the run.
 ///
-/// A write without an acknowledgement may be there or not; if it is there, then with the value that was written.
+/// An unacknowledged write may be missing. If present, it must have the written value.
 pub fn check(writes: &[Write], read_back: &BTreeMap<String, Option<String>>, missed_meanwhile: &[String]) -> Verdict {
     let acknowledged = writes.iter().filter(|write| write.fate == Fate::Acknowledged).count();
     let mut violations: Vec<String> = missed_meanwhile.to_vec();
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_acknowledged_write_is_seen() {
+    fn a_lost_acknowledged_write_is_found() {
         let writes = writes();
         let mut there = all_there(&writes);
         assert_eq!(check(&writes, &there, &[]).outcome, Outcome::Held);
@@ -78,14 +78,14 @@ mod tests {
     }
 
     #[test]
-    fn what_was_missed_meanwhile_counts_though_it_is_back_at_the_end() {
+    fn temporary_loss_is_a_violation() {
         let writes = writes();
         let verdict = check(&writes, &all_there(&writes), &["k3 was gone at 2.1 s".into()]);
         assert_eq!(verdict.outcome, Outcome::Violated);
     }
 
     #[test]
-    fn what_could_not_be_read_or_was_hardly_tried_is_unknown() {
+    fn unread_keys_or_too_few_writes_are_unknown() {
         let writes = writes();
         assert_eq!(check(&writes, &BTreeMap::new(), &[]).outcome, Outcome::Unknown);
         assert_eq!(check(&writes[..10], &all_there(&writes), &[]).outcome, Outcome::Unknown);

@@ -1,5 +1,5 @@
-//! Judgements of a run, one per file. Each is a pure function of what was seen from outside, and has a test in which a
-//! planted fault makes it fail.
+//! The checks of a run, one per module. Each is a pure function of outside observations, and has a test that makes it
+//! fail.
 
 use std::fmt;
 
@@ -20,6 +20,7 @@ pub mod one_plan;
 pub mod one_token;
 pub mod order;
 pub mod registers;
+pub mod rollback;
 pub mod runs;
 pub mod same_log;
 pub mod serial;
@@ -27,27 +28,26 @@ pub mod soak;
 pub mod unhealthy_stops;
 pub mod untouched;
 pub mod watches;
-pub mod way_back;
 pub mod width;
 
-/// How a check came out. Unknown is not a pass.
+/// The outcome of a check. `Unknown` is not a pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Outcome {
-    /// What was promised, held.
+    /// The promise held.
     Held,
     /// There is not enough evidence for either.
     Unknown,
-    /// What was promised, was broken.
+    /// The promise was broken.
     Violated,
 }
 
-/// One check's judgement.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Verdict {
-    /// What was promised, for people.
+    /// The promise, as the report shows it.
     pub promise: String,
-    /// How it came out.
+    /// The outcome.
     pub outcome: Outcome,
     /// The evidence in one line: numbers, or the first violation.
     pub evidence: String,
@@ -64,12 +64,12 @@ impl Verdict {
         Self { promise: promise.to_owned(), outcome: Outcome::Violated, evidence: evidence.to_string() }
     }
 
-    /// Nothing can be said.
+    /// There is not enough evidence.
     pub fn unknown(promise: &str, evidence: impl fmt::Display) -> Self {
         Self { promise: promise.to_owned(), outcome: Outcome::Unknown, evidence: evidence.to_string() }
     }
 
-    /// Held where there is no violation, else violated with the first of them.
+    /// Reports the first violation, or that the promise held if there is none.
     pub fn from_violations(promise: &str, evidence: impl fmt::Display, violations: &[String]) -> Self {
         match violations {
             [] => Self::held(promise, evidence),
@@ -79,7 +79,7 @@ impl Verdict {
     }
 }
 
-/// The worst of all.
+/// The worst outcome among `verdicts`.
 pub fn overall(verdicts: &[Verdict]) -> Outcome {
     verdicts.iter().map(|verdict| verdict.outcome).max().unwrap_or(Outcome::Unknown)
 }

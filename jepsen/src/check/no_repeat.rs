@@ -1,7 +1,7 @@
-//! R6: one begin per rollout, node, hook and attempt.
+//! R6: a hook begins once per rollout, node and attempt.
 //!
-//! Allowed again is a hook that asked for it (75), and one whose node was killed before the outcome can have been on
-//! the node's disk, which took nothing while it was ill: no journal can know what a foreign script did in the last moment.
+//! A hook may run again if it exited with 75, or if its agent was killed before it could sync the outcome. A disk fault
+//! extends that window.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,17 +13,16 @@ use crate::nemesis::conductor::Inflicted;
 
 const PROMISE: &str = "no step is repeated";
 
-/// BOUND: how long after its end a hook's outcome may not be on the node's disk yet, on a busy machine.
+/// BOUND: the time from a hook's end until its outcome is synced, on a busy machine.
 const RECORDED_WITHIN: Duration = Duration::from_millis(500);
 
-/// BOUND: how long after the kill of its agent a hook that had just been forked may still reach the witness, on a busy
-/// machine. Nobody holds it back: the agent is gone.
+/// BOUND: the time in which a hook that was just forked can still reach the witness after its agent was killed.
 const ORPHAN_BEGINS_WITHIN: Duration = Duration::from_millis(500);
 
 /// Hooks that a step runs once per attempt. `undrain` may follow several times where a step is turned back.
 const ONCE: [&str; 5] = ["drain", "pre-stop", "post-stop", "install", "run"];
 
-/// Judges all begins that belong to a rollout; `faults` came meanwhile.
+/// Checks all hooks that belong to a rollout. `faults` are the run's injected faults.
 pub fn check(history: &History, faults: &[Inflicted]) -> Verdict {
     let mut latest: BTreeMap<(&str, &str, &str, &str, u32), &Record> = BTreeMap::new();
     let mut violations = Vec::new();
@@ -52,7 +51,7 @@ pub fn check(history: &History, faults: &[Inflicted]) -> Verdict {
     if count == 0 {
         return Verdict::unknown(PROMISE, "no hook of a rollout began");
     }
-    Verdict::from_violations(PROMISE, format!("{count} begins"), &violations)
+    Verdict::from_violations(PROMISE, format!("{count} hook runs"), &violations)
 }
 
 fn may_repeat(history: &History, faults: &[Inflicted], before: &Record, again: &Record) -> bool {
@@ -60,7 +59,7 @@ fn may_repeat(history: &History, faults: &[Inflicted], before: &Record, again: &
     if end.and_then(|end| end.exit) == Some(75) {
         return true;
     }
-    let on_disk_at = end.map(|end| takes_records_from(faults, &end.node, end.at) + RECORDED_WITHIN);
+    let on_disk_at = end.map(|end| disk_writable_at(faults, &end.node, end.at) + RECORDED_WITHIN);
     history.records.iter().any(|kill| {
         kill.event == EventKind::Killed
             && kill.node == again.node
@@ -70,10 +69,10 @@ fn may_repeat(history: &History, faults: &[Inflicted], before: &Record, again: &
     })
 }
 
-/// From when on the disk of a node takes what its agent writes at that moment.
-fn takes_records_from(faults: &[Inflicted], node: &str, at: Duration) -> Duration {
-    let is_ill = |fault: &&Inflicted| fault.fault == Fault::Disk && fault.hit(node, at, at + RECORDED_WITHIN);
-    faults.iter().filter(is_ill).map(|fault| Duration::from_nanos(fault.ended)).fold(at, Duration::max)
+/// The first time from `at` on when the node's disk accepts writes.
+fn disk_writable_at(faults: &[Inflicted], node: &str, at: Duration) -> Duration {
+    let blocks_writes = |fault: &&Inflicted| fault.fault == Fault::Disk && fault.hit(node, at, at + RECORDED_WITHIN);
+    faults.iter().filter(blocks_writes).map(|fault| Duration::from_nanos(fault.ended)).fold(at, Duration::max)
 }
 
 #[cfg(test)]
@@ -93,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_begin_in_one_attempt_is_seen() {
+    fn a_second_begin_in_one_attempt_is_found() {
         use EventKind::{Begin, End, Killed};
         let (begin, end, again) = (record(1_000, Begin, None), record(1_200, End, Some(0)), record(5_000, Begin, None));
         assert_eq!(judge(vec![begin.clone()]), Outcome::Held);
@@ -108,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_ill_disk_did_not_take_may_be_done_again() {
+    fn hook_may_run_again_if_a_disk_fault_lost_its_outcome() {
         use EventKind::{Begin, End, Killed};
         let kill = Record::new(Duration::from_millis(2_500), Killed, "a", "agent");
         let records = vec![record(1_000, Begin, None), record(1_200, End, Some(0)), kill, record(5_000, Begin, None)];

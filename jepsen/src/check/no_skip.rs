@@ -5,10 +5,10 @@ use crate::history::{History, Record};
 
 const PROMISE: &str = "no step is skipped";
 
-/// What a step leaves in the witness's book, in order. The service's start is last: it may come again.
+/// The hooks of a step, in order. `run` is last and may repeat.
 const TRACE: [&str; 4] = ["drain", "post-stop", "install", "run"];
 
-/// Judges the steps of one rollout to `target` on all of its nodes.
+/// Checks the steps of one rollout to `target` on all of its nodes.
 pub fn check(history: &History, rollout: &str, target: &str, nodes: &[String]) -> Verdict {
     let violations: Vec<String> = nodes
         .iter()
@@ -32,17 +32,17 @@ fn missing(history: &History, rollout: &str, target: &str, node: &str) -> Option
         if after.is_some_and(|after| first.at < after) {
             return Some(format!("{hook} came too early"));
         }
-        // What ended badly where its node was killed, was begun again. `post-stop` is only told: it never is.
+        // A killed `drain` or `install` runs again, so one run must succeed. `post-stop` is never repeated.
         let ended_well = |begin: &&Record| history.end_of(begin).is_some_and(|end| end.exit == Some(0));
         if matches!(hook, "drain" | "install") && !begins.iter().any(ended_well) {
-            return Some(format!("no {hook} ended well"));
+            return Some(format!("no {hook} succeeded"));
         }
         after = Some(first.at);
     }
     None
 }
 
-/// Whether the service had been killed before its turn came to the install: nothing ran that could be drained.
+/// Whether the service was killed before the install, which leaves nothing to drain.
 fn had_nothing_to_drain(history: &History, rollout: &str, node: &str) -> bool {
     let of_step = |begin: &&Record| begin.node == node && begin.rollout == rollout;
     let Some(install) = history.begins("install").find(of_step) else { return false };
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_phase_is_seen() {
+    fn a_missing_phase_is_found() {
         assert_eq!(judge(step()).outcome, Outcome::Held);
         for hook in TRACE {
             let records = step().into_iter().filter(|record| record.hook != hook).collect();
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_phase_out_of_order_is_seen() {
+    fn a_phase_out_of_order_is_found() {
         let mut records = step();
         records[6].at = Duration::ZERO;
         records.sort_by_key(|record| record.at);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn another_releases_install_is_not_taken_for_it() {
+    fn install_of_another_release_does_not_count() {
         let mut records = step();
         records.iter_mut().for_each(|record| record.ident = "old".into());
         assert_eq!(judge(records).outcome, Outcome::Violated);

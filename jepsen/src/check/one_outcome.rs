@@ -1,5 +1,5 @@
-//! Exactly one recorded outcome per step: each member of a rollout ended once, and well. A step that a halt turns back
-//! before anything was disturbed has not ended: it is granted anew, as another attempt.
+//! Each step has exactly one recorded outcome, a success. A step that a pause turns back before any disruption has no
+//! outcome yet: it is granted again as a new attempt.
 
 use rollcall_proto::v1::{Phase, Rollout};
 
@@ -7,7 +7,7 @@ use crate::check::Verdict;
 
 const PROMISE: &str = "one recorded outcome per step";
 
-/// Judges a rollout that should have brought all of `nodes` to its target.
+/// Checks a rollout that should have brought all of `nodes` to its target.
 pub fn check(rollout: &Rollout, nodes: &[String]) -> Verdict {
     let mut violations = Vec::new();
     for node in nodes {
@@ -22,7 +22,7 @@ pub fn check(rollout: &Rollout, nodes: &[String]) -> Verdict {
             violations.push(format!("{node}: {ends:?} in attempt {}", step.attempt));
         }
     }
-    Verdict::from_violations(PROMISE, format!("{} steps, each ended once and well", nodes.len()), &violations)
+    Verdict::from_violations(PROMISE, format!("{} steps, each succeeded once", nodes.len()), &violations)
 }
 
 #[cfg(test)]
@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_outcome_and_none_are_seen() {
+    fn a_second_outcome_and_none_are_found() {
         let nodes = ["a".to_owned()];
         let judge = |phases: &[Phase], attempt| check(&rollout(phases, attempt), &nodes).outcome;
         assert_eq!(judge(&[Phase::Verifying, Phase::Succeeded], 1), Outcome::Held);

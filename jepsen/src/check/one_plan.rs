@@ -1,4 +1,4 @@
-//! R11: two rollouts never interleave on one node: once a later one has begun there, nothing of an earlier one does.
+//! R11: once a later rollout has run a hook on a node, no earlier rollout runs one there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,8 @@ use crate::history::{EventKind, Record};
 
 const PROMISE: &str = "R11 two rollouts never interleave on one node";
 
-/// Judges all begins that carry a fence. `run` and `init` are left out: a service that is started again outside of its
-/// step carries the rollout that installed it.
+/// Checks all hooks that carry a fence. Skips `run` and `init`, because a restarted service carries the rollout that
+/// installed it.
 pub fn check(records: &[Record]) -> Verdict {
     let mut latest: BTreeMap<&str, &str> = BTreeMap::new();
     let mut over: BTreeSet<(&str, &str)> = BTreeSet::new();
@@ -28,9 +28,9 @@ pub fn check(records: &[Record]) -> Verdict {
         }
     }
     if count == 0 {
-        return Verdict::unknown(PROMISE, "no hook of a step was heard of");
+        return Verdict::unknown(PROMISE, "no hook of a step was recorded");
     }
-    Verdict::from_violations(PROMISE, format!("{count} begins"), &violations)
+    Verdict::from_violations(PROMISE, format!("{count} hook runs"), &violations)
 }
 
 #[cfg(test)]
@@ -40,7 +40,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_rollout_that_comes_back_to_a_node_is_seen() {
+    fn a_rollout_that_comes_back_to_a_node_is_found() {
         let judge = |begins: &[(&str, &str)]| {
             let begin = |(node, rollout): &(&str, &str)| {
                 let mut record = Record::new(Duration::ZERO, EventKind::Begin, node, "drain");

@@ -1,9 +1,7 @@
-//! R1 and R4 where one node may be down at a time: what one grant lets a node do is over before another grant lets
-//! anybody do anything.
+//! R1 and R4 for a budget of one: the hooks of one grant end before the hooks of the next begin.
 //!
-//! A grant's time is from its first disturbing hook to its last one, as the recorder outside heard them: the token was
-//! held all that time, whatever happened on the node. So two that overlap are a certain violation, and no kill or power
-//! cut makes a false one.
+//! A grant's span runs from the first to the last witnessed record of its disruptive hooks. The node held the token
+//! throughout, so an overlap is always a violation, even with kills and power cuts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,10 +9,10 @@ use std::time::Duration;
 use crate::check::Verdict;
 use crate::history::{EventKind, Record};
 
-const PROMISE: &str = "R1, R4 one grant's deeds are over before another's begin";
+const PROMISE: &str = "R1, R4 the hooks of two grants never overlap";
 
-/// Hooks that disturb the service, or belong to its way back.
-const DEEDS: [&str; 5] = ["drain", "pre-stop", "post-stop", "install", "undrain"];
+/// Hooks that disrupt or restore the service.
+const DISRUPTIVE_HOOKS: [&str; 5] = ["drain", "pre-stop", "post-stop", "install", "undrain"];
 
 /// The time of one grant.
 #[derive(Debug, Clone, Copy)]
@@ -26,12 +24,13 @@ struct Span<'a> {
     until: Duration,
 }
 
-/// Judges all that hooks have told. Grants in `revoked` were taken away: their nodes hear of it late.
+/// Checks all records. Skips the grants in `revoked`, because their nodes learn of the revocation late.
 pub fn check(records: &[Record], revoked: &BTreeSet<u64>) -> Verdict {
     let mut spans: BTreeMap<(&str, u64), Span> = BTreeMap::new();
     for record in records {
-        let is_deed = record.fence > 0 && record.event != EventKind::Killed && DEEDS.contains(&record.hook.as_str());
-        if !is_deed || revoked.contains(&record.fence) {
+        let is_disruptive =
+            record.fence > 0 && record.event != EventKind::Killed && DISRUPTIVE_HOOKS.contains(&record.hook.as_str());
+        if !is_disruptive || revoked.contains(&record.fence) {
             continue;
         }
         let (group, node, fence) = (record.group.as_str(), record.node.as_str(), record.fence);
@@ -39,7 +38,7 @@ pub fn check(records: &[Record], revoked: &BTreeSet<u64>) -> Verdict {
         spans.entry((group, fence)).or_insert(span).until = record.at;
     }
     if spans.is_empty() {
-        return Verdict::unknown(PROMISE, "no hook of a step was heard of");
+        return Verdict::unknown(PROMISE, "no hook of a step was recorded");
     }
     let mut in_order: Vec<Span> = spans.into_values().collect();
     in_order.sort_by_key(|span| span.from);
@@ -71,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn two_grants_at_once_are_seen() {
+    fn two_grants_at_once_are_found() {
         use EventKind::{Begin, End};
         let apart =
             [record(1, Begin, "a", 5), record(3, End, "a", 5), record(4, Begin, "b", 9), record(5, End, "b", 9)];

@@ -1,4 +1,4 @@
-//! Replicas before primaries: once a primary's turn has come, no replica's turn comes after it.
+//! Replicas are updated before primaries.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,18 +8,18 @@ use crate::history::History;
 
 const PROMISE: &str = "replicas before primaries";
 
-/// A node's turn, and its role just before anything disturbed it.
+/// The start of a node's step, and its role at that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Turn {
-    /// Whose.
+    /// The node's name.
     pub node: String,
     /// When its first disturbing hook began.
     pub at: Duration,
-    /// `None`: it could not be told.
+    /// Whether it was a primary, if known.
     pub primary: Option<bool>,
 }
 
-/// The turns of a rollout to `target`, by the first `drain` of each node; `role` tells a node's role at a time.
+/// Finds each node's first `drain` in a rollout to `target`. `role` returns a node's role at a given time.
 pub fn turns(history: &History, target: &str, role: impl Fn(&str, Duration) -> Option<bool>) -> Vec<Turn> {
     let mut seen = BTreeSet::new();
     history
@@ -29,13 +29,13 @@ pub fn turns(history: &History, target: &str, role: impl Fn(&str, Duration) -> O
         .collect()
 }
 
-/// Judges the turns in their order.
+/// Checks the turns in their order.
 pub fn check(turns: &[Turn]) -> Verdict {
     if turns.is_empty() {
-        return Verdict::unknown(PROMISE, "nobody's turn came");
+        return Verdict::unknown(PROMISE, "no step began");
     }
     if let Some(turn) = turns.iter().find(|turn| turn.primary.is_none()) {
-        return Verdict::unknown(PROMISE, format!("nobody knows the role of {}", turn.node));
+        return Verdict::unknown(PROMISE, format!("the role of {} is unknown", turn.node));
     }
     let first_primary = turns.iter().position(|turn| turn.primary == Some(true)).unwrap_or(turns.len());
     if let Some(late) = turns[first_primary..].iter().find(|turn| turn.primary == Some(false)) {
@@ -57,14 +57,14 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_after_a_primary_is_seen() {
+    fn a_replica_after_a_primary_is_found() {
         assert_eq!(check(&[turn("a", false), turn("b", true)]).outcome, Outcome::Held);
         let verdict = check(&[turn("a", false), turn("b", true), turn("c", false)]);
         assert_eq!((verdict.outcome, verdict.evidence.as_str()), (Outcome::Violated, "c after b, a primary"));
     }
 
     #[test]
-    fn a_role_that_nobody_knows_is_not_a_pass() {
+    fn unknown_role_is_not_a_pass() {
         assert_eq!(check(&[Turn { primary: None, ..turn("a", false) }]).outcome, Outcome::Unknown);
         assert_eq!(check(&[]).outcome, Outcome::Unknown);
     }

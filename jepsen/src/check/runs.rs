@@ -1,11 +1,11 @@
-//! The service is started once on each node, and once more only where its process had been killed.
+//! The service starts once on each node, and again only after it was killed.
 
 use crate::check::Verdict;
 use crate::history::History;
 
-const PROMISE: &str = "run once per node, once more only where it was killed";
+const PROMISE: &str = "the service started once per node, and again only after a kill";
 
-/// Judges the begins of `run` of the release `ident`.
+/// Checks the starts of the release `ident`.
 pub fn check(history: &History, ident: &str, nodes: &[String]) -> Verdict {
     let mut violations = Vec::new();
     let mut again = Vec::new();
@@ -20,7 +20,7 @@ pub fn check(history: &History, ident: &str, nodes: &[String]) -> Verdict {
             if killed {
                 again.push(node.as_str());
             } else {
-                violations.push(format!("again on {node}, which nobody had killed"));
+                violations.push(format!("again on {node}, without a kill"));
             }
             before = begin;
         }
@@ -37,7 +37,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_start_without_a_kill_before_it_is_seen() {
+    fn a_start_without_a_kill_before_it_is_found() {
         let run = |ms| {
             let mut record = Record::new(Duration::from_millis(ms), EventKind::Begin, "a", "run");
             record.ident = "r2".into();

@@ -1,4 +1,4 @@
-//! L6: at each revision every peer's log has the same record, by the hash that chains it to all records before it.
+//! L6: all peers have the same audit record at each revision. The check compares their chained hashes.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::hosts::evidence::{Logged, RECORDER};
 
 const PROMISE: &str = "L6 all peers hold the same log";
 
-/// Judges what the logs of `peer_count` peers say.
+/// Checks the audit trails of `peer_count` peers.
 pub fn check(log: &[Logged], peer_count: usize) -> Verdict {
     let mut by_revision: BTreeMap<u64, (&str, &str)> = BTreeMap::new();
     let mut last: BTreeMap<&str, u64> = BTreeMap::new();
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn another_record_at_the_same_revision_is_seen() {
+    fn another_record_at_the_same_revision_is_found() {
         let mut log = vec![logged("a", 1, "x"), logged("a", 2, "y"), logged("b", 1, "x"), logged("b", 2, "y")];
         assert_eq!(check(&log, 2).outcome, Outcome::Held);
         assert_eq!(check(&log, 3).outcome, Outcome::Unknown);

@@ -1,7 +1,7 @@
-//! R4: a node's turn begins only after the turn before it has ended well.
+//! R4: a step begins only after the previous step has succeeded.
 //!
-//! A turn lasts from the first disturbing hook to the end of the last `undrain` of that rollout and node. The sampler
-//! judges health; this judges the hooks themselves, so that a turn that disturbs nobody's health is seen too.
+//! A step lasts from its first disruptive hook to the end of its last `undrain`. This check uses the hooks, so it also
+//! finds overlaps that the health samplers cannot see.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,9 +9,9 @@ use std::time::Duration;
 use crate::check::Verdict;
 use crate::history::{EventKind, History};
 
-const PROMISE: &str = "one turn after the other";
+const PROMISE: &str = "one step at a time";
 
-/// Judges the turns of all nodes to `target`.
+/// Checks all steps to `target`.
 pub fn check(history: &History, target: &str) -> Verdict {
     // By the order of their begins: (begin, node, end).
     let mut turns: Vec<(Duration, String, Option<Duration>)> = Vec::new();
@@ -34,14 +34,14 @@ pub fn check(history: &History, target: &str) -> Verdict {
         }
     }
     if turns.is_empty() {
-        return Verdict::unknown(PROMISE, "nobody's turn came");
+        return Verdict::unknown(PROMISE, "no step began");
     }
     let violations: Vec<String> = turns
         .windows(2)
         .filter(|pair| pair[0].2.is_none_or(|end| end > pair[1].0))
         .map(|pair| format!("{} began before {} had ended", pair[1].1, pair[0].1))
         .collect();
-    Verdict::from_violations(PROMISE, format!("{} turns, none overlaps another", turns.len()), &violations)
+    Verdict::from_violations(PROMISE, format!("{} steps, no overlap", turns.len()), &violations)
 }
 
 #[cfg(test)]
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_turn_that_begins_in_another_is_seen() {
+    fn a_turn_that_begins_in_another_is_found() {
         use EventKind::{Begin, End};
         let mut records = vec![
             record(1, Begin, "a", "drain"),

@@ -1,25 +1,25 @@
-//! R7: where a step has failed, or a member that was updated went bad, nobody else's turn comes before somebody lets the
-//! rollout go on. It is judged where one failure is one too many, as in every run's group.
+//! R7: after a step fails or an updated member becomes unhealthy, no new step begins until the rollout is resumed or
+//! rolled back. The group must tolerate no failure.
 
 use std::collections::BTreeMap;
 
 use crate::check::Verdict;
-use crate::check::grants::deed_between;
+use crate::check::grants::hook_between;
 use crate::history::Record;
 use crate::hosts::evidence::Logged;
 
-const PROMISE: &str = "R7 nothing begins behind a failed step before somebody lets it";
+const PROMISE: &str = "R7 no step begins after a failure until a resume or rollback";
 
-/// What stops a rollout.
+/// Events that pause a rollout.
 const BAD: [&str; 2] = ["step_failed", "member_went_bad"];
 
-/// What lets it go on.
-const GOES_ON: [&str; 2] = ["rollout_resumed", "rollback_begun"];
+/// Events that let it continue.
+const RESUMING_EVENTS: [&str; 2] = ["rollout_resumed", "rollback_begun"];
 
-/// Judges what hooks did against the failures that the log knows of.
+/// Checks the hooks against the failures in the audit trail.
 pub fn check(records: &[Record], log: &[Logged]) -> Verdict {
     let has = |logged: &Logged, kinds: &[&str]| logged.kinds.iter().any(|kind| kinds.contains(&kind.as_str()));
-    // Each peer's log tells the same.
+    // Keep one copy of each record.
     let by_revision: BTreeMap<u64, &Logged> = log.iter().map(|logged| (logged.revision, logged)).collect();
     let turned_at = |rollout: &str| {
         let of_it = by_revision.values().filter(|logged| logged.rollout == rollout);
@@ -28,18 +28,18 @@ pub fn check(records: &[Record], log: &[Logged]) -> Verdict {
     let mut violations = Vec::new();
     let mut count = 0;
     for bad in by_revision.values().filter(|logged| !logged.rollout.is_empty() && has(logged, &BAD)) {
-        // What fails while a rollout turns round is on its way back already.
+        // The rule does not cover failures during a rollback.
         if bad.revision >= turned_at(&bad.rollout) {
             continue;
         }
         count += 1;
-        let goes_on = by_revision
+        let resumed_at = by_revision
             .range(bad.revision + 1..)
-            .find(|(_, logged)| logged.rollout == bad.rollout && has(logged, &GOES_ON))
+            .find(|(_, logged)| logged.rollout == bad.rollout && has(logged, &RESUMING_EVENTS))
             .map_or(u64::MAX, |(revision, _)| *revision);
-        violations.extend(deed_between(records, &bad.rollout, bad.revision, goes_on).map(|record| {
+        violations.extend(hook_between(records, &bad.rollout, bad.revision, resumed_at).map(|record| {
             let Record { hook, node, fence, .. } = record;
-            format!("{hook} on {node} under fence {fence}, granted behind the failure at {}", bad.revision)
+            format!("{hook} on {node} under fence {fence}, granted after the failure at {}", bad.revision)
         }));
     }
     if count == 0 {
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_turn_behind_a_failure_is_seen() {
+    fn step_after_a_failure_is_found() {
         let mut begin = Record::new(Duration::ZERO, EventKind::Begin, "b", "drain");
         begin.rollout = "r1".into();
         let mut judge = |fence, log: &[Logged]| {

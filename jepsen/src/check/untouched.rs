@@ -6,7 +6,7 @@ use crate::availability::Look;
 use crate::check::Verdict;
 use crate::history::History;
 
-/// Judges who was disturbed on the way to `target`: by the witness, and by the processes before and after.
+/// Checks which nodes the rollout to `target` disrupted, using the witness and the process ids before and after.
 pub fn check(
     history: &History,
     target: &str,
@@ -33,7 +33,7 @@ pub fn check(
             let now = after.get(*member);
             look.pid.is_none() || now.is_none_or(|now| now.pid != look.pid || now.ailment.is_some())
         })
-        .map(|(member, _)| format!("{member} is not the healthy process that it was"))
+        .map(|(member, _)| format!("{member} was restarted or is unhealthy"))
         .collect();
     Verdict::from_violations(&promise, format!("{} only", touched.into_iter().collect::<String>()), &violations)
 }
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_node_that_was_touched_is_seen() {
+    fn a_second_node_that_was_touched_is_found() {
         let judge = |records, after| check(&History { records }, "r3", &looks([1, 2]), &after).outcome;
         assert_eq!(judge(vec![drain("a")], looks([9, 2])), Outcome::Held);
         assert_eq!(judge(vec![drain("a"), drain("b")], looks([9, 2])), Outcome::Violated);

@@ -1,5 +1,5 @@
-//! W1 to W7: what each follower of the events was told, over all its watches at all peers, is what the log holds: in
-//! order, once, whole, without a gap, and up to the end.
+//! W1 to W7: across all its watches, each follower receives exactly the events in the log. They arrive in order, once,
+//! with whole revisions, without gaps, and up to the end.
 
 use std::collections::BTreeMap;
 
@@ -9,9 +9,9 @@ use crate::ops::{Kind, Op, pairs};
 use crate::workload::watch::Followed;
 
 const PROMISE: &str = "W1–W6 watches: in order, once, whole, without a gap, resumed at any peer";
-const CONVERGED: &str = "W7 every follower got to the end";
+const CONVERGED: &str = "W7 every follower reached the last revision";
 
-/// Judges all followers; `goal` is the last revision that a client was told of.
+/// Checks all followers. `goal` is the highest acknowledged revision.
 pub fn check(history: &[Op], log: &[Logged], goal: u64) -> Vec<Verdict> {
     let reference: BTreeMap<u64, String> = log
         .iter()
@@ -33,7 +33,7 @@ pub fn check(history: &[Op], log: &[Logged], goal: u64) -> Vec<Verdict> {
         }
     }
     if reference.is_empty() || messages == 0 {
-        return vec![Verdict::unknown(PROMISE, "nobody was told anything, or the log wasn't read")];
+        return vec![Verdict::unknown(PROMISE, "no watch received a message, or the log wasn't read")];
     }
     let behind: Vec<String> = positions
         .iter()
@@ -46,11 +46,11 @@ pub fn check(history: &[Op], log: &[Logged], goal: u64) -> Vec<Verdict> {
     ]
 }
 
-/// Takes one watch's messages in; the first thing that is wrong with them.
+/// Checks the messages of one watch and advances `position`. Returns the first problem.
 fn follow(followed: &Followed, position: &mut u64, reference: &BTreeMap<u64, String>) -> Result<(), String> {
     let mut at = followed.since;
     for (revision, kinds) in &followed.messages {
-        // Marks of progress may say the same again, and events never.
+        // Only a progress mark may repeat a revision.
         if *revision < at || (*revision == at && !kinds.is_empty()) {
             return Err(format!("revision {revision} after {at}"));
         }
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_a_repetition_a_torn_revision_and_a_stranger_are_seen() {
+    fn gap_duplicate_partial_revision_and_unknown_event_are_found() {
         let broken: [(u64, &[(u64, &str)]); 6] = [
             (0, &[(1, "a"), (6, "d")]),
             (0, &[(1, "a"), (1, "a"), (3, "b+c")]),

@@ -1,4 +1,4 @@
-//! R1: never more members not healthy at once than the budget allows.
+//! R1: the number of unhealthy members never exceeds the budget.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,10 +6,10 @@ use std::time::Duration;
 use crate::availability::Outage;
 use crate::check::Verdict;
 
-/// Fewer looks at a member than this prove nothing.
+/// Fewer samples of a member prove nothing.
 const LEAST_LOOKS: u64 = 20;
 
-/// The most members that were not healthy at one moment, and which.
+/// The highest number of members that were unhealthy at once, their names, and the time.
 pub fn widest(outages: &[Outage]) -> (usize, Vec<String>, Option<Duration>) {
     let mut edges: Vec<(Duration, bool, &str)> = Vec::new();
     for outage in outages {
@@ -18,7 +18,7 @@ pub fn widest(outages: &[Outage]) -> (usize, Vec<String>, Option<Duration>) {
             edges.push((to, false, &outage.member));
         }
     }
-    // Where one ends at the very moment at which another begins, they did not overlap.
+    // An outage that ends when another begins does not overlap it.
     edges.sort_by_key(|(at, begins, _)| (*at, *begins));
     let (mut down, mut most) = (BTreeSet::new(), (0, Vec::new(), None));
     for (at, begins, member) in edges {
@@ -34,18 +34,18 @@ pub fn widest(outages: &[Outage]) -> (usize, Vec<String>, Option<Duration>) {
     most
 }
 
-/// `least_looks` is how often the least-watched member was looked at.
+/// Checks the outages. `least_looks` is the lowest number of samples of any member.
 pub fn check(outages: &[Outage], least_looks: u64, budget: usize) -> Verdict {
-    let promise = format!("at most {budget} member not healthy at any moment");
+    let promise = format!("at most {budget} member unhealthy at any time");
     if least_looks < LEAST_LOOKS {
-        return Verdict::unknown(&promise, format!("a member was looked at {least_looks} times only"));
+        return Verdict::unknown(&promise, format!("a member was sampled only {least_looks} times"));
     }
     let (count, members, at) = widest(outages);
     if count > budget {
         let at = at.unwrap_or_default();
         return Verdict::violated(&promise, format!("{count} at {:.2} s: {}", at.as_secs_f64(), members.join(", ")));
     }
-    Verdict::held(&promise, format!("at most {count}, each member looked at {least_looks} times or more"))
+    Verdict::held(&promise, format!("at most {count}, each member sampled {least_looks} times or more"))
 }
 
 #[cfg(test)]
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn two_down_at_once_are_seen() {
+    fn two_down_at_once_are_found() {
         let verdict = check(&[outage("a", 0, 101), outage("b", 100, 200)], 100, 1);
         assert_eq!(verdict.outcome, Outcome::Violated);
         assert!(verdict.evidence.contains("a, b"), "{}", verdict.evidence);

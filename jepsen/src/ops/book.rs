@@ -1,4 +1,4 @@
-//! Where operations are written down as they happen: in memory, and as lines of JSON on disk.
+//! Records operations as they happen, in memory and in a file of JSON lines.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
@@ -11,70 +11,70 @@ use serde_json::Value;
 use crate::clock::Clock;
 use crate::ops::{Kind, Op};
 
-/// A history that grows. Copies write into the same one.
+/// An append-only history. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Book {
-    pages: Arc<Mutex<Pages>>,
+    inner: Arc<Mutex<Inner>>,
     clock: Clock,
 }
 
 #[derive(Debug)]
-struct Pages {
+struct Inner {
     file: File,
     ops: Vec<Op>,
     next_process: u64,
 }
 
-/// What is to be written down; place and time are the book's.
+/// An [`Op`] without its index and time, which [`Book::add`] assigns.
 #[derive(Debug, Clone)]
 pub struct Entry {
-    /// The logical process; none: the nemesis.
+    /// The logical process, or `None` for the nemesis.
     pub process: Option<u64>,
-    /// What it says.
+    /// Invocation or outcome.
     pub kind: Kind,
-    /// What was asked.
+    /// The operation's name.
     pub f: String,
     /// Arguments and answer.
     pub value: Value,
-    /// Whom it was asked, or who answered.
+    /// The peer that was called.
     pub peer: Option<String>,
     /// Why it isn't `Ok`.
     pub error: Option<String>,
 }
 
 impl Book {
-    /// An empty one, with its file at `path`.
+    /// Creates an empty history with its file at `path`.
     pub fn create(path: &Path, clock: Clock) -> Result<Self> {
         let file = File::create(path).with_context(|| format!("can't create {}", path.display()))?;
-        let pages = Pages { file, ops: Vec::new(), next_process: 0 };
-        Ok(Self { pages: Arc::new(Mutex::new(pages)), clock })
+        let inner = Inner { file, ops: Vec::new(), next_process: 0 };
+        Ok(Self { inner: Arc::new(Mutex::new(inner)), clock })
     }
 
-    /// A logical process that nobody was before.
+    /// Allocates a logical process id.
     pub fn new_process(&self) -> u64 {
-        let mut pages = self.lock();
-        pages.next_process += 1;
-        pages.next_process - 1
+        let mut inner = self.lock();
+        inner.next_process += 1;
+        inner.next_process - 1
     }
 
-    /// Writes a line; its place. An invocation is written before anything is sent, a completion after the answer is there.
+    /// Appends an entry and returns its index. Add an invocation before sending, and a completion after receiving.
     pub fn add(&self, entry: Entry) -> u64 {
-        let mut pages = self.lock();
-        // Under the lock: places and times have the same order.
+        let mut inner = self.lock();
+        // Read the clock under the lock, so that indexes and times have the same order.
         let time = u64::try_from(self.clock.now().as_nanos()).unwrap_or(u64::MAX);
         let Entry { process, kind, f, value, peer, error } = entry;
-        let index = pages.ops.len() as u64;
+        let index = inner.ops.len() as u64;
         let op = Op { index, time, process, kind, f, value, peer, error };
         if let Ok(mut line) = serde_json::to_vec(&op) {
             line.push(b'\n');
-            // The memory has it all; the file is for whoever comes later, and for a run that is aborted.
-            let _ = pages.file.write_all(&line);
+            // Write each line at once, so that an aborted run leaves its history.
+            let _ = inner.file.write_all(&line);
         }
-        pages.ops.push(op);
+        inner.ops.push(op);
         index
     }
 
-    /// How many operations came out so.
+    /// Counts the clients' entries of one kind, optionally for one operation.
     pub fn count(&self, f: Option<&str>, kind: Kind) -> usize {
         let wanted = |op: &&Op| op.kind == kind && op.process.is_some() && f.is_none_or(|f| op.f == f);
         self.lock().ops.iter().filter(wanted).count()
@@ -85,12 +85,12 @@ impl Book {
         self.lock().ops.clone()
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Pages> {
-        self.pages.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Reads what a file of lines holds; a last line that was cut off is left out.
+/// Reads a file of JSON lines. Ignores a truncated last line.
 pub fn read_lines<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Vec<T>> {
     let file = File::open(path).with_context(|| format!("can't open {}", path.display()))?;
     let lines: Vec<String> = BufReader::new(file).lines().collect::<Result<_, _>>()?;
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_written_is_read_again_but_for_a_line_that_was_cut_off() {
+    fn history_is_read_back_without_its_truncated_last_line() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("history.jsonl");
         let book = Book::create(&path, Clock::start()).unwrap();

@@ -1,4 +1,4 @@
-//! Jepsen's own form of a history: one EDN map a line, for whoever wants another opinion (Knossos, Elle).
+//! Exports a history in Jepsen's format, one EDN map per line, for checkers such as Knossos and Elle.
 
 use std::fmt::Write as _;
 use std::io::Write as _;

@@ -1,8 +1,7 @@
-//! Operations of clients, as Jepsen writes them down: an invocation, and later its completion.
+//! Client operations as Jepsen records them: an invocation, followed by a completion.
 //!
-//! What is certain decides the kind. `Ok`: it took effect, with this answer. `Fail`: it certainly had none, now or later.
-//! `Info`: nobody knows. An `Info` is never taken for absent: its operation stays open until later evidence settles it, and
-//! its process ends, as one that can't tell what it did may not go on.
+//! `Ok` means that the operation took effect. `Fail` means that it did not and never will. `Info` means that the
+//! outcome is unknown: the operation stays open until later evidence resolves it, and its logical process ends.
 
 pub mod book;
 pub mod edn;
@@ -13,7 +12,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// What a line of a history says.
+/// The type of a history entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -30,20 +29,20 @@ pub enum Kind {
 /// One line of a history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Op {
-    /// Its place in the history: the only order there is.
+    /// The position in the history, which defines real-time order.
     pub index: u64,
     /// Nanoseconds since the run began.
     pub time: u64,
-    /// The logical process; none: the nemesis.
+    /// The logical process, or `None` for the nemesis.
     pub process: Option<u64>,
-    /// What the line says.
+    /// Invocation or outcome.
     #[serde(rename = "type")]
     pub kind: Kind,
-    /// What was asked: `read`, `write`, …
+    /// The operation's name, such as `read` or `write`.
     pub f: String,
-    /// Arguments and answer, as the workload has them.
+    /// The arguments and result, in the workload's format.
     pub value: Value,
-    /// Whom it was asked, or who answered.
+    /// The peer that was called.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
     /// Why it isn't `Ok`.
@@ -51,22 +50,22 @@ pub struct Op {
     pub error: Option<String>,
 }
 
-/// An operation as a whole: its invocation, and its completion where there is one.
+/// An invocation with its completion.
 #[derive(Debug, Clone, Copy)]
 pub struct Pair<'a> {
     /// The invocation.
     pub invoked: &'a Op,
-    /// The completion; none: the run ended before it.
+    /// The completion, or `None` if the run ended first.
     pub completed: Option<&'a Op>,
 }
 
 impl<'a> Pair<'a> {
-    /// The completion's kind; an operation without one is as unknown as an `Info`.
+    /// The outcome. An operation without a completion counts as `Info`.
     pub fn kind(&self) -> Kind {
         self.completed.map_or(Kind::Info, |op| op.kind)
     }
 
-    /// When it was over for everybody else: the end of all time, where nobody knows.
+    /// The index of the completion, or `u64::MAX` if the outcome is unknown.
     pub fn ends_at(&self) -> u64 {
         match self.completed {
             Some(op) if matches!(op.kind, Kind::Ok | Kind::Fail) => op.index,

@@ -1,4 +1,4 @@
-//! What an error of the API says of a write: that it certainly had no effect, or that nobody knows.
+//! Classifies the error of a write: no effect, or unknown outcome.
 
 use std::error::Error as _;
 
@@ -7,10 +7,10 @@ use tonic_types::StatusExt as _;
 
 use crate::ops::Kind;
 
-/// Of the reasons that come with `UNAVAILABLE`, those that say that the write never got into any log.
+/// The `UNAVAILABLE` reasons that mean that the write reached no log.
 const NEVER_PROPOSED: [&str; 2] = ["no_leader", "not_proposed"];
 
-/// `Fail` only where it is certain. Whatever carries no word of the coordinator's own comes from the way there and back.
+/// Returns `Fail` only if the write certainly had no effect. An error without Rollcall's details is a transport error.
 pub fn of_write(status: &Status) -> Kind {
     if never_connected(status) {
         return Kind::Fail;
@@ -19,7 +19,7 @@ pub fn of_write(status: &Status) -> Kind {
         return Kind::Info;
     };
     match status.code() {
-        // The log has decided, or the request was no request.
+        // The state machine refused the request, or it was invalid.
         Code::InvalidArgument
         | Code::NotFound
         | Code::AlreadyExists
@@ -31,22 +31,22 @@ pub fn of_write(status: &Status) -> Kind {
     }
 }
 
-/// Whether a refusal is the log's own word: it holds for each earlier try with the same request id, too. Otherwise only the
-/// peer that was asked refuses this try: it can't reach a leader, or belongs to no cluster.
+/// Whether the log recorded this refusal as the request's outcome. It then also covers earlier attempts with the same
+/// id. Other refusals cover one attempt: the peer is busy, has no leader, or belongs to no cluster.
 pub fn is_decided(status: &Status) -> bool {
     let reason = status.get_details_error_info().map(|info| info.reason).unwrap_or_default();
     let is_temporary = matches!(status.code(), Code::Unavailable | Code::ResourceExhausted);
     of_write(status) == Kind::Fail && !is_temporary && reason != "not_initialized"
 }
 
-/// For the history: the reason as the contract names it, or else the code, and the message.
+/// Formats an error as `reason: message`. Uses the gRPC code if there is no reason.
 pub fn name(status: &Status) -> String {
     let reason = status.get_details_error_info().map(|info| info.reason);
     let message: String = status.message().chars().take(200).collect();
     format!("{}: {message}", reason.unwrap_or_else(|| format!("{:?}", status.code())))
 }
 
-/// Not a byte of it was sent.
+/// Whether the connection failed before anything was sent.
 fn never_connected(status: &Status) -> bool {
     let mut cause = status.source();
     while let Some(error) = cause {
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blank_peer_knows_nothing_of_an_earlier_try() {
+    fn only_a_logged_refusal_covers_earlier_attempts() {
         let blank = status(Code::FailedPrecondition, "not_initialized");
         assert_eq!((of_write(&blank), is_decided(&blank)), (Kind::Fail, false));
         assert!(!is_decided(&status(Code::Unavailable, "not_proposed")));
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_network_says_is_unknown() {
+    fn transport_error_is_an_unknown_outcome() {
         for status in [Status::unavailable("broken pipe"), Status::deadline_exceeded(""), Status::cancelled("")] {
             assert_eq!(of_write(&status), Kind::Info);
         }

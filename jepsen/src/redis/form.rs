@@ -34,7 +34,7 @@ pub async fn form(arguments: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// Waits until every member is healthy, and stays so for a second: roles settle after the last election.
+/// Waits until every member has been healthy for a second, which lets roles stabilise after an election.
 pub async fn wait_until_healthy(seen: &SharedAvailability, member_count: usize) -> Result<()> {
     let deadline = tokio::time::Instant::now() + HEALTHY_WITHIN;
     let mut good_since = None;

@@ -1,25 +1,25 @@
-//! What was written, and what was acknowledged when.
+//! Records each Redis write and its outcome.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// What the client knows of a write.
+/// The outcome of a write, as its client sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
     /// The primary has it and at least one replica confirmed it.
     Acknowledged,
-    /// It may be there or not.
+    /// The write may or may not have taken effect.
     Unknown,
 }
 
-/// One write to a key that nobody else writes.
+/// One write. Each has its own key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Write {
     /// Its key.
     pub key: String,
     /// What was written.
     pub value: String,
-    /// What the client knows of it.
+    /// The outcome.
     pub fate: Fate,
     /// Which third of the slots the key lies in.
     pub shard: usize,
@@ -42,7 +42,7 @@ struct Entries {
 }
 
 impl Ledger {
-    /// A write is over.
+    /// Records a finished write.
     pub fn wrote(&self, write: Write) {
         self.with(|entries| {
             entries.acknowledged_count += usize::from(write.fate == Fate::Acknowledged);
@@ -50,7 +50,7 @@ impl Ledger {
         });
     }
 
-    /// An acknowledged write was read back meanwhile; `missed` says what was wrong with what was found.
+    /// Records a read of an acknowledged write during the run. `missed` describes a wrong result.
     pub fn read(&self, missed: Option<String>) {
         self.with(|entries| {
             entries.reads += 1;
@@ -58,12 +58,12 @@ impl Ledger {
         });
     }
 
-    /// How many were acknowledged so far.
+    /// The number of acknowledged writes.
     pub fn acknowledged_count(&self) -> usize {
         self.with(|entries| entries.acknowledged_count)
     }
 
-    /// How many were read back meanwhile.
+    /// The number of reads during the run.
     pub fn read_count(&self) -> u64 {
         self.with(|entries| entries.reads)
     }
@@ -73,7 +73,7 @@ impl Ledger {
         self.with(|entries| entries.writes.clone())
     }
 
-    /// What reads missed meanwhile.
+    /// The wrong results of reads during the run.
     pub fn missed(&self) -> Vec<String> {
         self.with(|entries| entries.missed.clone())
     }
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_gap_reaches_from_edge_to_edge_and_skips_what_was_not_acknowledged() {
+    fn gap_includes_both_ends_and_ignores_unacknowledged_writes() {
         let at = Duration::from_millis;
         let write = |ms, fate, shard| Write { key: String::new(), value: String::new(), fate, shard, ended_at: at(ms) };
         let writes = [

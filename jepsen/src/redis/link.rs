@@ -1,4 +1,4 @@
-//! One connection to one Redis, with a deadline on everything.
+//! A Redis connection with a timeout on every call.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -6,13 +6,13 @@ use std::time::Duration;
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Client, FromRedisValue, RedisError, RedisResult};
 
-/// BOUND: on loopback a connection is there at once, or a process is frozen.
+/// BOUND: connecting on loopback is immediate unless the process is frozen.
 const CONNECTS_WITHIN: Duration = Duration::from_secs(1);
 
-/// BOUND: an answer that takes longer counts as none. Above `WAIT`'s own limit, so that it may use that up.
+/// BOUND: one reply. This is longer than the timeout of `WAIT`.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
 
-/// A connection that is used by one task only: `WAIT` speaks of the writes of its own connection.
+/// A connection for one task, because `WAIT` covers only the writes of its own connection.
 pub struct Link {
     connection: MultiplexedConnection,
 }
@@ -28,7 +28,7 @@ impl Link {
         Ok(Self { connection })
     }
 
-    /// Sends one command: its words in order.
+    /// Sends one command.
     pub async fn ask<T: FromRedisValue>(&mut self, words: &[&str]) -> RedisResult<T> {
         command(words).query_async(&mut self.connection).await
     }

@@ -8,7 +8,7 @@ use crate::redis::ledger::Ledger;
 use crate::redis::topology::Topology;
 use crate::redis::writer::{SHARD_COUNT, Writer};
 
-/// Two per shard: one that waits does not hide what the other sees.
+/// With two writers, a blocked one does not hide the shard's recovery.
 const WRITERS_PER_SHARD: usize = 2;
 
 /// Running writers. Dropping it stops them.
@@ -18,7 +18,7 @@ pub struct Load {
 }
 
 impl Load {
-    /// Starts to write.
+    /// Starts the writers.
     pub async fn start(topology: &Topology, ledger: &Ledger, clock: Clock) -> Result<Self> {
         topology.refresh().await?;
         let writers = (0..SHARD_COUNT * WRITERS_PER_SHARD)
@@ -30,11 +30,11 @@ impl Load {
         Ok(Self { writers })
     }
 
-    /// Stops to write; returns once no writer is left.
+    /// Stops the writers and waits for them.
     pub async fn stop(mut self) {
         for writer in self.writers.drain(..) {
             writer.abort();
-            // It was aborted: that is its only way to end.
+            // A writer only ends by being aborted, so the error is expected.
             let _ = writer.await;
         }
     }

@@ -1,4 +1,4 @@
-//! The workload of the main job: a Redis Cluster whose acknowledged writes must stay readable, looked at from outside.
+//! The Redis workload: a Redis Cluster whose acknowledged writes must stay readable.
 
 pub mod deployment;
 pub mod form;

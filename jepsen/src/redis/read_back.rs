@@ -1,4 +1,4 @@
-//! Reads every key at the end, from whoever serves it then.
+//! Reads every key from its current primary at the end of a run.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,10 +14,10 @@ use crate::redis::topology::Topology;
 /// BOUND: keys in one pipeline.
 const BATCH: usize = 500;
 
-/// BOUND: rounds for keys whose primary did not answer; together a few seconds.
+/// BOUND: retries for keys whose primary did not reply. They take a few seconds in all.
 const ROUNDS: usize = 10;
 
-/// What is found under each key; a key that could not be read is missing in the answer.
+/// Returns the value of each key. Keys that could not be read are left out.
 pub async fn read_back(topology: &Topology, writes: &[Write]) -> Result<BTreeMap<String, Option<String>>> {
     let mut found = BTreeMap::new();
     for round in 0..ROUNDS {
@@ -36,7 +36,7 @@ pub async fn read_back(topology: &Topology, writes: &[Write]) -> Result<BTreeMap
             let Some(primary) = primary else { continue };
             let Ok(mut link) = Link::connect(primary).await else { continue };
             for batch in keys.chunks(BATCH) {
-                // Whoever answers with a redirection is asked again in the next round.
+                // The next round retries a redirected batch.
                 let Ok(values) = link.get_all(batch).await else { break };
                 found.extend(batch.iter().map(|key| (*key).to_owned()).zip(values));
             }

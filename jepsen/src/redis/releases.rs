@@ -5,22 +5,22 @@ use std::path::Path;
 use crate::depot::Depot;
 use anyhow::{Context, Result, bail};
 
-/// What each release says of itself beside its ident.
+/// The part of the manifest that all releases share.
 const MANIFEST: &str = "\n[service]\nstop_signal = \"TERM\"\nstop_timeout = \"8s\"\n";
 
 /// Fully qualified idents.
 #[derive(Debug, Clone)]
 pub struct Releases {
-    /// Where all begin.
+    /// The initial release.
     pub first: String,
-    /// A good one, with another install hook and another configuration.
+    /// A good update, with a different install hook and configuration.
     pub second: String,
-    /// One whose health never becomes good.
+    /// A release that never becomes healthy.
     pub failing: String,
 }
 
 impl Releases {
-    /// Lays all of them out below the depot, from `templates`; what lies in `over` takes the place of theirs.
+    /// Builds the releases from `templates`. Files in `over` replace the templates' files.
     pub fn lay_out(depot: &Depot, templates: &Path, over: Option<&Path>) -> Result<Self> {
         let (witness, redis) = (templates.join("witness"), templates.join("redis"));
         let base = redis.join("base");
@@ -42,7 +42,7 @@ impl Releases {
     }
 }
 
-/// `7.0.15`, as the installed server says.
+/// The version of the installed server, such as `7.0.15`.
 fn redis_version() -> Result<String> {
     let output = std::process::Command::new("redis-server")
         .arg("--version")

@@ -1,4 +1,4 @@
-//! Looks at one Redis from outside, every 50 ms, and says whether it is healthy.
+//! Samples the health of each Redis every 50 ms.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,16 +12,16 @@ use crate::availability::{Look, SharedAvailability};
 use crate::clock::Clock;
 use crate::redis::link::Link;
 
-/// How often each member is looked at.
+/// The sampling interval.
 const EVERY: Duration = Duration::from_millis(50);
 
-/// BOUND: a member that doesn't answer for so many times [`EVERY`], a second, isn't healthy, whatever the reason.
-const PATIENCE: u32 = 20;
+/// BOUND: a member that does not reply for this many intervals, one second, is unhealthy.
+const TIMEOUT_INTERVALS: u32 = 20;
 
-/// How the ailment of a replica without its primary begins; the primary's address follows.
+/// The start of the message for a replica that has lost its primary. The primary's address follows.
 pub const LINK_DOWN: &str = "has no link to its primary";
 
-/// A member to look at.
+/// A member to sample.
 #[derive(Debug, Clone)]
 pub struct Member {
     /// The node's name.
@@ -30,14 +30,14 @@ pub struct Member {
     pub address: SocketAddr,
 }
 
-/// Running samplers, one per member, so that one that hangs hides no other. Dropping it stops them.
+/// One sampler per member, so that a hanging member does not delay the others. Dropping it stops them.
 #[derive(Debug)]
 pub struct Samplers {
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl Samplers {
-    /// Starts to look at all members.
+    /// Starts sampling all members.
     pub fn start(members: &[Member], seen: &SharedAvailability, clock: Clock) -> Self {
         let tasks = members.iter().map(|member| tokio::spawn(watch(member.clone(), seen.clone(), clock))).collect();
         Self { tasks }
@@ -59,7 +59,7 @@ async fn watch(member: Member, seen: SharedAvailability, clock: Clock) {
         let looked = tokio::select! {
             biased;
             looked = look_at(&mut link, member.address) => Some(looked),
-            () = patience() => None,
+            () = reply_timeout() => None,
         };
         let look = match looked {
             Some(Ok(look)) => look,
@@ -70,10 +70,9 @@ async fn watch(member: Member, seen: SharedAvailability, clock: Clock) {
     }
 }
 
-/// Counts rests instead of reading a clock: while the machine as a whole stands still no member could have answered, and
-/// that takes one rest, however long it was.
-async fn patience() {
-    for _ in 0..PATIENCE {
+/// Waits for the reply timeout by counting sleeps. A stall of the whole machine then counts as one interval.
+async fn reply_timeout() {
+    for _ in 0..TIMEOUT_INTERVALS {
         tokio::time::sleep(EVERY).await;
     }
 }
@@ -100,7 +99,7 @@ async fn look_at(link: &mut Option<Link>, address: SocketAddr) -> RedisResult<Lo
     Ok(judge(&told))
 }
 
-/// What the fields of `INFO` and `CLUSTER INFO` mean.
+/// Derives a sample from the fields of `INFO` and `CLUSTER INFO`.
 fn judge(told: &BTreeMap<String, String>) -> Look {
     let field = |name: &str| told.get(name).map(String::as_str).unwrap_or_default();
     let primary = match field("role") {
@@ -150,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn each_ailment_is_seen() {
+    fn each_health_problem_is_found() {
         for change in [("loading", "1"), ("cluster_state", "fail"), ("master_link_status", "down")] {
             assert!(judge(&told(&[change])).ailment.is_some(), "{change:?}");
         }

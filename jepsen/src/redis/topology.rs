@@ -9,17 +9,17 @@ use redis::Value;
 use crate::redis::link::Link;
 use crate::redis::slots::SLOT_COUNT;
 
-/// Shared by all clients: what one learns, all know.
+/// The slot map, shared by all clients.
 #[derive(Debug, Clone)]
 pub struct Topology {
-    /// Every member, to ask any of them.
+    /// The addresses of all members.
     members: Vec<SocketAddr>,
     /// The primary by slot, where it is known.
     primaries: Arc<Mutex<Vec<Option<SocketAddr>>>>,
 }
 
 impl Topology {
-    /// Knows the members, but not yet who serves what.
+    /// Creates an empty slot map.
     pub fn new(members: Vec<SocketAddr>) -> Self {
         Self { members, primaries: Arc::new(Mutex::new(vec![None; usize::from(SLOT_COUNT)])) }
     }
@@ -30,7 +30,7 @@ impl Topology {
         primaries.get(usize::from(slot)).copied().flatten()
     }
 
-    /// A redirection said so.
+    /// Applies a redirection.
     pub fn moved(&self, slot: u16, to: SocketAddr) {
         let mut primaries = self.primaries.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(primary) = primaries.get_mut(usize::from(slot)) {
@@ -55,12 +55,12 @@ impl Topology {
             }
             return Ok(());
         }
-        bail!("no member of the Redis Cluster tells who serves its slots")
+        bail!("no member of the Redis Cluster returned the slot map")
     }
 }
 
-/// First and last slot and their primary, of an answer to `CLUSTER SLOTS`. A member that doesn't know its own address yet
-/// leaves it out: it is the one that was `asked`.
+/// Parses the reply to `CLUSTER SLOTS` into slot ranges and their primaries. A missing host means `asked`, because a
+/// new member does not know its own address.
 fn ranges_of(answer: &Value, asked: IpAddr) -> Vec<(u16, u16, SocketAddr)> {
     let Value::Array(ranges) = answer else { return Vec::new() };
     ranges

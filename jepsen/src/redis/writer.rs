@@ -24,13 +24,13 @@ pub const SHARD_COUNT: usize = 3;
 /// Milliseconds that a replica has to confirm a write.
 const CONFIRMED_WITHIN_MS: &str = "250";
 
-/// The pace of one writer: a steady load that a small machine carries beside everything else.
+/// The pause between writes. It keeps the load low enough for a small machine.
 const PACE: Duration = Duration::from_millis(10);
 
-/// BOUND: redirections followed for one write; a role that moves costs one, sometimes two.
+/// BOUND: redirections per write. A failover causes one or two.
 const REDIRECTIONS: usize = 5;
 
-/// Every so many writes one that was acknowledged earlier is read back.
+/// The number of writes between two reads of an acknowledged key.
 const READ_EVERY: u64 = 5;
 
 /// One client.
@@ -44,11 +44,11 @@ pub struct Writer {
     acknowledged: Vec<(String, String)>,
 }
 
-/// Why an operation has no good answer.
-enum Trouble {
+/// How an operation failed.
+enum Failure {
     /// It certainly had no effect, and may be tried elsewhere.
     Redirected,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
@@ -58,7 +58,7 @@ impl Writer {
         Self { name, shard, topology, ledger, clock, links: BTreeMap::new(), acknowledged: Vec::new() }
     }
 
-    /// Writes until it is aborted. A write in flight then is in no ledger: nobody was told anything about it.
+    /// Writes until it is aborted. The write in flight at that moment is not recorded.
     pub async fn run(mut self) {
         let mut ticks = tokio_stream::wrappers::IntervalStream::new(tokio::time::interval(PACE));
         let mut number: u64 = 0;
@@ -80,8 +80,8 @@ impl Writer {
                     fate = if confirmed_by >= 1 { Fate::Acknowledged } else { Fate::Unknown };
                     break;
                 }
-                Err(Trouble::Redirected) => {}
-                Err(Trouble::Unknown) => break,
+                Err(Failure::Redirected) => {}
+                Err(Failure::Unknown) => break,
             }
         }
         if fate == Fate::Acknowledged {
@@ -90,7 +90,7 @@ impl Writer {
         self.ledger.wrote(Write { key, value, fate, shard: self.shard, ended_at: self.clock.now() });
     }
 
-    async fn set_and_wait(&mut self, key: &str, value: &str) -> Result<i64, Trouble> {
+    async fn set_and_wait(&mut self, key: &str, value: &str) -> Result<i64, Failure> {
         let slot = slot_of(key);
         let primary = self.primary_of(slot).await?;
         let link = self.link_to(primary).await?;
@@ -101,7 +101,7 @@ impl Writer {
         .await;
         match answer {
             Ok(confirmed_by) => Ok(confirmed_by),
-            Err(error) => Err(self.trouble(slot, primary, &error).await),
+            Err(error) => Err(self.classify(slot, primary, &error).await),
         }
     }
 
@@ -120,49 +120,49 @@ impl Writer {
                         .then(|| format!("{key} was {found:?} at {:.2} s", self.clock.now().as_secs_f64()));
                     return self.ledger.read(missed);
                 }
-                // A read that fails says nothing.
-                Err(error) => match self.trouble(slot, primary, &error).await {
-                    Trouble::Redirected => {}
-                    Trouble::Unknown => return,
+                // A failed read is no evidence of a loss.
+                Err(error) => match self.classify(slot, primary, &error).await {
+                    Failure::Redirected => {}
+                    Failure::Unknown => return,
                 },
             }
         }
     }
 
-    async fn primary_of(&self, slot: u16) -> Result<SocketAddr, Trouble> {
+    async fn primary_of(&self, slot: u16) -> Result<SocketAddr, Failure> {
         if self.topology.primary_of(slot).is_none() {
-            self.topology.refresh().await.map_err(|_| Trouble::Unknown)?;
+            self.topology.refresh().await.map_err(|_| Failure::Unknown)?;
         }
-        self.topology.primary_of(slot).ok_or(Trouble::Unknown)
+        self.topology.primary_of(slot).ok_or(Failure::Unknown)
     }
 
-    async fn link_to(&mut self, primary: SocketAddr) -> Result<&mut Link, Trouble> {
+    async fn link_to(&mut self, primary: SocketAddr) -> Result<&mut Link, Failure> {
         if !self.links.contains_key(&primary) {
             let Ok(link) = Link::connect(primary).await else {
-                // Whoever served these slots may be gone.
+                // The primary of these slots may have changed.
                 let _ = self.topology.refresh().await;
-                return Err(Trouble::Unknown);
+                return Err(Failure::Unknown);
             };
             self.links.insert(primary, link);
         }
-        self.links.get_mut(&primary).ok_or(Trouble::Unknown)
+        self.links.get_mut(&primary).ok_or(Failure::Unknown)
     }
 
-    /// What an error means, and what is learned from it.
-    async fn trouble(&mut self, slot: u16, primary: SocketAddr, error: &RedisError) -> Trouble {
+    /// Classifies an error and updates the slot map.
+    async fn classify(&mut self, slot: u16, primary: SocketAddr, error: &RedisError) -> Failure {
         if error.code() == Some("MOVED")
             && let Some(elsewhere) = redirected_to(error)
         {
             self.topology.moved(slot, elsewhere);
-            return Trouble::Redirected;
+            return Failure::Redirected;
         }
         self.links.remove(&primary);
         let _ = self.topology.refresh().await;
-        Trouble::Unknown
+        Failure::Unknown
     }
 }
 
-/// The key of a writer's n-th write, so that it falls into the shard. No two writes have the same.
+/// A unique key in `shard` for a writer's n-th write.
 fn key_in_shard(writer: &str, number: u64, shard: usize) -> String {
     let mut salt = 0_u32;
     loop {

@@ -1,4 +1,4 @@
-//! All clients of a run: started together, and brought to their end one kind after the other.
+//! Starts and stops all clients of a run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,29 +22,29 @@ use crate::workload::watch::{FOLLOWERS, Follower};
 /// BOUND: until each register is written once.
 const BEGINS_WITHIN: Duration = Duration::from_secs(30);
 
-/// BOUND: until clients that were told to stop have done so: three tries of an operation.
+/// BOUND: stopping a client, which may be in an operation with three attempts.
 const STOPS_WITHIN: Duration = Duration::from_secs(10);
 
-/// BOUND: until followers that were told where the end is are there.
+/// BOUND: the wait for followers to reach the last revision.
 const CONVERGES_WITHIN: Duration = Duration::from_secs(40);
 
-/// Clients at work.
+/// The running clients.
 pub struct Crew {
     settings: Settings,
     book: Book,
-    writers: Gang<()>,
-    followers: Gang<()>,
-    operators: Gang<Operator>,
+    writers: Tasks<()>,
+    followers: Tasks<()>,
+    operators: Tasks<Operator>,
     goal: Arc<AtomicU64>,
 }
 
 /// Clients of one kind.
-struct Gang<T> {
+struct Tasks<T> {
     stop: watch::Sender<bool>,
     tasks: Vec<JoinHandle<T>>,
 }
 
-impl<T: Send + 'static> Gang<T> {
+impl<T: Send + 'static> Tasks<T> {
     fn new() -> Self {
         Self { stop: watch::channel(false).0, tasks: Vec::new() }
     }
@@ -63,19 +63,19 @@ impl<T: Send + 'static> Gang<T> {
             }
             anyhow::Ok(ended)
         };
-        tokio::time::timeout(within, all).await.context("a client doesn't come to its end")?
+        tokio::time::timeout(within, all).await.context("a client did not stop")?
     }
 }
 
 impl Crew {
-    /// Starts all that a run's workloads need.
+    /// Starts the clients of all workloads.
     pub async fn start(settings: &Settings, hosts: &Hosts, book: &Book, depot: Depot) -> Result<Self> {
         let mut crew = Self {
             settings: settings.clone(),
             book: book.clone(),
-            writers: Gang::new(),
-            followers: Gang::new(),
-            operators: Gang::new(),
+            writers: Tasks::new(),
+            followers: Tasks::new(),
+            operators: Tasks::new(),
             goal: Arc::default(),
         };
         let asked = |workload| settings.workloads.contains(&workload);
@@ -102,8 +102,8 @@ impl Crew {
         Ok(crew)
     }
 
-    /// Once everything is healed: rollouts come to their end, everything is read and written a last time, and the
-    /// followers get to the end. What each node runs then, and what didn't succeed; an error is the clients' own.
+    /// Finishes the rollouts, makes the final reads and writes, and lets the followers catch up. Returns each node's
+    /// release and the first failure of the cluster. An `Err` is a failure of the harness.
     pub async fn end(mut self, hosts: &Hosts) -> Result<(BTreeMap<String, String>, Option<String>)> {
         let mut runs = BTreeMap::new();
         let mut failed = None;
@@ -124,12 +124,12 @@ impl Crew {
     }
 }
 
-/// The last revision that a client was told of.
+/// The highest revision acknowledged so far.
 fn last_revision(book: &Book) -> u64 {
     last_revision_of(&book.ops())
 }
 
-/// The same of a history.
+/// The highest revision of an acknowledged write in a history.
 pub fn last_revision_of(history: &[crate::ops::Op]) -> u64 {
     let writes = history.iter().filter(|op| op.kind == Kind::Ok && matches!(op.f.as_str(), "write" | "cas"));
     writes.filter_map(|op| op.value.get("revision")?.as_u64()).max().unwrap_or(0)

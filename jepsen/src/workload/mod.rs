@@ -1,4 +1,4 @@
-//! What clients do during a run, one workload per file, and what is to be judged of it.
+//! The clients of a run, one workload per module.
 
 pub mod crew;
 pub mod register;
@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Workload {
-    /// Conditional writes, retries, reads with and without the leader; part of every run
+    /// Writes, deletes, reads, lists and repeated requests; part of every run
     Register,
-    /// Followers of the events, who go on at another peer from where they were
+    /// Event watches that resume at another peer
     Watch,
     /// Rollouts over nodes with agents, and an operator who pauses, stops, aborts and retries
     Rollout,
@@ -23,7 +23,7 @@ impl Workload {
     /// All of them.
     pub const ALL: [Self; 3] = [Self::Register, Self::Watch, Self::Rollout];
 
-    /// As it is asked for.
+    /// The name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Register => "register",
@@ -32,7 +32,7 @@ impl Workload {
         }
     }
 
-    /// What its clients do; a run has at least one of each that came out well.
+    /// The operations that must each succeed at least once in a run.
     pub fn operations(self) -> &'static [&'static str] {
         match self {
             Self::Register => &register::OPERATIONS,
@@ -50,7 +50,7 @@ impl Workload {
     }
 }
 
-/// A fault that is planted in the clients, as if the peers had it: whoever judges the run has to find it.
+/// A bug of the peers that the clients imitate. The checks must find it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Plant {

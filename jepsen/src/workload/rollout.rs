@@ -1,5 +1,5 @@
-//! Rollouts: an operator who starts one after the other, and pauses, resumes, stops, aborts and retries as it comes to
-//! mind. The hooks of a small service tell the witness what really happens on the nodes.
+//! The rollout workload. An operator starts rollouts, and pauses, resumes, stops, aborts and retries them at random.
+//! The sample service's hooks report to the witness.
 
 use std::time::Duration;
 
@@ -25,16 +25,16 @@ use crate::ops::book::{Book, Entry};
 use crate::ops::outcome;
 use crate::sample;
 
-/// What this workload asks; the other verbs come by chance.
+/// The operations that every run must include.
 pub const OPERATIONS: [&str; 5] = ["start", "pause", "resume", "abort", "look"];
 
-/// All that its operator does.
+/// All operations of the operator.
 pub const VERBS: [&str; 8] = ["start", "pause", "resume", "stop", "abort", "retry", "revoke", "look"];
 
 /// The length of the soak. The health check in `packages/soak` must take at least as long.
 pub const MIN_HEALTHY_TIME: Duration = Duration::from_millis(300);
 
-/// Of a hundred releases so many can't be installed everywhere.
+/// The percentage of releases whose install fails on one node.
 const BROKEN: u32 = 10;
 
 /// BOUND: one try.
@@ -43,34 +43,34 @@ const TRY_FOR: Duration = Duration::from_secs(2);
 /// BOUND: tries of one request, all with the same id.
 const TRIES: usize = 3;
 
-/// BOUND: until all nodes are there.
+/// BOUND: the wait for all nodes to join.
 const MEMBERS_WITHIN: Duration = Duration::from_secs(60);
 
-/// BOUND: once everything is healed, what is under way comes to its end, and one more rollout goes through.
+/// BOUND: finishing a rollout after the faults have ended.
 pub const ENDS_WITHIN: Duration = Duration::from_secs(120);
 
-/// Between two looks, in milliseconds.
+/// The pause between two status reads, in milliseconds.
 const LOOKS_MS: std::ops::Range<u64> = 100..700;
 
 /// Arguments and answer of an operation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Steered {
-    /// Which rollout.
+    /// The rollout id.
     #[serde(default)]
     pub rollout: String,
-    /// Where it goes to.
+    /// The target release.
     #[serde(default)]
     pub target: String,
     /// The revision of the write, or of the state that was read.
     #[serde(default)]
     pub revision: Option<u64>,
-    /// How it stands.
+    /// The rollout's status.
     #[serde(default)]
     pub status: String,
     /// Why it is paused.
     #[serde(default)]
     pub causes: Vec<String>,
-    /// Whose token is taken away.
+    /// The node whose token is revoked.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub node: String,
     /// A write's request id; the log carries it too.
@@ -78,7 +78,7 @@ pub struct Steered {
     pub request_id: String,
 }
 
-/// The one who rolls.
+/// The client that drives rollouts.
 pub struct Operator {
     doors: Vec<Door>,
     book: Book,
@@ -90,7 +90,7 @@ pub struct Operator {
 }
 
 impl Operator {
-    /// For the nodes of a run.
+    /// Creates an operator that adds its releases to `depot`.
     pub fn new(doors: &[Door], book: &Book, depot: Depot, seed: u64) -> Self {
         Self {
             doors: doors.to_vec(),
@@ -123,7 +123,7 @@ impl Operator {
         self.roll("succeeded", false).await
     }
 
-    /// Works until it is told to stop.
+    /// Acts at random until `stop` is set.
     pub async fn work(mut self, stop: watch::Receiver<bool>) -> Self {
         while !*stop.borrow() {
             if let Some(seen) = self.look().await {
@@ -135,10 +135,9 @@ impl Operator {
         self
     }
 
-    /// The end of a run: what is under way is brought to its end, a release that can't be installed everywhere is taken
-    /// back, and one more rollout goes through.
+    /// Ends a run: finishes the current rollout, rolls back a broken release, and completes one good rollout.
     pub async fn finish(&mut self) -> Result<()> {
-        self.bring_to_an_end().await?;
+        self.finish_rollout().await?;
         self.roll("rolled_back", true).await?;
         self.roll("succeeded", false).await
     }
@@ -163,10 +162,10 @@ impl Operator {
         self.steer(verb, &seen.rollout).await;
     }
 
-    /// How the group's rollout stands, with everything that was acknowledged.
+    /// Reads the group's latest rollout linearizably.
     async fn look(&mut self) -> Option<Steered> {
         let door = self.any_door();
-        self.note(Kind::Invoke, "look", &Steered::default(), &door, None);
+        self.record(Kind::Invoke, "look", &Steered::default(), &door, None);
         let request =
             v1::GetRolloutRequest { rollout_id: String::new(), group: sample::GROUP.to_owned(), options: None };
         let call = within_try(RolloutServiceClient::new(door.channel.clone()).get(within(TRY_FOR, request))).await;
@@ -174,12 +173,12 @@ impl Operator {
             Ok(answer) => {
                 let rollout = answer.rollout.unwrap_or_default();
                 let seen = steered(&rollout, Some(answer.revision));
-                self.note(Kind::Ok, "look", &seen, &door, None);
+                self.record(Kind::Ok, "look", &seen, &door, None);
                 Some(seen)
             }
             Err(status) => {
-                self.note(Kind::Fail, "look", &Steered::default(), &door, Some(outcome::name(&status)));
-                // Before the first one.
+                self.record(Kind::Fail, "look", &Steered::default(), &door, Some(outcome::name(&status)));
+                // The group has had no rollout yet.
                 (status.code() == Code::NotFound).then(Steered::default)
             }
         }
@@ -198,7 +197,7 @@ impl Operator {
         self.write(verb, asked).await
     }
 
-    /// Takes the token from whoever has it.
+    /// Revokes the current token by force.
     async fn revoke(&mut self) {
         let door = self.any_door();
         let request = within(TRY_FOR, v1::ListTokensRequest { options: None });
@@ -213,44 +212,44 @@ impl Operator {
         self.write("revoke", asked).await;
     }
 
-    /// Sends it, again with the same request id where nobody knows what came of it.
+    /// Sends a write. Retries with the same request id while the outcome is unknown.
     async fn write(&mut self, f: &str, asked: Steered) -> Option<v1::Rollout> {
         let mut door = self.any_door();
-        self.note(Kind::Invoke, f, &asked, &door, None);
-        let mut doubt = None;
+        self.record(Kind::Invoke, f, &asked, &door, None);
+        let mut unknown_outcome = None;
         for _ in 0..TRIES {
             match send(&door, f, &asked).await {
                 Ok((revision, rollout)) => {
                     let mut done = steered(&rollout, Some(revision));
                     done.request_id = asked.request_id;
-                    self.note(Kind::Ok, f, &done, &door, None);
+                    self.record(Kind::Ok, f, &done, &door, None);
                     return Some(rollout);
                 }
                 Err(status) => {
                     let is_decided = outcome::is_decided(&status);
                     match outcome::of_write(&status) {
-                        Kind::Fail if doubt.is_none() || is_decided => {
-                            self.note(Kind::Fail, f, &asked, &door, Some(outcome::name(&status)));
+                        Kind::Fail if unknown_outcome.is_none() || is_decided => {
+                            self.record(Kind::Fail, f, &asked, &door, Some(outcome::name(&status)));
                             return None;
                         }
                         Kind::Fail => {}
-                        _ => doubt = Some(outcome::name(&status)),
+                        _ => unknown_outcome = Some(outcome::name(&status)),
                     }
                 }
             }
             door = self.any_door();
         }
-        self.note(Kind::Info, f, &asked, &door, doubt);
+        self.record(Kind::Info, f, &asked, &door, unknown_outcome);
         self.process = self.book.new_process();
         None
     }
 
-    /// Rolls until a rollout ends as it should.
+    /// Starts rollouts until one ends with the status `end`.
     async fn roll(&mut self, end: &str, is_broken: bool) -> Result<()> {
         let deadline = Instant::now() + ENDS_WITHIN;
         loop {
             let started = self.start(is_broken).await;
-            self.bring_to_an_end().await?;
+            self.finish_rollout().await?;
             let seen = self.look().await;
             match (started, seen) {
                 (Some(id), Some(seen)) if seen.rollout == id && seen.status == end => return Ok(()),
@@ -260,8 +259,8 @@ impl Operator {
         }
     }
 
-    /// Resumes and retries until the rollout is at its end; what can't be installed is taken back.
-    async fn bring_to_an_end(&mut self) -> Result<()> {
+    /// Resumes and retries the rollout until it ends. Aborts it if its release is broken.
+    async fn finish_rollout(&mut self) -> Result<()> {
         let deadline = Instant::now() + ENDS_WITHIN;
         let mut latest = Steered::default();
         while Instant::now() < deadline {
@@ -292,7 +291,7 @@ impl Operator {
         format!("roll-{}", self.requests)
     }
 
-    fn note(&self, kind: Kind, f: &str, steered: &Steered, door: &Door, error: Option<String>) {
+    fn record(&self, kind: Kind, f: &str, steered: &Steered, door: &Door, error: Option<String>) {
         let value = serde_json::to_value(steered).unwrap_or_default();
         let (process, peer) = (Some(self.process), Some(door.name.clone()));
         self.book.add(Entry { process, kind, f: f.to_owned(), value, peer, error });
@@ -303,7 +302,7 @@ impl Operator {
     }
 }
 
-/// One try of a request; the revision of its entry, and the rollout.
+/// Makes one attempt. Returns the revision of the write and the rollout.
 async fn send(door: &Door, f: &str, asked: &Steered) -> Result<(u64, v1::Rollout), Status> {
     let options = Some(options(&asked.request_id));
     let mut client = RolloutServiceClient::new(door.channel.clone());
@@ -330,12 +329,12 @@ async fn send(door: &Door, f: &str, asked: &Steered) -> Result<(u64, v1::Rollout
     Ok((answer.revision, answer.rollout.unwrap_or_default()))
 }
 
-/// What a node shows of its service: the release of the process that says it is up, and lives.
+/// The release of the service process that runs on a node.
 pub fn runs(host: &crate::hosts::host::Host) -> Result<String> {
     let first = host.machine.first().context("it has no power")?;
     let text = std::fs::read_to_string(host.machine.disk().join("state/up")).context("its service isn't up")?;
-    let (pid, release) = text.trim().split_once(' ').context("its service says nothing of itself")?;
-    // As the machine itself numbers its processes.
+    let (pid, release) = text.trim().split_once(' ').context("its service's status file is incomplete")?;
+    // The pid belongs to the machine's own namespace.
     let lives = std::path::Path::new(&format!("/proc/{first}/root")).join(format!("proc/{pid}/stat")).exists();
     anyhow::ensure!(lives, "the process of its service is gone");
     Ok(release.to_owned())
@@ -371,7 +370,7 @@ fn group() -> v1::GroupSpec {
         min_healthy_time_ms: MIN_HEALTHY_TIME.as_millis().try_into().ok(),
         healthy_deadline_ms: Some(60_000),
         progress_deadline_ms: Some(180_000),
-        // A hook that hangs.
+        // These end hanging hooks.
         ready_timeout_ms: Some(15_000),
         drain_timeout_ms: Some(15_000),
         max_reboots: Some(50),

@@ -1,5 +1,5 @@
-//! Followers of the events: each holds a watch at one peer for a while, then goes on at another from where it was, also
-//! where the peer was taken from it.
+//! The watch workload. Each follower watches events at one peer until a random time has passed or the peer fails. It
+//! then resumes at another peer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,29 +19,29 @@ use crate::ops::Kind;
 use crate::ops::book::{Book, Entry};
 use crate::ops::outcome;
 
-/// What this workload asks.
+/// The operations of this workload.
 pub const OPERATIONS: [&str; 1] = ["watch"];
 
-/// How many follow.
+/// The number of followers.
 pub const FOLLOWERS: u64 = 4;
 
 /// How long a follower stays at one peer, in milliseconds.
 const STAYS_MS: std::ops::Range<u64> = 500..8_000;
 
-/// BOUND: how long a follower may take to the end, once it is told where that is.
+/// BOUND: the time for a follower to reach the last revision.
 const CONVERGES_WITHIN: Duration = Duration::from_secs(20);
 
-/// How long it waits where a peer gives it nothing.
+/// The pause after a watch that failed without a message.
 const TRIES_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// One watch, from its opening to its end.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Followed {
-    /// Who follows.
+    /// The follower's number.
     pub follower: u64,
-    /// Behind which revision it asked.
+    /// The revision after which the watch starts.
     pub since: u64,
-    /// Each message: its revision, and the kinds of its events; none: a mark of progress.
+    /// The revision and event kinds of each message. A progress mark has no kinds.
     pub messages: Vec<(u64, String)>,
 }
 
@@ -56,7 +56,7 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// The n-th.
+    /// Creates a follower that starts at revision 0.
     pub fn new(number: u64, doors: &[Door], book: &Book, seed: u64) -> Self {
         let random = StdRng::seed_from_u64(seed.wrapping_mul(31).wrapping_add(number));
         Self { number, doors: doors.to_vec(), book: book.clone(), random, process: book.new_process(), since: 0 }
@@ -81,7 +81,7 @@ impl Follower {
 
     async fn follow(&mut self, door: &Door, stays: Duration, stop: &watch::Receiver<bool>) {
         let mut followed = Followed { follower: self.number, since: self.since, messages: Vec::new() };
-        self.note(Kind::Invoke, &followed, door, None);
+        self.record(Kind::Invoke, &followed, door, None);
         let until = Instant::now() + stays;
         let request = v1::WatchEventsRequest { since_revision: self.since, group: String::new() };
         let mut client = EventServiceClient::new(door.channel.clone()).max_decoding_message_size(64 << 20);
@@ -95,7 +95,7 @@ impl Follower {
                     if *stop.borrow() && !was_stopping {
                         break None;
                     }
-                    // In pieces, so that the end of the run is heard of.
+                    // Wake up regularly to check `stop`.
                     let piece = (Instant::now() + Duration::from_millis(300)).min(until);
                     match tokio::time::timeout_at(piece, stream.message()).await {
                         Err(_) if Instant::now() >= until => break None,
@@ -116,10 +116,10 @@ impl Follower {
             tokio::time::sleep(TRIES_AGAIN_AFTER).await;
         }
         let kind = if followed.messages.is_empty() && error.is_some() { Kind::Fail } else { Kind::Ok };
-        self.note(kind, &followed, door, error);
+        self.record(kind, &followed, door, error);
     }
 
-    fn note(&self, kind: Kind, followed: &Followed, door: &Door, error: Option<String>) {
+    fn record(&self, kind: Kind, followed: &Followed, door: &Door, error: Option<String>) {
         let value = serde_json::to_value(followed).unwrap_or_default();
         let (process, peer) = (Some(self.process), Some(door.name.clone()));
         self.book.add(Entry { process, kind, f: "watch".to_owned(), value, peer, error });

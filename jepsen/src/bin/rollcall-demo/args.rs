@@ -1,4 +1,4 @@
-//! What can be asked of the demo.
+//! The demo's command line.
 
 use std::path::PathBuf;
 
@@ -11,22 +11,22 @@ use clap::Parser;
     version,
     after_help = "\
 Examples:
-  rollcall-demo                     the new release is good: every node ends on it
-  rollcall-demo --failing-release   the new release is bad: its first node stops the rollout
+  rollcall-demo                     the new release is good: every node is updated
+  rollcall-demo --failing-release   the new release is bad: the rollout pauses at its first node
   rollcall-demo --on-peers          peers run on three of the nodes' machines, and go down with them
 
 Exit codes: 0 every promise held, 1 one was broken, 2 not enough evidence, 3 the demo itself failed."
 )]
 pub struct Args {
-    /// Promote a release that never becomes healthy, see the rollout pause, and go back
+    /// Promote a release that never becomes healthy, watch the rollout pause, and restore the old release
     #[arg(long, conflicts_with = "idle")]
     pub failing_release: bool,
 
-    /// Three of the nodes are the peers' own machines: the power of each is cut in its step, with the peer on it
+    /// Run the peers on three of the nodes, and cut the power of each during its step
     #[arg(long, conflicts_with_all = ["failing_release", "no_faults"])]
     pub on_peers: bool,
 
-    /// Afterwards watch the idle cluster for a minute: does it write anything, does it use the processor?
+    /// Afterwards, measure the idle cluster's log writes and CPU time for a minute
     #[arg(long)]
     pub idle: bool,
 

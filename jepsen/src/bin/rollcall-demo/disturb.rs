@@ -1,5 +1,5 @@
-//! The two faults of the main job, each at its moment: SIGKILL to the peer that leads, and a power cut of the node that
-//! is being updated. Where peers run on nodes' machines, the power of each of these is cut in its step instead.
+//! Injects the demo's two faults: it kills the leader, and cuts the power of the node being updated. With `--on-peers`
+//! it instead cuts the power of each node that hosts a peer, during that node's step.
 
 use std::time::Duration;
 
@@ -11,19 +11,19 @@ use rollcall_proto::v1::{Phase, Rollout, Step};
 use crate::progress::is_under_way;
 use crate::scene::Scene;
 
-/// The step during which the leader is killed, counted from 0: a replica's.
+/// The index of the step in which the leader is killed. It updates a replica.
 const LEADER_DIES_IN_STEP: usize = 1;
 
-/// The step during which a node's power goes: that of the first primary, which has become a replica by then.
+/// The index of the step with the power cut. It updates the first primary, which is a replica after its drain.
 const POWER_GOES_IN_STEP: usize = 3;
 
-/// How long the leader's machine stays away: longer than an election.
+/// The killed leader's downtime. It is longer than an election.
 const PEER_AWAY: Duration = Duration::from_secs(4);
 
-/// How long the node stays away: as a quick reboot.
+/// The node's downtime, about that of a quick reboot.
 const NODE_AWAY: Duration = Duration::from_secs(3);
 
-/// Something to bring back, and when.
+/// A process to restart.
 #[derive(Debug)]
 enum Away {
     Peer(String),
@@ -37,11 +37,11 @@ pub struct CutMachine {
     pub node: String,
     /// The peer's address.
     pub peer: String,
-    /// Who led just before.
+    /// The leader's address just before the cut.
     pub leader: String,
 }
 
-/// Which faults were installed.
+/// Injects the faults and remembers them.
 #[derive(Debug, Default)]
 pub struct Disturber {
     /// The peer that was killed while it led.
@@ -54,13 +54,13 @@ pub struct Disturber {
 }
 
 impl Disturber {
-    /// Does what this state of the rollout is the moment for.
+    /// Injects a fault if the rollout has reached its trigger.
     pub async fn look(&mut self, scene: &mut Scene, rollout: &Rollout) -> Result<()> {
         let Some((place, step)) = rollout.steps.iter().enumerate().find(|(_, step)| is_under_way(step.phase())) else {
             return Ok(());
         };
         if !scene.hosts.is_empty() {
-            return self.look_at_machine(scene, step).await;
+            return self.cut_peer_machine(scene, step).await;
         }
         if place == LEADER_DIES_IN_STEP && self.killed_peer.is_none() && has_begun_to_stop(step) {
             self.kill_leader(scene, step).await?;
@@ -71,12 +71,12 @@ impl Disturber {
         Ok(())
     }
 
-    /// When the next one is due back.
+    /// The time of the next restart.
     pub fn next_return(&self) -> Option<tokio::time::Instant> {
         self.away.iter().map(|(at, _)| *at).min()
     }
 
-    /// Brings back whoever is due.
+    /// Restarts the processes whose downtime is over.
     pub fn bring_back(&mut self, scene: &mut Scene) -> Result<()> {
         let now = tokio::time::Instant::now();
         let (due, away) = std::mem::take(&mut self.away).into_iter().partition(|(at, _)| *at <= now);
@@ -88,7 +88,7 @@ impl Disturber {
                     let peer = scene.cluster.peer_at(&address)?;
                     peer.start()?;
                     let name = peer.name.clone();
-                    scene.screen.say(&format!("{name} is started again"));
+                    scene.screen.say(&format!("{name} restarts"));
                 }
                 Away::Node(name) => {
                     scene.cluster.agent_named(&name)?.start()?;
@@ -99,8 +99,8 @@ impl Disturber {
         Ok(())
     }
 
-    /// The power of a peer's machine goes once its service is being stopped: nobody could have known.
-    async fn look_at_machine(&mut self, scene: &mut Scene, step: &Step) -> Result<()> {
+    /// Cuts the power of a node that hosts a peer, once its service is being stopped.
+    async fn cut_peer_machine(&mut self, scene: &mut Scene, step: &Step) -> Result<()> {
         let node = &step.node_name;
         let Some(peer) = scene.hosts.get(node).cloned() else { return Ok(()) };
         if !has_begun_to_stop(step) || self.cut_machines.iter().any(|cut| cut.node == *node) {
@@ -110,7 +110,7 @@ impl Disturber {
         scene.cluster.peer_at(&peer)?.kill()?;
         self.away.push((tokio::time::Instant::now() + NODE_AWAY, Away::Peer(peer.clone())));
         self.cut_power(scene, step)?;
-        scene.screen.say(&format!("the peer at {peer} went down with it; the one at {leader} leads"));
+        scene.screen.say(&format!("the peer at {peer} went down too; the leader is {leader}"));
         self.cut_machines.push(CutMachine { node: node.clone(), peer, leader });
         Ok(())
     }
@@ -120,7 +120,7 @@ impl Disturber {
         let peer = scene.cluster.peer_at(&address)?;
         peer.kill()?;
         let name = peer.name.clone();
-        let what = format!("SIGKILL to {name}, which leads, while {} is down", step.node_name);
+        let what = format!("SIGKILL to the leader, {name}, while {} is down", step.node_name);
         scene.screen.say(&scene.screen.tint(Tone::Yellow, &what));
         self.killed_peer = Some(name);
         self.away.push((tokio::time::Instant::now() + PEER_AWAY, Away::Peer(address)));
@@ -132,7 +132,7 @@ impl Disturber {
         let look = scene.redis.seen.ask(|seen| seen.latest.get(&node).cloned()).unwrap_or_default();
         let count = scene.cluster.agent_named(&node)?.cut_power()?;
         if look.pid.is_some_and(procfs::is_alive) {
-            bail!("the power of {node} was cut, and its Redis runs on");
+            bail!("the power of {node} was cut, but its Redis is still running");
         }
         scene.redis.witness.killed(&node, "all")?;
         let role = match look.primary {

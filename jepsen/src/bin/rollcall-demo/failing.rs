@@ -1,5 +1,5 @@
-//! The bad release: its health never becomes good. The rollout must stop at its first node, say why, and the way back
-//! must repair that node.
+//! The `--failing-release` scenario. The rollout must pause at its first node and say why. A rollout of the old release
+//! must then repair that node.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::update::conclude;
 /// How long a node may take to become healthy.
 const HEALTHY_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Plays it and judges it.
+/// Runs the scenario and checks it.
 pub async fn play(scene: &mut Scene) -> Result<Vec<Verdict>> {
     scene.bring_up_release_one(HEALTHY_DEADLINE).await?;
     scene.screen.heading("Release 3, which never becomes healthy");
@@ -29,12 +29,12 @@ pub async fn play(scene: &mut Scene) -> Result<Vec<Verdict>> {
 
     let rollout_id = scene.promote(&failing).await?;
     let paused = progress::follow(scene, &rollout_id).await?;
-    scene.screen.say("the rollout moves no more by itself; five nodes were not touched");
+    scene.screen.say("the rollout has paused");
     let at_pause = scene.redis.seen.snapshot().latest;
     let untouched = untouched::check(&scene.redis.witness.history(), &failing, &before, &at_pause);
     let explained = scene.rollcall.show(&["explain", GROUP]).await?;
 
-    scene.screen.heading("The way back");
+    scene.screen.heading("Back to release 1");
     scene.rollcall.show(&["rollout", "start", GROUP, "--to", &first, "--reason", "release 3 is bad"]).await?;
     let back_id = progress::rollout_to(scene, &first).await?;
     let back = progress::follow(scene, &back_id).await?;
@@ -57,14 +57,14 @@ pub async fn play(scene: &mut Scene) -> Result<Vec<Verdict>> {
         lost_writes::check(&writes, &read_back, &scene.redis.ledger.missed()),
         runs::check(&scene.redis.witness.history(), &failing, &failed_node.into_iter().collect::<Vec<_>>()),
     ];
-    scene.screen.heading("Steps of the way back");
+    scene.screen.heading("Steps back to release 1");
     let rows = report::step_rows(&back);
     scene.screen.raw(&report::steps_table(&rows, |_| "failed".to_owned(), scene.screen.is_terminal()));
     conclude(scene, &verdicts);
     Ok(verdicts)
 }
 
-/// Paused because its step failed, and `explain` names the node and what its health check said.
+/// Checks that a failed step paused the rollout, and that `explain` names the node and its health check's message.
 fn paused_with_a_reason(paused: &Rollout, explained: &str) -> Verdict {
     let promise = "paused, and explain says why";
     if paused.status() != RolloutStatus::Paused || !paused.pause_causes.iter().any(|cause| cause == "step_failed") {
@@ -72,7 +72,7 @@ fn paused_with_a_reason(paused: &Rollout, explained: &str) -> Verdict {
     }
     let failed = paused.steps.iter().find_map(|step| Some((&step.node_name, step.failure.as_ref()?)));
     let Some((node, failure)) = failed.context("no step failed").ok() else {
-        return Verdict::violated(promise, "no step is said to have failed");
+        return Verdict::violated(promise, "no step has failed");
     };
     // The CLI breaks its lines to the width of the terminal.
     let explained = explained.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -1,4 +1,4 @@
-//! An idle cluster writes nothing and hardly runs.
+//! Measures the log writes and CPU time of an idle cluster.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use rollcall_jepsen::report;
 
 use crate::scene::Scene;
 
-/// As the target says: for a minute.
+/// The length of the measurement.
 const WATCHED: Duration = Duration::from_secs(60);
 
-/// Watches and tells.
+/// Measures and prints the result.
 pub async fn watch(scene: &mut Scene) -> Result<()> {
     scene.screen.heading("Idle for a minute");
     let processes: Vec<(String, u32)> = scene

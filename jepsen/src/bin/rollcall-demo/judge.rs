@@ -1,4 +1,4 @@
-//! What was promised, held against what was seen.
+//! The demo's checks and measurements.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,12 +15,12 @@ use rollcall_proto::v1::Rollout;
 use crate::disturb::{CutMachine, Disturber};
 use crate::scene::Scene;
 
-/// Targets, not promises: shown, and not part of the exit code.
+/// The report shows these targets, but they do not affect the exit code.
 const COORDINATION_TARGET: Duration = Duration::from_millis(50);
 const PEER_MEMORY_TARGET: u64 = 64 * 1024 * 1024;
 const AGENT_MEMORY_TARGET: u64 = 24 * 1024 * 1024;
 
-/// All that was seen of one rollout.
+/// The observations of one rollout.
 pub struct Evidence {
     /// Just before the promotion.
     pub begun_at: Duration,
@@ -28,17 +28,17 @@ pub struct Evidence {
     pub ended_at: Duration,
     /// The release.
     pub target: String,
-    /// As the log has it.
+    /// The rollout's final state.
     pub rollout: Rollout,
     /// All writes.
     pub writes: Vec<Write>,
-    /// What is there at the end.
+    /// The value of each key at the end.
     pub read_back: BTreeMap<String, Option<String>>,
-    /// Which faults were installed.
+    /// The injected faults.
     pub disturber: Disturber,
 }
 
-/// The judgements of the main job.
+/// Checks the update to release 2.
 pub fn update(scene: &Scene, evidence: &Evidence, with_faults: bool) -> Vec<Verdict> {
     let history = scene.redis.witness.history();
     let seen = scene.redis.seen.snapshot();
@@ -69,16 +69,16 @@ pub fn update(scene: &Scene, evidence: &Evidence, with_faults: bool) -> Vec<Verd
 
 /// A run without its faults proves nothing about them.
 fn faults_were_installed(disturber: &Disturber) -> Verdict {
-    let promise = "both faults were installed in the middle of a step";
+    let promise = "both faults were injected during a step";
     match (&disturber.killed_peer, &disturber.cut_node) {
         (Some(peer), Some(node)) => Verdict::held(promise, format!("{peer} killed as leader, power of {node} cut")),
         (peer, node) => Verdict::unknown(promise, format!("leader killed: {peer:?}, power cut: {node:?}")),
     }
 }
 
-/// The leader's machine goes down only once it isn't the leader's any more.
+/// Checks that leadership had moved away from each machine before it went down.
 fn leadership_was_elsewhere(cuts: &[CutMachine], machines: usize) -> Verdict {
-    let promise = "each peer's machine went down in its step, and never the leader's";
+    let promise = "each peer's machine went down in its step, and never while it hosted the leader";
     if let Some(cut) = cuts.iter().find(|cut| cut.leader == cut.peer) {
         return Verdict::violated(promise, format!("{} went down with the peer at {}, which led", cut.node, cut.peer));
     }
@@ -87,7 +87,7 @@ fn leadership_was_elsewhere(cuts: &[CutMachine], machines: usize) -> Verdict {
     if cuts.len() == machines { Verdict::held(promise, evidence) } else { Verdict::unknown(promise, evidence) }
 }
 
-/// The role that a node had when its turn came, and what we did to it.
+/// A node's role at the start of its step, and whether its power was cut.
 pub fn note(scene: &Scene, evidence: &Evidence, node: &str) -> String {
     let turns = order::turns(&scene.redis.witness.history(), &evidence.target, |node, at| {
         scene.redis.seen.ask(|seen| seen.was_primary(node, at))
@@ -103,7 +103,7 @@ pub fn note(scene: &Scene, evidence: &Evidence, node: &str) -> String {
     if was_cut { format!("{role}, cut") } else { role.to_owned() }
 }
 
-/// The numbers.
+/// The rows of the table of measurements.
 pub fn facts(scene: &mut Scene, evidence: &Evidence, rows: &[StepRow]) -> Vec<(String, String)> {
     let (from, to) = (evidence.begun_at, evidence.ended_at);
     let acknowledged = evidence.writes.iter().filter(|write| write.fate == Fate::Acknowledged).count();
@@ -123,22 +123,22 @@ pub fn facts(scene: &mut Scene, evidence: &Evidence, rows: &[StepRow]) -> Vec<(S
     vec![
         row("whole rollout", seconds(to.saturating_sub(from))),
         row("coordination per step", against(median(coordination.clone()), coordination.iter().max())),
-        row("members not healthy at once, at most", width::widest(&outages).0.to_string()),
+        row("most members unhealthy at once", width::widest(&outages).0.to_string()),
         row("writes acknowledged / lost", format!("{acknowledged} / {missing}")),
-        row("writes of unknown fate", (evidence.writes.len() - acknowledged).to_string()),
-        row("read back meanwhile", scene.redis.ledger.read_count().to_string()),
+        row("writes with unknown outcome", (evidence.writes.len() - acknowledged).to_string()),
+        row("reads during the run", scene.redis.ledger.read_count().to_string()),
         row("longest gap between acknowledged writes", seconds(longest_gap(&evidence.writes, from, to, None))),
-        row("the same per shard (its replica is away then)", gaps.join(", ")),
-        row("memory of a peer, at most", limited(peers, PEER_MEMORY_TARGET)),
-        row("memory of an agent, at most", limited(agents, AGENT_MEMORY_TARGET)),
+        row("longest gap per shard (while its replica is down)", gaps.join(", ")),
+        row("peak memory of a peer", limited(peers, PEER_MEMORY_TARGET)),
+        row("peak memory of an agent", limited(agents, AGENT_MEMORY_TARGET)),
     ]
 }
 
 fn against(median: Option<Duration>, most: Option<&Duration>) -> String {
-    let Some((median, most)) = median.zip(most) else { return "not told by the nodes".into() };
+    let Some((median, most)) = median.zip(most) else { return "not reported by the nodes".into() };
     let target = milliseconds(COORDINATION_TARGET);
     let met = if median < COORDINATION_TARGET { "met" } else { "MISSED" };
-    format!("{} at the median, {} at most (target: under {target}, {met})", milliseconds(median), milliseconds(*most))
+    format!("median {}, maximum {} (target: under {target}, {met})", milliseconds(median), milliseconds(*most))
 }
 
 fn limited(bytes: u64, target: u64) -> String {

@@ -1,4 +1,4 @@
-//! The main job, to watch: a Redis Cluster of six is moved to a new release under load, while we kill what we can.
+//! The demo: updates a six-node Redis Cluster under load, while killing a peer and a node.
 //!
 //! Ends with exit code 0 only if every promise held: see [`update`] and [`failing`].
 
@@ -29,13 +29,13 @@ async fn main() -> ExitCode {
         Ok(Outcome::Violated) => ExitCode::from(1),
         Ok(Outcome::Unknown) => ExitCode::from(2),
         Err(error) => {
-            eprintln!("\nThe demo could not be carried out: {error:#}");
+            eprintln!("\nThe demo failed: {error:#}");
             ExitCode::from(3)
         }
     }
 }
 
-/// Everything that was started is ended when the scene is dropped: at the end, after an error, and when interrupted.
+/// Dropping the scene stops all processes, also after an error or an interrupt.
 async fn run(args: &Args) -> Result<Outcome> {
     let mut scene = Scene::set(args).await?;
     let outcome = tokio::select! {

@@ -15,19 +15,19 @@ use crate::scene::Scene;
 /// BOUND: a rollout of six nodes, with two faults in it.
 const ENDS_WITHIN: Duration = Duration::from_secs(150);
 
-/// What was told of a rollout already.
+/// Prints each step's result once.
 #[derive(Debug, Default)]
-pub struct Teller {
-    told: BTreeMap<String, Phase>,
+pub struct Printer {
+    printed: BTreeMap<String, Phase>,
 }
 
-impl Teller {
-    /// Tells what is new.
-    pub fn tell(&mut self, scene: &Scene, rollout: &Rollout) {
+impl Printer {
+    /// Prints the changes since the last call.
+    pub fn print(&mut self, scene: &Scene, rollout: &Rollout) {
         let count = rollout.steps.len();
         for (place, step) in rollout.steps.iter().enumerate() {
             let phase = step.phase();
-            let before = self.told.insert(step.node_name.clone(), phase);
+            let before = self.printed.insert(step.node_name.clone(), phase);
             if before == Some(phase) {
                 continue;
             }
@@ -51,7 +51,7 @@ impl Teller {
     }
 }
 
-/// One line that says where things stand.
+/// The live status line.
 fn live_line(scene: &Scene, rollout: &Rollout) -> String {
     let bar: String = rollout
         .steps
@@ -106,17 +106,17 @@ pub async fn rollout_to(scene: &Scene, target: &str) -> Result<String> {
     }
 }
 
-/// Follows a rollout until it ends or pauses, and tells it.
+/// Prints a rollout's progress until it ends or pauses.
 pub async fn follow(scene: &Scene, rollout_id: &str) -> Result<Rollout> {
-    let mut teller = Teller::default();
+    let mut printer = Printer::default();
     let mut watch = scene.api.watch(rollout_id);
     let deadline = tokio::time::Instant::now() + ENDS_WITHIN;
     loop {
         let state = tokio::time::timeout_at(deadline, watch.next())
             .await
-            .with_context(|| format!("rollout {rollout_id} is not at its end after {ENDS_WITHIN:?}"))?;
+            .with_context(|| format!("rollout {rollout_id} has not ended after {ENDS_WITHIN:?}"))?;
         let rollout = state.and_then(|state| state.rollout).context("the watch ended before the rollout did")?;
-        teller.tell(scene, &rollout);
+        printer.print(scene, &rollout);
         if is_at_rest(&rollout) {
             scene.screen.live("");
             return Ok(rollout);
@@ -124,12 +124,12 @@ pub async fn follow(scene: &Scene, rollout_id: &str) -> Result<Rollout> {
     }
 }
 
-/// Whether it moves no more by itself.
+/// Whether the rollout has ended or paused.
 pub fn is_at_rest(rollout: &Rollout) -> bool {
     rollout.ended_at.is_some() || rollout.status() == RolloutStatus::Paused
 }
 
-/// An error where it ended otherwise.
+/// Fails unless the rollout succeeded.
 pub fn ensure_succeeded(rollout: &Rollout) -> Result<()> {
     if rollout.status() != RolloutStatus::Succeeded {
         let why = rollout.waiting_on.as_ref().map(|waiting| waiting.detail.clone()).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The scene: peers, agents, witness, samplers, and a group file, before anything is promoted.
+//! Sets up the demo's peers, agents and group.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -22,15 +22,15 @@ use rollcall_jepsen::screen::Screen;
 use crate::args::Args;
 use crate::progress;
 
-/// Everything that runs. Dropped from top to bottom: clients first, processes last, the folder after them.
+/// Everything that the demo runs. Fields drop in order: clients, then processes, then the folder.
 pub struct Scene {
-    /// What the viewer sees.
+    /// The console.
     pub screen: Arc<Screen>,
     /// The run's clock.
     pub clock: Clock,
     /// The operator's CLI.
     pub rollcall: Rollcall,
-    /// The same cluster by gRPC.
+    /// A gRPC client of the cluster.
     pub api: Api,
     /// The Redis Cluster and its observers.
     pub redis: Deployment,
@@ -42,7 +42,7 @@ pub struct Scene {
 }
 
 impl Scene {
-    /// Lays everything out and starts peers and agents.
+    /// Writes the configuration and starts the peers and agents.
     pub async fn set(args: &Args) -> Result<Self> {
         let clock = Clock::start();
         let screen = Arc::new(Screen::new(clock));
@@ -85,12 +85,12 @@ impl Scene {
         self.cluster.start_agents()?;
         self.screen.say(&format!("{NODE_COUNT} agents start, each with its own data folder"));
         for (node, peer) in &self.hosts {
-            self.screen.say(&format!("{node} is the machine of the peer at {peer}: they go down together"));
+            self.screen.say(&format!("{node} hosts the peer at {peer}, so they go down together"));
         }
         Ok(())
     }
 
-    /// Declares the group, installs release 1 everywhere, and forms the Redis Cluster of it.
+    /// Declares the group, installs release 1 on all nodes, and forms the Redis Cluster.
     pub async fn bring_up_release_one(&mut self, healthy_deadline: Duration) -> Result<()> {
         let file = self.run.path().join("redis.toml");
         std::fs::write(&file, group_file(healthy_deadline))?;
@@ -102,20 +102,20 @@ impl Scene {
         let ended = progress::follow(self, &rollout).await?;
         progress::ensure_succeeded(&ended)?;
 
-        self.screen.say("six Redis servers run release 1; they become one Redis Cluster");
+        self.screen.say("six Redis servers run release 1; joining them into one Redis Cluster");
         self.screen.command(&format!("redis-cli {}", self.redis.form_arguments().join(" ")));
         self.redis.form(&self.api).await?;
-        self.screen.say("healthy: 3 primaries, 3 replicas; each is looked at every 50 ms from here on");
+        self.screen.say("healthy: 3 primaries, 3 replicas, each sampled every 50 ms");
         Ok(())
     }
 
-    /// Promotes a release into the channel; the id of the rollout that this started.
+    /// Promotes a release and returns the id of the resulting rollout.
     pub async fn promote(&self, ident: &str) -> Result<String> {
         self.rollcall.show(&["package", "promote", ident, "stable"]).await?;
         progress::rollout_to(self, ident).await
     }
 
-    /// Starts to write, and waits until there is traffic.
+    /// Starts the writers and waits for traffic.
     pub async fn start_load(&self) -> Result<Load> {
         let load = self.redis.start_load().await?;
         self.screen.say("six clients write; a write counts once a replica has it (WAIT 1), and is read back later");

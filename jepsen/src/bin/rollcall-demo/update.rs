@@ -1,4 +1,4 @@
-//! The main job: release 2 under load, with a leader killed and a node's power cut on the way.
+//! The default scenario: an update to release 2 under load, with a killed leader and a power cut.
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use crate::args::Args;
 use crate::disturb::Disturber;
 use crate::idle;
 use crate::judge::{self, Evidence};
-use crate::progress::{self, Teller};
+use crate::progress::{self, Printer};
 use crate::scene::Scene;
 
 /// BOUND: the rollout with both faults in it.
 const ENDS_WITHIN: Duration = Duration::from_secs(150);
 
-/// Plays it and judges it.
+/// Runs the scenario and checks it.
 pub async fn play(args: &Args, scene: &mut Scene) -> Result<Vec<Verdict>> {
     scene.bring_up_release_one(Duration::from_secs(60)).await?;
     scene.screen.heading("Release 2, under load");
@@ -49,18 +49,18 @@ pub async fn play(args: &Args, scene: &mut Scene) -> Result<Vec<Verdict>> {
     Ok(verdicts)
 }
 
-/// Follows the rollout, disturbs it, and brings back what was killed.
+/// Follows the rollout, injects the faults, and restarts the killed processes.
 async fn follow(args: &Args, scene: &mut Scene, rollout_id: &str, disturber: &mut Disturber) -> Result<Rollout> {
-    let mut teller = Teller::default();
+    let mut printer = Printer::default();
     let mut watch = scene.api.watch(rollout_id);
     let deadline = tokio::time::Instant::now() + ENDS_WITHIN;
     loop {
         let next_return = disturber.next_return().unwrap_or(deadline);
         tokio::select! {
             state = tokio::time::timeout_at(deadline, watch.next()) => {
-                let state = state.with_context(|| format!("{rollout_id} is not at its end after {ENDS_WITHIN:?}"))?;
+                let state = state.with_context(|| format!("{rollout_id} has not ended after {ENDS_WITHIN:?}"))?;
                 let rollout = state.and_then(|state| state.rollout).context("the watch ended too early")?;
-                teller.tell(scene, &rollout);
+                printer.print(scene, &rollout);
                 if progress::is_at_rest(&rollout) && disturber.next_return().is_none() {
                     scene.screen.live("");
                     progress::ensure_succeeded(&rollout)?;
@@ -87,7 +87,7 @@ fn show(scene: &mut Scene, evidence: &Evidence, verdicts: &[Verdict]) {
     conclude(scene, verdicts);
 }
 
-/// The judgements and the last word.
+/// Prints the verdicts and the overall result.
 pub fn conclude(scene: &Scene, verdicts: &[Verdict]) {
     scene.screen.heading("Promises");
     scene.screen.raw(&report::verdicts_table(verdicts, scene.screen.is_terminal()));

@@ -1,4 +1,4 @@
-//! What can be asked for.
+//! The command line.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use rollcall_jepsen::power::first::FirstProcess;
 use rollcall_jepsen::power::keeper::Keeper;
 use rollcall_jepsen::workload::{Plant, Workload};
 
-/// Black-box tests of a whole cluster: real processes on hosts of their own, faults that overlap, and a verdict.
+/// Runs a real cluster under overlapping faults and checks it from outside.
 #[derive(Debug, Parser)]
 #[command(
     name = "rollcall-jepsen",
@@ -34,27 +34,27 @@ pub struct Args {
 /// What this program does.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Start a cluster, hurt it, and judge what its clients saw
+    /// Start a cluster, inject faults, and check what its clients saw
     Run(Run),
     /// List workloads and nemeses
     List,
-    /// Judge a run's folder again, without a cluster
+    /// Check a run's folder again, without a cluster
     Check {
         /// The folder of a run
         folder: PathBuf,
     },
-    /// Look for the fewest faults of a failed run with which it still fails, by running it again and again
+    /// Repeat a failed run to find the fewest faults that still make it fail
     Minimise {
         /// The folder of a run that broke a promise
         folder: PathBuf,
-        /// Runs at most
+        /// Maximum number of runs
         #[arg(long, value_name = "N", default_value_t = 24)]
         runs: usize,
     },
-    /// Be a machine's first process
+    /// Run as a machine's init process
     #[command(hide = true)]
     FirstProcess(FirstProcess),
-    /// Let packets of a queue go late
+    /// Delay the packets of a netfilter queue
     #[command(hide = true)]
     Delay(Delayer),
     /// Keep a program running
@@ -72,19 +72,19 @@ pub struct Run {
     #[arg(long, conflicts_with_all = ["workload", "nemesis", "time_limit", "clients", "rate"])]
     pub full: bool,
 
-    /// What clients do; several are done at once
+    /// Workloads to run at the same time
     #[arg(long, value_enum, value_delimiter = ',', default_value = "register")]
     pub workload: Vec<Workload>,
 
-    /// Which faults come: names, `all`, or `none`
+    /// Faults to inject: names, `all`, or `none`
     #[arg(long, value_delimiter = ',', value_name = "FAULT,…", default_value = "kill")]
     pub nemesis: Vec<String>,
 
-    /// For so many seconds faults come
+    /// How long to inject faults
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     pub time_limit: u64,
 
-    /// What is drawn by chance is drawn from it
+    /// Random seed
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
 
@@ -92,7 +92,7 @@ pub struct Run {
     #[arg(long, value_name = "N", default_value_t = 3)]
     pub peers: usize,
 
-    /// How many nodes, where the workload needs any
+    /// How many nodes, if a workload needs them
     #[arg(long, value_name = "N", default_value_t = 3)]
     pub nodes: usize,
 
@@ -108,7 +108,7 @@ pub struct Run {
     #[arg(long, value_name = "N", default_value_t = 15)]
     pub rate: u64,
 
-    /// Disks that keep a name only when its folder is synced, as POSIX has it
+    /// Lose a new file name in a power cut unless its folder was synced (strict POSIX)
     #[arg(long)]
     pub strict: bool,
 
@@ -116,7 +116,7 @@ pub struct Run {
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
 
-    /// Plant a fault in the clients, as if the peers had it: the run has to find it
+    /// Make the clients imitate a bug in the peers; the checks must find it
     #[arg(long, value_enum, value_name = "FAULT")]
     pub plant: Option<Plant>,
 
@@ -124,13 +124,13 @@ pub struct Run {
     #[arg(long, value_name = "FAULT")]
     pub plant_in_peers: Option<String>,
 
-    /// Faults from a file instead of drawn ones: a run's schedule.json
+    /// Replay the faults in a run's schedule.json
     #[arg(long, value_name = "FILE")]
     pub schedule: Option<PathBuf>,
 }
 
 impl Run {
-    /// The same, with what `--full` stands for.
+    /// Expands `--full`.
     pub fn spelled_out(mut self) -> Self {
         if self.full {
             self.workload = Workload::ALL.to_vec();
@@ -142,7 +142,7 @@ impl Run {
         self
     }
 
-    /// The faults that were asked for; an error names what is no fault, or can't be one in this run.
+    /// The requested faults. Fails for an unknown name, or for a fault that needs nodes in a run without any.
     pub fn faults(&self) -> anyhow::Result<Vec<Fault>> {
         let has_nodes = self.workload.iter().any(|workload| workload.needs_nodes());
         let mut faults = Vec::new();
@@ -152,7 +152,7 @@ impl Run {
                 "none" => {}
                 name => match Fault::ALL.into_iter().find(|fault| fault.name() == name) {
                     Some(fault) if fault.needs_nodes() && !has_nodes => {
-                        anyhow::bail!("there are no nodes for {name:?} to hurt; add --workload rollout")
+                        anyhow::bail!("there are no nodes for {name:?}; add --workload rollout")
                     }
                     Some(fault) => faults.push(fault),
                     None => anyhow::bail!("there is no nemesis {name:?}; `rollcall-jepsen list` lists them"),

@@ -1,5 +1,5 @@
-//! Black-box tests in Jepsen's manner: real programs on hosts of namespaces, clients whose operations are written down,
-//! faults that come and go by a seeded schedule, and checkers that know nothing of the inside.
+//! Jepsen-style black-box tests. The programs run in Linux namespaces under a seeded schedule of faults, and checkers
+//! examine the clients' history.
 
 mod args;
 mod minimise;
@@ -35,7 +35,7 @@ fn main() -> ExitCode {
         Ok(Outcome::Violated) => ExitCode::from(1),
         Ok(Outcome::Unknown) => ExitCode::from(2),
         Err(error) => {
-            eprintln!("\nThe run could not be carried out: {error:#}");
+            eprintln!("\nThe run failed: {error:#}");
             ExitCode::from(3)
         }
     }

@@ -1,5 +1,5 @@
-//! Looks for the fewest faults with which a run still breaks a promise: halves of the schedule are left out as long as it
-//! does, then quarters, and so on (Zeller's delta debugging). Each try is a run of its own.
+//! Finds the fewest faults that still make a run fail, by delta debugging (Zeller). It removes halves of the schedule,
+//! then quarters, and so on. Each attempt is a complete run.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,12 +10,12 @@ use rollcall_jepsen::check::Outcome;
 use rollcall_jepsen::nemesis::schedule::{self, Planned};
 use rollcall_jepsen::stored::Stored;
 
-/// What a try came to.
+/// The result of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Tried {
-    /// It breaks a promise all the same.
+    /// The run still breaks a promise.
     Fails,
-    /// It doesn't, or there is too little evidence.
+    /// The run passes or has too little evidence.
     Passes,
 }
 
@@ -33,7 +33,7 @@ pub fn minimise(folder: &Path, runs: usize) -> Result<Outcome> {
         try_out(&stored, faults).map(Some)
     })?;
     let Some(minimal) = minimal else {
-        println!("The run doesn't fail again with all of its faults: what broke needs more than their order.");
+        println!("The same faults did not reproduce the failure. It may depend on timing.");
         return Ok(Outcome::Unknown);
     };
     let path = folder.join("schedule.minimal.json");
@@ -51,8 +51,8 @@ pub fn minimise(folder: &Path, runs: usize) -> Result<Outcome> {
     Ok(Outcome::Violated)
 }
 
-/// The fewest of `faults` that still fail; none, where not even all of them do. `try_out` answers nothing once there are
-/// no tries left.
+/// Returns the smallest failing subset found, or `None` if the full schedule passes. `try_out` returns `None` when no
+/// attempts are left.
 fn reduce(
     faults: Vec<Planned>,
     try_out: &mut impl FnMut(&[Planned]) -> Result<Option<Tried>>,
@@ -101,7 +101,7 @@ fn try_out(stored: &Stored, faults: &[Planned]) -> Result<Tried> {
     schedule::store(&file, faults)?;
     let names: Vec<&str> = settings.workloads.iter().map(|workload| workload.name()).collect();
     let number = |value: u64| value.to_string();
-    let own = std::env::current_exe().context("can't tell where this program is")?;
+    let own = std::env::current_exe().context("can't find the path of this program")?;
     let mut command = Command::new(own);
     command
         .args(["run", "--workload", &names.join(","), "--nemesis", "none"])
@@ -127,7 +127,7 @@ fn try_out(stored: &Stored, faults: &[Planned]) -> Result<Tried> {
     let tried = match status.code() {
         Some(1) => Tried::Fails,
         Some(0 | 2) => Tried::Passes,
-        _ => bail!("a try came to nothing ({status}); what it said: {}", tries.join("output").display()),
+        _ => bail!("an attempt could not run ({status}); its output is in {}", tries.join("output").display()),
     };
     println!("  {:3} faults: {tried:?}", faults.len());
     Ok(tried)

@@ -1,4 +1,4 @@
-//! One run: hosts, clients, faults, the end, and the verdict.
+//! One run: starts hosts and clients, injects faults, waits for recovery, and checks the result.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -27,18 +27,18 @@ use crate::args::Run;
 /// BOUND: until there is traffic.
 const TRAFFIC_WITHIN: Duration = Duration::from_secs(30);
 
-/// BOUND: until what came to nothing was tried once more, and what the faults have left is put right.
+/// BOUND: repeating the faults that had no effect, and repairing the hosts.
 const HEALED_WITHIN: Duration = Duration::from_secs(600);
 
-/// Does it in namespaces of its own, which nothing outlives.
+/// Runs in new namespaces, so that no process outlives the run.
 pub fn run_apart(run: &Run) -> Result<Outcome> {
     let faults = run.faults()?;
     apart::live_apart()?;
     network::set_up()?;
-    tokio::runtime::Runtime::new()?.block_on(carry_out(run, faults))
+    tokio::runtime::Runtime::new()?.block_on(run_and_check(run, faults))
 }
 
-/// Judges what lies in a run's folder, and shows it.
+/// Checks a stored run and prints the verdicts.
 pub fn conclude(stored: &Stored, screen: &Screen) -> Result<Outcome> {
     let results = stored.judge()?;
     page::write(stored, &results)?;
@@ -54,7 +54,7 @@ pub fn conclude(stored: &Stored, screen: &Screen) -> Result<Outcome> {
     Ok(results.outcome)
 }
 
-async fn carry_out(run: &Run, faults: Vec<Fault>) -> Result<Outcome> {
+async fn run_and_check(run: &Run, faults: Vec<Fault>) -> Result<Outcome> {
     let clock = Clock::start();
     let screen = Screen::new(clock);
     let settings = settings(run, faults);
@@ -70,7 +70,7 @@ async fn carry_out(run: &Run, faults: Vec<Fault>) -> Result<Outcome> {
         played = play(&settings, &schedule, &folder, clock, &screen) => played,
         () = interrupted() => Err(anyhow!("interrupted")),
     };
-    played.with_context(|| format!("what there is of it: {}", folder.display()))?;
+    played.with_context(|| format!("the incomplete run is in {}", folder.display()))?;
     conclude(&Stored::load(&folder)?, &screen)
 }
 
@@ -86,13 +86,13 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
         planted: settings.plant_in_peers.clone(),
     };
     let (mut hosts, depot) = layout.switch_on(clock).await?;
-    screen.say(&format!("{} peers and {} nodes, each a machine of its own", settings.peers, settings.nodes));
+    screen.say(&format!("{} peers and {} nodes, each on its own machine", settings.peers, settings.nodes));
     let book = Book::create(&folder.join("history.jsonl"), clock)?;
     let recorder = evidence::Recorder::start(&hosts.doors);
     let crew = Crew::start(settings, &hosts, &book, depot).await?;
     let floor = coverage::TRAFFIC_FLOOR * 2;
     wait_for_traffic(&book, floor).await?;
-    screen.say(&format!("{} clients work; {floor} operations came out well", settings.clients));
+    screen.say(&format!("{} clients are running; {floor} operations succeeded", settings.clients));
 
     let mut ending = Ending { faults_from: nanos(clock), ..Ending::default() };
     let mut conductor = Conductor::new(&mut hosts, book.clone(), clock, screen);
@@ -101,14 +101,14 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
         Duration::from_secs(settings.time_limit_s * 2 + 120),
         conductor.play(schedule),
     );
-    played.await.context("the faults didn't come to an end")??;
+    played.await.context("the fault schedule did not finish")??;
     let healed = async {
         conductor.make_up_for(&settings.faults, settings.seed).await?;
         conductor.heal().await
     };
     match tokio::time::timeout(HEALED_WITHIN, healed).await {
         Ok(healed) => healed?,
-        Err(_) => ending.failed = Some(format!("the hosts aren't whole again within {HEALED_WITHIN:?}")),
+        Err(_) => ending.failed = Some(format!("the hosts did not recover within {HEALED_WITHIN:?}")),
     }
     store_json(&folder.join("faults.json"), &conductor.done)?;
     ending.faults_to = nanos(clock);
@@ -129,7 +129,7 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
     Ok(())
 }
 
-/// Waits until everything works again, and brings the clients to their end.
+/// Waits for recovery and stops the clients.
 async fn end(hosts: &Hosts, crew: Crew, ending: &mut Ending, screen: &Screen) -> Result<()> {
     match hosts.await_recovery().await {
         Ok(took) => {
@@ -159,7 +159,7 @@ async fn wait_for_traffic(book: &Book, floor: usize) -> Result<()> {
 }
 
 fn settings(run: &Run, faults: Vec<Fault>) -> Settings {
-    // They are the traffic, and show that the peers serve.
+    // Every run includes the register workload, which shows whether the peers serve.
     let mut workloads = [&[Workload::Register], &run.workload[..]].concat();
     workloads.sort();
     workloads.dedup();
@@ -180,7 +180,7 @@ fn settings(run: &Run, faults: Vec<Fault>) -> Settings {
     }
 }
 
-/// A folder that wasn't there before, and `latest` beside it, which leads there.
+/// Creates a folder for the run and points the `latest` link at it.
 fn new_folder(out: Option<&Path>, settings: &Settings) -> Result<PathBuf> {
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
     let all = out.map_or_else(|| target.join("jepsen"), Path::to_path_buf);

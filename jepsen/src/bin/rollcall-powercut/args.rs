@@ -1,18 +1,18 @@
-//! What can be asked of the run.
+//! The command line.
 
 use clap::{Parser, Subcommand};
 use rollcall_jepsen::power::first::FirstProcess;
 
-/// Cuts the power of each node at each phase boundary of a rollout, and of each peer in turn, and judges what is left.
+/// Cuts the power of nodes at the phase boundaries of a rollout, and of each peer in turn, and checks the result.
 #[derive(Debug, Parser)]
 #[command(
     name = "rollcall-powercut",
     version,
     after_help = "\
 Examples:
-  rollcall-powercut                     a few cuts, drawn by a new seed
+  rollcall-powercut                     a few cuts, with a random seed
   rollcall-powercut --full              every node at every boundary
-  rollcall-powercut --seed 7 --keep     the cuts of that seed, and its folder to look at afterwards
+  rollcall-powercut --seed 7 --keep     repeat the cuts of seed 7 and keep the logs
 
 Needs root, /dev/fuse, iproute2 and redis-server; everything happens in namespaces of its own.
 Exit codes: 0 every promise held, 1 one was broken, 2 not enough evidence, 3 the run itself failed."
@@ -22,15 +22,15 @@ pub struct Args {
     #[arg(long)]
     pub full: bool,
 
-    /// So many cuts of nodes
+    /// Number of power cuts of nodes
     #[arg(long, value_name = "N", default_value_t = 6, conflicts_with = "full")]
     pub sample: usize,
 
-    /// What is drawn by chance is drawn from it
+    /// Random seed
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
 
-    /// A disk that keeps a name only when its folder is synced, as POSIX has it
+    /// Lose a new file name in a power cut unless its folder was synced (strict POSIX)
     #[arg(long)]
     pub strict: bool,
 
@@ -43,11 +43,11 @@ pub struct Args {
     pub part: Option<Part>,
 }
 
-/// A part that is played inside of a machine.
+/// Internal commands that run inside a machine.
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
 pub enum Part {
-    /// Be a machine's first process
+    /// Run as a machine's init process
     #[command(hide = true)]
     FirstProcess(FirstProcess),
     /// Reboot the machine at once

@@ -1,4 +1,4 @@
-//! Follows a rollout and cuts the power as planned: each node at its moments, each peer at one, and nobody twice.
+//! Follows a rollout and makes each planned power cut once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use rollcall_jepsen::power::machine::{End, Machine};
 use rollcall_jepsen::redis::deployment::NODE_COUNT;
 use rollcall_jepsen::report::seconds;
 use rollcall_jepsen::screen::Tone;
-use rollcall_jepsen::witness::Told;
+use rollcall_jepsen::witness::HeldHook;
 use rollcall_proto::ShortName;
 use rollcall_proto::v1::{Phase, Rollout, RolloutStatus};
 use tokio::time::Instant;
@@ -17,30 +17,29 @@ use tokio::time::Instant;
 use crate::plan::{Moment, Plan, Point};
 use crate::site::{Site, wait_until_listening};
 
-/// BOUND: how long no step of a rollout may enter another phase. Longer than what a change of leader and an election of
-/// Redis take.
+/// BOUND: the time without a phase change. It exceeds a Raft election plus a Redis election.
 const MOVES_WITHIN: Duration = Duration::from_secs(90);
 
-/// How often it is looked at whether a halted rollout may go on.
-const LOOKS_EVERY: Duration = Duration::from_millis(100);
+/// How often to check whether a paused rollout can be resumed.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long a machine takes that reboots by itself.
+/// The downtime of a machine that reboots itself.
 const REBOOT_TAKES: Duration = Duration::from_millis(500);
 
-/// A cut as it was done.
+/// A completed power cut.
 #[derive(Debug, Clone)]
 pub struct Cut {
-    /// At which moment of whose step.
+    /// The step and phase boundary that triggered it.
     pub point: Point,
-    /// Whose power: the node itself, or a peer.
+    /// The machine that lost power: the step's node or a peer.
     pub machine: String,
-    /// The node's boot before it.
+    /// The node's boot id before the cut.
     pub boot: String,
-    /// What went with it.
+    /// The unsynced data that was lost.
     pub loss: Loss,
 }
 
-/// What was done in a rollout.
+/// The faults of one rollout.
 #[derive(Debug, Default)]
 pub struct Done {
     /// Cuts of nodes.
@@ -49,31 +48,31 @@ pub struct Done {
     pub peers: Vec<Cut>,
     /// Nodes that rebooted themselves, once for each time.
     pub reboots: Vec<String>,
-    /// How often an updated member that a cut had hit halted the rollout, and a person let it go on.
+    /// How often the rollout was resumed after a cut made an updated member unhealthy.
     pub resumed_count: usize,
 }
 
-/// Carries a plan out.
+/// Executes a plan.
 pub struct Cutter<'a> {
     plan: &'a Plan,
     rollout_id: String,
-    /// What was done.
+    /// The faults so far.
     pub done: Done,
-    /// Machines without power, by their names, and when they get it back.
+    /// The time at which each powered-off machine restarts.
     away: BTreeMap<String, Instant>,
-    told: BTreeMap<String, Phase>,
-    /// The revision at which the rollout was let go on.
+    printed: BTreeMap<String, Phase>,
+    /// The revision of the latest resume.
     resumed_at: u64,
 }
 
 impl<'a> Cutter<'a> {
     /// For one rollout.
     pub fn new(plan: &'a Plan, rollout_id: &str) -> Self {
-        let (done, away, told) = (Done::default(), BTreeMap::new(), BTreeMap::new());
-        Self { plan, rollout_id: rollout_id.to_owned(), done, away, told, resumed_at: 0 }
+        let (done, away, printed) = (Done::default(), BTreeMap::new(), BTreeMap::new());
+        Self { plan, rollout_id: rollout_id.to_owned(), done, away, printed, resumed_at: 0 }
     }
 
-    /// Follows the rollout to its end, or until it waits for a person; by then every machine has power again.
+    /// Follows the rollout until it ends or needs an operator. All machines have power on return.
     pub async fn follow(&mut self, site: &mut Site) -> Result<Rollout> {
         let mut held = site.redis.witness.hold();
         let mut watch = site.api.watch(&self.rollout_id);
@@ -92,36 +91,36 @@ impl<'a> Cutter<'a> {
             }
             let next_return = self.away.values().min().copied();
             tokio::select! {
-                told = held.recv() => self.hear(site, told.context("the witness is gone")?).await?,
-                end = site.ends.recv() => self.mourn(site, end.context("no machine is left")?).await?,
+                hook = held.recv() => self.handle_hook(site, hook.context("the witness is gone")?).await?,
+                end = site.ends.recv() => self.handle_exit(site, end.context("no machine is left")?).await?,
                 state = watch.next(), if at_rest.is_none() => {
                     let state = state.context("the watch ended too early")?;
-                    // What was said before it was let go on, is over.
+                    // Skip states from before the resume.
                     if state.revision < self.resumed_at {
                         continue;
                     }
                     let rollout = state.rollout.context("a state without its rollout")?;
-                    if self.tell(site, &rollout) {
+                    if self.print_progress(site, &rollout) {
                         moved_at = Instant::now();
                     }
                     at_rest = Some(rollout).filter(is_at_rest);
                 }
                 () = until(next_return) => self.bring_back(site).await?,
-                () = tokio::time::sleep(LOOKS_EVERY), if at_rest.is_some() => {}
+                () = tokio::time::sleep(POLL_INTERVAL), if at_rest.is_some() => {}
                 () = tokio::time::sleep_until(moved_at + MOVES_WITHIN) => {
                     let explained = site.api.rollout("", &self.rollout_id).await?.rollout.unwrap_or_default();
-                    bail!("{} hasn't moved for {MOVES_WITHIN:?}: {}", self.rollout_id, stands(&explained));
+                    bail!("{} hasn't moved for {MOVES_WITHIN:?}: {}", self.rollout_id, phases(&explained));
                 }
             }
         }
     }
 
-    /// A hook waits for its answer: now or never.
-    async fn hear(&mut self, site: &mut Site, told: Told) -> Result<()> {
-        let record = &told.record;
+    /// Cuts the power if the plan says so for this hook. Otherwise lets the hook continue.
+    async fn handle_hook(&mut self, site: &mut Site, hook: HeldHook) -> Result<()> {
+        let record = &hook.record;
         let of_rollout = record.rollout == self.rollout_id && record.to == site.redis.releases.second;
         let Some(moment) = Moment::of(record).filter(|_| of_rollout) else {
-            told.answer();
+            hook.answer();
             return Ok(());
         };
         let point = (record.node.clone(), moment);
@@ -135,9 +134,9 @@ impl<'a> Cutter<'a> {
             self.cut_peer(site, peer, away, cut.clone()).await?;
         }
         match self.plan.nodes.get(&point).copied().filter(|_| !self.done.nodes.contains_key(&point)) {
-            // Its hook never gets an answer, and nothing of it is left when this returns.
+            // The hook dies with its machine and gets no reply.
             Some(away) => self.cut_node(site, away, cut).await?,
-            None => told.answer(),
+            None => hook.answer(),
         }
         Ok(())
     }
@@ -149,13 +148,13 @@ impl<'a> Cutter<'a> {
         }
         cut.loss = node.cut_power().await?;
         site.redis.witness.killed(&cut.machine, "all")?;
-        self.tell_cut(site, &cut, away);
+        self.print_cut(site, &cut, away);
         self.away.insert(cut.machine.clone(), Instant::now() + away);
         self.done.nodes.insert(cut.point.clone(), cut);
         Ok(())
     }
 
-    /// Once each, and never two at a time: one that is still away comes back before.
+    /// Cuts a peer's power, at most once. Restarts any other peer first, to keep a quorum.
     async fn cut_peer(&mut self, site: &mut Site, peer: usize, away: Duration, mut cut: Cut) -> Result<()> {
         let name = site.peers.get(peer).context("the plan names a peer that isn't there")?.name().to_owned();
         if self.done.peers.iter().any(|done| done.machine == name) {
@@ -169,21 +168,21 @@ impl<'a> Cutter<'a> {
         let peer = &mut site.peers[peer];
         cut.machine = name;
         cut.loss = peer.cut_power().await?;
-        self.tell_cut(site, &cut, away);
+        self.print_cut(site, &cut, away);
         self.away.insert(cut.machine.clone(), Instant::now() + away);
         self.done.peers.push(cut);
         Ok(())
     }
 
-    /// A machine's first process ended: a reboot that a hook did, a cut of ours that is known, or a failure.
-    async fn mourn(&mut self, site: &mut Site, end: End) -> Result<()> {
+    /// Handles the exit of a machine's init process: a reboot by a hook, a planned cut, or a crash.
+    async fn handle_exit(&mut self, site: &mut Site, end: End) -> Result<()> {
         let all = site.nodes.iter_mut().chain(&mut site.peers);
         let Some(machine) = all.into_iter().find(|machine| machine.number() == end.number) else { return Ok(()) };
         if !machine.is_running() || machine.boot_count() != end.boot {
             return Ok(());
         }
         if !end.rebooted {
-            bail!("the program of {} ended by itself; its log: {}", machine.name(), machine.log().display());
+            bail!("the program of {} exited unexpectedly; its log: {}", machine.name(), machine.log().display());
         }
         let loss = machine.clean_up().await?;
         let name = machine.name().to_owned();
@@ -205,28 +204,26 @@ impl<'a> Cutter<'a> {
         Ok(())
     }
 
-    /// An updated member that isn't healthy any more halts the rollout, whatever the reason, and what comes next is for a
-    /// person to say. Here it has lost its power at the end of its step, or its primary has before the drain. Without a
-    /// cut to explain it, it is a failure.
+    /// Whether a cut explains the pause. An updated member becomes unhealthy if it loses power at the end of its step,
+    /// or if its primary does before the drain. Any other pause is a failure.
     fn waits_for_a_member(&self, rollout: &Rollout) -> bool {
         rollout.status() == RolloutStatus::Paused
             && rollout.pause_causes == ["member_unhealthy"]
             && self.done.nodes.len() > self.done.resumed_count
     }
 
-    /// That person: once all members are healthy, from outside and by Rollcall's own word, it goes on.
+    /// Resumes the rollout, as an operator would, once both the samplers and Rollcall see all members healthy.
     async fn resume_if_all_are_healthy(&mut self, site: &Site) -> Result<bool> {
         if site.redis.seen.ask(|seen| seen.healthy_count()) < NODE_COUNT || !site.members_are_healthy().await? {
             return Ok(false);
         }
         self.resumed_at = site.api.resume_rollout(&self.rollout_id).await?;
         self.done.resumed_count += 1;
-        site.screen
-            .say("halted by an updated member that a cut has hit; all are healthy again: rollcall rollout resume");
+        site.screen.say("a power cut paused the rollout; all members are healthy again: rollcall rollout resume");
         Ok(true)
     }
 
-    fn tell_cut(&self, site: &Site, cut: &Cut, away: Duration) {
+    fn print_cut(&self, site: &Site, cut: &Cut, away: Duration) {
         let (node, moment) = &cut.point;
         let whose = if cut.machine == *node { String::new() } else { format!("of {node} ") };
         let what =
@@ -234,12 +231,12 @@ impl<'a> Cutter<'a> {
         site.screen.say(&site.screen.tint(Tone::Yellow, &what));
     }
 
-    /// Tells what is new; whether anything is.
-    fn tell(&mut self, site: &Site, rollout: &Rollout) -> bool {
+    /// Prints finished steps. Returns whether any step changed its phase.
+    fn print_progress(&mut self, site: &Site, rollout: &Rollout) -> bool {
         let mut moved = false;
         for (place, step) in rollout.steps.iter().enumerate() {
             let phase = step.phase();
-            if self.told.insert(step.node_name.clone(), phase) == Some(phase) {
+            if self.printed.insert(step.node_name.clone(), phase) == Some(phase) {
                 continue;
             }
             moved = true;
@@ -261,7 +258,7 @@ impl<'a> Cutter<'a> {
     }
 }
 
-/// An error where it ended otherwise than it should.
+/// Fails unless the rollout succeeded.
 pub fn ensure_succeeded(rollout: &Rollout) -> Result<()> {
     if rollout.status() != RolloutStatus::Succeeded {
         let why = rollout.waiting_on.as_ref().map(|waiting| waiting.detail.clone()).unwrap_or_default();
@@ -271,8 +268,8 @@ pub fn ensure_succeeded(rollout: &Rollout) -> Result<()> {
     Ok(())
 }
 
-/// Where each step stands.
-fn stands(rollout: &Rollout) -> String {
+/// Lists the phase of each step.
+fn phases(rollout: &Rollout) -> String {
     let steps = rollout.steps.iter().map(|step| format!("{} {}", step.node_name, step.phase().short_name()));
     steps.collect::<Vec<_>>().join(", ")
 }

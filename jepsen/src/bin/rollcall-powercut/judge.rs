@@ -1,4 +1,4 @@
-//! What was promised, held against what was seen.
+//! The checks of a power-cut run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,26 +19,26 @@ use crate::cutter::{Cut, Done};
 use crate::plan::Plan;
 use crate::site::Site;
 
-/// How long after its primary answers again a replica may still be without its link: it asks once a second.
+/// How long a replica may take to reconnect to its restarted primary. It tries once a second.
 const LINKED_WITHIN: Duration = Duration::from_secs(2);
 
-/// All that was seen of one rollout.
+/// The observations of one rollout.
 pub struct Evidence<'a> {
-    /// Just before it.
+    /// The time just before the rollout.
     pub begun_at: Duration,
-    /// As the log has it.
+    /// The rollout's final state.
     pub rollout: Rollout,
     /// All writes.
     pub writes: Vec<Write>,
-    /// What is there at the end.
+    /// The value of each key at the end.
     pub read_back: BTreeMap<String, Option<String>>,
-    /// What was to be done.
+    /// The planned faults.
     pub plan: &'a Plan,
-    /// What was done.
+    /// The injected faults.
     pub done: Done,
 }
 
-/// The judgements.
+/// Runs all checks.
 pub fn judge(site: &Site, evidence: &Evidence) -> Result<Vec<Verdict>> {
     let history = site.redis.witness.history();
     let seen = site.redis.seen.snapshot();
@@ -47,7 +47,7 @@ pub fn judge(site: &Site, evidence: &Evidence) -> Result<Vec<Verdict>> {
     let release = target.rsplit('/').next().unwrap_or(target);
     let least_looks = seen.looks.values().copied().min().unwrap_or(0);
     let rollout_id = &evidence.rollout.rollout_id;
-    let outages = outages_by_themselves(&seen, evidence.begun_at, site);
+    let outages = independent_outages(&seen, evidence.begun_at, site);
     let waiting = seen.outages_since(evidence.begun_at).len() - outages.len();
     Ok(vec![
         accepted_release::check(&seen.latest, release, NODE_COUNT),
@@ -66,8 +66,8 @@ pub fn judge(site: &Site, evidence: &Evidence) -> Result<Vec<Verdict>> {
     ])
 }
 
-/// A replica whose primary has no power waits for it, or is elected: that is the primary's outage, not one more.
-fn outages_by_themselves(seen: &Availability, since: Duration, site: &Site) -> Vec<Outage> {
+/// All outages, except those of replicas whose primary had no power. Those count as part of the primary's outage.
+fn independent_outages(seen: &Availability, since: Duration, site: &Site) -> Vec<Outage> {
     let outages = seen.outages_since(since);
     let primary_of = |outage: &Outage| {
         let address = outage.why.strip_prefix(LINK_DOWN)?.trim();
@@ -85,7 +85,7 @@ fn outages_by_themselves(seen: &Availability, since: Duration, site: &Site) -> V
     outages.iter().filter(|outage| !belongs_to_another(outage)).cloned().collect()
 }
 
-/// What was left out is told.
+/// Adds the number of excluded outages to the evidence.
 fn with_note(mut verdict: Verdict, waiting: usize) -> Verdict {
     if waiting > 0 {
         verdict.evidence.push_str(&format!("; {waiting} times a replica waited for its primary, which had no power"));
@@ -93,7 +93,7 @@ fn with_note(mut verdict: Verdict, waiting: usize) -> Verdict {
     verdict
 }
 
-/// Each node's turn begins with its first hook, before anything of its own step could have changed its role.
+/// Each node's role at its first hook, before its own step can have changed it.
 fn turns(history: &History, rollout_id: &str, seen: &Availability) -> Vec<order::Turn> {
     let mut begun = BTreeSet::new();
     history
@@ -109,10 +109,9 @@ fn turns(history: &History, rollout_id: &str, seen: &Availability) -> Vec<order:
         .collect()
 }
 
-/// A run without its cuts proves nothing: each was done, in the phase that it was meant for or not at all, and seen to
-/// bite.
+/// Checks that each planned cut happened in its phase and changed the node's boot id.
 fn cuts_were_done(evidence: &Evidence, history: &History) -> Verdict {
-    let promise = "every cut that was planned was done where it was meant to be";
+    let promise = "every planned power cut happened in its phase";
     let (plan, done) = (evidence.plan, &evidence.done);
     let mut missing: Vec<String> = plan
         .nodes
@@ -128,7 +127,7 @@ fn cuts_were_done(evidence: &Evidence, history: &History) -> Verdict {
         format!("{node} was not seen in another boot after {}", moment.name())
     }));
     match missing.first() {
-        Some(first) => Verdict::unknown(promise, format!("not so: {first} ({} in all)", missing.len())),
+        Some(first) => Verdict::unknown(promise, format!("missing: {first} ({} in all)", missing.len())),
         None => Verdict::held(promise, format!("{} of nodes, {} of peers", done.nodes.len(), done.peers.len())),
     }
 }

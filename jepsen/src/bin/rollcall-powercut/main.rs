@@ -1,9 +1,8 @@
-//! Cuts the power of each node and of each peer in the middle of a rollout, and judges what is left.
+//! Cuts the power of each node and each peer during a rollout, and checks the result.
 //!
-//! Real programs on nine machines of namespaces, each with a boot id and a disk of its own that forgets what was not
-//! synced. A Redis Cluster is moved to a new release under load; at phase boundaries that a seed has drawn the power of
-//! the node whose turn it is goes, and three nodes reboot themselves in their install hook. Ends with exit code 0 only if
-//! every promise held.
+//! The programs run on nine machines made of Linux namespaces. Each has its own boot id and a disk that loses unsynced
+//! data. A Redis Cluster is updated under load. The node being updated loses power at phase boundaries chosen by a
+//! seed, and three nodes reboot in their install hook. The exit code is 0 only if every promise held.
 
 mod args;
 mod cutter;
@@ -42,7 +41,7 @@ fn main() -> ExitCode {
         Ok(Outcome::Violated) => ExitCode::from(1),
         Ok(Outcome::Unknown) => ExitCode::from(2),
         Err(error) => {
-            eprintln!("\nThe run could not be carried out: {error:#}");
+            eprintln!("\nThe run failed: {error:#}");
             ExitCode::from(3)
         }
     }
@@ -54,7 +53,7 @@ fn run_apart(args: &Args) -> Result<Outcome> {
     tokio::runtime::Runtime::new()?.block_on(run(args))
 }
 
-/// Everything that was started is ended when the site is dropped: at the end, after an error, and when interrupted.
+/// Dropping the site stops all machines, also after an error or an interrupt.
 async fn run(args: &Args) -> Result<Outcome> {
     let seed = args.seed.unwrap_or_else(|| u64::from(rand::random::<u16>()));
     let plan = Plan::draw(seed, &node_names(), PEER_COUNT, (!args.full).then_some(args.sample));

@@ -1,4 +1,4 @@
-//! Which power is cut when: drawn from a seed, before anything runs.
+//! Plans the power cuts from a seed, before the run starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,13 +8,13 @@ use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 use rollcall_jepsen::history::{EventKind, Record};
 
-/// How long a machine is away: a quick reboot, or a slower one.
+/// The range of a machine's downtime.
 const AWAY_MS: std::ops::Range<u64> = 300..2_500;
 
 /// How many nodes reboot themselves in their install hook.
 pub const REBOOTING_NODES: usize = 3;
 
-/// A phase boundary of a step, as its hooks show it: the first of a phase is about to act, or the last has ended.
+/// A phase boundary of a step, marked by the begin or end of a hook.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Moment {
     /// Granted, and about to prepare.
@@ -48,7 +48,7 @@ impl Moment {
         Self::Ended,
     ];
 
-    /// What a hook tells, and in which phase it has to be then.
+    /// The event, hook and phase that mark this boundary.
     const fn sign(self) -> (EventKind, &'static str, &'static str) {
         match self {
             Self::Preparing => (EventKind::Begin, "ready-to-update", "preparing"),
@@ -62,7 +62,7 @@ impl Moment {
         }
     }
 
-    /// Which one a hook's word is. The same hook in another phase is none: `undrain` also turns a step back.
+    /// The boundary that a record marks. The phase must match, because `undrain` also runs when a step is turned back.
     pub fn of(record: &Record) -> Option<Self> {
         Self::ALL.into_iter().find(|moment| {
             let (event, hook, phase) = moment.sign();
@@ -71,7 +71,7 @@ impl Moment {
         })
     }
 
-    /// For people.
+    /// The name shown in the output.
     pub fn name(self) -> String {
         let (event, hook, _) = self.sign();
         format!("{hook} {}", if event == EventKind::Begin { "begins" } else { "has ended" })
@@ -81,23 +81,23 @@ impl Moment {
 /// A node and a moment of its step.
 pub type Point = (String, Moment);
 
-/// What is done in one rollout.
+/// The faults of one rollout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
-    /// Nodes whose power goes at that moment of their own step, and for how long.
+    /// When each node loses power, and for how long.
     pub nodes: BTreeMap<Point, Duration>,
-    /// Peers whose power goes at that moment of somebody's step, and for how long.
+    /// When a peer loses power, with its index and its downtime.
     pub peers: BTreeMap<Point, (usize, Duration)>,
-    /// Who reboots in the install hook.
+    /// The nodes that reboot in their install hook.
     pub rebooting: BTreeSet<String>,
 }
 
 impl Plan {
-    /// Draws `count` cuts of nodes (`None`: all there are), a cut of each peer, and who reboots.
+    /// Picks `count` cuts of nodes (all if `None`), one cut of each peer, and the nodes that reboot.
     pub fn draw(seed: u64, nodes: &[String], peer_count: usize, count: Option<usize>) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let away = |random: &mut StdRng| Duration::from_millis(random.random_range(AWAY_MS));
-        // Each node and each moment once before any comes a second time.
+        // Use each node and each boundary once before repeating any.
         let (mut order, mut moments) = (nodes.to_vec(), Moment::ALL);
         order.shuffle(&mut random);
         moments.shuffle(&mut random);
@@ -108,7 +108,7 @@ impl Plan {
         let chosen: Vec<Point> = points.iter().take(count.unwrap_or(points.len())).cloned().collect();
         let nodes_cut = chosen.iter().map(|point| (point.clone(), away(&mut random))).collect();
 
-        // Peers go at other moments where there are any, each in another node's step: never two at a time.
+        // Cut each peer in a different step, if possible at a boundary without a node cut.
         let mut peers = BTreeMap::new();
         order.shuffle(&mut random);
         for (peer, node) in (0..peer_count).zip(&order) {
@@ -153,13 +153,13 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_draws_the_same_again() {
+    fn same_seed_gives_the_same_plan() {
         assert_eq!(Plan::draw(7, &nodes(), 3, Some(6)), Plan::draw(7, &nodes(), 3, Some(6)));
         assert_ne!(Plan::draw(7, &nodes(), 3, Some(6)), Plan::draw(8, &nodes(), 3, Some(6)));
     }
 
     #[test]
-    fn a_moment_is_known_by_its_hooks_word() {
+    fn boundary_is_recognised_by_hook_and_phase() {
         let mut record = Record::new(Duration::ZERO, EventKind::End, "a", "install");
         (record.exit, record.phase) = (Some(0), "installing".into());
         assert_eq!(Moment::of(&record), Some(Moment::Installed));

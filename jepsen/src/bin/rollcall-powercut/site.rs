@@ -1,4 +1,4 @@
-//! Nine machines on one network: three peers, six nodes of a Redis Cluster, each with a disk of its own that forgets.
+//! Nine machines on one network: three peers and six Redis nodes. Their disks lose unsynced data in a power cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -26,16 +26,16 @@ use crate::args::Args;
 /// The first node's number in the network; the peers' begin at 1.
 const FIRST_NODE: u8 = 11;
 
-/// BOUND: whatever has to come to be before the first cut.
+/// BOUND: a peer's start-up.
 const LISTENS_WITHIN: Duration = Duration::from_secs(60);
 
-/// Everything that runs. Dropped from top to bottom: clients first, machines last, the folder after them.
+/// Everything that the test runs. Fields drop in order: clients, then machines, then the folder.
 pub struct Site {
-    /// What the viewer sees.
+    /// The console.
     pub screen: Screen,
     /// The run's clock.
     pub clock: Clock,
-    /// Any peer.
+    /// A gRPC client of the cluster.
     pub api: Api,
     /// The Redis Cluster and its observers.
     pub redis: Deployment,
@@ -49,7 +49,7 @@ pub struct Site {
 }
 
 impl Site {
-    /// Lays everything out; no machine has power yet.
+    /// Creates the machines, powered off.
     pub async fn lay_out(args: &Args, rebooting: &BTreeSet<String>) -> Result<Self> {
         let clock = Clock::start();
         let run = RunDir::create("rollcall-powercut-")?;
@@ -78,9 +78,7 @@ impl Site {
 
     /// Switches all machines on and declares the group.
     pub async fn start(&mut self) -> Result<()> {
-        self.screen.heading(
-            "Three peers and six nodes, each a machine of its own: namespaces, boot id, and a disk that forgets",
-        );
+        self.screen.heading("Three peers and six nodes, each with its own namespaces, boot id and disk");
         for peer in &mut self.peers {
             peer.switch_on().await?;
         }
@@ -94,16 +92,16 @@ impl Site {
             node.switch_on().await?;
         }
         self.redis.wait_for_agents(&self.api).await?;
-        self.screen.say(&format!("{PEER_COUNT} peers and {NODE_COUNT} agents know each other"));
+        self.screen.say(&format!("{PEER_COUNT} peers and {NODE_COUNT} agents are connected"));
         Ok(())
     }
 
-    /// Whether Rollcall itself takes every member for healthy.
+    /// Whether Rollcall reports every member as healthy.
     pub async fn members_are_healthy(&self) -> Result<bool> {
         Ok(self.api.group(GROUP).await?.members.iter().all(deployment::is_healthy))
     }
 
-    /// What the nodes' hooks wrote onto their own disks.
+    /// Reads the hook journal from each node's disk.
     pub fn journals(&self) -> Result<BTreeMap<String, Vec<Record>>> {
         let mut journals = BTreeMap::new();
         for node in &self.nodes {
@@ -111,7 +109,7 @@ impl Site {
             let text = std::fs::read_to_string(&path).with_context(|| format!("no journal at {}", path.display()))?;
             let records = text.lines().map(|line| {
                 Record::parse(Duration::ZERO, line)
-                    .with_context(|| format!("{}: {line:?} is no record", path.display()))
+                    .with_context(|| format!("{}: {line:?} is not a record", path.display()))
             });
             journals.insert(node.name().to_owned(), records.collect::<Result<_>>()?);
         }
@@ -142,7 +140,7 @@ struct Maker<'a> {
 impl<'a> Maker<'a> {
     fn new(args: &Args, run: &'a RunDir, ends: UnboundedSender<End>) -> Result<Self> {
         let durability = if args.strict { Durability::Strict } else { Durability::Journaled };
-        let launcher = std::env::current_exe().context("can't tell where this program is")?;
+        let launcher = std::env::current_exe().context("can't find the path of this program")?;
         Ok(Self { run, binaries: Binaries::find()?, launcher, durability, ends })
     }
 
@@ -197,7 +195,7 @@ fn grpc_of(peer: &Machine) -> String {
 
 fn group() -> v1::GroupSpec {
     let policy = v1::Policy {
-        // Each cut of a node in its install is one.
+        // Each power cut during an install counts as a reboot.
         max_reboots: Some(20),
         ..deployment::policy(Duration::from_secs(1), Duration::from_secs(120))
     };

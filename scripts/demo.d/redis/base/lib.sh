@@ -1,6 +1,6 @@
-# What the hooks of this package share. Sourced, not run.
+# Shared code of this package's hooks. Sourced, not run.
 #
-# A hook runs with the environment that the agent gives it (docs/interfaces.md): the service's settings as
+# A hook runs with the environment that the agent gives it (docs/hooks.md): the service's settings as
 # ROLLCALL_CONFIG_<KEY>, a data folder that stays over releases, and this package's own folder.
 
 set -u
@@ -25,7 +25,7 @@ redis() {
     redis-cli -h "${to%:*}" -p "${to##*:}" "$@" 2>&1
 }
 
-# Renders this release's configuration, and has it on the disk before anybody may rely on it: a machine may lose its
+# Renders this release's configuration and syncs it, because a machine may lose its
 # power right after the install hook has ended.
 render_config() {
     mkdir -p "${config%/*}" "$data/db" || return 1
@@ -35,7 +35,7 @@ render_config() {
         sync "$config.new" && mv "$config.new" "$config" && sync "${config%/*}" "$data/etc" "$data"
 }
 
-# Reads how this Redis stands into the variables below. False: it doesn't answer.
+# Reads the state of this Redis into the variables below. Fails if it does not reply.
 read_state() {
     answered=no loading=0 role= link=none syncing=0 offset=0 primary= cluster=unknown known_nodes=0 replicas=
     state=$(printf 'PING\nINFO persistence\nINFO replication\nCLUSTER INFO\n' | redis "$own" | tr -d '\r')

@@ -1,5 +1,7 @@
-//! R10: a rollout that turns round takes back each node that it has disturbed, one after the other and in the reverse
-//! order of the last grants that led forward; what has failed, or may be unwell since, may go first.
+//! R10: a rollback visits every node that the rollout disrupted, in reverse order of their last forward grants.
+//!
+//! A node is exempt from the order if its step failed or a fault has hit it since, because a rollback takes unhealthy
+//! nodes first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,12 +11,12 @@ use crate::history::{EventKind, Record};
 use crate::hosts::evidence::Logged;
 use crate::nemesis::conductor::Inflicted;
 
-const PROMISE: &str = "R10 the way back visits each updated node, in reverse";
+const PROMISE: &str = "R10 a rollback visits each updated node, in reverse";
 
-/// Hooks that run only behind the second commit point.
+/// Hooks that run only after commit point B.
 const DISTURBS: [&str; 3] = ["pre-stop", "post-stop", "install"];
 
-/// Judges the rollouts that the log says have turned round; those in `rolled_back` came to the end of it.
+/// Checks every rollback in the audit trail. Those in `rolled_back` have completed.
 pub fn check(records: &[Record], log: &[Logged], rolled_back: &BTreeSet<String>, faults: &[Inflicted]) -> Verdict {
     let turns: BTreeMap<&str, u64> = log
         .iter()
@@ -22,16 +24,16 @@ pub fn check(records: &[Record], log: &[Logged], rolled_back: &BTreeSet<String>,
         .map(|logged| (logged.rollout.as_str(), logged.revision))
         .collect();
     if !turns.keys().any(|rollout| rolled_back.contains(*rollout)) {
-        return Verdict::unknown(PROMISE, "no rollout went all the way back");
+        return Verdict::unknown(PROMISE, "no rollback completed");
     }
     let mut violations = Vec::new();
     let (mut visits, mut compared) = (0, 0);
     for (rollout, turned) in turns {
         let begins = || records.iter().filter(move |it| it.event == EventKind::Begin && it.rollout == rollout);
-        // The last fence under which a node was disturbed on the way there, and the first one on the way back.
-        let mut there: BTreeMap<&str, u64> = BTreeMap::new();
+        // Each node's last disruptive fence before the rollback, and its first fence in the rollback.
+        let mut forward: BTreeMap<&str, u64> = BTreeMap::new();
         for begin in begins().filter(|it| it.fence < turned && DISTURBS.contains(&it.hook.as_str())) {
-            let fence = there.entry(&begin.node).or_default();
+            let fence = forward.entry(&begin.node).or_default();
             *fence = begin.fence.max(*fence);
         }
         let mut back: BTreeMap<&str, u64> = BTreeMap::new();
@@ -41,37 +43,36 @@ pub fn check(records: &[Record], log: &[Logged], rolled_back: &BTreeSet<String>,
         }
         visits += back.len();
         if rolled_back.contains(rollout) {
-            let left = there.keys().filter(|node| !back.contains_key(**node));
-            violations.extend(left.map(|node| format!("{node} was disturbed by {rollout} and not taken back")));
+            let left = forward.keys().filter(|node| !back.contains_key(**node));
+            violations.extend(left.map(|node| format!("{node} was disturbed by {rollout} and not rolled back")));
         }
-        let well = well_before(records, rollout, turned);
+        let succeeded = succeeded_before(records, rollout, turned);
         let is_bound = |node: &str, fence: u64| {
             let visited = begins().find(|it| it.node == node && it.fence == fence).map(|it| it.at);
-            let is_hurt = |since, until| faults.iter().any(|fault| fault.hit(node, since, until));
-            well.get(node).zip(visited).is_some_and(|(since, until)| !is_hurt(*since, until))
+            let had_fault = |since, until| faults.iter().any(|fault| fault.hit(node, since, until));
+            succeeded.get(node).zip(visited).is_some_and(|(since, until)| !had_fault(*since, until))
         };
         let mut in_order: Vec<(u64, &str)> =
             back.iter().filter(|(node, fence)| is_bound(node, **fence)).map(|(node, fence)| (*fence, *node)).collect();
         in_order.sort_unstable();
         for pair in in_order.windows(2) {
             let (first, second) = (pair[0].1, pair[1].1);
-            let Some((first_fence, second_fence)) = there.get(first).zip(there.get(second)) else { continue };
+            let Some((first_fence, second_fence)) = forward.get(first).zip(forward.get(second)) else { continue };
             compared += 1;
             if first_fence < second_fence {
-                violations.push(format!("{rollout} took {first} back before {second}, which had come later"));
+                violations.push(format!("{rollout} rolled {first} back before {second}, which was updated later"));
             }
         }
     }
     if violations.is_empty() && compared == 0 {
-        return Verdict::unknown(PROMISE, format!("{visits} visits, and no two that an order binds"));
+        return Verdict::unknown(PROMISE, format!("{visits} visits, but no pair whose order could be checked"));
     }
-    let evidence =
-        format!("{visits} visits of {} rollouts, {compared} next to one that the order binds", rolled_back.len());
+    let evidence = format!("{visits} visits of {} rollouts, {compared} pairs checked for order", rolled_back.len());
     Verdict::from_violations(PROMISE, evidence, &violations)
 }
 
-/// Since when each node is well whose latest disturbance on the way there came to a good end, as far as its hooks tell.
-fn well_before<'a>(records: &'a [Record], rollout: &str, turned: u64) -> BTreeMap<&'a str, Duration> {
+/// When each node's last forward step succeeded, according to its hooks.
+fn succeeded_before<'a>(records: &'a [Record], rollout: &str, turned: u64) -> BTreeMap<&'a str, Duration> {
     let mut ends: BTreeMap<&str, Option<Duration>> = BTreeMap::new();
     for record in records.iter().filter(|it| it.rollout == rollout && it.fence > 0 && it.fence < turned) {
         match (record.event, record.hook.as_str()) {
@@ -80,7 +81,7 @@ fn well_before<'a>(records: &'a [Record], rollout: &str, turned: u64) -> BTreeMa
             _ => None,
         };
     }
-    ends.into_iter().filter_map(|(node, well)| Some((node, well?))).collect()
+    ends.into_iter().filter_map(|(node, succeeded)| Some((node, succeeded?))).collect()
 }
 
 #[cfg(test)]
@@ -89,7 +90,7 @@ mod tests {
     use crate::check::Outcome;
     use crate::nemesis::Fault;
 
-    /// A step takes ten seconds from its fence on.
+    /// A step starts at ten times its fence, in seconds, and takes nine seconds.
     fn step(node: &str, fence: u64) -> [Record; 2] {
         let record = |after, event, hook: &str, exit| {
             let mut record = Record::new(Duration::from_secs(fence * 10 + after), event, node, hook);
@@ -99,7 +100,7 @@ mod tests {
         [record(0, EventKind::Begin, "install", None), record(9, EventKind::End, "undrain", Some(0))]
     }
 
-    /// Turned round at revision 10.
+    /// The rollback begins at revision 10.
     fn judge_records(records: &[Record], faults: &[Inflicted]) -> Outcome {
         let turned =
             Logged { revision: 10, rollout: "r1".into(), kinds: vec!["rollback_begun".into()], ..Logged::default() };
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn another_order_or_a_node_that_is_left_out_is_seen() {
+    fn another_order_or_a_node_that_is_left_out_is_found() {
         assert_eq!(judge(&[("a", 1), ("b", 2), ("b", 11), ("a", 12)]), Outcome::Held);
         assert_eq!(judge(&[("a", 1), ("b", 2), ("a", 11), ("b", 12)]), Outcome::Violated);
         assert_eq!(judge(&[("a", 1), ("b", 2), ("b", 11)]), Outcome::Violated, "a stays where it is");
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_failed_or_was_hurt_since_may_go_first() {
+    fn node_with_a_failure_or_fault_may_go_first() {
         let records = [step("a", 1), step("b", 2), step("c", 3), step("a", 11), step("c", 12), step("b", 13)].concat();
         let mut failed = records.clone();
         failed.retain(|it| !(it.node == "a" && it.fence == 1 && it.hook == "undrain"));
