@@ -26,7 +26,7 @@ enum Effect {
     /// From one value to another.
     Change(u64, u64),
     Read(u64),
-    /// A refused conditional write: the register exists and has a different value.
+    /// A refused conditional write: the register has a different value or is absent.
     ReadOther(u64),
 }
 
@@ -98,7 +98,7 @@ fn calls_by_key(history: &[Op]) -> BTreeMap<String, Vec<Call>> {
         let is_before = |call: &Call, deletes| left_out.get(&(key.as_str(), deletes)).is_none_or(|at| call.ended < *at);
         calls.retain(|call| match call.effect {
             Effect::Read(ABSENT) => is_before(call, true),
-            Effect::ReadOther(_) => is_before(call, false),
+            Effect::ReadOther(_) => is_before(call, false) && is_before(call, true),
             Effect::Read(_) | Effect::Write(_) | Effect::Change(..) => true,
         });
     }
@@ -217,7 +217,7 @@ fn after(effect: Effect, value: u64) -> Option<u64> {
         Effect::Write(new) => Some(new),
         Effect::Change(from, new) => (value == from).then_some(new),
         Effect::Read(seen) => (value == seen).then_some(value),
-        Effect::ReadOther(expected) => (value != expected && value != ABSENT).then_some(value),
+        Effect::ReadOther(expected) => (value != expected).then_some(value),
     }
 }
 

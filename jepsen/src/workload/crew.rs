@@ -19,7 +19,7 @@ use crate::workload::register::Client;
 use crate::workload::rollout::{self, Operator};
 use crate::workload::watch::{FOLLOWERS, Follower};
 
-/// BOUND: until each register is written once.
+/// BOUND: each wait before the clients start.
 const BEGINS_WITHIN: Duration = Duration::from_secs(30);
 
 /// BOUND: stopping a client, which may be in an operation with three attempts.
@@ -78,6 +78,9 @@ impl Crew {
             operators: Tasks::new(),
             goal: Arc::default(),
         };
+        tokio::time::timeout(BEGINS_WITHIN, wait_for_feature_level(hosts))
+            .await
+            .context("the feature level did not rise")?;
         let asked = |workload| settings.workloads.contains(&workload);
         let rest = Duration::from_micros(1_000_000 / settings.rate.max(1));
         let client =
@@ -121,6 +124,16 @@ impl Crew {
         self.goal.store(last_revision(&self.book), Ordering::SeqCst);
         self.followers.stop(CONVERGES_WITHIN).await?;
         Ok((runs, failed.map(|error| format!("{error:#}"))))
+    }
+}
+
+/// A new cluster starts at feature level 1, but the checks assume the rules of the level that its peers support.
+async fn wait_for_feature_level(hosts: &Hosts) {
+    while !hosts.lookout.latest().values().any(|status| {
+        status.peers.len() == hosts.peers.len()
+            && status.peers.iter().all(|peer| peer.feature_level == status.feature_level)
+    }) {
+        tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 

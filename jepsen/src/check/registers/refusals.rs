@@ -29,7 +29,7 @@ pub fn check<'a>(
                 Err(format!("with the old revision {named}; the register changed at {}", current.revision))
             } else if named > *window.end() {
                 Err(format!("with the future revision {named}; the log had not passed {}", window.end()))
-            } else if (change.revision == named && change.exists) || replay.assign_open_write(key, named) {
+            } else if change.revision == named || replay.assign_open_write(key, named) {
                 Ok(named)
             } else {
                 Err(format!("without a cause: no write to the register has revision {named}"))

@@ -22,6 +22,8 @@ struct OpenWrite<'a> {
     invoked_at: u64,
     /// It can only take effect after this revision.
     floor: u64,
+    /// Whether it already explains a revision that a refusal named.
+    is_assigned: bool,
 }
 
 /// What is known about all registers.
@@ -49,7 +51,13 @@ impl<'a> Replay<'a> {
     pub fn add_if_open(&mut self, operation: &'a Operation, floor: u64) {
         if operation.is_write() && operation.pair.kind() == Kind::Info && operation.revision.is_none() {
             let (key, invoked_at) = (operation.access.key.as_str(), operation.pair.invoked.index);
-            self.open_writes.push(OpenWrite { key, is_delete: operation.is_delete(), invoked_at, floor });
+            self.open_writes.push(OpenWrite {
+                key,
+                is_delete: operation.is_delete(),
+                invoked_at,
+                floor,
+                is_assigned: false,
+            });
         }
     }
 
@@ -75,7 +83,7 @@ impl<'a> Replay<'a> {
         self.open_writes.iter().any(|open| {
             (open.key, open.is_delete) == (key, known.exists)
                 && open.invoked_at < observer.pair.ends_at()
-                && open.floor.max(known.revision).saturating_add(1) < self.first_audited
+                && open.floor.max(known.revision) < self.first_audited
         })
     }
 
@@ -83,12 +91,13 @@ impl<'a> Replay<'a> {
     ///
     /// One write explains one revision. This uses up the latest candidate, because an earlier one fits wherever it does.
     pub fn assign_open_write(&mut self, key: &'a str, revision: u64) -> bool {
-        let fits = |open: &OpenWrite| open.key == key && !open.is_delete && open.floor < revision;
+        let fits = |open: &OpenWrite| open.key == key && !open.is_assigned && open.floor < revision;
         let Some(index) = self.open_writes.iter().rposition(fits) else { return false };
         if revision >= self.first_audited || !self.used_revisions.insert(revision) {
             return false;
         }
-        self.open_writes.remove(index);
+        self.open_writes[index].is_assigned = true;
+        // If it was a delete, `may_have_toggled` still accepts an absent register.
         self.changes.insert((key, revision), true);
         true
     }

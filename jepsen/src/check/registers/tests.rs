@@ -213,6 +213,7 @@ fn conditional_write_to_a_changed_or_deleted_register_is_found() {
         accept(Run::new().write(3)).breaks(ORDER, "written at 30").also_by_search();
         accept(Run::new().delete(3)).breaks(ORDER, "deleted at 30").also_by_search();
     }
+    Run::new().delete(3).refused_cas(20, 30).holds();
     Run::new().delete(3).delete(4).breaks(ORDER, "deleted at 30");
 }
 
@@ -239,6 +240,7 @@ fn simulate(seed: u64, ticks: u64) -> Run {
     let mut clients = [const { Client::Idle }; 4];
     // Both hold a value and its revision.
     let (mut register, mut last_read) = (Some((1, 10)), (1, 10));
+    let mut changed_at = 10;
     for revision in 11..ticks {
         let id = random.random_range(0..clients.len());
         clients[id] = match std::mem::replace(&mut clients[id], Client::Idle) {
@@ -253,6 +255,7 @@ fn simulate(seed: u64, ticks: u64) -> Run {
                 Client::Sent(f, request)
             }
             Client::Sent(f, mut request) => match (register, request["expected"].as_u64()) {
+                (None, Some(expected)) => Client::Served(f, request, Some(moved(changed_at, expected))),
                 (None, _) if f != "write" => Client::Served(f, request, Some(ABSENT.to_owned())),
                 (Some((_, at)), Some(expected)) if at > expected => {
                     Client::Served(f, request, Some(moved(at, expected)))
@@ -263,6 +266,7 @@ fn simulate(seed: u64, ticks: u64) -> Run {
                 _ => {
                     let value = request["value"].as_u64().unwrap();
                     register = (f != "delete").then_some((value, revision));
+                    changed_at = revision;
                     let kinds = vec![if f == "delete" { "group_deleted" } else { "group_applied" }.to_owned()];
                     run.log.push(Logged { kinds, ..Logged::register("peer-1", "k", value, revision) });
                     request["revision"] = revision.into();

@@ -57,7 +57,7 @@ impl Access {
 pub enum Refusal {
     /// The register does not exist.
     Absent,
-    /// The register last changed at this revision.
+    /// The register was last written or deleted at this revision.
     Moved(u64),
     /// A refusal that no request of this workload should get.
     Unexpected,
