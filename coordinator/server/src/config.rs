@@ -4,8 +4,8 @@ use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
-use rollcall_ident::{MachineId, Millis, refuse_shell_words, refuse_url};
+use clap::{Args as ClapArgs, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
+use rollcall_ident::{Endpoint, EndpointError, MachineId, Millis, refuse_shell_words};
 use serde::Deserialize;
 
 use crate::raft::Tuning;
@@ -235,11 +235,12 @@ impl Config {
         args.check()?;
         let tuning = tuning(args, &file)?;
         let pick = |flag: &Option<String>, file: Option<String>| flag.clone().or(file);
+        let address = |flag, file| pick(flag, file).map(|text| text.trim().to_owned());
         Ok(Self {
             data_dir: args.data_dir.clone().or(file.data_dir).unwrap_or_else(|| DEFAULT_DATA_DIR.into()),
-            grpc: pick(&args.grpc, file.grpc).unwrap_or_else(|| DEFAULT_GRPC.to_owned()),
-            advertise: pick(&args.advertise, file.advertise),
-            http: pick(&args.http, file.http).unwrap_or_else(|| DEFAULT_HTTP.to_owned()),
+            grpc: address(&args.grpc, file.grpc).unwrap_or_else(|| DEFAULT_GRPC.to_owned()),
+            advertise: address(&args.advertise, file.advertise),
+            http: address(&args.http, file.http).unwrap_or_else(|| DEFAULT_HTTP.to_owned()),
             machine_id: pick(&args.machine_id, file.machine_id).map_or_else(machine_id, MachineId::Given),
             tuning,
         })
@@ -296,6 +297,12 @@ fn tuning(args: &Args, file: &File) -> Result<Tuning, ConfigError> {
 }
 
 impl Args {
+    /// Parses the command line, or exits with a usage error. Empty environment variables count as unset.
+    pub fn from_process() -> Self {
+        let matches = ignore_empty_variables(Self::command()).get_matches();
+        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    }
+
     /// Applies the config file's checks to the flags.
     fn check(&self) -> Result<(), ConfigError> {
         let invalid = |option| move |what| ConfigError::InvalidOption { option, what };
@@ -303,15 +310,28 @@ impl Args {
             refuse_shell_words(data_dir, env::home_dir().as_deref())
                 .map_err(invalid("--data-dir (ROLLCALL_DATA_DIR)"))?;
         }
-        for (option, address) in [
-            ("--grpc (ROLLCALL_GRPC)", &self.grpc),
-            ("--advertise (ROLLCALL_ADVERTISE)", &self.advertise),
-            ("--http (ROLLCALL_HTTP)", &self.http),
+        for (option, checked) in [
+            ("--grpc (ROLLCALL_GRPC)", check_listen(&self.grpc)),
+            ("--advertise (ROLLCALL_ADVERTISE)", check_advertise(&self.advertise)),
+            ("--http (ROLLCALL_HTTP)", check_listen(&self.http)),
         ] {
-            refuse_url(address.as_deref().unwrap_or_default()).map_err(invalid(option))?;
+            checked.map_err(|error| invalid(option)(error.to_string()))?;
         }
         Ok(())
     }
+}
+
+fn check_listen(address: &Option<String>) -> Result<(), EndpointError> {
+    address.iter().try_for_each(|text| Endpoint::parse_listen(text).map(drop))
+}
+
+fn check_advertise(address: &Option<String>) -> Result<(), EndpointError> {
+    address.iter().try_for_each(|text| text.parse::<Endpoint>().map(drop))
+}
+
+fn ignore_empty_variables(command: clap::Command) -> clap::Command {
+    let is_empty = |arg: &clap::Arg| arg.get_env().and_then(env::var_os).is_some_and(|value| value.is_empty());
+    command.mut_args(|arg| if is_empty(&arg) { arg.env(None) } else { arg }).mut_subcommands(ignore_empty_variables)
 }
 
 /// Reads `/etc/machine-id`.
@@ -326,8 +346,12 @@ impl File {
         let invalid = |what| ConfigError::Invalid { path: path.to_owned(), what };
         let file: Self =
             toml::from_str(&text).map_err(|error: toml::de::Error| invalid(error.to_string().trim_end().to_owned()))?;
-        for (key, address) in [("grpc", &file.grpc), ("advertise", &file.advertise), ("http", &file.http)] {
-            refuse_url(address.as_deref().unwrap_or_default()).map_err(|what| invalid(format!("`{key}`: {what}")))?;
+        for (key, checked) in [
+            ("grpc", check_listen(&file.grpc)),
+            ("advertise", check_advertise(&file.advertise)),
+            ("http", check_listen(&file.http)),
+        ] {
+            checked.map_err(|what| invalid(format!("`{key}`: {what}")))?;
         }
         if let Some(data_dir) = &file.data_dir {
             refuse_shell_words(data_dir, env::home_dir().as_deref())
@@ -398,6 +422,8 @@ mod tests {
         for (text, key, advice) in [
             ("data_dir = \"~/peer\"", "`data_dir`", "write \"/"),
             ("data_dir = \"$HOME/peer\"", "`data_dir`", "write \"/"),
+            ("grpc = \"::1:7400\"", "`grpc`", "\"[::1]:7400\""),
+            ("advertise = \"a:1,\"", "`advertise`", "write \"a:1\""),
             ("advertise = \"http://10.0.0.1:7400\"", "`advertise`", "\"10.0.0.1:7400\""),
         ] {
             let error = load(text, &[]).unwrap_err().to_string();

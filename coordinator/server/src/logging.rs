@@ -1,7 +1,10 @@
 //! Logs, to stderr.
 
+use rollcall_ident::{escape_controls, normalize_log_filter};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::fmt::format::debug_fn;
 
 use crate::config::LogFormat;
 
@@ -10,11 +13,23 @@ use crate::config::LogFormat;
 /// # Errors
 /// The filter is invalid, or a logger is already installed.
 pub fn init(filter: &str, format: LogFormat) -> anyhow::Result<()> {
-    let filter = EnvFilter::try_new(limit_libraries(filter))
+    let normal =
+        normalize_log_filter(filter, "info").map_err(|error| anyhow::anyhow!("--log (ROLLCALL_LOG): {error}"))?;
+    let filter = EnvFilter::try_new(limit_libraries(&normal))
         .map_err(|error| anyhow::anyhow!("--log {filter:?} (ROLLCALL_LOG) is no filter: {error}"))?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    // Fields may hold the output of hooks.
+    let escaped = debug_fn(|line, field, value| {
+        if field.name() != "message" {
+            write!(line, "{field}=")?;
+        }
+        line.write_str(&escape_controls(&format!("{value:?}")))
+    });
     let done = match format {
-        LogFormat::Text => builder.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).try_init(),
+        LogFormat::Text => builder
+            .fmt_fields(escaped.delimited(" "))
+            .with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))
+            .try_init(),
         LogFormat::Json => builder.json().flatten_event(true).try_init(),
     };
     done.map_err(|error| anyhow::anyhow!("logging can't begin: {error}"))

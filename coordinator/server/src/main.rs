@@ -5,7 +5,6 @@ use std::num::NonZero;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use clap::Parser as _;
 use rollcall_coordinator::config::{Args, ClusterCommand, Command, Config, Origin, RefoundArgs, SnapshotCommand};
 use rollcall_coordinator::{app, inspect, logging, open_files, refound};
 use tokio::signal::unix::{SignalKind, signal};
@@ -37,7 +36,7 @@ const BLOCKING_THREADS: usize = 8;
 
 fn main() -> ExitCode {
     disable_huge_pages();
-    let args = Args::parse();
+    let args = Args::from_process();
     match run(&args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

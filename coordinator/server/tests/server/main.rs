@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't go on says where")]
 
 mod app_support;
+mod environment_variables;
 mod open_files;
 mod process;
 mod raft_support;

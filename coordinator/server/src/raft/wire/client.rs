@@ -103,13 +103,8 @@ struct Connections {
 /// # Errors
 /// The expected form.
 pub fn check_address(address: &str) -> Result<(), String> {
-    let expected = || String::from("host:port, as the other peers resolve it");
-    let (host, port) = address.rsplit_once(':').ok_or_else(expected)?;
-    let port_is_good = port.parse::<u16>().is_ok_and(|port| port != 0);
-    let uri = format!("http://{address}").parse::<Uri>().map_err(|_| expected())?;
-    let plain =
-        uri.path() == "/" && uri.query().is_none() && uri.authority().is_some_and(|a| !a.as_str().contains('@'));
-    if host.is_empty() || !port_is_good || !plain { Err(expected()) } else { Ok(()) }
+    let is_exact = address.parse::<rollcall_ident::Endpoint>().is_ok_and(|parsed| parsed.as_str() == address);
+    if is_exact { Ok(()) } else { Err(String::from("host:port, as the other peers resolve it")) }
 }
 
 impl Clients {
