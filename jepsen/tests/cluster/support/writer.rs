@@ -14,7 +14,6 @@ use super::{rollcall, stderr};
 pub struct Write {
     /// The channel that it made.
     pub name: String,
-    pub began: Instant,
     pub ended: Instant,
     /// Why the command failed, if it did.
     pub failure: Option<String>,
@@ -51,10 +50,9 @@ fn write_until(stop: &AtomicBool, programs: &Binaries, endpoints: &str, writer: 
     let mut writes = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let name = format!("w{writer}-{}", writes.len());
-        let began = Instant::now();
         let output = rollcall(programs, endpoints, &["--timeout", "20s", "channel", "create", &name]);
         let failure = (!output.status.success()).then(|| stderr(&output));
-        writes.push(Write { name, began, ended: Instant::now(), failure });
+        writes.push(Write { name, ended: Instant::now(), failure });
     }
     writes
 }
