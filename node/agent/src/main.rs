@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use clap::Parser;
 use rollcall_node::cli::{Args, Command, LogFormat};
 use rollcall_node::config::Config;
+use rollcall_node::process::raise_open_file_limit;
 use rollcall_node::{app, check, init, retire};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -46,6 +47,9 @@ fn run(args: &Args) -> Result<ExitCode> {
     let config = Config::load(path, args.overrides())?;
     if let Some(Command::Retire { group, delete_data }) = &args.command {
         return retire::run(&config, group, *delete_data);
+    }
+    if let Err(error) = raise_open_file_limit() {
+        tracing::warn!(%error, "can't raise the limit of open files");
     }
     // One thread is plenty for an agent and keeps it small; files are copied on the blocking pool.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().max_blocking_threads(4).build()?;

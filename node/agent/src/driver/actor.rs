@@ -1,6 +1,6 @@
 //! The actor that owns a service's process.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use super::record::{Found, INSTANCE_MARK, mark_of, mark_prefix, store_record};
 use super::supervise::{KILL_LIMIT, NO_STOP_TIMEOUT};
 use super::{Backoff, ProcessView, StopFailed, Stopped};
 use crate::hooks::{Exit, HOOK_TOKEN, HookEnd, HookReason, StepFacts};
-use crate::package::{Release, StopSignal};
+use crate::package::{Release, StopSignal, hook_command};
 use crate::process::{Process, SpawnError, kill_by_environment};
 use crate::service::ServiceContext;
 
@@ -216,7 +216,7 @@ impl Actor {
         let error = |source| SpawnError { program: program.display().to_string(), source };
         let account = context.user_for(release, Hook::Run).map_err(|why| error(std::io::Error::other(why)))?;
         let account = account.as_ref();
-        let mut command = Command::new(&program);
+        let mut command = hook_command(&program);
         command.current_dir(context.layout.root()).stdin(Stdio::null());
         let environment = context.environment(release, reason, step);
         environment.apply(&mut command);
@@ -318,6 +318,8 @@ impl Actor {
                         self.view.send_modify(|view| {
                             view.instance = None;
                             view.up_since = None;
+                            // An earlier crash is not why the service is down now.
+                            view.last_exit = None;
                         });
                         Ok(stopped)
                     }

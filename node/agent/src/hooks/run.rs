@@ -4,7 +4,7 @@
 //! most, and the next agent drains what it prints ([`wait_for_survivor`](super::wait_for_survivor)).
 
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use rollcall_steps::{Hook, RunToken};
@@ -15,6 +15,7 @@ use super::held::{HOOK_LOG, describe, end_leftovers, held_process, hold};
 use super::output::{Collector, Stream};
 use super::pipes::Pipes;
 use super::{Exit, HookEnd, HookEnvironment, HookOutput};
+use crate::package::hook_command;
 use crate::process::{Account, Process, members_of_group, open_pipe};
 
 /// In the environment of every hook: finds what is left of it.
@@ -79,7 +80,7 @@ impl HookRun {
         let (out, out_end) = open_pipe(account).map_err(|error| error.to_string())?;
         let (err, err_end) = open_pipe(account).map_err(|error| error.to_string())?;
         let pipes = Pipes::new(out, err).map_err(|error| error.to_string())?;
-        let mut command = Command::new(&self.path);
+        let mut command = hook_command(&self.path);
         command.current_dir(&self.folder).stdin(Stdio::null()).stdout(out_end).stderr(err_end);
         self.environment.apply(&mut command);
         self.environment.hand_over_config(account);
@@ -152,6 +153,7 @@ mod tests {
     use super::*;
     use crate::hooks::{HookReason, wait_for_survivor};
     use crate::package::HookConfig;
+    use crate::package::hook_command;
     use crate::process::{find_by_environment, read_stat};
 
     fn hook(dir: &std::path::Path, script: &str, limit: Duration) -> HookRun {

@@ -2,13 +2,13 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use nix::unistd::User;
 
 use super::finding::Problem;
+use crate::process::{Account, launch};
 
 /// Prints the first of its arguments that the user can't enter. Asking the system, as that user, knows of access lists and
 /// whatever else decides.
@@ -36,7 +36,7 @@ pub(super) fn inspect_user(name: &str, folder: &Path) -> Option<Problem> {
     folders.reverse();
     let mut command = Command::new("/bin/sh");
     command.args(["-c", FIND_CLOSED, "sh"]).args(folders).current_dir("/").stdin(Stdio::null()).env_clear();
-    let answer = command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).output();
+    let answer = launch(command.stdout(Stdio::piped()), Some(&Account::from(user))).and_then(Child::wait_with_output);
     let why = match answer {
         Ok(answer) if answer.status.success() => return None,
         Ok(answer) => {

@@ -20,6 +20,12 @@ pub struct Account {
     shell: PathBuf,
 }
 
+impl From<User> for Account {
+    fn from(user: User) -> Self {
+        Self { name: user.name, uid: user.uid.as_raw(), gid: user.gid.as_raw(), home: user.dir, shell: user.shell }
+    }
+}
+
 impl Account {
     /// Looks a user up by name.
     ///
@@ -27,13 +33,7 @@ impl Account {
     /// Says that there is none, or why it can't be looked up.
     pub fn find(name: &str) -> Result<Self, String> {
         match User::from_name(name) {
-            Ok(Some(user)) => Ok(Self {
-                name: user.name,
-                uid: user.uid.as_raw(),
-                gid: user.gid.as_raw(),
-                home: user.dir,
-                shell: user.shell,
-            }),
+            Ok(Some(user)) => Ok(user.into()),
             Ok(None) => Err("there is no such user here".to_owned()),
             Err(error) => Err(error.to_string()),
         }

@@ -13,16 +13,17 @@ use rustix::process::{dumpable_behavior, set_dumpable_behavior};
 use rustix::thread::{CapabilitySet, capabilities, set_capabilities, set_thread_groups, set_thread_res_gid};
 
 use super::Account;
+use super::open_files::with_original_limit;
 
 /// Starts the program as `account`; none: as the agent's user.
-pub(super) fn launch(command: &mut Command, account: Option<&Account>) -> io::Result<Child> {
+pub(crate) fn launch(command: &mut Command, account: Option<&Account>) -> io::Result<Child> {
     let start = || {
         // What was pending for the agent is handled on this thread now: see `inherited.rs`.
         SigSet::empty().thread_set_mask()?;
-        match account.filter(|account| !account.is_own()) {
+        with_original_limit(|| match account.filter(|account| !account.is_own()) {
             Some(account) => launch_as(command, account),
             None => command.spawn(),
-        }
+        })
     };
     thread::scope(|scope| {
         let starting = thread::Builder::new().name("start".to_owned()).spawn_scoped(scope, start)?;

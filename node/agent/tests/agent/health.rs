@@ -111,3 +111,15 @@ async fn other_words_for_the_same_health_are_reported_but_not_each_time() {
     eventually("some more looks", || (looks() >= enough).then_some(())).await;
     assert_eq!(coordinator.said().reports.len(), said.reports.len());
 }
+
+#[tokio::test]
+async fn health_after_a_clean_stop_does_not_repeat_an_earlier_crash() {
+    let run = "[ -e crashed ] || { touch crashed; exit 7; }; touch up; exec sleep 1000";
+    let package = Package::new(1).hook("run", run).hook("health-check", "test -e up");
+    let (machine, coordinator, _agent) = running(package).await;
+    Package::new(2).gate("install").write(&machine.depot());
+    coordinator.order_step(2, Some(1), 20, Go::Prepare);
+    let said = coordinator.until("the stop", |said| said.status().unwrap().instance.is_none()).await;
+    assert_eq!(machine.starts("run", 1), 2);
+    assert_eq!(said.status().unwrap().health_detail, "not running");
+}

@@ -7,7 +7,7 @@ use rollcall_node::process::read_stat;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_proto::v1::{Go, Health};
 
-use crate::service_user::dead_mount::DeadMount;
+use crate::support::dead_mount::DeadMount;
 use crate::support::{Agent, Coordinator, Machine, Package, Said, eventually};
 
 async fn running(packages: &[Package]) -> (Machine, Coordinator, Agent) {

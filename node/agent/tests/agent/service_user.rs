@@ -1,10 +1,5 @@
 //! A service and its hooks as a user of their own, started by an agent that was itself started with `nohup`.
 
-#[path = "dead_mount.rs"]
-pub mod dead_mount;
-#[path = "hook_limits.rs"]
-mod hook_limits;
-
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
@@ -110,4 +105,14 @@ async fn what_a_hook_writes_to_dev_stderr_is_heard() {
         said.status().is_some_and(|status| status.health() == Health::Critical && status.health_detail == "lag")
     };
     coordinator.until("the check's words", is_told).await;
+}
+
+#[tokio::test]
+async fn release_may_be_reachable_only_through_a_supplementary_group() {
+    let machine = machine(Package::new(1));
+    chown(machine.path(), Some(0), Some(KEY_GROUP)).unwrap();
+    fs::set_permissions(machine.path(), Permissions::from_mode(0o750)).unwrap();
+    let coordinator = Coordinator::start().await;
+    let _agent = start(&machine, &coordinator);
+    assert!(coordinator.run_step(1, None, 10).await.is_healthy(1));
 }

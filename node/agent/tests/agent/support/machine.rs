@@ -14,7 +14,7 @@ pub struct Machine {
     dir: TempDir,
     extra: String,
     /// What is done in a mount namespace of the agent's own before it starts.
-    mounts: Vec<String>,
+    setup: Vec<String>,
 }
 
 /// A running agent.
@@ -30,7 +30,7 @@ impl Machine {
             fs::create_dir(dir.path().join(name)).unwrap();
         }
         File::create(dir.path().join("witness")).unwrap();
-        Self { dir, extra: String::new(), mounts: Vec::new() }
+        Self { dir, extra: String::new(), setup: Vec::new() }
     }
 
     /// With these releases in its depot.
@@ -49,7 +49,7 @@ impl Machine {
     /// With a boot id of its own, which ends with [`Self::cut_power`].
     pub fn own_boot(mut self) -> Self {
         let boot_id = self.dir.path().join("boot_id");
-        self.mounts.push(format!("mount --bind {} /proc/sys/kernel/random/boot_id", boot_id.display()));
+        self.setup.push(format!("mount --bind {} /proc/sys/kernel/random/boot_id", boot_id.display()));
         self.boot();
         self
     }
@@ -57,7 +57,13 @@ impl Machine {
     /// With a data folder on a disk of its own, of this size.
     pub fn small_disk(mut self, size: &str) -> Self {
         fs::create_dir(self.data()).unwrap();
-        self.mounts.push(format!("mount -t tmpfs -o size={size} tmpfs {}", self.data().display()));
+        self.setup.push(format!("mount -t tmpfs -o size={size} tmpfs {}", self.data().display()));
+        self
+    }
+
+    /// Starts the agent with these limits of open files.
+    pub fn open_files(mut self, soft: u32, hard: u32) -> Self {
+        self.setup.push(format!("ulimit -Sn {soft} && ulimit -Hn {hard}"));
         self
     }
 
@@ -145,21 +151,21 @@ impl Machine {
     /// The agent itself, or the agent in a mount namespace.
     fn program(&self) -> Command {
         let program = env!("CARGO_BIN_EXE_rollcall-node");
-        if self.mounts.is_empty() {
+        if self.setup.is_empty() {
             return Command::new(program);
         }
         let mut command = Command::new("unshare");
         if !rustix::process::geteuid().is_root() {
             command.arg("--map-root-user");
         }
-        let script = format!("{} && exec \"$0\" \"$@\"", self.mounts.join(" && "));
+        let script = format!("{} && exec \"$0\" \"$@\"", self.setup.join(" && "));
         command.args(["--mount", "sh", "-c", &script]).arg(program);
         command
     }
 
     /// Starts the agent, which knows these peers.
     pub fn start_with(&self, endpoints: &[String]) -> Agent {
-        Agent { child: self.command(endpoints).spawn().unwrap() }
+        Agent::spawn(&mut self.command(endpoints))
     }
 
     /// Starts the agent.
@@ -217,6 +223,11 @@ impl Drop for Machine {
 }
 
 impl Agent {
+    /// Starts a command from [`Machine::command`].
+    pub fn spawn(command: &mut Command) -> Self {
+        Self { child: command.spawn().unwrap() }
+    }
+
     pub fn pid(&self) -> u32 {
         self.child.id()
     }

@@ -1,6 +1,7 @@
 //! A coordinator, a machine with an agent, and releases.
 
 mod coordinator;
+pub mod dead_mount;
 mod machine;
 mod package;
 
