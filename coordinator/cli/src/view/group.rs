@@ -31,43 +31,39 @@ pub struct GroupView {
     pub typical_step_ms: Option<u64>,
 }
 
-/// A policy in full.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct PolicyView {
-    pub mode: Option<String>,
-    pub approval_required: Option<bool>,
-    pub max_parallel: Option<String>,
-    pub max_unavailable: Option<String>,
-    pub batches: Option<Vec<String>>,
-    pub order: Option<String>,
-    pub inventory: Option<Vec<String>>,
-    pub primary_last: Option<bool>,
-    pub canary: Option<u32>,
-    pub auto_promote: Option<bool>,
-    pub delay_ms: Option<u64>,
-    pub on_warning: Option<String>,
-    pub success_threshold: Option<u32>,
-    pub failure_threshold: Option<u32>,
-    pub min_healthy_time_ms: Option<u64>,
-    pub healthy_deadline_ms: Option<u64>,
-    pub progress_deadline_ms: Option<u64>,
-    pub ready_timeout_ms: Option<u64>,
-    pub ready_timeout_action: Option<String>,
-    pub drain_timeout_ms: Option<u64>,
-    pub drain_timeout_action: Option<String>,
-    pub reboot_timeout_ms: Option<u64>,
-    pub max_reboots: Option<u32>,
-    pub stale_after_ms: Option<u64>,
-    pub lost_after_ms: Option<u64>,
-    pub offline_policy: Option<String>,
-    pub failure_action: Option<String>,
-    pub max_failure_permille: Option<u32>,
-    pub on_demote: Option<String>,
-    pub auto_start: Option<bool>,
-    pub catch_up: Option<String>,
-    pub max_attempts: Option<u32>,
-    pub revision_history_limit: Option<u32>,
-    pub kill_action: Option<String>,
+macro_rules! policy_view {
+    ($($(---)? $(#[$doc:meta])+ $key:ident $(: $type:ty = $default:expr)?, file $file:ty, api $api:ident: $json:ty;)+) => {
+        /// A policy with every field, under its name in the API.
+        #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+        pub struct PolicyView {
+            $(pub $api: Option<$json>,)+
+        }
+
+        impl From<v1::Policy> for PolicyView {
+            fn from(policy: v1::Policy) -> Self {
+                Self { $($api: policy.$api.map(IntoJson::into_json),)+ }
+            }
+        }
+    };
+}
+
+rollcall_ident::policy_fields!(policy_view);
+
+/// Converts a policy value from the API to its JSON type. Only lists differ.
+trait IntoJson<T> {
+    fn into_json(self) -> T;
+}
+
+impl<T> IntoJson<T> for T {
+    fn into_json(self) -> T {
+        self
+    }
+}
+
+impl IntoJson<Vec<String>> for v1::StringList {
+    fn into_json(self) -> Vec<String> {
+        self.values
+    }
 }
 
 /// One node's part in a group.
@@ -100,7 +96,7 @@ impl From<v1::Group> for GroupView {
     fn from(group: v1::Group) -> Self {
         let spec = group.spec.unwrap_or_default();
         let mut members: Vec<_> = group.members.into_iter().map(MemberView::from).collect();
-        members.sort_by(|a, b| a.node_name.cmp(&b.node_name));
+        members.sort_by_cached_key(|member| rollcall_ident::natural_key(&member.node_name));
         Self {
             name: spec.name,
             package: spec.package,
@@ -151,47 +147,6 @@ impl From<v1::Member> for MemberView {
                 boot_id: instance.boot_id,
                 release: instance.release,
             }),
-        }
-    }
-}
-
-impl From<v1::Policy> for PolicyView {
-    fn from(policy: v1::Policy) -> Self {
-        Self {
-            mode: policy.mode,
-            approval_required: policy.approval_required,
-            max_parallel: policy.max_parallel,
-            max_unavailable: policy.max_unavailable,
-            batches: policy.batches.map(|list| list.values),
-            order: policy.order,
-            inventory: policy.inventory.map(|list| list.values),
-            primary_last: policy.primary_last,
-            canary: policy.canary,
-            auto_promote: policy.auto_promote,
-            delay_ms: policy.delay_ms,
-            on_warning: policy.on_warning,
-            success_threshold: policy.success_threshold,
-            failure_threshold: policy.failure_threshold,
-            min_healthy_time_ms: policy.min_healthy_time_ms,
-            healthy_deadline_ms: policy.healthy_deadline_ms,
-            progress_deadline_ms: policy.progress_deadline_ms,
-            ready_timeout_ms: policy.ready_timeout_ms,
-            ready_timeout_action: policy.ready_timeout_action,
-            drain_timeout_ms: policy.drain_timeout_ms,
-            drain_timeout_action: policy.drain_timeout_action,
-            reboot_timeout_ms: policy.reboot_timeout_ms,
-            max_reboots: policy.max_reboots,
-            stale_after_ms: policy.stale_after_ms,
-            lost_after_ms: policy.lost_after_ms,
-            offline_policy: policy.offline_policy,
-            failure_action: policy.failure_action,
-            max_failure_permille: policy.max_failure_permille,
-            on_demote: policy.on_demote,
-            auto_start: policy.auto_start,
-            catch_up: policy.catch_up,
-            max_attempts: policy.max_attempts,
-            revision_history_limit: policy.revision_history_limit,
-            kill_action: policy.kill_action,
         }
     }
 }

@@ -1,206 +1,111 @@
-//! The policy of a group.
+//! Converts a group's policy to and from the API. The fields come from [`rollcall_ident::policy_fields`].
 
 use std::str::FromStr;
 
 use rollcall_ident::Millis;
 use rollcall_proto::v1;
-use rollcall_rollout::{Amount, KillAction, Policy, PolicyPatch, Ratio};
+use rollcall_rollout::{
+    Amount, FailureAction, KillAction, Mode, OfflinePolicy, OnDemote, Order, Policy, PolicyPatch, Ratio, TimeoutAction,
+    WarningPolicy,
+};
 
 use super::FieldError;
 
-/// The fields that a request names.
-///
-/// # Errors
-/// The first field, in the order of the group file, that can't be.
-pub fn policy_patch(policy: v1::Policy) -> Result<PolicyPatch, FieldError> {
-    let v1::Policy {
-        mode,
-        approval_required,
-        max_parallel,
-        max_unavailable,
-        batches,
-        order,
-        inventory,
-        primary_last,
-        canary,
-        auto_promote,
-        delay_ms,
-        on_warning,
-        success_threshold,
-        failure_threshold,
-        min_healthy_time_ms,
-        healthy_deadline_ms,
-        progress_deadline_ms,
-        ready_timeout_ms,
-        ready_timeout_action,
-        drain_timeout_ms,
-        drain_timeout_action,
-        reboot_timeout_ms,
-        max_reboots,
-        stale_after_ms,
-        lost_after_ms,
-        offline_policy,
-        failure_action,
-        max_failure_permille,
-        on_demote,
-        auto_start,
-        catch_up,
-        max_attempts,
-        revision_history_limit,
-        // Format 1 has no room for it: `kill_action` reads it.
-        kill_action: _,
-    } = policy;
-    Ok(PolicyPatch {
-        mode: one_of("mode", mode, "auto, manual")?,
-        approval_required,
-        max_parallel: parsed("max_parallel", max_parallel)?,
-        max_unavailable: parsed("max_unavailable", max_unavailable)?,
-        batches: batches.map(amounts).transpose()?,
-        order: parsed("order", order)?,
-        inventory: inventory.map(|list| list.values),
-        primary_last,
-        canary,
-        auto_promote,
-        delay: delay_ms.map(Millis),
-        on_warning: one_of("on_warning", on_warning, "fail, pass")?,
-        success_threshold,
-        failure_threshold,
-        min_healthy_time: min_healthy_time_ms.map(Millis),
-        healthy_deadline: healthy_deadline_ms.map(Millis),
-        progress_deadline: progress_deadline_ms.map(Millis),
-        ready_timeout: ready_timeout_ms.map(Millis),
-        ready_timeout_action: one_of("ready_timeout_action", ready_timeout_action, "fail, force")?,
-        drain_timeout: drain_timeout_ms.map(Millis),
-        drain_timeout_action: one_of("drain_timeout_action", drain_timeout_action, "fail, force")?,
-        reboot_timeout: reboot_timeout_ms.map(Millis),
-        max_reboots,
-        stale_after: stale_after_ms.map(Millis),
-        lost_after: lost_after_ms.map(Millis),
-        offline_policy: one_of("offline_policy", offline_policy, "pause, wait, skip")?,
-        failure_action: one_of("failure_action", failure_action, "pause, rollback, continue")?,
-        max_failure_ratio: max_failure_permille.map(ratio).transpose()?,
-        on_demote: one_of("on_demote", on_demote, "stop, rollback")?,
-        auto_start,
-        catch_up: match catch_up.as_deref() {
-            None => None,
-            Some("auto") => Some(true),
-            Some("manual") => Some(false),
-            Some(other) => return Err(FieldError::new("catch_up", format!("{other:?} is none of auto, manual"))),
-        },
-        max_attempts,
-        revision_history_limit,
-    })
+macro_rules! conversions {
+    (
+        $($(#[$doc:meta])* $key:ident: $type:ty = $default:expr, file $file:ty, api $api:ident: $json:ty;)+
+        --- $($stored_elsewhere:tt)*
+    ) => {
+        /// The fields of format 1 that a request sets.
+        ///
+        /// # Errors
+        /// The first invalid field, in the order of the group file.
+        pub fn policy_patch(policy: v1::Policy) -> Result<PolicyPatch, FieldError> {
+            Ok(PolicyPatch { $($key: field(stringify!($key), policy.$api)?,)+ })
+        }
+
+        /// A policy with every field set.
+        pub fn policy(policy: &Policy, kill_action: KillAction) -> v1::Policy {
+            v1::Policy { $($api: Some(policy.$key.to_api()),)+ kill_action: Some(kill_action.to_api()) }
+        }
+    };
 }
 
-/// What a killed service does to a rollout, where a request says so.
+rollcall_ident::policy_fields!(conversions);
+
+/// The `kill_action` that a request sets.
 ///
 /// # Errors
-/// It is none of the names.
+/// The value is unknown.
 pub fn kill_action(policy: Option<&v1::Policy>) -> Result<Option<KillAction>, FieldError> {
-    one_of("kill_action", policy.and_then(|policy| policy.kill_action.clone()), "pause, continue")
+    field("kill_action", policy.and_then(|policy| policy.kill_action.clone()))
 }
 
-/// A policy with every field set.
-pub fn policy(policy: &Policy, kill_action: KillAction) -> v1::Policy {
-    let Policy {
-        mode,
-        approval_required,
-        max_parallel,
-        max_unavailable,
-        batches,
-        order,
-        inventory,
-        primary_last,
-        canary,
-        auto_promote,
-        delay,
-        on_warning,
-        success_threshold,
-        failure_threshold,
-        min_healthy_time,
-        healthy_deadline,
-        progress_deadline,
-        ready_timeout,
-        ready_timeout_action,
-        drain_timeout,
-        drain_timeout_action,
-        reboot_timeout,
-        max_reboots,
-        stale_after,
-        lost_after,
-        offline_policy,
-        failure_action,
-        max_failure_ratio,
-        on_demote,
-        auto_start,
-        catch_up,
-        max_attempts,
-        revision_history_limit,
-    } = policy;
-    v1::Policy {
-        mode: Some(mode.to_string()),
-        approval_required: Some(*approval_required),
-        max_parallel: Some(max_parallel.to_string()),
-        max_unavailable: Some(max_unavailable.to_string()),
-        batches: Some(v1::StringList { values: batches.iter().map(ToString::to_string).collect() }),
-        order: Some(order.to_string()),
-        inventory: Some(v1::StringList { values: inventory.clone() }),
-        primary_last: Some(*primary_last),
-        canary: Some(*canary),
-        auto_promote: Some(*auto_promote),
-        delay_ms: Some(delay.0),
-        on_warning: Some(on_warning.to_string()),
-        success_threshold: Some(*success_threshold),
-        failure_threshold: Some(*failure_threshold),
-        min_healthy_time_ms: Some(min_healthy_time.0),
-        healthy_deadline_ms: Some(healthy_deadline.0),
-        progress_deadline_ms: Some(progress_deadline.0),
-        ready_timeout_ms: Some(ready_timeout.0),
-        ready_timeout_action: Some(ready_timeout_action.to_string()),
-        drain_timeout_ms: Some(drain_timeout.0),
-        drain_timeout_action: Some(drain_timeout_action.to_string()),
-        reboot_timeout_ms: Some(reboot_timeout.0),
-        max_reboots: Some(*max_reboots),
-        stale_after_ms: Some(stale_after.0),
-        lost_after_ms: Some(lost_after.0),
-        offline_policy: Some(offline_policy.to_string()),
-        failure_action: Some(failure_action.to_string()),
-        max_failure_permille: Some(max_failure_ratio.permille()),
-        on_demote: Some(on_demote.to_string()),
-        auto_start: Some(*auto_start),
-        catch_up: Some(if *catch_up { "auto" } else { "manual" }.to_owned()),
-        max_attempts: Some(*max_attempts),
-        revision_history_limit: Some(*revision_history_limit),
-        kill_action: Some(kill_action.to_string()),
-    }
+fn field<A, T: ApiValue<A>>(key: &str, value: Option<A>) -> Result<Option<T>, FieldError> {
+    value.map(T::from_api).transpose().map_err(|problem| FieldError::new(key, problem))
 }
 
-fn amounts(list: v1::StringList) -> Result<Vec<Amount>, FieldError> {
-    let amount = |text: String| text.parse().map_err(|problem: String| FieldError::new("batches", problem));
-    list.values.into_iter().map(amount).collect()
+/// A policy value that the API carries as an `A`.
+trait ApiValue<A>: Sized {
+    fn to_api(&self) -> A;
+    fn from_api(value: A) -> Result<Self, String>;
 }
 
-fn ratio(permille: u32) -> Result<Ratio, FieldError> {
-    Ratio::from_permille(permille).ok_or_else(|| {
-        FieldError::new("max_failure_ratio", format!("{permille} thousandths are more than the whole, which is 1000"))
-    })
+/// Implements [`ApiValue`] from rows of `Type as ApiType: to_api, from_api;`.
+macro_rules! api_values {
+    ($($type:ty as $api:ty: |$stored:ident| $to:expr, |$sent:ident| $from:expr;)+) => {
+        $(impl ApiValue<$api> for $type {
+            fn to_api(&self) -> $api {
+                let $stored = self;
+                $to
+            }
+
+            fn from_api($sent: $api) -> Result<Self, String> {
+                $from
+            }
+        })+
+    };
 }
 
-fn parsed<T: FromStr<Err = String>>(field: &str, text: Option<String>) -> Result<Option<T>, FieldError> {
-    text.map(|text| text.parse()).transpose().map_err(|problem| FieldError::new(field, problem))
+api_values! {
+    bool as bool: |flag| *flag, |flag| Ok(flag);
+    u32 as u32: |count| *count, |count| Ok(count);
+    Millis as u64: |duration| duration.0, |ms| Ok(Millis(ms));
+    Ratio as u32: |ratio| ratio.permille(), |permille| ratio(permille);
+    Amount as String: |amount| amount.to_string(), |text| text.parse();
+    Order as String: |order| order.to_string(), |text| text.parse();
+    Mode as String: |mode| mode.to_string(), |text| choice(&text, "auto, manual");
+    WarningPolicy as String: |policy| policy.to_string(), |text| choice(&text, "fail, pass");
+    TimeoutAction as String: |action| action.to_string(), |text| choice(&text, "fail, force");
+    OfflinePolicy as String: |policy| policy.to_string(), |text| choice(&text, "pause, wait, skip");
+    FailureAction as String: |action| action.to_string(), |text| choice(&text, "pause, rollback, continue");
+    OnDemote as String: |action| action.to_string(), |text| choice(&text, "stop, rollback");
+    KillAction as String: |action| action.to_string(), |text| choice(&text, "pause, continue");
+    // `catch_up` is stored as a flag.
+    bool as String:
+        |is_auto| if *is_auto { Mode::Auto } else { Mode::Manual }.to_api(),
+        |text| Ok(Mode::from_api(text)? == Mode::Auto);
+    Vec<String> as v1::StringList: |names| v1::StringList { values: names.clone() }, |list| Ok(list.values);
+    Vec<Amount> as v1::StringList:
+        |amounts| v1::StringList { values: amounts.iter().map(Amount::to_api).collect() },
+        |list| list.values.into_iter().map(Amount::from_api).collect();
 }
 
-/// A field that is an enum by name.
+fn ratio(permille: u32) -> Result<Ratio, String> {
+    Ratio::from_permille(permille).ok_or_else(|| format!("{permille} thousandths are more than the maximum of 1000"))
+}
+
+fn choice<T: FromStr>(text: &str, names: &str) -> Result<T, String> {
+    text.parse().map_err(|_| format!("{text:?} is none of {names}"))
+}
+
+/// Parses a field whose value is one of `names`.
 pub(super) fn one_of<T: FromStr>(field: &str, text: Option<String>, names: &str) -> Result<Option<T>, FieldError> {
-    let Some(text) = text else { return Ok(None) };
-    let wrong = |_| FieldError::new(field, format!("{text:?} is none of {names}"));
-    text.parse().map(Some).map_err(wrong)
+    text.map(|text| choice(&text, names)).transpose().map_err(|problem| FieldError::new(field, problem))
 }
 
 #[cfg(test)]
 mod tests {
-    use rollcall_rollout::{FailureAction, Mode, OfflinePolicy, OnDemote, Order, TimeoutAction, WarningPolicy};
-
     use super::*;
 
     /// A policy that differs from the default in every field that has another value.
@@ -243,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_out_comes_back_as_it_was() {
+    fn policy_survives_a_round_trip() {
         for whole in [Policy::default(), unusual()] {
             let back = policy_patch(policy(&whole, KillAction::Pause)).unwrap();
             assert_eq!(unusual().patched(&back), whole);
