@@ -9,7 +9,7 @@ use crate::apply::Standing;
 use crate::gate::Candidate;
 use crate::queue::Rank;
 use crate::quorum::hosts;
-use crate::state::{AlarmKey, DeadlineKey, Phase, Rollout, RolloutStatus, State, Tally, Turn};
+use crate::state::{AlarmKey, DeadlineKey, Phase, Rollout, RolloutStatus, State, StepSet, Tally, Turn};
 
 /// An invariant that doesn't hold, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -104,6 +104,17 @@ fn check_rollouts(state: &State, found: &mut Findings) {
             format!("{id} goes back, and nobody said so")
         });
         check_kept(state, rollout, found);
+        check_step_index(state, rollout, found);
+    }
+}
+
+fn check_step_index(state: &State, rollout: &Rollout, found: &mut Findings) {
+    for set in StepSet::ALL {
+        let Some(indexed) = set.indexed(state, rollout.id) else { return };
+        let actual = rollout.steps.keys().filter(|node| set.includes(state, rollout, **node));
+        found.require("I-19", rollout.is_active() && indexed.keys().eq(actual), || {
+            format!("the index {set:?} of {} is out of date", rollout.id)
+        });
     }
 }
 
@@ -190,6 +201,8 @@ fn check_sessions(state: &State, found: &mut Findings) {
 fn check_deadlines(state: &State, found: &mut Findings) {
     found.require("I-14", state.deadlines.is_consistent(), || "deadlines by time and by key differ".to_owned());
     found.require("I-14", state.requests.is_consistent(), || "requests by id and by revision differ".to_owned());
+    found
+        .require("I-14", state.level_3().outcomes.is_consistent(), || "outcomes by id and by expiry differ".to_owned());
     found.require("I-14", state.alarms.is_consistent(), || "alarms by time and by key differ".to_owned());
     for (at, key) in state.alarms.iter() {
         let is_active = |id: &RolloutId| state.rollouts.get(id).is_some_and(Rollout::is_active);

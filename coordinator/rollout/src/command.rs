@@ -250,6 +250,16 @@ pub enum Command {
     TryLevel(crate::NewLevel),
 }
 
+impl Command {
+    /// The node that this command removes from the registry.
+    pub(crate) fn removed_node(&self) -> Option<NodeId> {
+        match self {
+            Self::RemoveNode { node, .. } | Self::ReplaceNode { old: node, .. } => Some(*node),
+            _ => None,
+        }
+    }
+}
+
 /// What an operator can say to a rollout.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]

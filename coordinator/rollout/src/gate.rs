@@ -9,7 +9,7 @@ use crate::machine;
 use crate::planted::{Planted, is_planted};
 use crate::queue::Rank;
 use crate::quorum;
-use crate::state::{Group, Node, Rollout, RolloutStatus, Service, Step, Way};
+use crate::state::{Group, Node, Rollout, RolloutStatus, Service, Step, StepSet, Way};
 use crate::{Closed, DeadlineKey, Mode, NameList, State, WaitingOn};
 
 /// One member's step with all that the gates look at.
@@ -165,7 +165,8 @@ fn is_prefetched(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let is_missing = |other: &Candidate<'_>| other.node.session().is_some() && !other.is_fetched();
     let waits_for_all = !candidate.rollout.begun && candidate.step.way == Way::Forward;
     let mut lacking: Vec<_> = if waits_for_all {
-        let others = candidate.rollout.unfetched.keys();
+        let fetching = StepSet::Fetching.indexed(candidate.state, candidate.rollout.id);
+        let others = fetching.unwrap_or(&candidate.rollout.unfetched).keys();
         let others = others.filter_map(|node| Candidate::new(candidate.state, candidate.rollout, *node));
         others.filter(is_missing).take(NameList::MAX_NAMED).collect()
     } else {

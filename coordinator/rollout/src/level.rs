@@ -9,11 +9,12 @@
 //! | --- | --- | --- |
 //! | 1 | 0.1.0 | everything of that version |
 //! | 2 | 0.2.0 | `apply/level_2.rs`: a soak ends with a health check, killed services pause the rollout |
+//! | 3 | 0.2.0 | `apply/level_3.rs`: natural order, request ids kept by time, a deletion counts as a change |
 
 use crate::{Command, LogEntry, State};
 
 /// The highest level of this release.
-const LEVEL: u32 = 2;
+const LEVEL: u32 = 3;
 
 /// The highest level that this build knows.
 #[must_use]
@@ -110,7 +111,7 @@ mod tests {
         apply(&mut state, Command::AddPeer { address: "p1:1".to_owned() }).unwrap();
         apply(&mut state, Command::AddPeer { address: "p3:1".to_owned() }).unwrap();
         let lacks = |known| Err(Rejection::PeerLacksLevel { peer: PeerId(3), known, level: 2 });
-        describe(&mut state, 1, 3);
+        describe(&mut state, 1, LEVEL + 1);
         assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), lacks(0), "it hasn't said anything");
         describe(&mut state, 3, 1);
         assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), lacks(1));
@@ -122,7 +123,11 @@ mod tests {
         assert_eq!(next_level(&state), Some(2));
         assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), Ok(Reply::Done));
         assert_eq!(state.feature_level(), 2);
-        describe(&mut state, 3, 3);
+        describe(&mut state, 3, LEVEL + 1);
+        for level in 3..=LEVEL {
+            assert_eq!(next_level(&state), Some(level));
+            apply(&mut state, Command::RaiseFeatureLevel { level }).unwrap();
+        }
         assert_eq!(next_level(&state), None, "this build doesn't ask for what it doesn't know");
     }
 

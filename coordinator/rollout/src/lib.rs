@@ -24,6 +24,7 @@ mod command;
 mod doctor;
 mod event;
 mod explain;
+mod follow;
 mod gate;
 mod level;
 mod log_entry;
@@ -39,6 +40,8 @@ mod queue;
 mod quorum;
 mod rejection;
 mod report;
+#[cfg(test)]
+mod scale_test;
 mod schedule;
 mod state;
 mod waiting_on;
@@ -50,6 +53,7 @@ pub use command::{Command, RolloutVerb};
 pub use doctor::{Finding, STATE_CHECKS, Severity, diagnose};
 pub use event::{Event, HistoryRecord};
 pub use explain::{Explanation, Subject, explain, turns};
+pub use follow::{PromotionEffect, StayReason, promotion_effects};
 pub use level::{TooOld, check_level, first_of_level, known_level, next_level};
 pub use log_entry::{Actor, LogEntry, Proposal, Stamp};
 pub use map::Map;
@@ -59,9 +63,9 @@ pub use orders::{
     Go, GroupOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, orders_changed, orders_for, sessions_opened,
 };
 pub use plan::{PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview};
-#[cfg(debug_assertions)]
-pub use planted::plant;
 pub use planted::{Planted, is_planted};
+#[cfg(debug_assertions)]
+pub use planted::{disable_linter, plant};
 pub use policy::{
     Amount, FailureAction, KillAction, Mode, OfflinePolicy, OnDemote, Order, Policy, PolicyPatch, Ratio, TimeoutAction,
     UpdateCondition, WarningPolicy,
@@ -71,9 +75,9 @@ pub use rejection::{Rejection, Reply};
 pub use report::{CheckedStatus, Hello, NodeReport, PrefetchReport, Report, ServiceStatus, StepEvent, StepReport};
 pub use schedule::{Closed, Day, Freeze, Openness, Window, openness};
 pub use state::{
-    Added, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndedBy, GoingBack, Group, GroupPatch, Health,
-    HealthOverride, Hold, Instance, Node, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding, Phase, Prefetch,
-    Presence, Quarantine, RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, Session, SkipCause, Source,
-    State, Step, StepFailure, StepNotes, StepTimings, Tally, Token, Turn, Way,
+    Added, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, GoingBack, Group, GroupPatch,
+    Health, HealthOverride, Hold, Instance, Level3, Node, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding, Phase,
+    Prefetch, Presence, Quarantine, RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, Session, SkipCause,
+    Source, State, Step, StepFailure, StepNotes, StepTimings, Tally, Token, Turn, Way,
 };
 pub use waiting_on::{NameList, Waiting, WaitingOn};

@@ -9,6 +9,13 @@ use bincode::error::{DecodeError, EncodeError};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
+/// Counts a read for the scale test. Does nothing in other builds.
+#[inline]
+fn count_read() {
+    #[cfg(test)]
+    crate::scale_test::count_read();
+}
+
 /// An ordered map whose clone shares everything; a change copies the path to it and the value, nothing else.
 ///
 /// DETERMINISM: iteration is in the order of the keys.
@@ -24,6 +31,7 @@ impl<K: Ord + Clone, V: Clone> Default for Map<K, V> {
 impl<K: Ord + Clone, V: Clone> Map<K, V> {
     /// The value at `key`.
     pub fn get(&self, key: &K) -> Option<&V> {
+        count_read();
         self.0.get(key).map(|value| &**value)
     }
 
@@ -79,7 +87,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
 
     /// All of it, in the order of the keys.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> {
-        self.0.iter().map(|(key, value)| (key, &**value))
+        self.0.iter().inspect(|_| count_read()).map(|(key, value)| (key, &**value))
     }
 
     /// The keys, in order.
@@ -109,7 +117,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
 
     /// What lies in `range`, in the order of the keys.
     pub fn range(&self, range: impl RangeBounds<K>) -> impl DoubleEndedIterator<Item = (&K, &V)> {
-        self.0.range(range).map(|(key, value)| (key, &**value))
+        self.0.range(range).inspect(|_| count_read()).map(|(key, value)| (key, &**value))
     }
 }
 

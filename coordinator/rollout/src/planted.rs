@@ -62,3 +62,21 @@ pub fn is_planted(fault: Planted) -> bool {
 pub const fn is_planted(_: Planted) -> bool {
     false
 }
+
+#[cfg(debug_assertions)]
+static IS_LINTER_OFF: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
+
+/// Stops `apply` from linting the state in this process, so that a planted fault reaches the checkers outside.
+#[cfg(debug_assertions)]
+pub fn disable_linter() {
+    IS_LINTER_OFF.store(true, std::sync::atomic::Ordering::SeqCst);
+}
+
+/// Whether `apply` lints the state after each entry. Only debug builds do.
+pub(crate) fn is_linter_on() -> bool {
+    #[cfg(debug_assertions)]
+    if IS_LINTER_OFF.load(std::sync::atomic::Ordering::Relaxed) {
+        return false;
+    }
+    cfg!(debug_assertions)
+}

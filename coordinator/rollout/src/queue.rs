@@ -1,7 +1,9 @@
 //! The order of turns: where a queued step stands, kept as an ordered index in its rollout.
 
+use std::sync::Arc;
+
 use bincode::{Decode, Encode};
-use rollcall_ident::{NodeId, NodeName};
+use rollcall_ident::{NodeId, NodeName, natural_key};
 
 use crate::Order;
 use crate::gate::Candidate;
@@ -23,8 +25,8 @@ pub struct Rank {
     hosts_leader: bool,
     /// The policy's order.
     place: u64,
-    /// The policy's order, where that is a word.
-    label: String,
+    /// The label's value. In natural order: the sort keys of that value and of the name.
+    label: Arc<str>,
     name: NodeName,
     node: NodeId,
     /// It has departed. That decides nothing, behind the id; each entry asks it of the first in the queue.
@@ -34,7 +36,11 @@ pub struct Rank {
 impl Rank {
     /// Where the step stands now.
     pub(crate) fn of(candidate: &Candidate<'_>) -> Self {
-        let (place, label) = place(candidate);
+        let (place, mut label) = place(candidate);
+        if candidate.state.has_natural_order(candidate.rollout.id) {
+            // The plain value keeps "rack-01" and "rack-1" apart, which have the same key.
+            label = [&natural_key(&label), label.as_str(), &natural_key(candidate.node.name.as_str())].join("\0");
+        }
         Self {
             is_held: candidate.node.hold.is_some(),
             is_new: candidate.step.batch.is_none(),
@@ -42,7 +48,7 @@ impl Rank {
             is_primary: candidate.is_held_back_as_primary(),
             hosts_leader: candidate.step.way == Way::Forward && hosts_leader(candidate.state, candidate.node),
             place,
-            label,
+            label: label.into(),
             name: candidate.node.name.clone(),
             node: candidate.node.id,
             is_departed: candidate.node.is_departed(),
@@ -67,7 +73,7 @@ impl Rank {
             is_primary: false,
             hosts_leader: false,
             place: 0,
-            label: String::new(),
+            label: Arc::default(),
             name: "0".parse().expect("a well-formed name"),
             node: NodeId::default(),
             is_departed: false,

@@ -2,8 +2,8 @@
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
-    ChannelName, ClusterId, ConfigId, Fence, FreezeId, GroupName, NodeId, NodeName, PackageName, PeerId, ReleaseIdent,
-    Revision, RolloutId, SessionEpoch, WindowId,
+    ChannelName, ClusterId, ConfigId, Fence, FreezeId, GroupName, Millis, NodeId, NodeName, PackageName, PeerId,
+    ReleaseIdent, RequestId, Revision, RolloutId, SessionEpoch, WallTime, WindowId,
 };
 
 use crate::state::{PauseCause, Phase, RolloutStatus};
@@ -423,6 +423,25 @@ pub enum Rejection {
         known: u32,
         /// The level that was asked for.
         level: u32,
+    },
+    /// The table of request outcomes is full. Since feature level 3.
+    #[error(
+        "the cluster is busy: too many writes with a request id arrived in the last ten minutes. This one was not applied; try again in {retry_after}"
+    )]
+    Busy {
+        /// The time until the next outcome expires.
+        retry_after: Millis,
+    },
+    /// The request's id is so old that its first outcome may have expired. Since feature level 3.
+    #[error(
+        "request id {id} is too old: it was made more than ten minutes before {now}, the leader's time. Check whether the first attempt took effect, then use a new id. If the id is new, correct the client's clock",
+        now = crate::schedule::in_words(*.leader_time)
+    )]
+    RequestTooOld {
+        /// The id.
+        id: RequestId,
+        /// The leader's wall clock.
+        leader_time: WallTime,
     },
 }
 

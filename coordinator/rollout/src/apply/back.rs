@@ -5,8 +5,8 @@ use rollcall_ident::{GroupName, NodeId, RolloutId};
 use super::Transition;
 use crate::machine::goes_down_for_another;
 use crate::policy::FailureAction;
-use crate::state::{DeadlineKey, GoingBack, PauseCause, Phase, RolloutStatus, SkipCause, Step, Turn, Way};
-use crate::{Event, Rejection};
+use crate::state::{DeadlineKey, GoingBack, PauseCause, Phase, RolloutStatus, SkipCause, Step, StepSet, Turn, Way};
+use crate::{Event, Map, Rejection};
 
 impl Transition<'_> {
     /// Turns a rollout round for good.
@@ -143,10 +143,15 @@ impl Transition<'_> {
             FailureAction::Rollback => {
                 let target = rollout.target.clone();
                 // A release that can't go back, or nothing to go back to: a person must say what to do.
-                let has_way_back = rollout.steps.values().all(|step| !step.is_disturbed || step.origin.is_some());
-                let is_its_fault = cause != PauseCause::StepFailed
-                    || rollout.failed.keys().any(|node| self.blames_release(self.step(id, *node).failure.as_ref()));
-                if has_way_back && self.go_back(id, why.clone()).is_ok() {
+                let all_have_origin = match StepSet::WithoutOrigin.indexed(self.state, id) {
+                    Some(nodes) => nodes.is_empty(),
+                    None => rollout.steps.values().all(|step| !step.is_disturbed || step.origin.is_some()),
+                };
+                // The rollback queues the failed steps again, so their failures are read from a copy.
+                let (failed, steps) = (rollout.failed.clone(), rollout.steps.clone());
+                if all_have_origin && self.go_back(id, why.clone()).is_ok() {
+                    let is_its_fault = cause != PauseCause::StepFailed
+                        || failed.keys().any(|node| self.blames_release(steps[node].failure.as_ref()));
                     if is_its_fault {
                         self.quarantine(&target, why);
                     }
@@ -169,7 +174,7 @@ impl Transition<'_> {
     }
 
     /// Members that were updated, and aren't healthy any more.
-    pub(super) fn bad_members(&self, id: RolloutId) -> Vec<NodeId> {
+    pub(super) fn bad_members(&self, id: RolloutId) -> Map<NodeId, ()> {
         crate::explain::bad_members(self.state, id)
     }
 

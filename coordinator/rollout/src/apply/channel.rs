@@ -3,15 +3,17 @@
 use rollcall_ident::{ChannelName, Digest, GroupName, ReleaseIdent, RolloutId};
 
 use super::Transition;
+use crate::follow::{followers, release_to_follow};
 use crate::policy::OnDemote;
-use crate::state::{Channel, ChannelRelease, Group, RolloutKind, RolloutStatus, Source};
-use crate::{Event, Rejection, Reply, UpdateCondition};
+use crate::state::{Channel, ChannelRelease, Deletable, RolloutKind, RolloutStatus, Source};
+use crate::{Event, Rejection, Reply};
 
 impl Transition<'_> {
     pub(super) fn create_channel(&mut self, channel: &ChannelName) -> Result<Reply, Rejection> {
         if self.state.channels.contains_key(channel) {
             return Err(Rejection::AlreadySo(format!("channel {channel} exists")));
         }
+        self.expect_not_deleted(&Deletable::Channel(channel.clone()))?;
         self.ensure_channel(channel);
         Ok(Reply::Done)
     }
@@ -30,6 +32,7 @@ impl Transition<'_> {
         }
         self.expect_channel(channel)?;
         self.state.channels.remove(channel);
+        self.note_deleted(Deletable::Channel(channel.clone()));
         self.emit(Event::ChannelDeleted { channel: channel.clone() });
         Ok(Reply::Done)
     }
@@ -46,9 +49,10 @@ impl Transition<'_> {
         channel: &ChannelName,
     ) -> Result<Reply, Rejection> {
         self.expect_channel(channel)?;
+        self.drop_expected_revision();
         let (promoted_at, revision) = (self.now, self.revision);
         for (release, digest) in releases {
-            let digest = self.agreed_digest(release, *digest)?;
+            let digest = self.state.agreed_digest(release, *digest)?;
             let Some(found) = self.state.channels.get_mut(channel) else { continue };
             found.modified_revision = revision;
             if found.releases.contains_key(release) {
@@ -58,12 +62,13 @@ impl Transition<'_> {
             self.emit(Event::ReleasePromoted { release: release.clone(), channel: channel.clone(), digest });
         }
         let releases: Vec<ReleaseIdent> = releases.iter().map(|(release, _)| release.clone()).collect();
-        let followers = self.followers(channel, &releases);
+        let followers = followers(self.state, channel, &releases);
         Ok(Reply::Promoted(followers.iter().filter_map(|group| self.follow_channel(group, &releases)).collect()))
     }
 
     pub(super) fn demote(&mut self, releases: &[ReleaseIdent], channel: &ChannelName) -> Result<Reply, Rejection> {
         self.expect_channel(channel)?;
+        self.drop_expected_revision();
         let revision = self.revision;
         for release in releases {
             let Some(found) = self.state.channels.get_mut(channel) else { continue };
@@ -74,7 +79,7 @@ impl Transition<'_> {
             self.emit(Event::ReleaseDemoted { release: release.clone(), channel: channel.clone() });
         }
         let mut ended = Vec::new();
-        for group in self.followers(channel, releases) {
+        for group in followers(self.state, channel, releases) {
             // The target's own membership counts, not the head alone.
             match self.state.active_rollout(&group) {
                 Some(rollout) if releases.contains(&rollout.target.bare()) && rollout.going_back.is_none() => {
@@ -109,26 +114,11 @@ impl Transition<'_> {
     /// started again by itself, only where it has just been `promoted` anew. A start that is refused is told, and
     /// changes nothing for whoever moved the channel.
     pub(super) fn follow_channel(&mut self, group: &GroupName, promoted: &[ReleaseIdent]) -> Option<RolloutId> {
-        let found = self.state.groups.get(group).filter(|group| group.policy.auto_start)?;
+        let found = self.state.groups.get(group)?;
         let channel = found.channel.clone()?;
-        let head = self.head_for(found)?;
-        // Channels hold releases alone; the group's configuration comes with its target.
-        let target = found.target.as_ref().map(ReleaseIdent::bare);
-        let wanted = match (&target, found.update_condition) {
-            (None, _) => true,
-            (Some(target), _) if head == *target => {
-                promoted.contains(target) && !found.settled && found.active_rollout.is_none()
-            }
-            (Some(target), UpdateCondition::Latest) => head > *target,
-            (Some(_), UpdateCondition::TrackChannel) => true,
-        };
-        let is_declined =
-            found.declined.as_ref().is_some_and(|declined| declined.bare() == head) && !promoted.contains(&head);
-        if !wanted || is_declined {
-            return None;
-        }
-        let kind = match &target {
-            Some(target) if head < *target => RolloutKind::Rollback,
+        let head = release_to_follow(self.state, found, promoted).ok()?;
+        let kind = match &found.target {
+            Some(target) if self.state.compare_releases(&head, &target.bare()).is_lt() => RolloutKind::Rollback,
             _ => RolloutKind::Update,
         };
         let head = head.with_config(found.config);
@@ -141,46 +131,9 @@ impl Transition<'_> {
         }
     }
 
-    /// The newest release that the group's channel has for it; those in quarantine don't count.
-    pub(super) fn head_for(&self, group: &Group) -> Option<ReleaseIdent> {
-        let is_good = |release: &ReleaseIdent| {
-            self.state.quarantined(release).is_none()
-                && self.state.quarantined(&release.with_config(group.config)).is_none()
-        };
-        self.state.channels.get(group.channel.as_ref()?)?.head(&group.package, is_good).cloned()
-    }
-
     /// What would have started by itself and was refused is told.
     pub(super) fn emit_not_started(&mut self, group: &GroupName, target: ReleaseIdent, refusal: &Rejection) {
         let (reason, detail) = (refusal.name().to_owned(), refusal.to_string());
         self.emit(Event::RolloutNotStarted { group: group.clone(), target, reason, detail });
-    }
-
-    /// Groups that follow `channel` with the package of one of `releases`.
-    fn followers(&self, channel: &ChannelName, releases: &[ReleaseIdent]) -> Vec<GroupName> {
-        self.state
-            .groups
-            .values()
-            .filter(|group| group.channel.as_ref() == Some(channel))
-            .filter(|group| releases.iter().any(|release| group.package == *release.package()))
-            .map(|group| group.name.clone())
-            .collect()
-    }
-
-    /// The digest that the release must have: the given one, or what a channel has on record. They must agree.
-    pub(super) fn agreed_digest(
-        &self,
-        release: &ReleaseIdent,
-        given: Option<Digest>,
-    ) -> Result<Option<Digest>, Rejection> {
-        let known = self.state.recorded_digest(release);
-        match (known, given) {
-            (Some(known), Some(given)) if known != given => Err(Rejection::DigestDiffers {
-                release: release.clone(),
-                known: known.to_string(),
-                given: given.to_string(),
-            }),
-            (known, given) => Ok(given.or(known)),
-        }
     }
 }

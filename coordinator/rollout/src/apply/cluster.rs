@@ -40,6 +40,9 @@ impl Transition<'_> {
             // From now on machine ids are compared in another way.
             self.find_hosts();
         }
+        if level == 3 {
+            self.enter_level_3();
+        }
         Ok(Reply::Done)
     }
 

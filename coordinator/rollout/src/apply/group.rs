@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rollcall_ident::{ConfigId, GroupName};
 
 use super::Transition;
-use crate::state::{Group, GroupPatch, RolloutKind, Source};
+use crate::state::{Deletable, Group, GroupPatch, RolloutKind, Source};
 use crate::{Event, KillAction, Map, Rejection, Reply, UpdateCondition};
 
 /// BOUND: configurations of a group that are kept. A node that goes back to an older one still has it on its disk.
@@ -43,8 +43,12 @@ impl Transition<'_> {
                 }
                 group.clone()
             }
-            None => self.new_group(patch)?,
+            None => {
+                self.expect_not_deleted(&Deletable::Group(patch.name.clone()))?;
+                self.new_group(patch)?
+            }
         };
+        self.drop_expected_revision();
         if let Some(channel) = &patch.channel {
             group.channel.clone_from(channel);
         }
@@ -154,6 +158,8 @@ impl Transition<'_> {
             return Err(Rejection::GroupHasMembers { group: name.clone(), count: group.members.len() as u64 });
         }
         self.state.groups.remove(name);
+        self.state.added.0.kill_actions.remove(name);
+        self.note_deleted(Deletable::Group(name.clone()));
         self.forget_rollouts(name, 0);
         self.emit(Event::GroupDeleted { group: name.clone() });
         Ok(Reply::Done)

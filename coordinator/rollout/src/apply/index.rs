@@ -82,6 +82,7 @@ impl Transition<'_> {
         self.touched_members.insert((name.clone(), id));
         if let Some(id_of_rollout) = self.state.groups.get(name).and_then(|group| group.active_rollout) {
             self.rank_step(id_of_rollout, id);
+            self.index_step(id_of_rollout, id);
         }
         self.rank_steps_that_reboot(name, id);
     }

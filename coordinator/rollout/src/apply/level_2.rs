@@ -6,8 +6,11 @@ use super::Transition;
 use crate::planted::{Planted, is_planted};
 use crate::policy::KillAction;
 use crate::report::CheckedStatus;
-use crate::state::{PauseCause, Phase, StepFailure, StepNotes};
+use crate::state::{PauseCause, Phase, SkipCause, StepFailure, StepNotes};
 use crate::{Event, Map, Rejection};
+
+/// BOUND: earlier boot ids kept for each node. It takes that many to recognise as many clones that connect in turn.
+const MAX_FORMER_BOOTS: usize = 32;
 
 impl Transition<'_> {
     pub(super) fn has_level_2(&self) -> bool {
@@ -123,7 +126,9 @@ impl Transition<'_> {
 
     pub(super) fn note_former_boot(&mut self, node: NodeId, boot_id: BootId) {
         if self.has_level_2() {
-            self.state.added.0.former_boots.insert(node, boot_id);
+            let earlier = self.state.added().former_boots.get(&node).into_iter().flatten().copied();
+            let boots = [boot_id].into_iter().chain(earlier).take(MAX_FORMER_BOOTS).collect();
+            self.state.added.0.former_boots.insert(node, boots);
         }
     }
 
@@ -148,11 +153,25 @@ impl Transition<'_> {
         }
     }
 
+    /// Skips the members that an operator has left out. A catch-up for another member must not move them.
+    pub(super) fn skip_left_out(&mut self, id: RolloutId, left_out: &Map<NodeId, ()>) {
+        for node in left_out.keys() {
+            if self.has_level_2()
+                && self.state.rollouts.get(&id).is_some_and(|rollout| rollout.steps.contains_key(node))
+            {
+                self.skip_step(id, *node, SkipCause::Operator);
+            }
+        }
+    }
+
     /// The group is where it was before the rollout, and so are those who were left out then.
     pub(super) fn restore_left_out(&mut self, id: RolloutId, name: &GroupName) {
         let Some(nodes) = self.state.added.0.left_out.remove(&id) else { return };
         if let Some(group) = self.state.groups.get_mut(name) {
-            nodes.into_iter().for_each(|node| group.left_out.insert(node, ()));
+            nodes
+                .into_iter()
+                .filter(|node| group.members.contains_key(node))
+                .for_each(|node| group.left_out.insert(node, ()));
         }
     }
 

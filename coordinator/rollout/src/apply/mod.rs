@@ -18,6 +18,7 @@ mod deadline;
 mod group;
 mod index;
 mod level_2;
+mod level_3;
 mod machine;
 mod member;
 mod operator;
@@ -25,9 +26,11 @@ mod peers;
 mod proof;
 mod recovery;
 mod replace;
+mod request;
 mod rollout;
 mod session;
 mod settle;
+mod start_checks;
 mod step;
 mod step_report;
 mod suppose;
@@ -42,8 +45,7 @@ use std::collections::BTreeSet;
 use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, GroupName, NodeId, Revision};
 
-use crate::state::Answered;
-use crate::{Actor, Command, Event, HistoryRecord, LogEntry, Proposal, Rejection, Reply, Stamp, State};
+use crate::{Actor, Command, Event, HistoryRecord, LogEntry, Rejection, Reply, Stamp, State};
 
 /// What an entry brought about.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -77,6 +79,18 @@ impl State {
     /// # Panics
     /// In debug builds, if the new state breaks an invariant: a defect of this crate.
     pub fn apply(&mut self, revision: Revision, entry: &LogEntry) -> Applied {
+        let applied = self.apply_without_lint(revision, entry);
+        let violations = if crate::planted::is_linter_on() { crate::check(self) } else { Vec::new() };
+        assert!(
+            violations.is_empty(),
+            "revision {revision} breaks invariants: {violations:?}\nby {:?}",
+            entry.proposal
+        );
+        applied
+    }
+
+    /// Applies an entry without the debug build's linter, which reads the whole state.
+    pub(crate) fn apply_without_lint(&mut self, revision: Revision, entry: &LogEntry) -> Applied {
         debug_assert!(revision > self.revision, "revision {revision} after {}", self.revision);
         // DETERMINISM: a leader whose clock lags behind what was applied can't turn time back.
         let now = Stamp {
@@ -89,12 +103,10 @@ impl State {
         let (actor, reason) = (&proposal.actor, proposal.reason.as_deref());
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
         transition.fire_deadlines();
-        let (answered_at, outcome) = transition.answer(proposal);
+        let (answered_at, outcome) = transition.run_once(proposal);
         transition.fire_deadlines();
         transition.settle();
         let record = transition.into_record();
-        let violations = if cfg!(debug_assertions) { crate::check(self) } else { Vec::new() };
-        assert!(violations.is_empty(), "revision {revision} breaks invariants: {violations:?}\nby {proposal:?}");
         self.chain(&record);
         Applied { revision: answered_at, outcome, record }
     }
@@ -126,26 +138,6 @@ impl<'a> Transition<'a> {
 }
 
 impl Transition<'_> {
-    /// The outcome of the proposal: the first one, where it is a retry.
-    fn answer(&mut self, proposal: &Proposal) -> (Revision, Result<Reply, Rejection>) {
-        let Some(id) = &proposal.request_id else {
-            return (self.revision, self.run_or_undo(&proposal.command));
-        };
-        if let Some(answered) = self.state.requests.get(id) {
-            let outcome = if answered.command == proposal.command {
-                answered.outcome.clone()
-            } else {
-                Err(Rejection::RequestIdReused(id.to_string()))
-            };
-            return (answered.revision, outcome);
-        }
-        let outcome = self.run_or_undo(&proposal.command);
-        let answered =
-            Answered { revision: self.revision, command: proposal.command.clone(), outcome: outcome.clone() };
-        self.state.requests.remember(id.clone(), answered);
-        (self.revision, outcome)
-    }
-
     /// Runs the command. If it is rejected, the state, the events and the groups to reconcile are restored.
     fn run_or_undo(&mut self, command: &Command) -> Result<Reply, Rejection> {
         let (before, event_count) = (self.state.clone(), self.events.len());
@@ -217,14 +209,6 @@ impl Transition<'_> {
 
     fn clock(&self) -> ClusterTime {
         self.now.cluster_time
-    }
-
-    /// Refuses where the caller looked at an older version of what it changes.
-    fn expect_unchanged_since(&self, modified: Revision) -> Result<(), Rejection> {
-        match self.expected_revision {
-            Some(expected) if modified > expected => Err(Rejection::RevisionMoved { expected, actual: modified }),
-            _ => Ok(()),
-        }
     }
 }
 

@@ -5,7 +5,8 @@ use rollcall_ident::{NodeId, ReleaseIdent, RolloutId, WallTime};
 use super::Transition;
 use super::step::REVOKED;
 use crate::state::{
-    AlarmKey, HealthOverride, Hold, Node, PauseCause, Phase, Quarantine, Rollout, RolloutStatus, StepFailure, Turn,
+    AlarmKey, Deletable, HealthOverride, Hold, Node, PauseCause, PausedBy, Phase, Quarantine, Rollout, RolloutStatus,
+    StepFailure, Turn,
 };
 use crate::{Actor, Event, Rejection, Reply};
 
@@ -124,6 +125,13 @@ impl Transition<'_> {
                 }
             }
         }
+        if self.has_level_3()
+            && let Some(paused) = self.state.rollouts.get_mut(&rollout)
+            && paused.pause_causes.contains(&PauseCause::Operator)
+        {
+            let reason = self.reason.map(str::to_owned);
+            paused.paused_by.get_or_insert(PausedBy { by: self.actor.clone(), at: self.now, reason });
+        }
         Ok(Reply::Done)
     }
 
@@ -131,6 +139,7 @@ impl Transition<'_> {
         if self.state.quarantine.contains_key(release) {
             return Err(Rejection::AlreadySo(format!("{release} is in quarantine")));
         }
+        self.expect_not_deleted(&Deletable::Quarantine(release.clone()))?;
         let why = self.reason.map_or_else(|| format!("{} said so", self.actor.0), str::to_owned);
         let by = self.actor.clone();
         self.put_in_quarantine(release, why, by);
@@ -141,6 +150,7 @@ impl Transition<'_> {
         let found = self.state.quarantine.get(release).ok_or_else(|| Rejection::NotInQuarantine(release.clone()))?;
         self.expect_unchanged_since(found.modified_revision)?;
         self.state.quarantine.remove(release);
+        self.note_deleted(Deletable::Quarantine(release.clone()));
         self.emit(Event::QuarantineLifted { release: release.clone() });
         self.touch_groups_going_to(release);
         Ok(Reply::Done)

@@ -6,8 +6,8 @@ use rollcall_ident::{GroupName, NodeId, PeerId};
 
 use super::Transition;
 use crate::quorum::{hosts, nodes_of};
-use crate::state::{PeerFacts, PeerStanding};
-use crate::{Event, Rejection, Reply};
+use crate::state::{Group, PeerFacts, PeerStanding};
+use crate::{Event, Rejection, Reply, State};
 
 impl Transition<'_> {
     pub(super) fn describe_peer(&mut self, id: PeerId, facts: &PeerFacts) -> Result<Reply, Rejection> {
@@ -88,17 +88,21 @@ impl Transition<'_> {
 
     /// Groups whose turn may be held by the quorum guard are looked at again.
     pub(super) fn touch_hosts(&mut self) {
-        for node in self.all_hosts() {
-            for group in self.groups_of(node) {
-                self.touch(&group);
+        let state = &*self.state;
+        // Every node is a host if all share one machine id, so search the smaller set.
+        let has_host = |group: &&Group| {
+            if state.hosts.len() < group.members.len() {
+                state.hosts.keys().any(|(_, node)| group.members.contains_key(node))
+            } else {
+                group.members.keys().any(|node| is_host(state, *node))
             }
-        }
+        };
+        self.touched.extend(state.groups.values().filter(has_host).map(|group| group.name.clone()));
     }
 
     /// The same, where `node` is a peer's machine: its step begins or ends.
     pub(super) fn touch_other_hosts(&mut self, node: NodeId) {
-        let is_host = self.state.peers.keys().any(|peer| self.state.hosts.contains_key(&(*peer, node)));
-        if is_host {
+        if is_host(self.state, node) {
             self.touch_hosts();
         }
     }
@@ -114,4 +118,8 @@ impl Transition<'_> {
     fn groups_of(&self, node: NodeId) -> Vec<GroupName> {
         self.state.nodes.get(&node).into_iter().flat_map(|node| node.services.keys().cloned()).collect()
     }
+}
+
+fn is_host(state: &State, node: NodeId) -> bool {
+    state.peers.keys().any(|peer| state.hosts.contains_key(&(*peer, node)))
 }

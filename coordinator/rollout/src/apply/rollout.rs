@@ -3,12 +3,12 @@
 use rollcall_ident::{Digest, GroupName, NodeId, ReleaseIdent, RolloutId};
 
 use super::Transition;
+use crate::follow::channel_head;
 use crate::gate::member_count;
-use crate::policy::Order;
 use crate::state::{
-    AlarmKey, Batch, DeadlineKey, EndedBy, Group, Phase, Rollout, RolloutKind, RolloutStatus, Source, Step, Tally, Turn,
+    AlarmKey, Batch, DeadlineKey, EndedBy, Phase, Rollout, RolloutKind, RolloutStatus, Source, Step, Tally, Turn,
 };
-use crate::{Event, Map, NameList, Rejection, Reply};
+use crate::{Event, Map, Rejection, Reply};
 
 impl Transition<'_> {
     pub(super) fn start_rollout_by_request(
@@ -27,7 +27,11 @@ impl Transition<'_> {
             _ => target.clone(),
         };
         let kind = match kind {
-            RolloutKind::Update if current.is_some_and(|current| target < current) => RolloutKind::Rollback,
+            RolloutKind::Update
+                if current.is_some_and(|current| self.state.compare_releases(target, current).is_lt()) =>
+            {
+                RolloutKind::Rollback
+            }
             kind => kind,
         };
         let is_asked_for = source == Source::Operator;
@@ -40,7 +44,7 @@ impl Transition<'_> {
 
     /// Who names a release has passed over what the group's channel has: that isn't started again by itself.
     fn pass_over_head(&mut self, name: &GroupName, target: &ReleaseIdent) {
-        let head = self.state.groups.get(name).and_then(|group| self.head_for(group));
+        let head = self.state.groups.get(name).and_then(|group| channel_head(self.state, group));
         if let Some(head) = head.filter(|head| *head != target.bare())
             && let Some(group) = self.state.groups.get_mut(name)
         {
@@ -57,21 +61,7 @@ impl Transition<'_> {
         source: Source,
     ) -> Result<RolloutId, Rejection> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
-        if *target.package() != group.package {
-            return Err(Rejection::OtherPackage {
-                group: name.clone(),
-                package: group.package.clone(),
-                target: target.clone(),
-            });
-        }
-        if let Some(config) = target.config().filter(|config| !group.configs.contains_key(config)) {
-            return Err(Rejection::UnknownConfig { group: name.clone(), config });
-        }
-        if let Some(quarantine) = self.state.quarantined(target) {
-            return Err(Rejection::Quarantined { release: target.clone(), reason: quarantine.reason.clone() });
-        }
-        let digest = self.agreed_digest(target, digest)?;
-        self.order_fits_members(group)?;
+        let digest = self.state.check_start(group, target, digest)?;
         // `plan` prints the revision of the state, so what is expected is that nothing of the group moved since.
         let modified = match self.state.latest_rollout(name) {
             Some(latest) => latest.modified_revision.max(group.modified_revision),
@@ -137,6 +127,7 @@ impl Transition<'_> {
         };
         steps.into_iter().for_each(|step| rollout.put_step(step));
         self.state.rollouts.insert(id, rollout);
+        self.create_step_index(id);
         let group = self.state.groups.get_mut(name).expect("looked up above");
         // Another configuration of the same release says nothing of another release.
         if group.target.as_ref().map(ReleaseIdent::bare) != Some(target.bare()) {
@@ -152,41 +143,11 @@ impl Transition<'_> {
         self.keep_left_out(id, &left_out);
         self.emit(Event::RolloutStarted { rollout: id, group: name.clone(), target: target.clone(), kind });
         self.touch_all_members(name);
+        if kind == RolloutKind::CatchUp {
+            self.skip_left_out(id, &left_out);
+        }
         self.look_at_openness(name);
         Ok(id)
-    }
-
-    /// An order that names members, or a label of theirs, must fit those that are there.
-    fn order_fits_members(&self, group: &Group) -> Result<(), Rejection> {
-        let members = || self.state.members(group).map(|(node, _)| node);
-        match &group.policy.order {
-            Order::Inventory => {
-                let missing: Vec<_> = members()
-                    .filter(|node| !group.places.contains_key(&node.name.to_string()))
-                    .map(|node| &node.name)
-                    .collect();
-                let is_member = |name: &String| members().any(|node| node.name.as_str() == name);
-                let unknown: Vec<&String> = group.policy.inventory.iter().filter(|name| !is_member(name)).collect();
-                let problem = match (unknown.first(), missing.is_empty()) {
-                    (Some(name), _) => format!("{name} is no member"),
-                    (None, false) => {
-                        format!("it doesn't name {}", NameList::of(missing.iter().copied(), missing.len()))
-                    }
-                    (None, true) => return Ok(()),
-                };
-                Err(Rejection::InventoryMismatch { group: group.name.clone(), problem })
-            }
-            Order::Label(key) => {
-                let lacking: Vec<_> =
-                    members().filter(|node| !node.labels.contains_key(key)).map(|node| &node.name).collect();
-                if lacking.is_empty() {
-                    return Ok(());
-                }
-                let nodes = NameList::of(lacking.iter().copied(), lacking.len());
-                Err(Rejection::LabelMissing { group: group.name.clone(), key: key.clone(), nodes })
-            }
-            Order::Name | Order::Priority => Ok(()),
-        }
     }
 
     /// The revision; the second and later rollouts that one entry starts (a channel that several groups follow) count on
@@ -261,6 +222,7 @@ impl Transition<'_> {
         rollout.waiting = None;
         rollout.modified_revision = revision;
         let name = rollout.group.clone();
+        self.state.level_3.0.step_indexes.remove(&id);
         self.clear_rollout_timers(id);
         self.note_needed_machine(id, None);
         self.state.alarms.clear(&AlarmKey::Openness(name.clone()));
@@ -330,6 +292,7 @@ impl Transition<'_> {
             let target = self.state.rollouts.get(id).map(|rollout| rollout.target.clone());
             self.state.rollouts.remove(id);
             self.forget_notes(*id);
+            self.state.level_3.0.end_requests.remove(id);
             target.iter().for_each(|target| self.forget_reboots(target));
         }
     }

@@ -89,7 +89,9 @@ impl Transition<'_> {
             node.session().is_some() || self.state.deadlines.get(&DeadlineKey::StaleAfter(node.id)).is_some()
         };
         // Cloned disks have the same locus, but each machine has boots of its own.
-        let is_clone = self.state.added().former_boots.get(&hello.node) == Some(&hello.boot_id);
+        let is_clone =
+            self.state.added().former_boots.get(&hello.node).is_some_and(|boots| boots.contains(&hello.boot_id))
+                && self.state.nodes.get(&hello.node).is_some_and(|node| node.boot_id != hello.boot_id);
         match self.state.nodes.get(&hello.node) {
             // The same disk: its lock lets only one agent at a time work on it, so the other session is a dead one.
             Some(node) if is_there(node) && (node.identity_locus != hello.identity_locus || is_clone) => {
@@ -122,6 +124,10 @@ impl Transition<'_> {
         for status in &hello.services {
             self.ensure_member(id, &status.group);
             self.update_service(id, status)?;
+        }
+        // The hello may not name this group, but the group's indexes must still see that the node is back.
+        if let Some(group) = token_group.filter(|_| self.has_level_3()) {
+            self.touch_member(&group, id);
         }
         Ok(())
     }
@@ -188,7 +194,8 @@ impl Transition<'_> {
         silent_for: Millis,
     ) -> Result<Reply, Rejection> {
         let since = self.ago(silent_for);
-        let policy = self.strictest_policy(id);
+        let stale_after = self.shortest_timeout(id, |policy| policy.stale_after);
+        let lost_after = self.shortest_timeout(id, |policy| policy.lost_after);
         let node = self.state.nodes.get_mut(&id).ok_or_else(|| Rejection::UnknownNode(id.to_string()))?;
         let session = match node.session() {
             Some(session) if session.epoch == epoch => *session,
@@ -201,8 +208,8 @@ impl Transition<'_> {
         let name = node.name.clone();
         let groups: Vec<GroupName> = node.services.keys().cloned().collect();
         self.state.sessions.remove(&(session.host, epoch));
-        self.state.deadlines.set(DeadlineKey::StaleAfter(id), since.cluster_time + policy.stale_after);
-        self.state.deadlines.set(DeadlineKey::LostAfter(id), since.cluster_time + policy.lost_after);
+        self.state.deadlines.set(DeadlineKey::StaleAfter(id), since.cluster_time + stale_after);
+        self.state.deadlines.set(DeadlineKey::LostAfter(id), since.cluster_time + lost_after);
         self.emit(Event::SessionClosed { node: id, name, epoch });
         if let Some(rollout) = self.state.tokens.get(&id).map(|token| token.rollout) {
             // INVARIANT I-07: it keeps its token. Its deadline pauses the rollout and hands nothing on.
@@ -217,17 +224,11 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// What its groups say of absences: the shortest patience of each kind.
-    fn strictest_policy(&self, id: NodeId) -> Policy {
-        let groups = self.state.nodes.get(&id).into_iter().flat_map(|node| node.services.keys());
-        let policies: Vec<&Policy> =
-            groups.filter_map(|group| self.state.groups.get(group)).map(|group| &*group.policy).collect();
-        let mut strictest = policies.first().map_or_else(Policy::default, |policy| (*policy).clone());
-        for policy in policies {
-            strictest.stale_after = strictest.stale_after.min(policy.stale_after);
-            strictest.lost_after = strictest.lost_after.min(policy.lost_after);
-        }
-        strictest
+    /// The shortest value of `timeout` among the node's groups, or the default if it has none.
+    fn shortest_timeout(&self, id: NodeId, timeout: fn(&Policy) -> Millis) -> Millis {
+        let names = self.state.nodes.get(&id).into_iter().flat_map(|node| node.services.keys());
+        let timeouts = names.filter_map(|name| self.state.groups.get(name)).map(|group| timeout(&group.policy));
+        timeouts.min().unwrap_or_else(|| timeout(&Policy::default()))
     }
 
     pub(super) fn orphan_sessions(
@@ -271,13 +272,20 @@ impl Transition<'_> {
         self.state.deadlines.clear(&DeadlineKey::LostAfter(id));
         self.state.alarms.clear(&AlarmKey::ReleaseNode(id));
         self.state.removed_nodes.insert(id, self.now);
-        if self.state.removed_nodes.len() > MAX_REMOVED_NODES {
-            let oldest = self.state.removed_nodes.iter().min_by_key(|(_, at)| **at).map(|(id, _)| *id);
-            if let Some(oldest) = oldest {
-                self.state.removed_nodes.remove(&oldest);
-            }
+        // Trimming reads the whole map, so level 3 trims in batches.
+        let slack = if self.has_level_3() { MAX_REMOVED_NODES / 10 } else { 0 };
+        if self.state.removed_nodes.len() > MAX_REMOVED_NODES + slack {
+            self.forget_oldest_removed_nodes();
         }
         self.emit(Event::NodeRemoved { node: id, name });
         Ok(Reply::Done)
+    }
+
+    fn forget_oldest_removed_nodes(&mut self) {
+        let mut removed: Vec<_> = self.state.removed_nodes.iter().map(|(id, at)| (*at, *id)).collect();
+        let excess = removed.len() - MAX_REMOVED_NODES;
+        for (_, id) in removed.select_nth_unstable(excess).0 {
+            self.state.removed_nodes.remove(id);
+        }
     }
 }

@@ -78,6 +78,7 @@ impl Transition<'_> {
                 rollout.take_step(node);
                 rollout.unfetched.remove(&node);
                 rollout.unchanged.insert(node, ());
+                self.index_step(id, node);
             }
             _ => {}
         }
@@ -110,6 +111,7 @@ impl Transition<'_> {
         rollout.progress_at = now;
         let group = rollout.group.clone();
         self.rank_step(id, node);
+        self.index_step(id, node);
         let name = self.state.name_of(node);
         self.emit(Event::StepQueued { rollout: id, group, node, name });
     }

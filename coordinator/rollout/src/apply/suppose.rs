@@ -80,7 +80,7 @@ impl Transition<'_> {
                 rollout.pause_causes.clear();
                 rollout.batch.awaits_promotion = false;
                 rollout.status = RolloutStatus::Running;
-                nodes.extend(crate::explain::bad_members(self.state, id));
+                nodes.extend(crate::explain::bad_members(self.state, id).keys());
             }
             WaitingOn::LeaderMoves { leader, .. } => {
                 let leaves = quorum::nodes_of(self.state, *leader).next();

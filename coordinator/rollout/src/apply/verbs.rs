@@ -82,6 +82,7 @@ impl Transition<'_> {
             return Err(Rejection::RolloutEnded { rollout: id, status });
         }
         allowed(verb, rollout).map_err(|instead| self.makes_no_sense(id, verb, instead))?;
+        self.note_end_request(id, verb);
         match verb {
             RolloutVerb::Approve => self.approve(id)?,
             RolloutVerb::Deny => self.end_rollout(id, RolloutStatus::Denied, self.said("denied")),
@@ -203,7 +204,7 @@ impl Transition<'_> {
                 .then(|| format!("`rollcall rollout retry {id}` or `skip`, or start a rollout to another release")),
             PauseCause::MemberUnhealthy => {
                 let bad = self.bad_members(id);
-                let name = bad.first().map(|node| self.state.name_of(*node))?;
+                let name = bad.first().map(|(node, ())| self.state.name_of(*node))?;
                 Some(format!(
                     "mend {name}, or start a rollout to another release, or `rollcall node set-health {name} healthy`"
                 ))

@@ -3,6 +3,7 @@
 
 mod changes;
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use rollcall_ident::{Digest, Fence, GroupName, NodeId, PackageName, ReleaseIdent, Revision, RolloutId};
@@ -165,9 +166,14 @@ fn config_of(state: &State, group: &GroupName, release: &ReleaseIdent) -> Option
 
 /// What the step is for the node. The rollout may lead most of them forward and this one back, or the other way round.
 fn kind_of(rollout: &Rollout, step: &Step) -> RolloutKind {
+    let is_downgrade = |from: &ReleaseIdent| match from.bare().cmp_by_version(&rollout.target.bare()) {
+        // Only the configuration changes. Removing it is an update too.
+        Ordering::Equal => rollout.kind == RolloutKind::Rollback && from.config() > rollout.target.config(),
+        ordering => ordering.is_gt(),
+    };
     match (&step.from, rollout.kind) {
         _ if step.way == Way::Back => RolloutKind::Rollback,
-        (Some(from), RolloutKind::Update | RolloutKind::Rollback) if *from > rollout.target => RolloutKind::Rollback,
+        (Some(from), RolloutKind::Update | RolloutKind::Rollback) if is_downgrade(from) => RolloutKind::Rollback,
         (_, RolloutKind::CatchUp) => RolloutKind::CatchUp,
         _ => RolloutKind::Update,
     }

@@ -1,5 +1,7 @@
 //! What a rollout would do: the same planner and the same checks on a copy of the state, with steps that succeed.
 
+use std::collections::BTreeSet;
+
 use rollcall_ident::{GroupName, Millis, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, WallTime};
 
 use super::next_grant;
@@ -71,7 +73,7 @@ pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Resul
     let mut preview = Preview { rounds: Vec::new(), unchanged, blockers: Vec::new(), takes: None, window: None };
     let mut play = Play { id: started.id, state, group: group.clone() };
     play.state.suppose(|suppose| suppose.suppose_fetched(play.id));
-    let mut awaits_promotion = false;
+    let (mut awaits_promotion, mut listed) = (false, BTreeSet::new());
     // BOUND: each turn settles at least one step or lifts what blocks, so it ends after three for each member.
     for _ in 0..=3 * play.member_count() {
         let round = play.grant_round(std::mem::take(&mut awaits_promotion));
@@ -84,7 +86,7 @@ pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Resul
                 // These belong to the rollout's own course.
                 WaitingOn::Promotion { .. } => awaits_promotion = true,
                 WaitingOn::Delay | WaitingOn::Next | WaitingOn::LeaderMoves { .. } => {}
-                blocker if preview.blockers.contains(&blocker) => {}
+                blocker if !listed.insert(format!("{blocker:?}")) => {}
                 blocker => preview.blockers.push(blocker),
             }
         } else {
@@ -102,7 +104,7 @@ pub(super) fn propose(state: &mut State, command: Command) -> Result<(), Rejecti
     let proposal =
         Proposal { actor: Actor::coordinator(), reason: None, request_id: None, expected_revision: None, command };
     let revision = Revision(state.revision.0 + 1);
-    state.apply(revision, &LogEntry::new(state.now, proposal)).outcome.map(|_| ())
+    state.apply_without_lint(revision, &LogEntry::new(state.now, proposal)).outcome.map(|_| ())
 }
 
 /// How long the rounds take one after the other, by what a step of the group took so far.

@@ -24,8 +24,8 @@ pub struct Added {
     pub unconfirmed: Map<NodeId, ()>,
     /// Services that were taken out of an agent's config, but not retired.
     pub left_behind: Map<NodeId, Vec<GroupName>>,
-    /// The boot before the last one of each node that has rebooted. Only another machine can come back with it.
-    pub former_boots: Map<NodeId, BootId>,
+    /// The earlier boot ids of each node, newest first. Only a cloned machine can connect with one of them.
+    pub former_boots: Map<NodeId, Vec<BootId>>,
     /// Releases, without configurations, whose installation reboots the machine: they announce it, or one has done it.
     pub reboots: Map<ReleaseIdent, ()>,
     /// Rollouts whose next step reboots a machine that this group needs.

@@ -46,6 +46,11 @@ impl<T: Ord + Copy, K: Ord + Clone> Agenda<T, K> {
         self.by_key.get(key).copied()
     }
 
+    /// The number of keys.
+    pub fn len(&self) -> usize {
+        self.by_key.len()
+    }
+
     /// The next one.
     pub fn next(&self) -> Option<&(T, K)> {
         self.by_time.first().map(|(key, ())| key)

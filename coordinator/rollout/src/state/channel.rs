@@ -1,7 +1,7 @@
 //! Channels: named sets of releases.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{ChannelName, Digest, PackageName, ReleaseIdent, Revision};
+use rollcall_ident::{ChannelName, Digest, ReleaseIdent, Revision};
 
 use crate::{Map, Stamp};
 
@@ -29,11 +29,5 @@ impl Channel {
     /// An empty channel.
     pub(crate) fn new(name: ChannelName, at: Revision) -> Self {
         Self { name, releases: Map::default(), modified_revision: at }
-    }
-
-    /// The highest release of `package` in it that `is_good`.
-    #[must_use]
-    pub fn head(&self, package: &PackageName, is_good: impl Fn(&ReleaseIdent) -> bool) -> Option<&ReleaseIdent> {
-        self.releases.keys().filter(|release| release.package() == package && is_good(release)).max()
     }
 }

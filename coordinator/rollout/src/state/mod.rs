@@ -4,8 +4,11 @@ mod added;
 mod agenda;
 mod channel;
 mod deadline;
+mod deletions;
 mod group;
+mod level_3;
 mod node;
+mod outcomes;
 mod peer;
 mod phase;
 mod quarantine;
@@ -18,8 +21,12 @@ pub use added::{Added, RebootAnswer, StepNotes, StoredApart};
 pub(crate) use agenda::Agenda;
 pub use channel::{Channel, ChannelRelease};
 pub use deadline::{AlarmKey, DeadlineKey};
+pub(crate) use deletions::{Deletable, Deletions};
 pub use group::{Group, GroupPatch};
+pub use level_3::{EndRequest, Level3};
+pub(crate) use level_3::{StepIndex, StepSet};
 pub use node::{Health, HealthOverride, Hold, Instance, Node, Prefetch, Presence, Service, Session};
+pub(crate) use outcomes::Outcomes;
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
 pub use quarantine::Quarantine;
@@ -36,7 +43,7 @@ use rollcall_ident::{
     RequestId, Revision, RolloutId, SessionEpoch, WallTime,
 };
 
-use crate::{ChainHead, Command, Freeze, KillAction, Map, Stamp};
+use crate::{ChainHead, Freeze, KillAction, Map, Stamp};
 
 /// All of it. A clone shares everything and costs nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
@@ -67,8 +74,10 @@ pub struct State {
     pub(crate) requests: Requests,
     /// The clusters that this one was recovered from, the oldest first: their agents are its own.
     pub(crate) former_clusters: Vec<ClusterId>,
-    /// What later feature levels add.
+    /// What feature level 2 adds.
     pub(crate) added: StoredApart<Added>,
+    /// What feature level 3 adds.
+    pub(crate) level_3: StoredApart<Level3>,
 }
 
 impl State {
@@ -211,10 +220,13 @@ impl State {
         hosts
     }
 
-    /// What was asked with a request id, as far as it is remembered.
+    /// The node that an earlier request with this id asked to remove or replace. A retry can no longer resolve its name.
     #[must_use]
-    pub fn requested(&self, id: &RequestId) -> Option<&Command> {
-        self.requests.get(id).map(|answered| &answered.command)
+    pub fn node_removed_by(&self, id: &RequestId) -> Option<NodeId> {
+        match self.requests.get(id) {
+            Some(answered) => answered.command.removed_node(),
+            None => self.level_3().outcomes.get(id, self.clock())?.removed_node,
+        }
     }
 
     /// When the next deadline is due, in cluster time; none: nothing would change by waiting.

@@ -46,6 +46,11 @@ impl Requests {
         self.by_id.get(id)
     }
 
+    /// All requests, by id.
+    pub fn iter(&self) -> impl Iterator<Item = (&RequestId, &Answered)> {
+        self.by_id.iter()
+    }
+
     /// Remembers the answer.
     pub fn remember(&mut self, id: RequestId, answered: Answered) {
         self.by_revision.insert(answered.revision, id.clone());

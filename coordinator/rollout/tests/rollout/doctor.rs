@@ -72,7 +72,7 @@ fn an_agent_that_does_not_confirm_health_at_the_end_of_a_soak_is_named() {
     world.start("2").outcome.unwrap();
     world.run_to_end(true);
     let finding = the_one(&world, MINUTE, "health_not_confirmed");
-    assert!(finding.text.contains("the agents of a and b"), "{}", finding.text);
+    assert!(finding.text.contains("the agents of a, b"), "{}", finding.text);
 }
 
 #[test]
@@ -349,4 +349,16 @@ fn a_peer_that_does_not_exist_and_peers_that_share_a_machine_are_told() {
     );
     assert_eq!(say(&mut world, ids[2], "n"), ["peers_share_a_machine"]);
     assert_eq!(say(&mut world, ids[1], "o"), Vec::<&str>::new());
+}
+
+#[test]
+fn unknown_group_in_an_agents_config_is_named() {
+    let mut world = world(&["a"], PolicyPatch::default());
+    let mistyped: GroupName = "redis.defualt".parse().unwrap();
+    world.within(&mistyped, |world| world.connect("b"));
+    let finding = the_one(&world, MINUTE, "unknown_group");
+    assert!(finding.text.contains("on b names the group redis.defualt"), "{}", finding.text);
+    world.configure("b", &mistyped, false);
+    world.connect("b");
+    assert!(!names(&world, MINUTE).contains(&"unknown_group"));
 }

@@ -2,7 +2,7 @@
 //! nothing; where only something else has moved, it goes through.
 
 use rollcall_ident::Revision;
-use rollcall_rollout::Applied;
+use rollcall_rollout::{Applied, Rejection};
 
 use crate::script;
 use crate::support::World;
@@ -32,14 +32,13 @@ const WRITES: &[(&[&str], &str)] = &[
 ];
 
 fn say(world: &mut World, line: &str) -> Applied {
-    let words: Vec<&str> = line.split_whitespace().collect();
-    if words == ["grant"] {
+    if line == "grant" {
         for name in ["a", "b"] {
             world.prefetch(name);
         }
         return world.plan().pop().unwrap();
     }
-    script::operator(world, &words).or_else(|| script::node(world, &words)).unwrap()
+    script::run(world, line)
 }
 
 /// Two members on release 1, which ran release 0 before.
@@ -85,4 +84,65 @@ fn a_freeze_never_changes_so_its_own_revision_will_do() {
     assert_eq!(say(&mut world, &format!("lift {freeze}")).outcome.unwrap_err().name(), "revision_moved");
     world.expected_revision = Some(made_at);
     assert!(say(&mut world, &format!("lift {freeze}")).outcome.is_ok());
+}
+
+#[test]
+fn deletion_counts_as_a_change_from_level_3_on() {
+    for (create, delete) in
+        [("group", "delete-group"), ("create-channel edge", "delete-channel edge"), ("quarantine 9", "unquarantine 9")]
+    {
+        for (level, is_raised) in [(2, false), (2, true), (3, false)] {
+            let mut world = World::at_level(level);
+            let expected = say(&mut world, create).revision;
+            say(&mut world, delete).outcome.unwrap();
+            if is_raised {
+                world.raise_level();
+            }
+            let actual = world.state.revision();
+            if world.state.feature_level() == 3 {
+                world.expected_revision = Some(expected);
+                assert_eq!(
+                    say(&mut world, create).outcome,
+                    Err(Rejection::RevisionMoved { expected, actual }),
+                    "{create}"
+                );
+                world.expected_revision = Some(actual);
+            } else {
+                world.expected_revision = Some(expected);
+            }
+            assert!(say(&mut world, create).outcome.is_ok(), "{create}");
+        }
+    }
+}
+
+#[test]
+fn other_writes_to_a_deleted_object_are_refused() {
+    let mut world = World::new();
+    world.connect("a");
+    let seen = ["group", "start 1"].map(|line| say(&mut world, line).revision)[1];
+    for line in ["stop", "leave a", "remove a", "delete-group", "delete-channel stable"] {
+        say(&mut world, line).outcome.unwrap();
+    }
+    world.expected_revision = Some(seen);
+    for write in
+        ["start 2", "undo", "pause", "window add mon 02:00 2h", "freeze 1h 2h", "promote 2", "hold a", "delete-group"]
+    {
+        assert!(say(&mut world, write).outcome.unwrap_err().name().starts_with("unknown_"), "{write}");
+    }
+}
+
+#[test]
+fn conditional_write_still_starts_its_rollout() {
+    for (level, starts) in [(2, false), (3, true)] {
+        for (first, second, write) in
+            [("group", "promote 1", "group channel=stable"), ("group", "group channel=stable", "promote 1")]
+        {
+            let mut world = World::at_level(level);
+            let seen = say(&mut world, first).revision;
+            say(&mut world, second).outcome.unwrap();
+            world.expected_revision = Some(seen);
+            say(&mut world, write).outcome.unwrap();
+            assert_eq!(world.state.latest_rollout(&world.group).is_some(), starts, "{write} at level {level}");
+        }
+    }
 }

@@ -10,7 +10,9 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use rollcall_ident::Millis;
-use rollcall_rollout::{Applied, Health, Report, StepEvent, StepReport, Subject, Way, explain, next_leaders, preview};
+use rollcall_rollout::{
+    Applied, CheckedStatus, Health, Report, StepEvent, StepReport, Subject, Way, explain, next_leaders, preview,
+};
 
 use crate::ordinary::shorten;
 use crate::script;
@@ -126,6 +128,12 @@ fn run(world: &mut World, line: &str) -> String {
         ["killed", name] => {
             world.service(name).instance = None;
             world.report_step(name, StepEvent::Stopped { killed: true }).unwrap();
+        }
+        ["hook-says", name, ref words @ ..] => {
+            let status = world.status_of(name, &world.group);
+            world
+                .report(name, Report::Checked(CheckedStatus { status, confirmed: None, hook_says: words.join(" ") }))
+                .unwrap();
         }
         ["agents-confirm"] => world.confirms = true,
         ["one-way", version] => world.one_way.push(release(version)),

@@ -39,3 +39,14 @@ fn a_hello_that_was_overtaken_opens_nothing() {
     world.expected_revision = Some(latest.revision());
     world.propose(Command::OpenSession { host: PeerId(2), hello: late }).outcome.unwrap();
 }
+
+#[test]
+fn three_clones_stop_taking_the_session_from_each_other() {
+    let mut world = World::new();
+    world.connect("a").outcome.unwrap();
+    let accepted = [2, 3, 1, 2, 3].map(|boot| {
+        world.machine("a").boot = boot;
+        world.connect("a").outcome.is_ok()
+    });
+    assert_eq!(accepted, [true, true, false, false, true]);
+}

@@ -117,6 +117,8 @@ proptest! {
         let restored: State = bincode::open(bincode::Kind::SNAPSHOT, &bytes).unwrap();
         let added = bincode::open(bincode::Kind::SNAPSHOT, &bincode::seal(bincode::Kind::SNAPSHOT, world.state.added()));
         let restored = restored.with_added(added.unwrap());
+        let level_3 = bincode::seal(bincode::Kind::SNAPSHOT, world.state.level_3());
+        let restored = restored.with_level_3(bincode::open(bincode::Kind::SNAPSHOT, &level_3).unwrap());
         prop_assert_eq!(&restored, &world.state);
         prop_assert_eq!(bincode::seal(bincode::Kind::SNAPSHOT, &restored), bytes);
     }

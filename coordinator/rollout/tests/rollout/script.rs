@@ -5,6 +5,12 @@ use rollcall_rollout::{Applied, Command, Day, GroupPatch, PeerFacts, PeerStandin
 
 use crate::support::{MIDNIGHT, World, release};
 
+/// Runs one line of a script.
+pub fn run(world: &mut World, line: &str) -> Applied {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    operator(world, &words).or_else(|| node(world, &words)).unwrap()
+}
+
 /// What an operator says, if it is that.
 pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     if let Some(verb) = verb(world, words) {
@@ -22,6 +28,9 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
             channel: "stable".parse().unwrap(),
         },
         ["start", version] => return Some(world.start(version)),
+        ["delete-group"] => Command::DeleteGroup { group },
+        ["create-channel", name] => Command::CreateChannel { channel: name.parse().unwrap() },
+        ["delete-channel", name] => Command::DeleteChannel { channel: name.parse().unwrap() },
         ["undo"] => Command::UndoRollout { group, to: None },
         ["undo", to] => Command::UndoRollout { group, to: Some(to.parse().unwrap()) },
         ["hold", name] => Command::HoldNode { node: world.id(name), until: None },

@@ -15,7 +15,7 @@ use rollcall_ident::{
     SessionEpoch, WallTime,
 };
 use rollcall_rollout::{
-    Actor, Applied, CheckedStatus, Command, Go, GroupOrders, Health, Hello, Instance, LogEntry, NodeReport,
+    Actor, Applied, CheckedStatus, Command, Go, GroupOrders, Health, Hello, Instance, LogEntry, NodeReport, PeerFacts,
     PrefetchReport, Proposal, Rejection, Reply, Report, RolloutKind, RolloutVerb, ServiceStatus, Stamp, State,
     StepEvent, StepReport, known_level, next_leaders, orders_for, plan,
 };
@@ -98,6 +98,11 @@ pub struct World {
 impl World {
     /// A cluster with one peer and no group.
     pub fn new() -> Self {
+        Self::at_level(known_level())
+    }
+
+    /// The same at a given feature level.
+    pub fn at_level(level: u32) -> Self {
         let mut world = Self {
             state: State::default(),
             clock: ClusterTime(0),
@@ -111,8 +116,16 @@ impl World {
         };
         world.propose(Command::InitCluster { cluster_id: ClusterId([7; 16]) });
         world.propose(Command::AddPeer { address: "127.0.0.1:7400".to_owned() });
-        world.state = world.state.at_level(known_level());
+        world.state = world.state.at_level(level);
         world
+    }
+
+    /// Raises the feature level by one, through the log.
+    pub fn raise_level(&mut self) {
+        let level = self.state.feature_level() + 1;
+        let facts = PeerFacts { machine_id: String::new(), version: String::new(), feature_level: level };
+        self.propose(Command::DescribePeer { peer: PeerId(1), facts });
+        self.propose(Command::RaiseFeatureLevel { level }).outcome.unwrap();
     }
 
     pub fn propose(&mut self, command: Command) -> Applied {

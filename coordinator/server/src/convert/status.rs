@@ -80,6 +80,7 @@ pub fn refused(rejection: &Rejection) -> Status {
         | Rejection::ReplacedByItself(_)
         | Rejection::RequestIdReused(_) => Code::InvalidArgument,
         Rejection::RevisionMoved { .. } => Code::Aborted,
+        Rejection::Busy { .. } => Code::ResourceExhausted,
         Rejection::GroupBusy { .. }
         | Rejection::GroupHasMembers { .. }
         | Rejection::ChannelInUse { .. }
@@ -105,11 +106,19 @@ pub fn refused(rejection: &Rejection) -> Status {
         | Rejection::NotManual { .. }
         | Rejection::NoToken(_)
         | Rejection::RevokeNeedsForce { .. }
+        | Rejection::RequestTooOld { .. }
         | Rejection::NotSettled(_)
         | Rejection::PeerLacksLevel { .. }
         | Rejection::StepNotSkippable { .. } => Code::FailedPrecondition,
     };
     let mut details = ErrorDetails::with_error_info(rejection.name(), DOMAIN, HashMap::new());
+    if let Rejection::Busy { retry_after } = rejection {
+        details.set_retry_info(Some(Duration::from_millis(retry_after.0)));
+    }
+    if let Rejection::RequestTooOld { leader_time, .. } = rejection {
+        // A client whose clock is behind can make a valid id with this time.
+        details.set_error_info(rejection.name(), DOMAIN, [("leader_time_ms".to_owned(), leader_time.0.to_string())]);
+    }
     if let Rejection::InvalidGroup { field, problem, .. } | Rejection::InvalidTime { field, problem } = rejection {
         details.add_bad_request_violation(field, problem);
     }
@@ -196,5 +205,24 @@ pub fn compacted(error: &HistoryError) -> Status {
             Status::with_error_details(Code::OutOfRange, message, details)
         }
         HistoryError::Unavailable { .. } => retry_later("history_unavailable", error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rollcall_ident::{Millis, RequestId, WallTime};
+
+    use super::*;
+
+    #[test]
+    fn refused_request_ids_carry_what_a_retry_needs() {
+        let busy = refused(&Rejection::Busy { retry_after: Millis(3000) });
+        assert_eq!((busy.code(), &*busy.get_details_error_info().unwrap().reason), (Code::ResourceExhausted, "busy"));
+        assert_eq!(busy.get_details_retry_info().unwrap().retry_delay, Some(Duration::from_secs(3)));
+        let old =
+            refused(&Rejection::RequestTooOld { id: RequestId::timed(WallTime(1), 1), leader_time: WallTime(700_000) });
+        let info = old.get_details_error_info().unwrap();
+        assert_eq!((old.code(), &*info.reason), (Code::FailedPrecondition, "request_too_old"));
+        assert_eq!(info.metadata["leader_time_ms"], "700000");
     }
 }

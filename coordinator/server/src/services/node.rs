@@ -131,8 +131,5 @@ impl Nodes {
 
 /// The node that a first try of the same request removed: its name leads nowhere any more.
 fn removed_before(state: &State, id: Option<&RequestId>) -> Option<NodeId> {
-    match state.requested(id?)? {
-        Command::RemoveNode { node, .. } | Command::ReplaceNode { old: node, .. } => Some(*node),
-        _ => None,
-    }
+    state.node_removed_by(id?)
 }

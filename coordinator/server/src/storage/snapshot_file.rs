@@ -13,7 +13,7 @@ use std::sync::Arc;
 use bincode::{CodecError, Decode, Encode, HEADER_BYTES, Kind};
 use bytes::Bytes;
 use rollcall_ident::Revision;
-use rollcall_rollout::{Added, ChainHead, ChainedRecord, State, check_level};
+use rollcall_rollout::{Added, ChainHead, ChainedRecord, Level3, State, check_level};
 
 use super::disk::{LogIdV1, StoredMembershipV1};
 use super::error::{IoContext as _, StorageError};
@@ -48,6 +48,8 @@ enum SectionV1 {
     Packed(Vec<u8>),
     /// What feature level 2 adds to the state; behind it, from that level on.
     Added(Added),
+    /// What feature level 3 adds to the state. Written from that level on.
+    Level3(Level3),
 }
 
 /// zstd's: a low one, as a snapshot is taken while the peer serves.
@@ -137,7 +139,13 @@ impl SnapshotFile {
                     state = state.with_added(added);
                     continue;
                 }
-                SectionV1::Added(_) => return Err(damaged("a part of the state stands behind its history")),
+                SectionV1::Level3(section) if found == 0 => {
+                    state = state.with_level_3(section);
+                    continue;
+                }
+                SectionV1::Added(_) | SectionV1::Level3(_) => {
+                    return Err(damaged("a part of the state stands behind its history"));
+                }
                 SectionV1::End { pages, history_floor, anchor } => break (pages, history_floor, anchor),
                 SectionV1::Head(_) | SectionV1::State(_) => return Err(damaged("a second head or state")),
                 SectionV1::Packed(_) => return Err(damaged("a section is packed twice")),
@@ -273,10 +281,10 @@ impl SnapshotWriter {
         let to = BufWriter::new(SyncedFile::create(path)?);
         let mut writer = Self { to, path: path.to_owned(), pages: 0 };
         writer.section(&SectionV1::Head(head))?;
-        let added = (state.feature_level() >= 2).then(|| state.added().clone());
-        writer.packed(&SectionV1::State(state))?;
-        if let Some(added) = added {
-            writer.packed(&SectionV1::Added(added))?;
+        let level_2 = (state.feature_level() >= 2).then(|| SectionV1::Added(state.added().clone()));
+        let level_3 = (state.feature_level() >= 3).then(|| SectionV1::Level3(state.level_3().clone()));
+        for section in [Some(SectionV1::State(state)), level_2, level_3].iter().flatten() {
+            writer.packed(section)?;
         }
         Ok(writer)
     }
@@ -310,6 +318,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use rollcall_ident::Digest;
+    use rollcall_rollout::{Command, LogEntry, Proposal};
 
     use super::super::disk::MembershipV1;
     use super::super::types::PeerNode;
@@ -337,6 +346,26 @@ mod tests {
             sealed(&end),
             "c503010024000000926f37db03020706abababababababababababababababababababababababababababababababab"
         );
+    }
+
+    #[test]
+    fn sections_of_later_levels_are_restored() {
+        let mut state = State::default();
+        for level in 1..=rollcall_rollout::known_level() {
+            let raise = Proposal::internal(Command::RaiseFeatureLevel { level });
+            let proposal = Proposal { request_id: level.to_string().parse().ok(), ..raise };
+            state.apply(Revision(level.into()), &LogEntry::new(state.now(), proposal)).outcome.unwrap();
+        }
+        assert_ne!(*state.level_3(), Level3::default());
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let membership = MembershipV1 { configs: Vec::new(), nodes: BTreeMap::new() };
+        let head = HeadV1 { last_log_id: None, membership: StoredMembershipV1 { log_id: None, membership } };
+        let writer = SnapshotWriter::create(file.path(), head, state.clone()).unwrap();
+        writer.finish(Revision(0), ChainHead::default()).unwrap();
+        assert_eq!(SnapshotFile::open(file.path()).unwrap().load(|_| Ok(())).unwrap().state, state);
+        // The tags of the sections are stored bytes.
+        let tag = |section| bincode::seal(Kind::SNAPSHOT, &section)[HEADER_BYTES];
+        assert_eq!([SectionV1::Added(Added::default()), SectionV1::Level3(Level3::default())].map(tag), [5, 6]);
     }
 
     #[test]

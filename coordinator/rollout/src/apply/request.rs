@@ -1,0 +1,73 @@
+//! Request ids and expected revisions: the two conditions that a client can put on any write.
+
+use rollcall_ident::{RequestId, Revision};
+
+use super::Transition;
+use crate::state::{Answered, Deletable};
+use crate::{Command, Proposal, Rejection, Reply};
+
+/// An outcome and the revision of the entry that produced it.
+type Decided = (Revision, Result<Reply, Rejection>);
+
+impl Transition<'_> {
+    /// Runs the proposal's command. A retry gets the first outcome instead.
+    pub(super) fn run_once(&mut self, proposal: &Proposal) -> Decided {
+        let (command, revision, now) = (&proposal.command, self.revision, self.now);
+        self.state.level_3.0.outcomes.remove_expired(now.cluster_time);
+        let Some(id) = &proposal.request_id else { return (revision, self.run_or_undo(command)) };
+        if let Some(first) = self.first_outcome(id, command) {
+            return first;
+        }
+        if self.has_level_3()
+            && let Err(rejection) = self.state.level_3().outcomes.admit(id, now)
+        {
+            return (revision, Err(rejection));
+        }
+        let outcome = self.run_or_undo(command);
+        if self.has_level_3() {
+            self.state.level_3.0.outcomes.insert(id, command, &outcome, revision, now);
+        } else {
+            let answered = Answered { revision, command: command.clone(), outcome: outcome.clone() };
+            self.state.requests.remember(id.clone(), answered);
+        }
+        (revision, outcome)
+    }
+
+    fn first_outcome(&self, id: &RequestId, command: &Command) -> Option<Decided> {
+        let (revision, outcome) = if self.has_level_3() {
+            let first = self.state.level_3().outcomes.get(id, self.clock())?;
+            (first.revision, first.result_of(command))
+        } else {
+            let first = self.state.requests.get(id)?;
+            (first.revision, (first.command == *command).then(|| first.outcome.clone()))
+        };
+        Some((revision, outcome.unwrap_or_else(|| Err(Rejection::RequestIdReused(id.to_string())))))
+    }
+
+    /// Rejects the write if its object changed after the expected revision.
+    pub(super) fn expect_unchanged_since(&self, modified: Revision) -> Result<(), Rejection> {
+        match self.expected_revision {
+            Some(expected) if modified > expected => Err(Rejection::RevisionMoved { expected, actual: modified }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Rejects the creation of `object` if it was deleted after the expected revision. Accepts everything below level 3.
+    pub(super) fn expect_not_deleted(&self, object: &Deletable) -> Result<(), Rejection> {
+        self.expect_unchanged_since(self.state.level_3().deletions.latest(object))
+    }
+
+    pub(super) fn note_deleted(&mut self, object: Deletable) {
+        if self.has_level_3() {
+            self.state.level_3.0.deletions.insert(object, self.revision);
+        }
+    }
+
+    /// Drops the expected revision once the write's own object has passed the check. It must not also apply to the rollouts that
+    /// the write starts.
+    pub(super) fn drop_expected_revision(&mut self) {
+        if self.has_level_3() {
+            self.expected_revision = None;
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The checks that a group and a target must pass before a rollout starts.
+
+use std::collections::BTreeSet;
+
+use rollcall_ident::{Digest, ReleaseIdent};
+
+use crate::{Group, NameList, Order, Rejection, State};
+
+impl State {
+    /// Checks that `group` may move to `target`, and returns the digest that the target must have.
+    pub(crate) fn check_start(
+        &self,
+        group: &Group,
+        target: &ReleaseIdent,
+        digest: Option<Digest>,
+    ) -> Result<Option<Digest>, Rejection> {
+        let name = &group.name;
+        if *target.package() != group.package {
+            return Err(Rejection::OtherPackage {
+                group: name.clone(),
+                package: group.package.clone(),
+                target: target.clone(),
+            });
+        }
+        if let Some(config) = target.config().filter(|config| !group.configs.contains_key(config)) {
+            return Err(Rejection::UnknownConfig { group: name.clone(), config });
+        }
+        if let Some(quarantine) = self.quarantined(target) {
+            return Err(Rejection::Quarantined { release: target.clone(), reason: quarantine.reason.clone() });
+        }
+        let digest = self.agreed_digest(target, digest)?;
+        self.order_fits_members(group)?;
+        Ok(digest)
+    }
+
+    /// An order that names members, or a label of theirs, must fit those that are there.
+    fn order_fits_members(&self, group: &Group) -> Result<(), Rejection> {
+        let members = || self.members(group).map(|(node, _)| node);
+        match &group.policy.order {
+            Order::Inventory => {
+                let missing: Vec<_> = members()
+                    .filter(|node| !group.places.contains_key(&node.name.to_string()))
+                    .map(|node| &node.name)
+                    .collect();
+                let names: BTreeSet<&str> = members().map(|node| node.name.as_str()).collect();
+                let unknown = group.policy.inventory.iter().find(|name| !names.contains(name.as_str()));
+                let problem = match (unknown, missing.is_empty()) {
+                    (Some(name), _) => format!("{name} is no member"),
+                    (None, false) => {
+                        format!("it doesn't name {}", NameList::of(missing.iter().copied(), missing.len()))
+                    }
+                    (None, true) => return Ok(()),
+                };
+                Err(Rejection::InventoryMismatch { group: group.name.clone(), problem })
+            }
+            Order::Label(key) => {
+                let lacking: Vec<_> =
+                    members().filter(|node| !node.labels.contains_key(key)).map(|node| &node.name).collect();
+                if lacking.is_empty() {
+                    return Ok(());
+                }
+                let nodes = NameList::of(lacking.iter().copied(), lacking.len());
+                Err(Rejection::LabelMissing { group: group.name.clone(), key: key.clone(), nodes })
+            }
+            Order::Name | Order::Priority => Ok(()),
+        }
+    }
+
+    /// The digest that the release must have: the given one, or what a channel has on record. They must agree.
+    pub(super) fn agreed_digest(
+        &self,
+        release: &ReleaseIdent,
+        given: Option<Digest>,
+    ) -> Result<Option<Digest>, Rejection> {
+        let known = self.recorded_digest(release);
+        match (known, given) {
+            (Some(known), Some(given)) if known != given => Err(Rejection::DigestDiffers {
+                release: release.clone(),
+                known: known.to_string(),
+                given: given.to_string(),
+            }),
+            (known, given) => Ok(given.or(known)),
+        }
+    }
+}

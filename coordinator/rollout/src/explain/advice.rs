@@ -1,0 +1,117 @@
+//! What an operator can do, or has to wait for, to get a rollout moving.
+
+use rollcall_ident::NodeId;
+
+use super::bad_members;
+use crate::gate::Candidate;
+use crate::{Node, PauseCause, Phase, Rollout, State, Step, WaitingOn};
+
+/// How a node that never comes back is taken out: in the middle of its step only by force.
+pub(crate) fn removal(state: &State, node: &Node) -> String {
+    let token = state.tokens.get(&node.id);
+    let step = token.and_then(|token| state.rollouts.get(&token.rollout)?.steps.get(&node.id));
+    let force = if step.is_some_and(|step| step.phase.is_past_b()) { " --force" } else { "" };
+    format!("`rollcall node remove {}{force}`", node.name)
+}
+
+/// Who keeps a rollout paused by being away: its steps under way, and the first in the queue.
+pub(super) fn away_members(state: &State, rollout: &Rollout) -> Vec<NodeId> {
+    let first = Candidate::first(state, rollout).map(|first| first.node.id);
+    let away = |node: &NodeId| state.nodes.get(node).is_some_and(|node| node.session().is_none());
+    rollout.in_flight.values().copied().chain(first).filter(away).collect()
+}
+
+/// Where a step failed at a hook of the release that runs, another try ends there, too.
+fn past_hooks(rollout: &Rollout) -> &'static str {
+    let is_at_hook = |step: &Step| {
+        step.failure.as_ref().is_some_and(|failure| matches!(failure.phase, Phase::Preparing | Phase::Draining))
+    };
+    let has_failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node)).any(is_at_hook);
+    if has_failed { " (with `--skip-drain` past a hook that always fails)" } else { "" }
+}
+
+/// What would release a reason.
+pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> String {
+    let id = rollout.id;
+    // Where nodes can't go back, nobody is told to try.
+    let past = past_hooks(rollout);
+    let abort = if rollout.is_one_way { String::new() } else { format!(" or `rollcall rollout abort {id}`,") };
+    match on {
+        WaitingOn::Paused { causes } => causes.first().map_or_else(
+            || format!("`rollcall rollout resume {id}`"),
+            |cause| match cause {
+                PauseCause::StepFailed | PauseCause::FailureRatio => format!(
+                    "`rollcall rollout retry {id}`{past},{abort} or a rollout to a good release, or `rollcall rollout stop {id}`"
+                ),
+                PauseCause::RollbackFailed => {
+                    format!("`rollcall rollout retry {id}`, or a rollout to a good release, or `rollcall rollout stop {id}`")
+                }
+                PauseCause::MemberUnhealthy if bad_members(state, id).is_empty() => {
+                    format!("`rollcall rollout resume {id}`: its members are healthy again")
+                }
+                PauseCause::MemberUnhealthy => format!(
+                    "these members' health and `rollcall rollout resume {id}`,{abort} or a rollout to a good release"
+                ),
+                PauseCause::NodeAway => match away_members(state, rollout).first().and_then(|node| state.nodes.get(node)) {
+                    Some(node) => format!(
+                        "the return of {0} and `rollcall rollout resume {id}`; if it never will: `rollcall rollout skip {id} --node {0}`, or {1} and the resume; offline_policy = \"skip\" or \"wait\" avoids this pause for queued nodes",
+                        node.name,
+                        removal(state, node)
+                    ),
+                    None => format!("`rollcall rollout resume {id}`: nobody is away any more"),
+                },
+                PauseCause::ServiceKilled => format!(
+                    "`rollcall rollout resume {id}`; a longer stop_timeout in the release's rollcall.toml lets the service end"
+                ),
+                PauseCause::Operator | PauseCause::ProgressDeadline => format!("`rollcall rollout resume {id}`"),
+            },
+        ),
+        WaitingOn::Approval => format!("`rollcall rollout approve {id}` by somebody else than {}", rollout.started_by.0),
+        WaitingOn::Promotion { .. } => format!("`rollcall rollout promote {id}`, or `rollcall rollout abort {id}`"),
+        WaitingOn::Next => format!("`rollcall rollout next {id}`"),
+        WaitingOn::Delay => "the end of the delay".to_owned(),
+        WaitingOn::BatchRuns { .. } => "the success of all its steps".to_owned(),
+        WaitingOn::OutsideWindow { .. } => "its opening; `rollcall window list` shows the windows".to_owned(),
+        WaitingOn::Frozen { freeze, until: None, .. } => format!("`rollcall freeze lift {freeze}`"),
+        WaitingOn::Frozen { freeze, .. } => format!("its end, or `rollcall freeze lift {freeze}`"),
+        WaitingOn::Quarantined { release } => format!("`rollcall quarantine remove {release}`, or `rollcall rollout abort {id}`"),
+        WaitingOn::NodeHeld { node, .. } => format!("`rollcall node release {node}`, or `rollcall rollout skip {id} --node {node}`"),
+        WaitingOn::Ended => "a new rollout".to_owned(),
+        WaitingOn::Prefetching { .. } => "the end of the download".to_owned(),
+        WaitingOn::PrefetchFailed { .. } => {
+            "the release in the nodes' source, whole and with its digest; they try again by themselves".to_owned()
+        }
+        WaitingOn::BudgetExhausted { .. } => "these members' health; it goes on by itself then".to_owned(),
+        WaitingOn::StepRuns { phase: Phase::Preparing, .. } => format!(
+            "its `ready-to-update` hook's yes; ready_timeout ends the wait, `rollcall rollout retry {id} --skip-drain` goes on without it"
+        ),
+        WaitingOn::StepRuns { phase: Phase::Draining, .. } => format!(
+            "the end of its `drain` hook; drain_timeout ends the wait, `rollcall rollout retry {id} --skip-drain` goes on without it"
+        ),
+        WaitingOn::StepRuns { phase: Phase::Stopping, .. } => format!(
+            "the end of the service's process; `rollcall rollout retry {id} --kill` kills it, and what it hasn't saved is lost"
+        ),
+        WaitingOn::StepsInFlight { .. } | WaitingOn::StepRuns { .. } | WaitingOn::TurningBack { .. } => {
+            "the step's next phase".to_owned()
+        }
+        WaitingOn::OrderTurn { .. } | WaitingOn::PrimaryLast { .. } => "their success".to_owned(),
+        WaitingOn::QuorumGuard { voters: 0, .. } => "a leader; `rollcall cluster status` shows whether there is one".to_owned(),
+        WaitingOn::QuorumGuard { missing, .. } if missing.is_empty() => {
+            "peers on more machines; `rollcall cluster status` shows them".to_owned()
+        }
+        WaitingOn::QuorumGuard { .. } => "these peers' return; `rollcall cluster status` shows them".to_owned(),
+        WaitingOn::LeaderMoves { .. } => "the hand-over, by itself; `rollcall cluster transfer-leader` does it too".to_owned(),
+        WaitingOn::NodeAway { node, .. } => {
+            let remove = state.node_named(node).map_or_else(String::new, |node| format!(", or {}", removal(state, node)));
+            format!("its agent's return; if it never will: `rollcall rollout skip {id} --node {node}`{remove}")
+        }
+        WaitingOn::TokenElsewhere { rollout, .. } => format!("the end of its step in {rollout}"),
+        WaitingOn::HealthNotGood { .. } => "its health check's success; healthy_deadline fails the step".to_owned(),
+        WaitingOn::Soak { .. } => "min_healthy_time without one bad sample".to_owned(),
+        WaitingOn::StepFailed { .. } => {
+            format!("`rollcall rollout retry {id}`{}, or a rollout to a good release", past_hooks(rollout))
+        }
+        WaitingOn::Nothing => "the leader's next look, at once".to_owned(),
+        WaitingOn::MachineNeeded { on, .. } => released_by(state, on, rollout),
+    }
+}
