@@ -1,5 +1,5 @@
-//! Which releases the services on this node need, by their journals. Services may share a release; those count too that were
-//! taken out of the config and may still run.
+//! Finds the releases that this node's services need, from their journals. Services may share a release. A service that
+//! was removed from the config counts too, because it may still run.
 
 use std::collections::BTreeSet;
 
@@ -7,20 +7,20 @@ use rollcall_ident::{GroupName, ReleaseIdent};
 
 use super::{JournalError, Layout, read_state};
 
-/// What the other services' journals say of releases. None of them names a configuration.
+/// Releases that other services need. The idents have no configuration suffix.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Claims {
-    /// They run, ran before, or are the target of a step.
+    /// Their current and previous releases, and the targets of their open steps.
     pub in_use: BTreeSet<ReleaseIdent>,
-    /// They were installed: whoever did that removes them, with their `uninstall`.
+    /// Releases that they installed. The service that installed a release removes it and runs its `uninstall` hook.
     pub installed: BTreeSet<ReleaseIdent>,
 }
 
 impl Claims {
-    /// Of all services but `group`. Nothing is written: agents may be appending.
+    /// Collects the claims of all services except `group`. Only reads, because an agent may be appending.
     ///
     /// # Errors
-    /// [`JournalError`]: nobody knows then what is needed, so nothing may be removed.
+    /// [`JournalError`]. The claims are then unknown, so the caller must not remove any release.
     pub fn of_others(layout: &Layout, group: &GroupName) -> Result<Self, JournalError> {
         let mut claims = Self::default();
         for other in layout.groups()?.into_iter().filter(|other| other != group) {
@@ -32,7 +32,7 @@ impl Claims {
         Ok(claims)
     }
 
-    /// Whether any of them needs this release, or has to remove it itself.
+    /// Whether another service uses this release or is responsible for removing it.
     #[must_use]
     pub fn has(&self, release: &ReleaseIdent) -> bool {
         self.in_use.contains(release) || self.installed.contains(release)

@@ -1,36 +1,36 @@
-//! What goes wrong with files, with the way out.
+//! File errors, with advice for the operator.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::mount::Mount;
 
-/// A file couldn't be read or written. Nothing that was there before is lost.
+/// A file could not be read or written. Existing data is intact.
 #[derive(Debug, thiserror::Error)]
 #[error("can't {action} {}: {source}{}", path.display(), way_out(path, source))]
 pub struct DiskError {
-    /// What was tried: "write", "read", ….
+    /// The operation that failed, such as "read" or "write".
     pub action: &'static str,
-    /// On which file.
+    /// The affected file.
     pub path: PathBuf,
-    /// What the system said.
+    /// The operating system's error.
     #[source]
     pub source: io::Error,
 }
 
 impl DiskError {
-    /// For `map_err`.
+    /// Returns a closure for `map_err`.
     pub fn new(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self { action, path: path.to_owned(), source }
     }
 }
 
-/// What to do about a failure with this file: sentences to put behind the system's words; empty: nothing is known.
+/// Returns advice to append to the message of `error`, or an empty string if there is none.
 #[must_use]
 pub fn way_out(path: &Path, error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::StorageFull => match Mount::of(path) {
-            Some(mount) => mount.way_out_of_full(),
+            Some(mount) => mount.advice_when_full(),
             None => ". Free some space there; nothing that was stored is lost".to_owned(),
         },
         io::ErrorKind::QuotaExceeded => {
@@ -38,9 +38,9 @@ pub fn way_out(path: &Path, error: &io::Error) -> String {
              is lost"
                 .to_owned()
         }
-        io::ErrorKind::ReadOnlyFilesystem => ". Mount it writable, or set data_dir to a folder that is".to_owned(),
+        io::ErrorKind::ReadOnlyFilesystem => ". Mount it writable, or set data_dir to a writable folder".to_owned(),
         io::ErrorKind::PermissionDenied => {
-            ". Give the agent's user the right to write there, or set another data_dir".to_owned()
+            ". Give the agent's user write permission there, or set another data_dir".to_owned()
         }
         _ => String::new(),
     }

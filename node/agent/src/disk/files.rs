@@ -1,4 +1,4 @@
-//! Files that are replaced as a whole.
+//! Atomic file replacement and other file helpers.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use super::DiskError;
 
-/// What a file that is being written is called until it is renamed.
+/// Suffix of a file that is being written and has not been renamed yet.
 const TEMPORARY: &str = ".tmp";
 
-/// Replaces `path` durably: a reader sees the old content or the new, after a power cut too.
+/// Replaces `path` atomically and durably. A reader sees the old or the new content, even after a power cut.
 ///
 /// # Errors
-/// [`DiskError`]; the old content still stands.
+/// [`DiskError`]. The file is never left partly written.
 pub fn write_atomic(path: &Path, content: &[u8]) -> Result<(), DiskError> {
     let temporary = temporary_of(path);
     let write = || -> io::Result<()> {
@@ -25,10 +25,10 @@ pub fn write_atomic(path: &Path, content: &[u8]) -> Result<(), DiskError> {
     sync_dir(path.parent().unwrap_or(Path::new("/")))
 }
 
-/// Replaces `path` without waiting for the disk: it survives the agent, not the machine.
+/// Replaces `path` atomically without syncing. The content survives an agent crash but not a power cut.
 ///
 /// # Errors
-/// [`DiskError`]; the old content still stands.
+/// [`DiskError`]. The old content is intact.
 pub fn write_volatile(path: &Path, content: &[u8]) -> Result<(), DiskError> {
     let temporary = temporary_of(path);
     fs::write(&temporary, content).and_then(|()| fs::rename(&temporary, path)).map_err(DiskError::new("write", path))
@@ -42,8 +42,8 @@ pub fn sync_dir(path: &Path) -> Result<(), DiskError> {
     File::open(path).and_then(|dir| dir.sync_all()).map_err(DiskError::new("sync", path))
 }
 
-/// Creates a folder and what is missing above it, durably: the sync of a file keeps its content, and not everywhere the
-/// names of the folders that lead to it.
+/// Creates a folder and its missing parents durably. On some file systems, syncing a file does not persist the folders
+/// above it.
 ///
 /// # Errors
 /// [`DiskError`]
@@ -57,14 +57,14 @@ pub fn create_dir(path: &Path) -> Result<(), DiskError> {
     };
     create_dir(parent)?;
     match fs::create_dir(path) {
-        // Somebody else was faster.
+        // It was created concurrently.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
         made => made.map_err(DiskError::new("create", path))?,
     }
     sync_dir(parent)
 }
 
-/// The content of a file; none where there is no file.
+/// Reads a file. Returns `None` if it does not exist.
 ///
 /// # Errors
 /// [`DiskError`]
@@ -76,7 +76,7 @@ pub fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, DiskError> {
     }
 }
 
-/// Removes what an interrupted [`write_atomic`] left in a folder.
+/// Removes the temporary files of interrupted [`write_atomic`] calls from a folder.
 ///
 /// # Errors
 /// [`DiskError`]

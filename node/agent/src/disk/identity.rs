@@ -1,4 +1,4 @@
-//! Who this node is: a UUID on its disk, and where that lies.
+//! The node's identity: a UUID in its data folder, and the location of that file.
 
 use std::fs;
 use std::path::Path;
@@ -12,61 +12,61 @@ use super::{DiskError, Place, open_sealed_text, read_optional, seal_text, write_
 pub struct Identity {
     /// The UUID.
     pub node_id: NodeId,
-    /// Where its file lies: a copied data folder has another place.
+    /// The location of the identity file. It differs in a copy of the data folder.
     pub place: Place,
-    /// There was none that could be read: this node is a new one.
+    /// No readable identity existed, so this is a new node.
     pub is_new: bool,
-    /// Its file was written just now: where that lies says nothing about where it lay before.
+    /// The identity file was just written, so `place` cannot be compared with its earlier location.
     pub is_rewritten: bool,
 }
 
 impl Identity {
-    /// Reads the identity, or makes one where there is none. A file that was cut off or damaged is healed from its copy.
+    /// Reads the identity, or creates one if none exists. Repairs a truncated or damaged file from its copy.
     ///
     /// # Errors
     /// [`DiskError`]
     pub fn load_or_create(data_dir: &Path, machine_id: &str) -> Result<Self, DiskError> {
         let paths = [data_dir.join("identity"), data_dir.join("identity.copy")];
         let found = [find(&paths[0])?, find(&paths[1])?];
-        // Whole ones first: a flipped bit makes another UUID of it.
+        // Prefer a file with a valid checksum: a flipped bit can produce another valid UUID.
         let best = found.iter().rev().flatten().max_by_key(|found| found.is_sealed);
         let (node_id, is_new) = match best {
             Some(found) => (found.node_id, false),
             None => (NodeId(*uuid::Uuid::new_v4().as_bytes()), true),
         };
-        let is_whole =
+        let is_valid =
             |found: &Option<Found>| found.as_ref().is_some_and(|found| found.is_sealed && found.node_id == node_id);
         for (path, found) in paths.iter().zip(&found) {
-            if !is_whole(found) {
+            if !is_valid(found) {
                 tracing::warn!(%node_id, path = %path.display(), "writing the node's identity");
                 write_atomic(path, seal_text(&format!("{node_id}\n")).as_bytes())?;
             }
         }
         let place = Place::read(&paths[0], machine_id)?;
-        Ok(Self { node_id, place, is_new, is_rewritten: !is_whole(&found[0]) })
+        Ok(Self { node_id, place, is_new, is_rewritten: !is_valid(&found[0]) })
     }
 }
 
 /// An identity in a file.
 struct Found {
     node_id: NodeId,
-    /// By its checksum it is what was written. Earlier agents wrote none.
+    /// The file has a valid checksum. Older agents wrote none.
     is_sealed: bool,
 }
 
 fn find(path: &Path) -> Result<Option<Found>, DiskError> {
     let Some(bytes) = read_optional(path)? else { return Ok(None) };
     let sealed = open_sealed_text(&bytes);
-    // A seal that is wrong tells of damage; none at all, of an older agent.
+    // A wrong checksum means damage. A bare UUID comes from an older agent.
     let text = sealed.or_else(|| std::str::from_utf8(&bytes).ok().filter(|text| text.trim_end().len() == UUID_LENGTH));
     let node_id = text.and_then(|text| text.trim_end().parse().ok());
     Ok(node_id.map(|node_id| Found { node_id, is_sealed: sealed.is_some() }))
 }
 
-/// As text.
+/// Length of a UUID in text form.
 const UUID_LENGTH: usize = 36;
 
-/// This boot, from `/proc/sys/kernel/random/boot_id`: another id proves a reboot.
+/// Reads the id of the current boot. A changed id proves a reboot.
 ///
 /// # Errors
 /// [`DiskError`]
@@ -77,7 +77,7 @@ pub fn boot_id() -> Result<BootId, DiskError> {
         .map_err(DiskError::new("read", path))
 }
 
-/// What `/etc/machine-id` says.
+/// Reads `/etc/machine-id`. The id is empty if the file cannot be read.
 #[must_use]
 pub fn machine_id() -> MachineId {
     MachineId::System(fs::read_to_string("/etc/machine-id").map(|text| text.trim().to_owned()).unwrap_or_default())
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_identity_survives_a_cut_at_every_byte_and_every_flipped_bit() {
+    fn identity_survives_any_truncation_or_bit_flip() {
         let dir = tempfile::tempdir().unwrap();
         let node_id = Identity::load_or_create(dir.path(), "m").unwrap().node_id;
         for path in ["identity", "identity.copy"].map(|name| dir.path().join(name)) {
@@ -103,7 +103,7 @@ mod tests {
                 fs::write(&path, &damaged).unwrap();
                 let identity = Identity::load_or_create(dir.path(), "m").unwrap();
                 assert_eq!((identity.node_id, identity.is_new), (node_id, false), "{damaged:?}");
-                assert_eq!(fs::read(&path).unwrap(), whole, "it was healed");
+                assert_eq!(fs::read(&path).unwrap(), whole, "the file was repaired");
             }
             fs::remove_file(&path).unwrap();
             assert_eq!(Identity::load_or_create(dir.path(), "m").unwrap().node_id, node_id);

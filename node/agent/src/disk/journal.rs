@@ -1,8 +1,7 @@
-//! The journal of one service: a file of sealed events, appended to and synced.
+//! A service's journal: an append-only file of checksummed events.
 //!
-//! What was cut off at its end never happened: the agent goes on only after a sync. Damage before its end is salvaged. When
-//! an append fails, whatever reached the disk is replaced by a whole new file, so that a failed sync is never trusted
-//! afterwards.
+//! A torn tail is discarded. That is safe because the agent acts only after a sync. `salvage.rs` handles damage before
+//! the tail. After a failed append the whole file is rewritten, so data from a failed sync is never trusted.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -15,52 +14,52 @@ use rollcall_steps::{Baseline, Event, Impossible, ServiceState};
 use super::salvage::{Salvaged, highest_fence_in, read_journal};
 use super::{DiskError, Layout, ServiceLayout, create_dir, read_optional, read_sealed_text, write_atomic};
 
-/// BOUND: a journal is compacted before a step that would open with more events than this. A step has about 20; polls of
-/// `drain` add two each.
+/// BOUND: a journal with more events than this is compacted when the next step opens. A step adds about 20 events, plus
+/// two for each poll of `drain`.
 const MAX_EVENTS_BEFORE_STEP: usize = 256;
 
-/// The journal, and the state that its events fold to.
+/// The journal file and the state that results from its events.
 #[derive(Debug)]
 pub struct Journal {
     path: PathBuf,
     file: File,
     events: Vec<Event>,
     state: ServiceState,
-    /// An append has failed: the file may end in half a record, and what it holds may never reach the disk. Only a whole
-    /// new file can follow.
-    is_suspect: bool,
+    /// An append failed. The file may end in a partial record or hold data that never reaches the disk, so the next
+    /// write must replace it.
+    needs_rewrite: bool,
 }
 
 /// Why the journal can't be opened or appended to.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// The disk refused; nothing was appended.
+    /// An I/O error. Nothing was appended.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The events can't have happened in this order: a bug.
+    /// The sequence of events is invalid, which indicates a bug.
     #[error("{}: {source}", path.display())]
     Impossible {
         /// The journal.
         path: PathBuf,
-        /// The first event that can't be.
+        /// The first invalid event.
         source: Impossible,
     },
-    /// A newer agent has written it.
+    /// A newer agent wrote the journal.
     #[error("{}: {source}. Start an agent that is at least as new as the one that wrote it", path.display())]
     Newer {
         /// The journal.
         path: PathBuf,
-        /// The versions.
+        /// The version mismatch.
         source: CodecError,
     },
 }
 
-/// What is written: the event alone would do, the length and checksum around it come from the envelope.
+/// The stored form of an event. The envelope adds the length and checksum.
 #[derive(Encode, Decode)]
 pub(super) struct Record(pub Event);
 
 impl Journal {
-    /// Opens a journal, or starts an empty one. A torn end is cut off; what was damaged before its end is salvaged.
+    /// Opens a journal or creates an empty one. Truncates a torn tail and salvages damage before the tail.
     ///
     /// # Errors
     /// [`JournalError`]
@@ -78,7 +77,7 @@ impl Journal {
             });
             tracing::error!(
                 path = %path.display(), copy = %copy.display(), fence = %state.fence,
-                "the journal was damaged in its middle; what can be known is kept{step}"
+                "the journal was damaged in its middle; the readable records were recovered{step}"
             );
         }
         let file = File::options()
@@ -92,17 +91,17 @@ impl Journal {
             super::write_volatile(&copy, &bytes)?;
             tracing::warn!(
                 path = %path.display(), kept = valid, cut = bytes.len() - valid, copy = %copy.display(),
-                "the journal ends in a torn write, which is cut off"
+                "the journal ends in a torn write; truncating it"
             );
             file.set_len(valid as u64).and_then(|()| file.sync_all()).map_err(DiskError::new("truncate", path))?;
         }
         if bytes.is_empty() {
             super::sync_dir(path.parent().unwrap_or(Path::new("/")))?;
         }
-        Ok(Self { path: path.to_owned(), file, events, state, is_suspect: false })
+        Ok(Self { path: path.to_owned(), file, events, state, needs_rewrite: false })
     }
 
-    /// What the events fold to.
+    /// The state after all events.
     #[must_use]
     pub fn state(&self) -> &ServiceState {
         &self.state
@@ -114,10 +113,10 @@ impl Journal {
         &self.events
     }
 
-    /// Appends events that belong together, and syncs them where one of them has to be durable before the agent goes on.
+    /// Appends a group of events. Syncs if any of them must be durable before the agent continues.
     ///
     /// # Errors
-    /// [`JournalError`]: none of them was appended.
+    /// [`JournalError`]. None of the events was appended.
     pub fn append(&mut self, events: &[Event]) -> Result<(), JournalError> {
         let mut state = self.state.clone();
         events
@@ -137,15 +136,15 @@ impl Journal {
     }
 
     fn append_or_rewrite(&mut self, events: &[Event]) -> Result<(), JournalError> {
-        if !self.is_suspect {
+        if !self.needs_rewrite {
             match self.write(events) {
                 Ok(()) => {
                     self.events.extend_from_slice(events);
                     return Ok(());
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "an append to the journal failed; writing it anew");
-                    self.is_suspect = true;
+                    tracing::warn!(%error, "an append to the journal failed; rewriting the file");
+                    self.needs_rewrite = true;
                 }
             }
         }
@@ -166,7 +165,7 @@ impl Journal {
         write_atomic(&self.path, &bytes)?;
         self.file = File::options().append(true).open(&self.path).map_err(DiskError::new("open", &self.path))?;
         self.events = events;
-        self.is_suspect = false;
+        self.needs_rewrite = false;
         Ok(())
     }
 }
@@ -175,7 +174,7 @@ fn seal(event: &Event) -> Vec<u8> {
     bincode::seal(Kind::JOURNAL, &Record(event.clone()))
 }
 
-/// The events at the front of `bytes`, and how many bytes they take; what follows is torn.
+/// Decodes events up to the first invalid record. Returns them and their length in bytes.
 pub(super) fn read_events(bytes: &[u8]) -> Result<(Vec<Event>, usize), CodecError> {
     let mut events = Vec::new();
     let mut offset = 0;
@@ -193,7 +192,7 @@ pub(super) fn read_events(bytes: &[u8]) -> Result<(Vec<Event>, usize), CodecErro
     Ok((events, offset))
 }
 
-/// What a journal says, where nobody is to append to it. Nothing is written, also where it is damaged.
+/// Reads a journal's state without changing the file, even if it is damaged.
 ///
 /// # Errors
 /// [`JournalError`]
@@ -205,8 +204,8 @@ pub fn read_state(service: &ServiceLayout) -> Result<ServiceState, JournalError>
     Ok(salvaged.state)
 }
 
-/// Keeps the highest fence of the data folder where it outlives the journals of retired services. Without it the agent would
-/// take its journals for older than what the cluster knows.
+/// Saves the data folder's highest fence, so that it survives the removal of a retired service's journal. Otherwise the
+/// remaining journals would look older than the fence that the cluster has recorded.
 ///
 /// # Errors
 /// [`DiskError`]
@@ -217,7 +216,7 @@ pub fn keep_highest_fence(layout: &Layout) -> Result<(), DiskError> {
     write_atomic(&path, &seal(&Event::Baseline(Baseline { fence, ..Baseline::default() })))
 }
 
-/// The highest fence in any journal of the data folder, of services too that the config doesn't list any more.
+/// The highest fence in any journal of the data folder, including services that are no longer in the config.
 ///
 /// # Errors
 /// [`DiskError`]
@@ -269,7 +268,7 @@ mod tests {
         ]
     }
 
-    /// The bytes of format version 1, for ever: they are on disks.
+    /// Existing journals hold these bytes, so they must never change.
     #[test]
     fn golden_bytes_of_version_1() {
         let bytes: Vec<u8> = events().iter().flat_map(seal).collect();
@@ -277,7 +276,7 @@ mod tests {
         assert_eq!((bytes.len(), &hash[..16]), (GOLDEN_BYTES, GOLDEN_HASH));
     }
 
-    /// Records that came later, beside the old ones.
+    /// Pins the event variants that the test above does not cover.
     #[test]
     fn golden_bytes_of_ordered_ends() {
         let forced = Event::PhaseEnded { phase: Phase::Draining, outcome: Outcome::Forced };
@@ -291,7 +290,7 @@ mod tests {
     const GOLDEN_HASH: &str = "aa284b04cefc788b";
 
     #[test]
-    fn a_journal_cut_off_at_any_byte_keeps_what_came_before() {
+    fn truncated_journal_keeps_its_complete_records() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("journal");
         Journal::open(&path).unwrap().append(&events()).unwrap();
@@ -306,7 +305,7 @@ mod tests {
         }
     }
 
-    /// A whole step, as the journal has it.
+    /// The events of one complete step.
     fn whole_step() -> Vec<Event> {
         let boot_id = BootId([7; 16]);
         let done = |phase| Event::PhaseEnded { phase, outcome: Outcome::Done { hook_ran: true } };
@@ -334,7 +333,7 @@ mod tests {
         ]
     }
 
-    /// Whatever bit flips: either the last record is taken for torn, or nothing of the step is done again.
+    /// A flip in the last record counts as a torn write. After any other flip, no part of the step is repeated.
     #[test]
     fn a_flipped_bit_anywhere_never_repeats_a_step() {
         for length in 1..=whole_step().len() {
@@ -359,14 +358,14 @@ mod tests {
                 assert!(found.state.installed.is_subset(&truth.installed), "bit {bit} of {length} records");
                 if let Some(step) = found.state.open_step() {
                     assert!(matches!(step.status, Status::Failed { .. }), "{:?}", step.status);
-                    // What may have been drained is undrained.
+                    // A service that may have been drained must be undrained.
                     let is_drained = known.iter().any(|state| state.open_step().is_some_and(|it| it.drain_begun));
                     assert!(!is_drained || step.drain_begun, "bit {bit} of {length} records");
                 }
-                // Nor is it opened again.
+                // The step cannot be reopened.
                 let checked = rollcall_steps::check_open(&found.state, found.state.fence, Fence(7), 1);
                 assert!(is_opening_lost || checked.is_err(), "bit {bit} of {length} records");
-                // And it stays what it is.
+                // The salvaged journal reads back unchanged.
                 let again = found.events.iter().flat_map(seal).collect::<Vec<_>>();
                 let again = read_journal(&again, None).unwrap();
                 assert_eq!((again.state, again.is_rewritten), (found.state, false));
@@ -375,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_journal_is_put_aside_and_its_fence_kept() {
+    fn damaged_journal_is_backed_up_and_keeps_its_fence() {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::prepare(dir.path()).unwrap();
         let path = layout.prepare_service(&"app.default".parse().unwrap()).unwrap().journal();
@@ -392,16 +391,16 @@ mod tests {
     }
 
     #[test]
-    fn half_a_record_is_never_appended_to() {
+    fn append_after_a_partial_record_rewrites_the_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("journal");
         let mut journal = Journal::open(&path).unwrap();
         journal.append(&events()[..2]).unwrap();
-        // A disk that takes neither the append nor a new file, …
+        // Make both the append and the rewrite fail.
         journal.file = File::open(&path).unwrap();
         fs::create_dir(dir.path().join("journal.tmp")).unwrap();
         assert!(matches!(journal.append(&events()[2..3]), Err(JournalError::Disk(_))));
-        // … and has taken half a record.
+        // Leave a partial record, as a failed append can.
         journal.file = File::options().append(true).open(&path).unwrap();
         journal.file.write_all(&seal(&events()[2])[..5]).unwrap();
         fs::remove_dir(dir.path().join("journal.tmp")).unwrap();
@@ -410,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_have_happened_is_not_appended() {
+    fn invalid_event_is_not_appended() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("journal");
         let mut journal = Journal::open(&path).unwrap();

@@ -1,23 +1,23 @@
-//! Where things lie in the data folder.
+//! The layout of the data folder.
 //!
 //! ```text
 //! data_dir/
 //!   lock                      held while an agent runs
 //!   identity, identity.copy   the node's UUID
-//!   session                   cluster id, epoch, endpoints that were learnt
+//!   session                   cluster id, epoch, endpoints received from the cluster
 //!   pkgs/origin/name/version/release/
-//!   pkgs/.new/                what is being fetched
+//!   pkgs/.new/                fetches in progress
 //!   svc/.retired/journal      the highest fence of services that were retired
 //!   svc/service.group/        the folder that hooks run in
-//!     journal                 what was done and what is to be done: the truth
-//!     current                 the current release, for people and as a second copy
+//!     journal                 the authoritative record of steps
+//!     current                 the current release, for operators and as a backup
 //!     instance, instance.copy the process that runs
-//!     config.toml             what hooks are given: the service's `config`
-//!     config.c42.toml         the same over configuration c42 of the group
-//!     configs/c42.toml        configuration c42 of the group, as the coordinator handed it out
+//!     config.toml             the service's `config`, passed to hooks
+//!     config.c42.toml         the same, merged over configuration c42 of the group
+//!     configs/c42.toml        configuration c42 of the group, as received from the coordinator
 //!     status.toml             written by the service: its role
-//!     data/                   the service's own
-//!     logs/                   of its hooks and of the service
+//!     data/                   the service's data
+//!     logs/                   output of the hooks and the service
 //! ```
 
 use std::fs;
@@ -34,24 +34,24 @@ pub struct Layout {
     root: PathBuf,
 }
 
-/// In the folder of services, beside them: no group has such a name.
+/// Holds the fence of retired services in `svc/`. It is not a valid group name.
 const RETIRED: &str = ".retired";
 
 impl Layout {
-    /// Of a folder that is there already. Nothing is created or removed.
+    /// Opens an existing data folder without changing it.
     ///
     /// # Errors
-    /// [`DiskError`] where it isn't the data folder of an agent.
+    /// [`DiskError`] if `root` is not an agent's data folder.
     pub fn open(root: &Path) -> Result<Self, DiskError> {
         let layout = Self { root: std::path::absolute(root).map_err(DiskError::new("resolve", root))? };
         fs::read_dir(layout.services()).map_err(DiskError::new("read", &layout.services()))?;
         Ok(layout)
     }
 
-    /// Creates what is missing, and removes what interrupted writes left.
+    /// Creates missing folders and removes leftover temporary files.
     ///
     /// # Errors
-    /// [`DiskError`] where the folder can't be used.
+    /// [`DiskError`] if the folder is unusable.
     pub fn prepare(root: &Path) -> Result<Self, DiskError> {
         create_dir(root)?;
         let root = std::path::absolute(root).map_err(DiskError::new("resolve", root))?;
@@ -59,7 +59,7 @@ impl Layout {
         create_dir(&layout.packages())?;
         create_dir(&layout.root.join("svc"))?;
         remove_temporaries(&layout.root)?;
-        // The journal's own sync doesn't keep the folders above it.
+        // Syncing a journal does not persist the folders above it.
         super::sync_dir(&layout.root)?;
         Ok(layout)
     }
@@ -70,31 +70,31 @@ impl Layout {
         &self.root
     }
 
-    /// Where releases lie.
+    /// The folder of releases.
     #[must_use]
     pub fn packages(&self) -> PathBuf {
         self.root.join("pkgs")
     }
 
-    /// Where the services lie.
+    /// The folder of services.
     #[must_use]
     pub fn services(&self) -> PathBuf {
         self.root.join("svc")
     }
 
-    /// What stands for the journals of retired services.
+    /// The journal that keeps the highest fence of retired services.
     #[must_use]
     pub fn retired_journal(&self) -> PathBuf {
         self.services().join(RETIRED).join("journal")
     }
 
-    /// One service's folder, whether it is there or not.
+    /// One service's folder, which may not exist.
     #[must_use]
     pub fn service(&self, group: &GroupName) -> ServiceLayout {
         ServiceLayout { root: self.services().join(group.as_str()) }
     }
 
-    /// The groups that have a folder here, whatever the config says.
+    /// The groups that have a folder, including those that are not in the config.
     ///
     /// # Errors
     /// [`DiskError`]
@@ -109,10 +109,10 @@ impl Layout {
         Ok(groups)
     }
 
-    /// Creates what is missing of one service's folder, and removes what interrupted writes left.
+    /// Creates a service's missing folders and removes leftover temporary files.
     ///
     /// # Errors
-    /// [`DiskError`] where it can't be used.
+    /// [`DiskError`] if the folder is unusable.
     pub fn prepare_service(&self, group: &GroupName) -> Result<ServiceLayout, DiskError> {
         let layout = self.service(group);
         create_dir(&layout.root.join("data"))?;
@@ -131,7 +131,7 @@ pub struct ServiceLayout {
 }
 
 impl ServiceLayout {
-    /// The data folder that it lies in.
+    /// The data folder that contains this service.
     #[must_use]
     pub fn node(&self) -> Layout {
         let root = self.root.ancestors().nth(2).unwrap_or(&self.root);
@@ -150,13 +150,13 @@ impl ServiceLayout {
         self.root.join("journal")
     }
 
-    /// The current release, for people and as a second copy.
+    /// Names the current release, for operators and as a backup of the journal.
     #[must_use]
     pub fn current(&self) -> PathBuf {
         self.root.join("current")
     }
 
-    /// The process that runs, and a second copy.
+    /// The record of the running process, and its backup.
     #[must_use]
     pub fn instance(&self) -> [PathBuf; 2] {
         [self.root.join("instance"), self.root.join("instance.copy")]
@@ -186,11 +186,11 @@ impl ServiceLayout {
         self.root.join("drained")
     }
 
-    /// Removes what the agent has written here, the journal last. The service's own files stay, unless `delete_data`. Gives
-    /// what is left.
+    /// Removes the agent's files, the journal last. Keeps the service's own files unless `delete_data` is set. Returns
+    /// the paths that remain.
     ///
     /// # Errors
-    /// [`DiskError`]; called again it goes on.
+    /// [`DiskError`]. Calling it again resumes the removal.
     pub fn remove(&self, delete_data: bool) -> Result<Vec<PathBuf>, DiskError> {
         let entries = fs::read_dir(&self.root).map_err(DiskError::new("read", &self.root))?;
         let mut paths: Vec<PathBuf> = entries
@@ -201,7 +201,7 @@ impl ServiceLayout {
         let mut left = Vec::new();
         for path in paths {
             let is_empty_folder = fs::read_dir(&path).is_ok_and(|mut entries| entries.next().is_none());
-            if delete_data || is_empty_folder || is_of_agent(&path) {
+            if delete_data || is_empty_folder || is_agent_file(&path) {
                 remove_any(&path).map_err(DiskError::new("remove", &path))?;
             } else {
                 left.push(path);
@@ -215,8 +215,8 @@ impl ServiceLayout {
     }
 }
 
-/// Whether the agent writes this in a service's folder. Hooks and the service run there too, and may write whatever they like.
-fn is_of_agent(path: &Path) -> bool {
+/// Whether the agent owns this entry of a service's folder. Hooks and the service may create other files there.
+fn is_agent_file(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let is_config = name == "config.toml" || name.starts_with("config.c") && name.ends_with(".toml");
     let files = [
@@ -232,7 +232,7 @@ fn is_of_agent(path: &Path) -> bool {
     is_config || files.contains(&name) || ["configs", "logs"].contains(&name)
 }
 
-/// A link is removed, not what it leads to.
+/// Removes a file or a tree. Does not follow symbolic links.
 fn remove_any(path: &Path) -> io::Result<()> {
     if fs::symlink_metadata(path)?.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
 }
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn removing_a_service_keeps_what_it_has_written_itself() {
+    fn removing_a_service_keeps_its_own_files() {
         let dir = tempfile::tempdir().unwrap();
         let layout = service(dir.path());
         let own = [layout.data(), layout.root().join("dump.rdb")];

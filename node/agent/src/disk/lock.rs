@@ -8,7 +8,7 @@ use rustix::fs::FlockOperation;
 
 use super::DiskError;
 
-/// Held as long as it lives; the kernel releases it with the process, whatever happens to that.
+/// Locks the data folder until dropped. The kernel releases the lock if the process dies.
 #[derive(Debug)]
 pub struct DataDirLock {
     _file: File,
@@ -17,7 +17,7 @@ pub struct DataDirLock {
 /// Why a data folder couldn't be locked.
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
-    /// Another agent has it.
+    /// Another agent holds the lock.
     #[error(
         "another agent ({holder}) uses the data folder {}: stop it, or give this one a data_dir of its own",
         path.display()
@@ -25,7 +25,7 @@ pub enum LockError {
     Held {
         /// The folder.
         path: PathBuf,
-        /// Who, as far as the lock file tells.
+        /// The holder, according to the lock file.
         holder: String,
     },
     /// The lock file couldn't be used.
@@ -37,7 +37,7 @@ impl DataDirLock {
     /// Takes the lock.
     ///
     /// # Errors
-    /// [`LockError::Held`] names the process that has it.
+    /// [`LockError::Held`] names the process that holds the lock.
     pub fn acquire(data_dir: &Path) -> Result<Self, LockError> {
         let path = data_dir.join("lock");
         let mut file = File::options()
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_agent_is_told_who_has_the_folder() {
+    fn lock_error_names_the_holder_and_the_folder() {
         let dir = tempfile::tempdir().unwrap();
         let _held = DataDirLock::acquire(dir.path()).unwrap();
         let error = DataDirLock::acquire(dir.path()).unwrap_err().to_string();

@@ -1,7 +1,7 @@
-//! Everything that the agent remembers, and how it gets onto the disk.
+//! The agent's persistent state.
 //!
-//! A file is replaced as a whole (temp file, fsync, rename, fsync of the folder) or appended to (the journal). Whoever
-//! reads one copes with it being missing, empty, cut off anywhere, or changed: everything that is believed carries a checksum.
+//! The journal is appended to. Other files are replaced atomically: write a temporary file, fsync, rename, fsync the
+//! folder. Readers handle missing, empty, truncated and corrupted files, and trust only data with a valid checksum.
 
 mod claims;
 mod error;

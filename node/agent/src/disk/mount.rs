@@ -1,4 +1,4 @@
-//! The mounted file system that a file lies in, as people know it.
+//! Finds the mount that contains a file, for "disk full" messages.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 /// A mounted file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Mount {
-    /// Where it is mounted.
+    /// The mount point.
     folder: PathBuf,
-    /// What is mounted: most often a device.
+    /// The mount source, usually a device.
     source: String,
-    /// It has room, but can't take another file.
+    /// The file system has free blocks but no free inodes.
     lacks_inodes: bool,
 }
 
 impl Mount {
-    /// The one that this file lies in, or would; none: `/proc` doesn't tell.
+    /// Finds the mount for `path`, which need not exist. Returns `None` if `/proc` does not list one.
     pub fn of(path: &Path) -> Option<Self> {
         let table = fs::read_to_string("/proc/self/mountinfo").ok()?;
         let (folder, source) = find(&table, &std::path::absolute(path).ok()?)?;
@@ -24,8 +24,8 @@ impl Mount {
         Some(Self { folder, source, lacks_inodes })
     }
 
-    /// What to do once it is full.
-    pub fn way_out_of_full(&self) -> String {
+    /// Advice for the operator when this file system is full.
+    pub fn advice_when_full(&self) -> String {
         let Self { folder, source, lacks_inodes } = self;
         let folder = folder.display();
         if *lacks_inodes {
@@ -49,11 +49,11 @@ fn find(table: &str, path: &Path) -> Option<(PathBuf, String)> {
         let folder = PathBuf::from(unescape(mount.split(' ').nth(4)?));
         path.starts_with(&folder).then(|| (folder, unescape(file_system.split(' ').nth(1).unwrap_or_default())))
     });
-    // Of several at one place the last lies on top.
+    // If several mounts share a mount point, the last one is visible.
     mounts.max_by_key(|(folder, _)| folder.components().count())
 }
 
-/// Spaces, tabs, line ends and backslashes are written in octal.
+/// Decodes the octal escapes for space, tab, newline and backslash.
 fn unescape(text: &str) -> String {
     [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")]
         .iter()
@@ -83,11 +83,11 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_named_with_what_to_do() {
+    fn full_disk_advice_names_the_mount_and_a_command() {
         let mount = Mount { folder: "/var/lib".into(), source: "/dev/vdb".to_owned(), lacks_inodes: false };
-        let text = mount.way_out_of_full();
+        let text = mount.advice_when_full();
         assert!(text.contains("/var/lib (/dev/vdb) is full") && text.contains("du -xhd2 /var/lib"), "{text}");
-        let text = Mount { lacks_inodes: true, ..mount }.way_out_of_full();
+        let text = Mount { lacks_inodes: true, ..mount }.advice_when_full();
         assert!(text.contains("no inode left") && text.contains("--inodes"), "{text}");
     }
 }

@@ -1,9 +1,9 @@
-//! Where a data folder lies: on which machine, in which file system, and which file its identity is there. A copy has another
-//! place, and so has a folder that was moved or restored.
+//! Identifies the location of a data folder by machine, file system and the inode of its identity file. A copied, moved
+//! or restored folder has a different location. The hash of a location is called its *locus*.
 //!
-//! Most file systems have an id that is made of their UUID and stays for good (ext4, btrfs). XFS and a few others report the
-//! number of their device instead, which can change with each boot. There the time at which the file was created stands in
-//! for it: the kernel sets it, and no copy takes it along.
+//! Most file systems (ext4, btrfs) derive a stable id from their UUID. XFS and a few others report their device number
+//! instead, which can change at each boot. For those, the file's creation time replaces the id: the kernel sets it and
+//! copying does not preserve it.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -12,7 +12,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::DiskError;
 
-/// The place of one file.
+/// The location of one file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     machine_id: String,
@@ -25,13 +25,14 @@ pub struct Place {
 /// BOUND: block devices have major numbers below this.
 const MAJORS: u32 = 512;
 
-/// BOUND: minor numbers that are tried, and those of the major number that NVMe disks and their partitions share.
+/// BOUND: minor numbers to try for each major number. NVMe disks and their partitions share one major number, which
+/// gets a larger range.
 const MINORS: u32 = 256;
 const EXTENDED_MAJOR: u32 = 259;
 const EXTENDED_MINORS: u32 = 4096;
 
 impl Place {
-    /// Looks at a file.
+    /// Reads the location of a file.
     ///
     /// # Errors
     /// [`DiskError`]
@@ -46,7 +47,7 @@ impl Place {
         })
     }
 
-    /// The place as a short text, the same after each reboot.
+    /// A short hash of the location that is stable across reboots.
     #[must_use]
     pub fn locus(&self) -> String {
         match self.created_at_ns {
@@ -57,8 +58,10 @@ impl Place {
         }
     }
 
-    /// Whether earlier agents, which went by the device's number, may have given this place that locus. The number may have
-    /// changed since, but another disk can have the same file at the same inode: `is_original` says that it isn't a copy.
+    /// Whether an older agent, which hashed the device number, may have computed `locus` for this location.
+    ///
+    /// The number may have changed since, so other numbers are tried too. A copy on another disk can have the same
+    /// inode, so such a match counts only if `is_original` rules out a copy.
     pub fn had_locus(&self, locus: &str, is_original: impl FnOnce() -> bool) -> bool {
         if !self.has_device_number() {
             return false;
@@ -67,12 +70,13 @@ impl Place {
             || device_numbers().any(|number| self.locus_in(number) == locus) && is_original()
     }
 
-    /// 64 bits of a UUID are never so small. Zero is no number: network file systems have no id.
+    /// Whether `f_fsid` is a device number. An id from a UUID does not fit in 32 bits; network file systems report
+    /// zero.
     fn has_device_number(&self) -> bool {
         self.file_system_id != 0 && u32::try_from(self.file_system_id).is_ok()
     }
 
-    /// FORMAT: the cluster and the `session` file know nodes by this text.
+    /// FORMAT: the cluster and the `session` file store this hash.
     fn locus_in(&self, file_system_id: u64) -> String {
         digest(&format!("{}\n{file_system_id}\n{}", self.machine_id, self.inode))
     }
@@ -86,7 +90,7 @@ fn nanoseconds(time: SystemTime) -> Option<u128> {
     time.duration_since(UNIX_EPOCH).ok().map(|since_epoch| since_epoch.as_nanos())
 }
 
-/// The numbers of block devices that a machine may have, as `f_fsid` shows them.
+/// Possible block device numbers, encoded as in `f_fsid`.
 fn device_numbers() -> impl Iterator<Item = u64> {
     (1..MAJORS).flat_map(|major| {
         let minors = if major == EXTENDED_MAJOR { EXTENDED_MINORS } else { MINORS };
@@ -103,7 +107,7 @@ pub(super) mod tests {
         Place { machine_id: "m".to_owned(), file_system_id: device_number, inode: 131, created_at_ns: Some(1_000) }
     }
 
-    /// What released agents have made of a place.
+    /// The locus that agents of version 0.1.0 compute.
     pub fn released_locus(place: &Place) -> String {
         place.locus_in(place.file_system_id)
     }
@@ -141,7 +145,7 @@ pub(super) mod tests {
         let place = Place { file_system_id: 0xa60d_58c9_b531_3644, ..on_xfs(0) };
         assert_eq!(place.locus(), "b08b5db125721565d9b9284af5c77da7");
         assert_eq!(place.locus(), released_locus(&place));
-        // A disk that is known by its UUID isn't looked for under other numbers.
+        // Device numbers are not tried for a file system with a UUID.
         assert!(!place.had_locus(&released_locus(&on_xfs(SDA1)), || true));
     }
 }

@@ -1,8 +1,8 @@
-//! What is left of a journal that was damaged in its middle: a bit flipped, a page was lost.
+//! Recovers a journal with damage before its tail, such as a flipped bit or a lost page.
 //!
-//! A torn end never happened, for the agent goes on only after a sync. Damage with whole records behind it is another thing:
-//! something that did happen isn't known any more. What is left tells the fence, the releases, and whether a step was open;
-//! where one was, nothing of it is repeated: it fails, and whoever looks at it orders another attempt.
+//! A torn tail can be discarded, because the agent acts only after a sync. Damage followed by valid records is
+//! different: the agent acted on an event that is now lost. The remaining records give the fence, the releases and
+//! whether a step was open. An open step fails without repeating anything, and the operator can retry it.
 
 use bincode::{CodecError, Kind};
 use rollcall_ident::{BootId, Fence, ReleaseIdent};
@@ -12,41 +12,41 @@ use rollcall_steps::{
 
 use super::journal::{Record, read_events};
 
-/// A journal's bytes, read.
+/// The result of reading a journal.
 #[derive(Debug)]
 pub(super) struct Salvaged {
-    /// What the journal says, or is to say from now on.
+    /// The journal's events, or their replacement if `is_rewritten` is set.
     pub events: Vec<Event>,
-    /// What they fold to.
+    /// The state after `events`.
     pub state: ServiceState,
-    /// How many bytes at its front are whole, and stay.
+    /// The length of the valid prefix in bytes.
     pub valid: usize,
-    /// It was damaged before its end: the file is to be replaced by `events`.
+    /// The journal is damaged before its tail. The caller must replace the file with `events`.
     pub is_rewritten: bool,
 }
 
-/// Reads a journal, damaged or not. `current` is the second copy of the current release.
+/// Reads a journal that may be damaged. `current` is the release in the backup file `current`.
 ///
 /// # Errors
-/// A newer agent has written it.
+/// A newer agent wrote the journal.
 pub(super) fn read_journal(bytes: &[u8], current: Option<ReleaseIdent>) -> Result<Salvaged, CodecError> {
     let (mut events, valid) = read_events(bytes)?;
     let mut state = ServiceState::default();
     let possible = events.iter().take_while(|event| state.apply(event).is_ok()).count();
     let mut later = events.split_off(possible);
-    later.extend(whole_records(&bytes[valid..]));
+    later.extend(scan_records(&bytes[valid..]));
     if later.is_empty() {
         return Ok(Salvaged { events, state, valid, is_rewritten: false });
     }
     let events = rebuild(&state, &later, current);
-    let state = ServiceState::from_events(&events).expect("it was built from what may follow each other");
+    let state = ServiceState::from_events(&events).expect("`rebuild` produces a valid sequence");
     Ok(Salvaged { events, state, valid, is_rewritten: true })
 }
 
-/// Every fence in a journal, damaged or not.
+/// The highest readable fence in a journal that may be damaged.
 pub(super) fn highest_fence_in(bytes: &[u8]) -> Fence {
     let Ok((events, valid)) = read_events(bytes) else { return Fence::default() };
-    let fences = events.iter().chain(&whole_records(&bytes[valid..])).map(fence_of).max();
+    let fences = events.iter().chain(&scan_records(&bytes[valid..])).map(fence_of).max();
     fences.unwrap_or_default()
 }
 
@@ -58,8 +58,8 @@ fn fence_of(event: &Event) -> Fence {
     }
 }
 
-/// The records that can be read, wherever they begin.
-fn whole_records(bytes: &[u8]) -> Vec<Event> {
+/// Scans `bytes` for valid records at any offset.
+fn scan_records(bytes: &[u8]) -> Vec<Event> {
     let mut records = Vec::new();
     let mut offset = 0;
     while offset < bytes.len() {
@@ -78,7 +78,7 @@ fn whole_records(bytes: &[u8]) -> Vec<Event> {
     records
 }
 
-/// What is known of the step that was open last.
+/// What the readable events show about the most recent step.
 struct LastStep {
     opened: Option<StepOpened>,
     is_closed: bool,
@@ -102,7 +102,7 @@ impl LastStep {
                     last = Self { opened, is_closed: false, is_drained: false, ..last };
                 }
                 Event::StepClosed { .. } => last.is_closed = true,
-                // Any of them tells that draining had begun.
+                // Each of these implies that draining had begun.
                 Event::PhaseBegun { phase, .. } | Event::PhaseEnded { phase, .. } if *phase >= Phase::Draining => {
                     last.is_drained = true;
                 }
@@ -125,9 +125,9 @@ fn rebuild(before: &ServiceState, later: &[Event], current: Option<ReleaseIdent>
     });
     let current = started.or(current).or_else(|| before.current.clone());
     let mut installed = before.installed.clone();
-    // What runs, or ran, was installed.
+    // The current release must have been installed.
     installed.extend(current.clone());
-    // Whose install it was is known only where its opening is.
+    // An install can be attributed to a release only if its `StepOpened` survived.
     let mut opened: Option<StepOpened> = None;
     for event in later {
         match event {
@@ -146,9 +146,9 @@ fn rebuild(before: &ServiceState, later: &[Event], current: Option<ReleaseIdent>
     let previous =
         before.current.clone().filter(|release| Some(release) != current.as_ref()).or(before.previous.clone());
     let was_open = last.opened.filter(|opened| !last.is_closed && opened.fence == fence && !last.is_to_stay_down);
-    // A fence that stands in the baseline is over: it isn't begun again. That of the open step follows it.
-    let over = if was_open.is_some() { Fence(fence.0.saturating_sub(1)) } else { fence };
-    let mut events = vec![Event::Baseline(Baseline { fence: over, current, previous, installed })];
+    // A step at or below the baseline's fence cannot be opened, so keep the baseline below the open step's fence.
+    let baseline_fence = if was_open.is_some() { Fence(fence.0.saturating_sub(1)) } else { fence };
+    let mut events = vec![Event::Baseline(Baseline { fence: baseline_fence, current, previous, installed })];
     if last.is_to_stay_down {
         events.push(Event::LeftDown);
     }
@@ -158,9 +158,9 @@ fn rebuild(before: &ServiceState, later: &[Event], current: Option<ReleaseIdent>
     events
 }
 
-/// A step that fails where it stands, as nobody knows where that is.
+/// Returns events that open a step and fail it, for a step whose progress is unknown.
 fn failed(opened: StepOpened, is_drained: bool) -> Vec<Event> {
-    // Of no boot: nothing of it is believed to run.
+    // This id matches no boot, so no process of the step counts as running.
     let boot_id = BootId([0; 16]);
     let mut events = vec![Event::StepOpened(opened.clone())];
     if is_drained {
@@ -170,7 +170,7 @@ fn failed(opened: StepOpened, is_drained: bool) -> Vec<Event> {
     }
     let mut step = StepState::open(opened);
     for event in &events[1..] {
-        step.apply(event).expect("phases follow each other");
+        step.apply(event).expect("the phases are in order");
     }
     let detail = "this node's journal was damaged in the middle of the step; nothing of it is repeated, and \
                   `rollout retry` begins another attempt"

@@ -1,12 +1,12 @@
-//! Small text files that say whether they are whole: their last line is a checksum of what stands above it.
+//! Sealed text files: the last line, the *seal*, is a checksum of the text above it.
 //!
-//! A bit that flips in a pid, an ident or a UUID gives another one that looks just as right.
+//! Without a checksum, a flipped bit in a pid, an ident or a UUID could produce another valid value.
 
 use std::path::Path;
 
 use super::{DiskError, read_optional};
 
-/// What the last line begins with; a comment in TOML.
+/// Prefix of the seal. It makes the line a TOML comment.
 const SEAL: &str = "# blake3 ";
 
 /// How many hexadecimal digits of the hash are kept.
@@ -16,7 +16,7 @@ fn digest(text: &str) -> String {
     blake3::hash(text.as_bytes()).to_hex()[..DIGITS].to_owned()
 }
 
-/// The text with its seal.
+/// Appends the seal to `text`.
 #[must_use]
 pub fn seal_text(text: &str) -> String {
     let text = if text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
@@ -24,7 +24,7 @@ pub fn seal_text(text: &str) -> String {
     format!("{text}{SEAL}{digest}\n")
 }
 
-/// The text above the seal; none: it was cut off, changed, or never sealed.
+/// Returns the text above the seal, or `None` if the seal is missing or wrong.
 #[must_use]
 pub fn open_sealed_text(bytes: &[u8]) -> Option<&str> {
     let whole = std::str::from_utf8(bytes).ok()?;
@@ -32,15 +32,15 @@ pub fn open_sealed_text(bytes: &[u8]) -> Option<&str> {
     (seal == digest(text)).then_some(text)
 }
 
-/// Reads a sealed file: none where it is missing or damaged, which is logged.
+/// Reads a sealed file. Returns `None` if it is missing or damaged, and logs damage.
 ///
 /// # Errors
-/// [`DiskError`] where it can't be read at all.
+/// [`DiskError`] if the file cannot be read.
 pub fn read_sealed_text(path: &Path) -> Result<Option<String>, DiskError> {
     let Some(bytes) = read_optional(path)? else { return Ok(None) };
     let text = open_sealed_text(&bytes).map(str::to_owned);
     if text.is_none() {
-        tracing::warn!(path = %path.display(), "cut off or damaged: not believed");
+        tracing::warn!(path = %path.display(), "ignoring a truncated or damaged file");
     }
     Ok(text)
 }
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn neither_a_cut_nor_a_flipped_bit_is_believed() {
+    fn truncation_and_bit_flips_are_detected() {
         let sealed = seal_text("pid = 42\nrelease = \"acme/app/1.0/20260101000000\"\n").into_bytes();
         assert!(open_sealed_text(&sealed).is_some_and(|text| text.ends_with("000\"\n")));
         for cut in 0..sealed.len() {

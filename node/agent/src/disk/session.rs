@@ -1,7 +1,7 @@
-//! What the agent remembers of its sessions: which cluster it belongs to, its last epoch, where peers were, the highest
-//! fence that the cluster knows this node by, and where the data folder lay.
+//! The `session` file: the cluster id, the last epoch, the peers' addresses, the highest fence that the cluster has
+//! confirmed, and the data folder's locus.
 //!
-//! Losing it costs nothing but the endpoints that were learnt: the config has others.
+//! The agent can start without this file. It then uses only the endpoints in its config.
 
 use std::fs;
 use std::path::PathBuf;
@@ -12,145 +12,144 @@ use serde::{Deserialize, Serialize};
 
 use super::{DiskError, Layout, Place, read_sealed_text, seal_text, write_atomic};
 
-/// BOUND: a cluster has 5 peers; a list longer than this is no cluster of ours.
+/// BOUND: stored endpoints. A real cluster has about 5 peers.
 const MAX_ENDPOINTS: usize = 64;
 
-/// A journal has some kilobytes: copying one takes less.
+/// The longest that copying a journal of a few kilobytes takes.
 const COPY_LIMIT: Duration = Duration::from_secs(1);
 
-/// What stands in the `session` file.
+/// The content of the `session` file.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Remembered {
+struct SessionFile {
     cluster_id: String,
     epoch: u64,
     endpoints: Vec<String>,
     fence: u64,
-    /// What the cluster was told of where the data folder lies.
+    /// The locus that was reported to the cluster.
     locus: String,
-    /// The locus of that place, where an earlier agent has told the cluster another one.
+    /// The current form of the locus, if an older agent reported a different form for the same location.
     place: String,
 }
 
-/// The remembered session.
+/// Session data that survives a restart of the agent.
 #[derive(Debug)]
 pub struct SessionMemory {
     path: PathBuf,
-    remembered: Remembered,
-    /// The locus of the place where the data folder lies now; empty: not looked at.
+    stored: SessionFile,
+    /// The data folder's current locus. Empty until [`Self::locate`] is called.
     here: String,
 }
 
-/// Where the data folder lies, as the cluster is told.
+/// The data folder's location as reported to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Located {
-    /// Another text is another place, for the cluster.
+    /// The cluster treats a different locus as a different location.
     pub locus: String,
-    /// The data folder lay elsewhere when a cluster last welcomed it: it was copied, moved, or restored.
+    /// The data folder was copied, moved or restored since its last session.
     pub is_from_elsewhere: bool,
 }
 
 impl SessionMemory {
-    /// Reads what is remembered; nothing where the file is missing or damaged.
+    /// Loads the file. Uses defaults if it is missing or damaged.
     ///
     /// # Errors
-    /// [`DiskError`] where it can't be read at all.
+    /// [`DiskError`] if the file cannot be read.
     pub fn load(layout: &Layout) -> Result<Self, DiskError> {
         let path = layout.root().join("session");
         let text = read_sealed_text(&path)?.unwrap_or_default();
-        let remembered = toml::from_str(&text).unwrap_or_default();
-        Ok(Self { path, remembered, here: String::new() })
+        let stored = toml::from_str(&text).unwrap_or_default();
+        Ok(Self { path, stored, here: String::new() })
     }
 
-    /// The cluster that the agent belongs to; empty: none yet.
+    /// The agent's cluster. Empty before the first session.
     #[must_use]
     pub fn cluster_id(&self) -> &str {
-        &self.remembered.cluster_id
+        &self.stored.cluster_id
     }
 
-    /// The epoch of the last session, or the revision that a refusal named since; 0: none.
+    /// The epoch of the last session, or a later revision from a refusal. Zero if there is neither.
     #[must_use]
     pub fn epoch(&self) -> u64 {
-        self.remembered.epoch
+        self.stored.epoch
     }
 
-    /// Addresses that were learnt.
+    /// Peer addresses received from the cluster.
     #[must_use]
     pub fn endpoints(&self) -> &[String] {
-        &self.remembered.endpoints
+        &self.stored.endpoints
     }
 
-    /// The highest fence that the cluster knew this node by.
+    /// The highest fence that the cluster has confirmed for this node.
     #[must_use]
     pub fn fence(&self) -> Fence {
-        Fence(self.remembered.fence)
+        Fence(self.stored.fence)
     }
 
-    /// Compares where the data folder lies with where the cluster knows it.
+    /// Compares the data folder's location with the one that the cluster has recorded.
     ///
-    /// The cluster refuses another locus while the node's last session may still be open. So the node keeps the one that it
-    /// was welcomed with for as long as the folder stays where it is, also where today's agents would make another text of
-    /// that place.
+    /// The cluster refuses a new locus while the node's last session may still be open. The node therefore keeps
+    /// reporting its accepted locus until the folder moves, even if this version computes a different hash.
     pub fn locate(&mut self, layout: &Layout, place: &Place) -> Located {
         self.here = place.locus();
-        let Remembered { locus, place: known, .. } = &self.remembered;
+        let SessionFile { locus, place: known, .. } = &self.stored;
         if locus.is_empty() {
             return Located { locus: self.here.clone(), is_from_elsewhere: false };
         }
         let is_same = match known.as_str() {
-            "" => *locus == self.here || place.had_locus(locus, || has_grown_here(layout)),
+            "" => *locus == self.here || place.had_locus(locus, || was_appended_in_place(layout)),
             known => known == self.here,
         };
         if !is_same {
             return Located { locus: self.here.clone(), is_from_elsewhere: true };
         }
         let locus = locus.clone();
-        self.replace(Remembered { place: self.place_beside(&locus), ..self.remembered.clone() });
+        self.replace(SessionFile { place: self.current_locus_if_different(&locus), ..self.stored.clone() });
         Located { locus, is_from_elsewhere: false }
     }
 
-    fn place_beside(&self, locus: &str) -> String {
+    fn current_locus_if_different(&self, locus: &str) -> String {
         if self.here == locus { String::new() } else { self.here.clone() }
     }
 
-    /// Remembers a new session.
+    /// Stores a new session.
     pub fn store(&mut self, cluster_id: &str, epoch: u64, endpoints: &[String]) {
         let endpoints = endpoints.iter().take(MAX_ENDPOINTS).cloned().collect();
-        self.replace(Remembered { cluster_id: cluster_id.to_owned(), epoch, endpoints, ..self.remembered.clone() });
+        self.replace(SessionFile { cluster_id: cluster_id.to_owned(), epoch, endpoints, ..self.stored.clone() });
     }
 
-    /// Remembers that the log has something as new as this of the node; false if that was known.
+    /// Raises the stored epoch to `epoch`. Returns whether it changed.
     pub fn learn(&mut self, epoch: u64) -> bool {
-        let is_news = epoch > self.remembered.epoch;
-        if is_news {
-            self.replace(Remembered { epoch, ..self.remembered.clone() });
+        let is_newer = epoch > self.stored.epoch;
+        if is_newer {
+            self.replace(SessionFile { epoch, ..self.stored.clone() });
         }
-        is_news
+        is_newer
     }
 
-    /// Remembers that the cluster takes the data folder at this place for the node's, and the fence it knows the node by.
+    /// Records that the cluster accepted this locus, and the fence that the cluster has for the node.
     pub fn confirm(&mut self, locus: &str, fence: Fence) {
-        let fence = fence.0.max(self.remembered.fence);
-        let place = self.place_beside(locus);
-        self.replace(Remembered { locus: locus.to_owned(), place, fence, ..self.remembered.clone() });
+        let fence = fence.0.max(self.stored.fence);
+        let place = self.current_locus_if_different(locus);
+        self.replace(SessionFile { locus: locus.to_owned(), place, fence, ..self.stored.clone() });
     }
 
-    /// A disk that refuses is logged: the session itself doesn't need it.
-    fn replace(&mut self, remembered: Remembered) {
-        if remembered == self.remembered {
+    /// Writes the file if its content changed. An error is only logged, because the session works without the file.
+    fn replace(&mut self, stored: SessionFile) {
+        if stored == self.stored {
             return;
         }
-        self.remembered = remembered;
-        let text = toml::to_string(&self.remembered).expect("strings and numbers always serialise");
+        self.stored = stored;
+        let text = toml::to_string(&self.stored).expect("strings and numbers always serialise");
         if let Err(error) = write_atomic(&self.path, seal_text(&text).as_bytes()) {
-            tracing::warn!(%error, "the session isn't remembered");
+            tracing::warn!(%error, "could not save the session file");
         }
     }
 }
 
-/// Whether a journal of the data folder was appended to some time after its file was created. All of a copy is created at
-/// once, at the last change of its content or after it.
-fn has_grown_here(layout: &Layout) -> bool {
+/// Whether any journal was modified well after its creation, which shows that the folder is not a fresh copy. A copied
+/// file's creation time is close to or later than its modification time.
+fn was_appended_in_place(layout: &Layout) -> bool {
     let has_grown = |group: GroupName| {
         let metadata = fs::metadata(layout.service(&group).journal()).ok()?;
         let grown_for = metadata.modified().ok()?.duration_since(metadata.created().ok()?).ok()?;
@@ -166,7 +165,7 @@ mod tests {
     use crate::disk::place::tests::{on_xfs, released_locus};
 
     #[test]
-    fn a_folder_of_a_released_agent_keeps_its_locus_when_its_disk_is_renumbered() {
+    fn old_locus_is_kept_when_the_disk_is_renumbered() {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::prepare(dir.path()).unwrap();
         let journal = layout.prepare_service(&"app.default".parse().unwrap()).unwrap().journal();
@@ -183,13 +182,13 @@ mod tests {
             assert_eq!(memory.locate(&layout, &on_xfs(device_number)), same, "{device_number:#x}");
             memory.confirm(&released, Fence(20));
         }
-        // The old form was accepted once: from now on the place itself is compared.
-        let remembered = SessionMemory::load(&layout).unwrap().remembered;
-        assert_eq!((remembered.locus, remembered.place), (released, on_xfs(0x801).locus()));
+        // The old form is accepted once. Later starts compare the new form.
+        let stored = SessionMemory::load(&layout).unwrap().stored;
+        assert_eq!((stored.locus, stored.place), (released, on_xfs(0x801).locus()));
     }
 
     #[test]
-    fn a_folder_that_the_cluster_welcomed_elsewhere_says_its_new_place() {
+    fn moved_folder_reports_its_new_locus() {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::prepare(dir.path()).unwrap();
         let here = on_xfs(0x801).locus();
@@ -202,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_session_is_forgotten_and_never_half_believed() {
+    fn damaged_session_file_is_ignored_entirely() {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::prepare(dir.path()).unwrap();
         let mut memory = SessionMemory::load(&layout).unwrap();
@@ -210,7 +209,7 @@ mod tests {
         memory.confirm("here", Fence(20));
         let path = dir.path().join("session");
         let whole = fs::read(&path).unwrap();
-        let known = |memory: &SessionMemory| (memory.epoch(), memory.fence(), memory.remembered.locus.clone());
+        let known = |memory: &SessionMemory| (memory.epoch(), memory.fence(), memory.stored.locus.clone());
         assert_eq!(known(&SessionMemory::load(&layout).unwrap()), (7, Fence(20), "here".to_owned()));
         let cuts = (0..whole.len()).map(|cut| whole[..cut].to_vec());
         let flips = (0..whole.len() * 8).map(|bit| {

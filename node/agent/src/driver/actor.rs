@@ -13,7 +13,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, tim
 use tokio_util::sync::CancellationToken;
 
 use super::log::bound_log;
-use super::output::{Outlet, attend_adopted};
+use super::output::{OutputSink, supervise_adopted_writer};
 use super::record::{Found, INSTANCE_MARK, mark_of, mark_prefix, store_record};
 use super::supervise::{KILL_LIMIT, NO_STOP_TIMEOUT};
 use super::{Backoff, ProcessView, StopFailed, Stopped};
@@ -22,24 +22,24 @@ use crate::package::{Release, StopSignal, hook_command};
 use crate::process::{Process, SpawnError, kill_by_environment};
 use crate::service::ServiceContext;
 
-/// A process that was up for so long was healthy a while: the next restart is quick again.
-const SETTLED_AFTER: Duration = Duration::from_secs(30);
+/// The restart back-off resets if the process ran at least this long.
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(30);
 
-/// How often the size of the service's log is looked at, where the service writes it itself.
+/// Interval between size checks of the log, for services that write it directly.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
-/// When a process has ended, its last words are waited for so long: they say why.
-const LAST_WORDS_LIMIT: Duration = Duration::from_millis(500);
+/// How long to wait for an exited process's output to reach the log. It usually explains the exit.
+const OUTPUT_FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What should be up.
+/// The release that should be running.
 struct Wanted {
     release: Arc<Release>,
-    /// Of the next start.
+    /// The reason to pass to the next start.
     reason: HookReason,
 }
 
-/// What the actor is told.
-pub(super) enum Order {
+/// A request from the [`Supervisor`](super::Supervisor) to the actor.
+pub(super) enum Request {
     KeepUp {
         release: Arc<Release>,
         reason: HookReason,
@@ -52,7 +52,7 @@ pub(super) enum Order {
         reply: oneshot::Sender<Result<Instance, SpawnError>>,
     },
     Stop {
-        /// Changes when the process shall be killed at once.
+        /// A change on this channel kills the process at once.
         kill: watch::Receiver<u64>,
         reply: oneshot::Sender<Result<Stopped, StopFailed>>,
     },
@@ -61,13 +61,13 @@ pub(super) enum Order {
 #[allow(clippy::large_enum_variant, reason = "there is one for each service")]
 enum State {
     Down,
-    /// To be started at this moment.
+    /// A start is scheduled for this time.
     Due(Instant),
     /// `init` runs before a restart.
     Init {
         task: JoinHandle<HookEnd>,
         token: RunToken,
-        cut: CancellationToken,
+        cancel: CancellationToken,
     },
     Up {
         process: Process,
@@ -77,11 +77,11 @@ enum State {
 }
 
 enum Event {
-    Order(Option<Order>),
+    Request(Option<Request>),
     Due,
     InitEnded(HookEnd),
     Exited,
-    LookAtLog,
+    CheckLogSize,
 }
 
 /// Owns the process.
@@ -91,49 +91,50 @@ pub(super) struct Actor {
     state: State,
     wanted: Option<Wanted>,
     backoff: Backoff,
-    /// Ends once all that the process has printed is in its log; none: it writes that itself.
+    /// Finishes when all of the process's output is in the log. `None` if the process writes the log directly.
     writing: Option<JoinHandle<()>>,
 }
 
 impl Actor {
-    /// With the process that was re-adopted, if any.
+    /// Creates the actor. `running` is the process adopted from a previous agent run, if any.
     pub(super) fn new(context: Arc<ServiceContext>, view: watch::Sender<ProcessView>, running: Option<Found>) -> Self {
         let backoff = Backoff::standard();
         let mut actor = Self { context, view, state: State::Down, wanted: None, backoff, writing: None };
         if let Some(Found { process, instance, start }) = running {
             tracing::info!(group = %actor.context.group, pid = instance.pid, release = %instance.release, "re-adopted");
             store_record(&actor.context.layout, &instance, &start);
-            actor.writing = attend_adopted(instance.pid, &actor.context.layout.log("run"));
+            actor.writing = supervise_adopted_writer(instance.pid, &actor.context.layout.log("run"));
             let age = process.age();
-            actor.set_up(process, instance, age);
+            actor.mark_running(process, instance, age);
             actor.view.send_modify(|view| view.is_adopted = true);
         }
         actor
     }
 
-    pub(super) async fn run(mut self, mut inbox: mpsc::Receiver<Order>) {
+    pub(super) async fn run(mut self, mut inbox: mpsc::Receiver<Request>) {
         let mut log_ticks = interval(LOG_INTERVAL);
         log_ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let event = tokio::select! {
-                command = inbox.recv() => Event::Order(command),
+                command = inbox.recv() => Event::Request(command),
                 event = next_event(&mut self.state) => event,
-                _ = log_ticks.tick() => Event::LookAtLog,
+                _ = log_ticks.tick() => Event::CheckLogSize,
             };
             match event {
-                Event::Order(None) => return,
-                Event::Order(Some(command)) => self.obey(command).await,
+                Event::Request(None) => return,
+                Event::Request(Some(command)) => self.handle(command).await,
                 Event::Due => self.start_init(),
                 Event::InitEnded(end) => self.after_init(&end).await,
                 Event::Exited => self.after_exit().await,
-                Event::LookAtLog => bound_log(&self.context.layout.log("run")),
+                Event::CheckLogSize => bound_log(&self.context.layout.log("run")),
             }
-            self.tell_of_start();
+            self.publish_is_starting();
         }
     }
 
-    /// Says whether a start is on its way. One that waits for its back-off isn't: it may wait for long.
-    fn tell_of_start(&self) {
+    /// Publishes whether a start is in progress. A start that waits for its back-off does not count, because that wait
+    /// can be long.
+    fn publish_is_starting(&self) {
         let is_starting = match &self.state {
             State::Due(at) => *at <= Instant::now(),
             State::Init { .. } => true,
@@ -142,17 +143,17 @@ impl Actor {
         self.view.send_if_modified(|view| std::mem::replace(&mut view.is_starting, is_starting) != is_starting);
     }
 
-    async fn obey(&mut self, command: Order) {
+    async fn handle(&mut self, command: Request) {
         match command {
-            Order::KeepUp { release, reason, reply } => {
+            Request::KeepUp { release, reason, reply } => {
                 self.wanted = Some(Wanted { release, reason });
                 if matches!(self.state, State::Down) {
                     self.state = State::Due(Instant::now());
                 }
-                self.tell_of_start();
+                self.publish_is_starting();
                 let _ = reply.send(());
             }
-            Order::Start { release, step, reason, reply } => {
+            Request::Start { release, step, reason, reply } => {
                 self.backoff.reset();
                 let started = self.start(&release, reason, Some(*step)).await;
                 self.wanted = Some(Wanted { release, reason: HookReason::Crash });
@@ -161,7 +162,7 @@ impl Actor {
                 }
                 let _ = reply.send(started);
             }
-            Order::Stop { kill, reply } => {
+            Request::Stop { kill, reply } => {
                 self.wanted = None;
                 let stopped = self.stop(kill).await;
                 let _ = reply.send(stopped);
@@ -177,15 +178,15 @@ impl Actor {
         self.context.hand_over(&wanted.release);
         let token = RunToken(*uuid::Uuid::new_v4().as_bytes());
         let run = self.context.hook_run(&wanted.release, Hook::Init, wanted.reason, None, token);
-        let cut = CancellationToken::new();
+        let cancel = CancellationToken::new();
         let task = match run {
-            Some(run) => tokio::spawn(run.run_unless(cut.clone().cancelled_owned())),
+            Some(run) => tokio::spawn(run.run_unless(cancel.clone().cancelled_owned())),
             None => {
                 let end = HookEnd { exit: Exit::Code(0), output: Default::default(), took: Duration::ZERO };
                 tokio::spawn(async { end })
             }
         };
-        self.state = State::Init { task, token, cut };
+        self.state = State::Init { task, token, cancel };
     }
 
     async fn after_init(&mut self, end: &HookEnd) {
@@ -202,14 +203,14 @@ impl Actor {
         }
     }
 
-    /// Starts `run`. Whatever ran before is gone.
+    /// Starts the `run` hook. The previous process must have exited.
     async fn start(
         &mut self,
         release: &Arc<Release>,
         reason: HookReason,
         step: Option<StepFacts>,
     ) -> Result<Instance, SpawnError> {
-        // Nothing that an earlier process has left behind may run beside this one.
+        // Leftovers of an earlier process must not run alongside the new one.
         self.kill_stragglers().await;
         let context = &self.context;
         let program = release.path.join("hooks").join(Hook::Run.name());
@@ -224,14 +225,14 @@ impl Actor {
         let start = RunToken(*uuid::Uuid::new_v4().as_bytes());
         let prefix = mark_prefix(context.node.node_id, &context.group);
         command.env(INSTANCE_MARK, mark_of(&prefix, &release.ident, start));
-        let outlet = Outlet::open(&context.layout.log("run"), account).await.map_err(error)?;
-        outlet.lead(&mut command).map_err(error)?;
+        let sink = OutputSink::open(&context.layout.log("run"), account).await.map_err(error)?;
+        sink.redirect(&mut command).map_err(error)?;
         let started = Process::spawn_as(&mut command, account).await;
-        // It holds the pipe open.
+        // `command` holds the pipe open.
         drop(command);
-        self.writing = outlet.attend(started.as_ref().ok().map(Process::pid));
+        self.writing = sink.supervise_writer(started.as_ref().ok().map(Process::pid));
         let process = started?;
-        // CRASH: here the mark in its environment finds it.
+        // CRASH: before the record is stored, the next agent finds the process by the mark in its environment.
         let instance = Instance {
             pid: process.pid(),
             start_time: process.start_time(),
@@ -240,11 +241,11 @@ impl Actor {
         };
         store_record(&context.layout, &instance, &start.to_string());
         tracing::info!(group = %context.group, pid = instance.pid, release = %instance.release, "started");
-        self.set_up(process, instance.clone(), Duration::ZERO);
+        self.mark_running(process, instance.clone(), Duration::ZERO);
         Ok(instance)
     }
 
-    fn set_up(&mut self, process: Process, instance: Instance, age: Duration) {
+    fn mark_running(&mut self, process: Process, instance: Instance, age: Duration) {
         let now = Instant::now();
         let since = now.checked_sub(age).unwrap_or(now);
         self.view.send_modify(|view| {
@@ -259,31 +260,31 @@ impl Actor {
         let State::Up { mut process, instance, since } = std::mem::replace(&mut self.state, State::Down) else {
             return;
         };
-        // What it left behind in its group must not run beside its successor.
-        let left_in_group = process.has_company();
+        // Kill the rest of the process group before the next start.
+        let left_in_group = process.has_other_members();
         process.signal_group(Signal::KILL);
         let how = process.reap().map_or_else(|| "exited".to_owned(), |status| Exit::from(status).to_string());
         let left_behind = self.kill_stragglers().await > 0 || left_in_group;
         if let Some(writing) = self.writing.take() {
-            let _ = timeout(LAST_WORDS_LIMIT, writing).await;
+            let _ = timeout(OUTPUT_FLUSH_TIMEOUT, writing).await;
         }
-        if since.elapsed() >= SETTLED_AFTER {
+        if since.elapsed() >= BACKOFF_RESET_AFTER {
             self.backoff.reset();
         }
         tracing::warn!(group = %self.context.group, pid = instance.pid, %how, "the service has ended by itself");
         if let Some(wanted) = &mut self.wanted {
             wanted.reason = HookReason::Crash;
         }
-        // It has put itself into the background: nobody could tell that process from any other.
+        // Exit code 0 with leftover processes means that the service daemonized, and a daemon cannot be supervised.
         let daemon = if left_behind && how == Exit::Code(0).to_string() {
-            "; what it had left behind was ended: `run` must stay in the foreground"
+            "; the processes it left behind were killed: `run` must stay in the foreground"
         } else {
             ""
         };
         self.note_failed_start(format!("the process {how}{daemon}"));
     }
 
-    /// Its exit, or that it couldn't even be started: try again, later and later.
+    /// Records an exit or a failed start, and schedules a restart with back-off.
     fn note_failed_start(&mut self, why: String) {
         self.view.send_modify(|view| {
             view.instance = None;
@@ -303,8 +304,8 @@ impl Actor {
                 self.kill_stragglers().await;
                 Ok(Stopped { killed: false })
             }
-            State::Init { task, token, cut } => {
-                cut.cancel();
+            State::Init { task, token, cancel } => {
+                cancel.cancel();
                 let _ = task.await;
                 let token = token.to_string();
                 let _ =
@@ -340,14 +341,14 @@ impl Actor {
     ) -> Result<Stopped, (Box<Process>, StopFailed)> {
         let settings = self.context.load(&instance.release).map(|release| release.manifest.service);
         let settings = settings.unwrap_or_else(|error| {
-            tracing::warn!(%error, "stopping with the defaults");
+            tracing::warn!(%error, "could not read the manifest; using the default stop signal and timeout");
             Default::default()
         });
         process.signal_group(signal(settings.stop_signal));
         let why_killed = tokio::select! {
             () = process.group_gone() => None,
-            Ok(()) = kill.changed() => Some("it was to end at once".to_owned()),
-            () = passed(patience(settings.stop_timeout)) => Some(format!("it outlived its stop_timeout of {}", settings.stop_timeout)),
+            Ok(()) = kill.changed() => Some("an immediate kill was requested".to_owned()),
+            () = sleep_or_wait_forever(stop_limit(settings.stop_timeout)) => Some(format!("it outlived its stop_timeout of {}", settings.stop_timeout)),
         };
         let killed = why_killed.is_some();
         if let Some(why) = why_killed {
@@ -362,8 +363,8 @@ impl Actor {
         Ok(Stopped { killed })
     }
 
-    /// Ends what has left its group, yet carries the mark of this service, of whatever release. Gives how many there were.
-    /// None of them where the data folder may be a copy: they may be another agent's.
+    /// Kills all processes that carry this service's mark, whatever their release or process group, and returns their
+    /// number. Does nothing while the data folder may be a copy, because they could belong to another agent.
     async fn kill_stragglers(&self) -> usize {
         if !*self.context.node.is_confirmed.borrow() {
             return 0;
@@ -383,7 +384,7 @@ async fn next_event(state: &mut State) -> Event {
         }
         State::Init { task, .. } => match task.await {
             Ok(end) => Event::InitEnded(end),
-            // It was the runtime that ended.
+            // The runtime is shutting down.
             Err(_) => std::future::pending().await,
         },
         State::Up { process, .. } => {
@@ -393,14 +394,14 @@ async fn next_event(state: &mut State) -> Event {
     }
 }
 
-/// How long a process has to end before it is killed; none: as long as it takes.
-fn patience(stop_timeout: Millis) -> Option<Duration> {
+/// How long to wait before killing the process. `None` means no limit.
+fn stop_limit(stop_timeout: Millis) -> Option<Duration> {
     (stop_timeout != NO_STOP_TIMEOUT).then(|| Duration::from_millis(stop_timeout.0))
 }
 
-async fn passed(patience: Option<Duration>) {
-    match patience {
-        Some(patience) => sleep(patience).await,
+async fn sleep_or_wait_forever(stop_limit: Option<Duration>) {
+    match stop_limit {
+        Some(stop_limit) => sleep(stop_limit).await,
         None => std::future::pending().await,
     }
 }
@@ -423,7 +424,7 @@ mod tests {
 
     #[test]
     fn a_stop_timeout_may_have_no_limit() {
-        assert_eq!(patience(Millis::from_secs(90)), Some(Duration::from_secs(90)));
-        assert_eq!(patience(NO_STOP_TIMEOUT), None);
+        assert_eq!(stop_limit(Millis::from_secs(90)), Some(Duration::from_secs(90)));
+        assert_eq!(stop_limit(NO_STOP_TIMEOUT), None);
     }
 }

@@ -1,8 +1,8 @@
-//! Doubling delays.
+//! Exponential back-off.
 
 use std::time::Duration;
 
-/// Delays that double from a first one up to a limit.
+/// Delays that double up to a limit.
 #[derive(Debug, Clone)]
 pub struct Backoff {
     first: Duration,
@@ -11,26 +11,26 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// From `first`, doubling, at most `limit`.
+    /// Starts at `first` and doubles up to `limit`.
     #[must_use]
     pub fn new(first: Duration, limit: Duration) -> Self {
         Self { first, limit, next: first.min(limit) }
     }
 
-    /// For hooks that say "not yet" and for restarts: 250 ms up to 30 s.
+    /// 250 ms up to 30 s, for restarts and for hooks that ask to be called again.
     #[must_use]
     pub fn standard() -> Self {
         Self::new(Duration::from_millis(250), Duration::from_secs(30))
     }
 
-    /// The delay to wait now; the next one is twice as long.
+    /// Returns the current delay and doubles the next one.
     pub fn next_delay(&mut self) -> Duration {
         let delay = self.next;
         self.next = (delay * 2).min(self.limit);
         delay
     }
 
-    /// Begins anew.
+    /// Returns to the first delay.
     pub fn reset(&mut self) {
         self.next = self.first.min(self.limit);
     }

@@ -1,38 +1,38 @@
-//! The service's own log, where the service writes it itself: one that an earlier version of the agent has started does, and
-//! one on a machine without `sh`. All others: see `output.rs`.
+//! Rotates a log that the service writes directly. This applies to services started by an older agent and to machines
+//! without `sh`. `output.rs` handles all others.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-/// BOUND: once the log is larger, its end is put aside and it begins anew.
+/// BOUND: above this size, the log's tail is saved and the log is truncated.
 const LOG_BYTES: u64 = 8 << 20;
 
-/// A writer puts the log aside once it has more than this. It looks after as much again at the latest, so that the log stays
-/// within [`LOG_BYTES`].
+/// The log writer rotates the log above this size. It writes at most this much between checks, so the log stays within
+/// [`LOG_BYTES`].
 pub(super) const WRITER_BYTES: u64 = LOG_BYTES / 2;
 
-/// How much of its end is put aside.
+/// Size of the saved tail.
 const KEPT_BYTES: u64 = 1 << 20;
 
 /// Opens the log for a new process.
 ///
 /// # Errors
-/// What the system says.
+/// The file cannot be opened.
 pub(super) fn open_log(path: &Path) -> io::Result<File> {
     File::options().create(true).append(true).open(path)
 }
 
-/// Keeps the log bounded. The process goes on writing to the same file, at its new end.
+/// Rotates the log if it is too large. The process keeps appending to the same file.
 pub(super) fn bound_log(path: &Path) {
     if fs::metadata(path).is_ok_and(|metadata| metadata.len() > LOG_BYTES)
-        && let Err(error) = put_aside(path)
+        && let Err(error) = rotate(path)
     {
-        tracing::warn!(path = %path.display(), %error, "the service's log isn't bounded");
+        tracing::warn!(path = %path.display(), %error, "could not rotate the service's log");
     }
 }
 
-fn put_aside(path: &Path) -> io::Result<()> {
+fn rotate(path: &Path) -> io::Result<()> {
     let mut file = File::options().read(true).write(true).open(path)?;
     file.seek(SeekFrom::End(-KEPT_BYTES.cast_signed()))?;
     let mut kept = File::create(path.with_extension("log.1"))?;
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_is_cut_while_it_is_written() {
+    fn log_is_rotated_while_open_for_writing() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("run.log");
         let mut writer = open_log(&path).unwrap();

@@ -1,4 +1,4 @@
-//! What starts and stops a service. One file per driver.
+//! Drivers, which start and stop services.
 
 mod actor;
 mod backoff;
@@ -17,7 +17,7 @@ pub use supervise::{NO_STOP_TIMEOUT, ProcessView, StopFailed, Stopped, Superviso
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum DriverKind {
-    /// The agent is its parent: `run` in the foreground.
+    /// The agent runs the `run` hook in the foreground, as its child.
     #[default]
     Supervise,
     /// A systemd unit.
@@ -26,7 +26,7 @@ pub enum DriverKind {
     Hooks,
 }
 
-/// A driver that this agent hasn't got.
+/// The configured driver is not implemented.
 #[derive(Debug, thiserror::Error)]
 #[error("driver = {name:?} is not built yet: use driver = \"supervise\"")]
 pub struct NotBuilt {
@@ -34,10 +34,10 @@ pub struct NotBuilt {
 }
 
 impl DriverKind {
-    /// Whether this agent can drive a service that way.
+    /// Checks that this agent implements the driver.
     ///
     /// # Errors
-    /// [`NotBuilt`] names the driver that can.
+    /// [`NotBuilt`], whose message names the supported driver.
     pub fn check_built(self) -> Result<(), NotBuilt> {
         match self {
             Self::Supervise => Ok(()),

@@ -1,8 +1,8 @@
-//! What the service prints: into a pipe, and from there a small process of its own writes it to a bounded log.
+//! Captures a service's output. The service writes to a pipe, and a small writer process copies it to a bounded log.
 //!
-//! Not straight into a file: `> /dev/stderr`, which many scripts use, would empty that, or be refused to another user; and
-//! between two looks at its size it could fill the disk. Not to the agent either: the service outlives the agent, and must
-//! neither block nor die meanwhile. So the writer outlives it too. Should the writer be killed, another takes its place.
+//! A plain file would not work: `> /dev/stderr` in a script truncates it or fails for another user, and a burst between
+//! two size checks could fill the disk. The agent cannot read the pipe either, because the service must not block or
+//! die while the agent is down. The writer outlives the agent, and the agent replaces a writer that dies.
 
 use std::fs::File;
 use std::io;
@@ -17,28 +17,28 @@ use crate::process::{
     Account, Process, environment_value, find_by_environment, open_pipe, pipe_id, read_stat, reopen_pipe,
 };
 
-/// In the environment of the service: the pipe that it prints into.
+/// Environment variable of the service that holds the id of its output pipe.
 const PIPE_MARK: &str = "ROLLCALL_OUTPUT";
 
-/// In the environment of a writer: the pipe that it reads.
+/// Environment variable of a writer that holds the id of the pipe it reads.
 const WRITER_MARK: &str = "ROLLCALL_LOG_WRITER";
 
-/// Run by `sh`, which is there wherever hooks are.
+/// The writer's script. It runs under `sh`, which hooks need anyway.
 const SCRIPT: &str = include_str!("write-log.sh");
 
-/// Where a process that is about to be started prints to.
-pub(super) struct Outlet {
+/// The destination of a new process's stdout and stderr.
+pub(super) struct OutputSink {
     end: File,
     log: PathBuf,
-    /// The pipe and who reads it; none: there is no writer, and `end` is the log itself.
+    /// The pipe's id and its writer process. `None` if there is no writer; `end` is then the log file.
     writer: Option<(u64, Process)>,
 }
 
-impl Outlet {
+impl OutputSink {
     /// Opens a pipe and starts its writer.
     ///
     /// # Errors
-    /// What the system says.
+    /// The pipe or the log cannot be opened.
     pub(super) async fn open(log: &Path, account: Option<&Account>) -> io::Result<Self> {
         let (reader, end) = open_pipe(account)?;
         let pipe = pipe_id(&end)?;
@@ -46,17 +46,17 @@ impl Outlet {
         match start_writer(reader.into(), pipe, &log).await {
             Ok(writer) => Ok(Self { end, log, writer: Some((pipe, writer)) }),
             Err(error) => {
-                tracing::warn!(%error, "the service writes its log itself");
+                tracing::warn!(%error, "could not start a log writer; the service writes its log directly");
                 Ok(Self { end: open_log(&log)?, log, writer: None })
             }
         }
     }
 
-    /// Has the command print here.
+    /// Redirects the command's stdout and stderr to this sink.
     ///
     /// # Errors
-    /// What the system says.
-    pub(super) fn lead(&self, command: &mut Command) -> io::Result<()> {
+    /// The file descriptor cannot be duplicated.
+    pub(super) fn redirect(&self, command: &mut Command) -> io::Result<()> {
         command.stdout(self.end.try_clone()?).stderr(self.end.try_clone()?);
         if let Some((pipe, _)) = &self.writer {
             command.env(PIPE_MARK, pipe.to_string());
@@ -64,34 +64,34 @@ impl Outlet {
         Ok(())
     }
 
-    /// Sees that the pipe has a writer for as long as this process has it open; none: it wasn't started. The task ends once
-    /// all that was printed is in the log.
-    pub(super) fn attend(self, service: Option<u32>) -> Option<JoinHandle<()>> {
+    /// Keeps a writer running while the process `service` has the pipe open. `service` is `None` if the start failed.
+    /// The returned task finishes when all output is in the log.
+    pub(super) fn supervise_writer(self, service: Option<u32>) -> Option<JoinHandle<()>> {
         let (pipe, writer) = self.writer?;
-        Some(tokio::spawn(attend(Some(writer), pipe, service, self.log)))
+        Some(tokio::spawn(supervise_writer(Some(writer), pipe, service, self.log)))
     }
 }
 
-/// The same for a service that an earlier life of the agent has started; none: it writes its log itself.
-pub(super) fn attend_adopted(service: u32, log: &Path) -> Option<JoinHandle<()>> {
+/// Keeps a writer running for an adopted service. Returns `None` if the service writes its log directly.
+pub(super) fn supervise_adopted_writer(service: u32, log: &Path) -> Option<JoinHandle<()>> {
     let pipe = environment_value(service, PIPE_MARK)?.parse().ok()?;
     let found = find_by_environment(WRITER_MARK, &format!("{pipe}")).into_iter().filter(|(_, rest)| rest.is_empty());
-    // What it runs carries the mark too; the writer leads their group.
+    // The writer's children inherit the mark. The writer is their process group leader.
     let writer = found.filter_map(|(pid, _)| Some((pid, read_stat(pid)?))).find(|(pid, stat)| stat.group == *pid);
     let writer = writer.and_then(|(pid, stat)| Process::adopt(pid, stat.start_time));
-    Some(tokio::spawn(attend(writer, pipe, Some(service), log.to_owned())))
+    Some(tokio::spawn(supervise_writer(writer, pipe, Some(service), log.to_owned())))
 }
 
-async fn attend(mut writer: Option<Process>, pipe: u64, service: Option<u32>, log: PathBuf) {
+async fn supervise_writer(mut writer: Option<Process>, pipe: u64, service: Option<u32>, log: PathBuf) {
     let mut backoff = Backoff::standard();
     loop {
         if let Some(writer) = &mut writer {
             writer.exited().await;
             writer.reap();
         }
-        // It ends by itself when nobody can print any more.
+        // If the service no longer has the pipe open, the writer's exit is expected.
         let Some(reader) = service.and_then(|service| reopen_pipe(service, pipe)) else { return };
-        tracing::warn!(log = %log.display(), "nobody writes the service's log; starting another writer");
+        tracing::warn!(log = %log.display(), "the service's log writer has exited; starting another writer");
         writer = start_writer(reader.into(), pipe, &log)
             .await
             .inspect_err(|error| tracing::warn!(%error, "the service will block once the pipe is full"))
@@ -103,7 +103,7 @@ async fn attend(mut writer: Option<Process>, pipe: u64, service: Option<u32>, lo
 async fn start_writer(reader: Stdio, pipe: u64, log: &Path) -> io::Result<Process> {
     let mut command = Command::new("/bin/sh");
     command.args(["-c", SCRIPT, "write-log"]).arg(log).arg(WRITER_BYTES.to_string());
-    // Nothing of the agent's environment: marks in it would make the writer a part of something else.
+    // Clear the environment: an inherited mark would make the writer look like part of a service or hook.
     command.env_clear().env("LC_ALL", "C").env(WRITER_MARK, pipe.to_string());
     if let Some(path) = std::env::var_os("PATH") {
         command.env("PATH", path);
@@ -122,13 +122,13 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(60);
 
     async fn start(log: &Path, script: &str) -> (Process, JoinHandle<()>) {
-        let outlet = Outlet::open(log, None).await.unwrap();
+        let sink = OutputSink::open(log, None).await.unwrap();
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]);
-        outlet.lead(&mut command).unwrap();
+        sink.redirect(&mut command).unwrap();
         let process = Process::spawn(&mut command).await.unwrap();
         drop(command);
-        let writing = outlet.attend(Some(process.pid())).unwrap();
+        let writing = sink.supervise_writer(Some(process.pid())).unwrap();
         (process, writing)
     }
 
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_flood_never_takes_more_than_its_share_of_the_disk_and_its_end_is_kept() {
+    async fn output_burst_is_bounded_and_its_tail_is_kept() {
         let dir = tempfile::tempdir().unwrap();
         let log = dir.path().join("run.log");
         let (mut process, mut writing) =
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn opening_stderr_anew_neither_fails_nor_empties_the_log() {
+    async fn reopening_stderr_does_not_fail_or_truncate_the_log() {
         let dir = tempfile::tempdir().unwrap();
         let log = dir.path().join("run.log");
         let (mut process, writing) = start(&log, "echo one; echo two > /dev/stderr; echo three > /dev/stdout").await;

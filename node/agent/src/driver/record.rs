@@ -1,9 +1,10 @@
-//! Which process is the service: a record on the disk, and a mark in the process's environment.
+//! Identifies a service's process across agent restarts, by a record on disk and a mark in its environment.
 //!
-//! A record is only believed within the boot that wrote it and for a process with the same pid and start time, so it
-//! needs no sync: a power cut ends the process too. The mark closes the gap between the start and the record. What the
-//! service itself has started carries it as well, so each start has a mark of its own: what carries the mark of a process
-//! that is gone is what that one has left behind, never the service.
+//! A record is valid only in the boot that wrote it, for a process with the same pid and start time. It needs no sync,
+//! because a power cut also ends the process.
+//!
+//! The mark covers a crash between the start and the record. Children inherit it, so each start gets a unique mark. If
+//! the recorded process has exited, any process with its mark is a leftover and is not adopted.
 
 use std::path::Path;
 
@@ -15,7 +16,7 @@ use crate::config::parsed;
 use crate::disk::{ServiceLayout, read_sealed_text, seal_text, write_volatile};
 use crate::process::{Process, environment_value, find_by_environment, read_stat};
 
-/// In the environment of the service: whose it is.
+/// Environment variable that identifies a service's node, group, release and start.
 pub(super) const INSTANCE_MARK: &str = "ROLLCALL_INSTANCE";
 
 #[derive(Debug, Serialize)]
@@ -39,25 +40,25 @@ struct Read {
     start: String,
 }
 
-/// A process on record.
+/// A recorded process.
 struct Record {
     instance: Instance,
-    /// Of which start; empty: not known.
+    /// The token of the start, or empty if unknown.
     start: String,
 }
 
-/// A process that was started by an earlier life of the agent.
+/// A running process that a previous agent run started.
 #[derive(Debug)]
 pub struct Found {
     /// The process.
     pub process: Process,
-    /// What it is.
+    /// Its identity and release.
     pub instance: Instance,
-    /// The start in its mark; empty: not known.
+    /// The start token in its mark, or empty if unknown.
     pub start: String,
 }
 
-/// The mark of this node's processes of a group, up to the release.
+/// The prefix that the marks of all of a group's processes on this node share.
 pub(super) fn mark_prefix(node_id: NodeId, group: &GroupName) -> String {
     format!("{node_id}/{group}/")
 }
@@ -67,7 +68,7 @@ pub(super) fn mark_of(prefix: &str, release: &ReleaseIdent, start: RunToken) -> 
     format!("{prefix}{release}#{start}")
 }
 
-/// Records the process. A disk that refuses is logged: the mark still finds the process.
+/// Records the process. A write error is only logged, because the mark also identifies the process.
 pub(super) fn store_record(layout: &ServiceLayout, instance: &Instance, start: &str) {
     let written = Written {
         pid: instance.pid,
@@ -79,7 +80,7 @@ pub(super) fn store_record(layout: &ServiceLayout, instance: &Instance, start: &
     let text = toml::to_string(&written).expect("numbers and strings always serialise");
     for path in layout.instance() {
         if let Err(error) = write_volatile(&path, seal_text(&text).as_bytes()) {
-            tracing::warn!(%error, "the running process isn't recorded");
+            tracing::warn!(%error, "could not record the running process");
         }
     }
 }
@@ -89,8 +90,8 @@ fn load_record(path: &Path) -> Option<Record> {
     Some(Record { instance: Instance { pid, start_time, boot_id, release }, start })
 }
 
-/// The service's process of an earlier life of the agent, where one runs: from the record, its copy, what the journal
-/// knows (`last_known`), or the mark.
+/// Finds the service's process from a previous agent run. Tries the record, its copy, the journal's instance
+/// (`last_known`) and the mark, in that order.
 #[must_use]
 pub fn find_running(
     layout: &ServiceLayout,
@@ -116,13 +117,13 @@ pub fn find_running(
     find_marked(node_id, group, boot_id, &gone)
 }
 
-/// Of a process that only the journal knows; empty: it has no mark.
+/// Reads the start token from a process's mark. Returns an empty string if it has no mark.
 fn start_in_mark(pid: u32) -> String {
     let mark = environment_value(pid, INSTANCE_MARK).unwrap_or_default();
     mark.rsplit_once('#').map(|(_, start)| start.to_owned()).unwrap_or_default()
 }
 
-/// A process whose start isn't on record: the agent died in between, or the records were lost.
+/// Finds an unrecorded process by its mark. The agent crashed before it stored the record, or the records were lost.
 fn find_marked(node_id: NodeId, group: &GroupName, boot_id: BootId, gone: &[String]) -> Option<Found> {
     let marked = find_by_environment(INSTANCE_MARK, &mark_prefix(node_id, group));
     let leaders = marked.into_iter().filter_map(|(pid, rest)| {
@@ -130,11 +131,11 @@ fn find_marked(node_id: NodeId, group: &GroupName, boot_id: BootId, gone: &[Stri
         if gone.iter().any(|gone| gone == start) {
             return None;
         }
-        // Its children carry the mark too. The process itself leads its group, but no session: a daemon does.
+        // Children inherit the mark. The service leads a process group but, unlike a daemon, not a session.
         let stat = read_stat(pid).filter(|stat| stat.group == pid && stat.session != pid && !stat.is_zombie)?;
         Some((stat.start_time, pid, release.parse().ok()?, start.to_owned()))
     });
-    // Of those that are left it is the first that was started.
+    // The oldest candidate is the service.
     let (start_time, pid, release, start) =
         leaders.min_by_key(|(start_time, pid, _, _): &(u64, u32, ReleaseIdent, String)| (*start_time, *pid))?;
     let process = Process::adopt(pid, start_time)?;

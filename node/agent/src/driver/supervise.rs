@@ -1,6 +1,6 @@
-//! Driver `supervise`: the agent starts `init`, then `run`, and sees that the process stays up.
+//! The `supervise` driver: runs `init`, then `run`, and restarts the process when it exits.
 //!
-//! The process leads a group of its own and outlives the agent. An actor owns it; everybody else sees a [`ProcessView`].
+//! The process leads its own process group and outlives the agent. An actor owns it and publishes a [`ProcessView`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,61 +10,61 @@ use rollcall_steps::Instance;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use super::actor::{Actor, Order};
+use super::actor::{Actor, Request};
 use super::record::Found;
 use crate::hooks::{HookReason, StepFacts};
 use crate::package::Release;
 use crate::process::SpawnError;
 use crate::service::ServiceContext;
 
-/// A killed process is gone at once, unless the kernel holds it (a dead disk, a hung mount).
+/// How long to wait after SIGKILL. Only a process blocked in the kernel, as on a dead disk or mount, takes this long.
 pub(super) const KILL_LIMIT: Duration = Duration::from_secs(60);
 
-/// A `stop_timeout` that never passes: the process is waited for as long as it takes, or until [`Supervisor::kill_now`].
+/// The value of an unlimited `stop_timeout`. The stop waits for the exit or for [`Supervisor::kill_now`].
 pub const NO_STOP_TIMEOUT: Millis = Millis(u64::MAX);
 
-/// What everybody may know about the process.
+/// The published state of the process.
 #[derive(Debug, Clone, Default)]
 pub struct ProcessView {
-    /// The process; none: none runs.
+    /// The running process, if any.
     pub instance: Option<Instance>,
-    /// Since when.
+    /// When the process started.
     pub up_since: Option<Instant>,
-    /// It was started by an earlier life of the agent.
+    /// A previous agent run started the process.
     pub is_adopted: bool,
-    /// How often it has exited by itself while this agent watched.
+    /// The number of unexpected exits and failed restarts since the agent started.
     pub exit_count: u64,
-    /// How it last did.
+    /// Describes the most recent of them.
     pub last_exit: Option<String>,
-    /// None runs, and one is on its way: its `init` runs, or is about to.
+    /// No process runs yet, but `init` is running or about to run.
     pub is_starting: bool,
 }
 
-/// The end of the old process was observed.
+/// The result of a completed stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stopped {
-    /// It was killed: it outlived its `stop_timeout`, or [`Supervisor::kill_now`] was called.
+    /// The process was killed, because `stop_timeout` expired or [`Supervisor::kill_now`] was called.
     pub killed: bool,
 }
 
-/// It survived even KILL.
+/// The process did not exit after SIGKILL.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("process {pid} is still there {KILL_LIMIT:?} after it was killed")]
 pub struct StopFailed {
     pub(super) pid: u32,
 }
 
-/// Talks to the actor.
+/// A handle to the actor that owns the process.
 #[derive(Debug, Clone)]
 pub struct Supervisor {
-    commands: mpsc::Sender<Order>,
+    commands: mpsc::Sender<Request>,
     view: watch::Receiver<ProcessView>,
-    /// Counted up by each call of [`Self::kill_now`].
+    /// Incremented by each call of [`Self::kill_now`].
     kills: Arc<watch::Sender<u64>>,
 }
 
 impl Supervisor {
-    /// Starts the actor, with the process that was re-adopted, if any.
+    /// Starts the actor. `running` is the process adopted from a previous agent run, if any.
     #[must_use]
     pub fn spawn(context: Arc<ServiceContext>, running: Option<Found>) -> Self {
         // BOUND: the step engine is the only caller and waits for each answer.
@@ -75,20 +75,20 @@ impl Supervisor {
         Self { commands, view, kills: Arc::default() }
     }
 
-    /// The process as it stands, and every change of it.
+    /// Subscribes to the state of the process.
     #[must_use]
     pub fn view(&self) -> watch::Receiver<ProcessView> {
         self.view.clone()
     }
 
-    /// From now on this release should be up: whatever runs is kept, else it is started. The view says so by now.
+    /// Keeps the service running: starts `release` unless a process already runs. The view is up to date on return.
     pub async fn keep_up(&self, release: Arc<Release>, reason: HookReason) {
         let (reply, answer) = oneshot::channel();
-        self.send(Order::KeepUp { release, reason, reply }).await;
-        never_if_gone(answer).await;
+        self.send(Request::KeepUp { release, reason, reply }).await;
+        wait_for_reply(answer).await;
     }
 
-    /// Starts this release for a step; its `init` has run. From now on it should be up.
+    /// Starts `release` for a step and keeps it running. The caller has already run `init`.
     ///
     /// # Errors
     /// [`SpawnError`]
@@ -99,35 +99,35 @@ impl Supervisor {
         step: StepFacts,
     ) -> Result<Instance, SpawnError> {
         let (reply, answer) = oneshot::channel();
-        self.send(Order::Start { release, step: Box::new(step), reason, reply }).await;
-        never_if_gone(answer).await
+        self.send(Request::Start { release, step: Box::new(step), reason, reply }).await;
+        wait_for_reply(answer).await
     }
 
-    /// Stops whatever runs; from now on nothing should be up.
+    /// Stops the process, if any, and disables restarts.
     ///
     /// # Errors
     /// [`StopFailed`]
     pub async fn stop(&self) -> Result<Stopped, StopFailed> {
-        // Whoever calls `kill_now` from here on means this stop, even before it has come to the signal.
+        // Subscribe first, so that any later `kill_now` applies to this stop, even before the stop signal is sent.
         let kill = self.kills.subscribe();
         let (reply, answer) = oneshot::channel();
-        self.send(Order::Stop { kill, reply }).await;
-        never_if_gone(answer).await
+        self.send(Request::Stop { kill, reply }).await;
+        wait_for_reply(answer).await
     }
 
-    /// Kills the process that a [`stop`](Self::stop) waits for, whatever is left of its `stop_timeout`; that stop then says
-    /// `killed`. Does nothing where none waits: a later stop has its whole time.
+    /// Kills the process that a [`stop`](Self::stop) is waiting for; that stop then reports `killed`. Has no effect if
+    /// no stop is in progress, and does not affect later stops.
     pub fn kill_now(&self) {
         self.kills.send_modify(|count| *count += 1);
     }
 
-    async fn send(&self, command: Order) {
+    async fn send(&self, command: Request) {
         // The actor only ends with the runtime.
         let _ = self.commands.send(command).await;
     }
 }
 
-async fn never_if_gone<T>(answer: oneshot::Receiver<T>) -> T {
+async fn wait_for_reply<T>(answer: oneshot::Receiver<T>) -> T {
     match answer.await {
         Ok(answer) => answer,
         Err(_) => std::future::pending().await,

@@ -1,4 +1,4 @@
-//! What hooks and the service see in their environment.
+//! Environment variables for hooks and the service.
 
 use std::io;
 use std::os::unix::fs::{MetadataExt, chown};
@@ -18,7 +18,7 @@ pub enum HookReason {
     Step(Reason),
     /// The service is restarted after its exit.
     Crash,
-    /// The service is started because the agent was.
+    /// The agent has started and brings the service up.
     Start,
     /// Another service's step reboots the machine.
     Reboot,
@@ -48,7 +48,7 @@ pub struct StepFacts {
 }
 
 impl StepFacts {
-    /// The facts of a step as it stands, for a hook of `phase`.
+    /// Collects the step's current values for a hook of `phase`.
     #[must_use]
     pub fn of(step: &StepState, phase: Phase) -> Self {
         Self {
@@ -80,14 +80,14 @@ pub struct HookEnvironment {
     pub package_path: PathBuf,
     /// The release that the hook belongs to.
     pub release: String,
-    /// Why it runs.
+    /// Why the hook runs.
     pub reason: HookReason,
-    /// The step, where one is open.
+    /// The open step, if any.
     pub step: Option<StepFacts>,
 }
 
 impl HookEnvironment {
-    /// Sets the environment of a command: the agent's own, without what configures the agent, and what is promised.
+    /// Sets the documented variables. The command inherits the agent's environment except for `ROLLCALL_*`.
     pub fn apply(&self, command: &mut Command) {
         for (name, _) in std::env::vars_os() {
             if name.to_string_lossy().starts_with("ROLLCALL_") {
@@ -131,7 +131,7 @@ impl HookEnvironment {
             .env("ROLLCALL_REBOOTS", step.reboots.to_string());
     }
 
-    /// Gives the config file, which its owner alone may read, to whom is about to read it. Root can read it all the same.
+    /// Makes `account` the owner of the config file, which only its owner and root can read.
     pub fn hand_over_config(&self, account: Option<&Account>) {
         let Some(account) = account.filter(|account| !account.is_own()) else { return };
         let file = &self.config.file;
@@ -148,7 +148,7 @@ impl HookEnvironment {
     }
 }
 
-/// A string without its quotes; anything else as TOML writes it.
+/// Formats a string without quotes, and any other value as TOML.
 fn plain(value: &toml::Value) -> String {
     match value {
         toml::Value::String(text) => text.clone(),

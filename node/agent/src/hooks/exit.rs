@@ -9,32 +9,32 @@ use super::HookOutput;
 /// How a hook ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exit {
-    /// With this code.
+    /// The hook exited with this code.
     Code(i32),
-    /// By this signal.
+    /// This signal terminated the hook.
     Signal(i32),
-    /// It outlived its timeout and was killed with its group. The same where an earlier run did, and the kernel still holds
-    /// a process of it: then it wasn't started again.
+    /// The hook timed out and its process group was killed. Also used when the hook was not started because a process
+    /// of an earlier run is stuck in the kernel.
     TimedOut(Duration),
-    /// Nobody waited for it any more: it was ended with its group.
+    /// The run was cancelled and its process group was killed.
     CutOff,
-    /// It couldn't be started.
+    /// The hook could not be started.
     NotStarted(String),
 }
 
-/// A run that is over.
+/// The result of a hook run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HookEnd {
-    /// How.
+    /// How the hook ended.
     pub exit: Exit,
-    /// What it printed.
+    /// The hook's output.
     pub output: HookOutput,
-    /// How long it took.
+    /// The duration of the run.
     pub took: Duration,
 }
 
 impl Exit {
-    /// The exit code, where there was one.
+    /// The exit code, if the hook exited normally.
     #[must_use]
     pub fn code(&self) -> Option<i32> {
         match self {
@@ -50,7 +50,7 @@ impl std::fmt::Display for Exit {
             Self::Code(code) => write!(f, "exited with {code}"),
             Self::Signal(signal) => write!(f, "was ended by signal {signal}"),
             Self::TimedOut(limit) => write!(f, "did not end within {limit:?} and was killed with its group"),
-            Self::CutOff => write!(f, "was ended with its group, since nobody waited for it any more"),
+            Self::CutOff => write!(f, "was cancelled and killed with its group"),
             Self::NotStarted(why) => write!(f, "could not be started: {why}"),
         }
     }

@@ -1,11 +1,11 @@
-//! Hooks: how they are run, what they see, and what their exits mean.
+//! Runs hooks: their environment, output and exit status.
 
 mod environment;
 mod exit;
-mod held;
 mod output;
 mod pipes;
 mod run;
+mod stuck;
 mod survivor;
 
 pub use environment::{HookEnvironment, HookReason, StepFacts};

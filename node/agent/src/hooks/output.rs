@@ -1,16 +1,16 @@
-//! What a hook prints: into a bounded log, and the last of it in memory.
+//! Writes a hook's output to a bounded log and keeps the tail in memory.
 
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
-/// How much of the end is kept for the event of a failure.
+/// Size of the output tail that a failure event carries.
 pub const TAIL_BYTES: usize = 4 << 10;
 
-/// BOUND: of one run this much goes to the log; what follows is counted.
+/// BOUND: bytes logged per run. Further output is only counted.
 const RUN_BYTES: usize = 256 << 10;
 
-/// BOUND: a log that has grown to this size is put aside (one generation) before the next run.
+/// BOUND: a larger log is rotated before the next run. One old generation is kept.
 const LOG_BYTES: u64 = 1 << 20;
 
 /// The last bytes of a stream.
@@ -20,7 +20,7 @@ struct Tail(Vec<u8>);
 impl Tail {
     fn push(&mut self, bytes: &[u8]) {
         self.0.extend_from_slice(bytes);
-        // Amortised: the front is cut only when as much again has gathered.
+        // Trim only at twice the limit, to amortise the copying.
         if self.0.len() > 2 * TAIL_BYTES {
             self.0.drain(..self.0.len() - TAIL_BYTES);
         }
@@ -32,14 +32,14 @@ impl Tail {
     }
 }
 
-/// Which stream.
+/// Stdout or stderr.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stream {
     Out,
     Err,
 }
 
-/// Takes what one run prints.
+/// Collects the output of one run.
 #[derive(Debug)]
 pub(super) struct Collector {
     log: Option<File>,
@@ -49,17 +49,17 @@ pub(super) struct Collector {
     out: Tail,
 }
 
-/// What one run has printed.
+/// The output of one run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HookOutput {
-    /// The last 4 KiB of both streams, as they came.
+    /// The last 4 KiB of both streams, in order of arrival.
     pub tail: String,
     /// The last 4 KiB of stdout.
     pub stdout: String,
 }
 
 impl Collector {
-    /// A log that can't be written is no reason not to run the hook: the tail is kept all the same.
+    /// Opens the log. If that fails, the hook still runs and the tail is still kept.
     pub(super) fn open(log: &Path, headline: &str) -> Self {
         let open = || -> std::io::Result<File> {
             if fs::metadata(log).is_ok_and(|metadata| metadata.len() > LOG_BYTES) {
@@ -70,7 +70,7 @@ impl Collector {
             Ok(file)
         };
         let log = open()
-            .inspect_err(|error| tracing::warn!(log = %log.display(), %error, "a hook's output isn't logged"))
+            .inspect_err(|error| tracing::warn!(log = %log.display(), %error, "could not open a hook's log"))
             .ok();
         Self { log, logged: 0, skipped: 0, both: Tail::default(), out: Tail::default() }
     }
@@ -82,7 +82,7 @@ impl Collector {
         }
         let room = (RUN_BYTES - self.logged).min(bytes.len());
         if let Some(file) = &mut self.log {
-            // A full disk costs the log, not the hook.
+            // A full disk must not fail the hook.
             let _ = file.write_all(&bytes[..room]);
         }
         self.logged += room;
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_is_bounded_and_its_end_kept() {
+    fn output_burst_is_bounded_and_its_tail_is_kept() {
         let dir = tempfile::tempdir().unwrap();
         let log = dir.path().join("install.log");
         let mut collector = Collector::open(&log, "install");

@@ -1,4 +1,4 @@
-//! Our ends of a hook's pipes.
+//! Reads a hook's stdout and stderr.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -8,7 +8,7 @@ use tokio::net::unix::pipe::Receiver;
 
 use super::output::{Collector, Stream};
 
-/// What a hook prints.
+/// The read ends of a hook's output pipes.
 pub(super) struct Pipes {
     out: Receiver,
     err: Receiver,
@@ -17,13 +17,13 @@ pub(super) struct Pipes {
 }
 
 impl Pipes {
-    /// From the reading ends of stdout and stderr.
+    /// Wraps the read ends of stdout and stderr.
     pub(super) fn new(out: impl Into<OwnedFd>, err: impl Into<OwnedFd>) -> io::Result<Self> {
         let [out, err] = [out.into(), err.into()].map(Receiver::from_owned_fd);
         Ok(Self { out: out?, err: err?, out_open: true, err_open: true })
     }
 
-    /// Takes whatever is printed until both ends are closed.
+    /// Collects output until both pipes are closed.
     pub(super) async fn drain_to_end(&mut self, collector: &mut Collector) {
         let (mut out, mut err) = ([0; 4096], [0; 4096]);
         while self.out_open || self.err_open {
@@ -40,7 +40,7 @@ impl Pipes {
         }
     }
 
-    /// Takes whatever is printed until `done` completes.
+    /// Collects output until `done` completes.
     pub(super) async fn drain_until<T>(&mut self, collector: &mut Collector, done: impl Future<Output = T>) -> T {
         let draining = async {
             self.drain_to_end(collector).await;

@@ -1,7 +1,7 @@
-//! Runs one hook: own process group, captured output, bounded time.
+//! Runs one hook in its own process group, with captured output and a timeout.
 //!
-//! The hook holds its pipes open for reading too, so that it is never killed by SIGPIPE when the agent dies: it blocks at
-//! most, and the next agent drains what it prints ([`wait_for_survivor`](super::wait_for_survivor)).
+//! The hook also holds its pipes open for reading, so it gets no SIGPIPE if the agent dies. At worst it blocks until
+//! the next agent reads its output ([`wait_for_survivor`](super::wait_for_survivor)).
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -11,62 +11,62 @@ use rollcall_steps::{Hook, RunToken};
 use rustix::process::Signal;
 use tokio::time::timeout;
 
-use super::held::{HOOK_LOG, describe, end_leftovers, held_process, hold};
 use super::output::{Collector, Stream};
 use super::pipes::Pipes;
+use super::stuck::{HOOK_LOG, describe, kill_leftovers, mark_stuck, stuck_process};
 use super::{Exit, HookEnd, HookEnvironment, HookOutput};
 use crate::package::hook_command;
 use crate::process::{Account, Process, members_of_group, open_pipe};
 
-/// In the environment of every hook: finds what is left of it.
+/// Environment variable that identifies all processes of one hook run.
 pub const HOOK_TOKEN: &str = "ROLLCALL_HOOK_TOKEN";
 
-/// A hook that is asked to end gets this long before it is killed, and then this long to be gone.
+/// The wait between SIGTERM and SIGKILL, and the wait for the exit after SIGKILL.
 pub(super) const KILL_GRACE: Duration = Duration::from_secs(2);
 
-/// The same for hooks that only look: the health is known to be unknown that much sooner.
-const LOOK_GRACE: Duration = Duration::from_millis(500);
+/// A shorter grace period for periodic checks, so that unknown health is reported sooner.
+const CHECK_GRACE: Duration = Duration::from_millis(500);
 
-/// After the hook's own exit its children may hold the pipes open: what they print is waited for this long.
+/// How long to keep reading after the hook exits. Its children may hold the pipes open.
 const PIPE_GRACE: Duration = Duration::from_millis(100);
 
 /// One run of a hook.
 #[derive(Debug)]
 pub struct HookRun {
-    /// Which hook.
+    /// The hook to run.
     pub hook: Hook,
-    /// Its file.
+    /// The executable.
     pub path: PathBuf,
-    /// The folder it runs in.
+    /// The working directory.
     pub folder: PathBuf,
-    /// What it sees.
+    /// The environment variables.
     pub environment: HookEnvironment,
-    /// After this it is killed.
+    /// The hook is killed after this time.
     pub timeout: Duration,
-    /// Whom it runs as; none: the agent's user. An error: there is no such user.
+    /// The user to run as, or `None` for the agent's user. `Err` if the lookup failed.
     pub user: Result<Option<Account>, String>,
-    /// Its log; no other hook writes there, and none of another service.
+    /// The log path, unique to this hook of this service.
     pub log: PathBuf,
-    /// Finds it again.
+    /// Identifies the run's processes after an agent restart.
     pub token: RunToken,
 }
 
 impl HookRun {
-    /// Runs the hook to its end.
+    /// Runs the hook to completion.
     pub async fn run(self) -> HookEnd {
         self.run_unless(std::future::pending()).await
     }
 
-    /// Runs the hook to its end, or until `cut` completes. Where the kernel holds a process of an earlier run it isn't started.
-    pub async fn run_unless(self, cut: impl Future<Output = ()>) -> HookEnd {
+    /// Runs the hook until it ends or `cancel` completes. Does not start it while a process of an earlier run is stuck.
+    pub async fn run_unless(self, cancel: impl Future<Output = ()>) -> HookEnd {
         let begun = Instant::now();
-        if self.only_looks() {
-            end_leftovers(&self.log).await;
+        if self.is_periodic_check() {
+            kill_leftovers(&self.log).await;
         }
-        let (exit, output) = match held_process(&self.log) {
+        let (exit, output) = match stuck_process(&self.log) {
             Some(pid) => (Exit::TimedOut(self.timeout), HookOutput { tail: describe(pid), stdout: String::new() }),
             None => match self.start().await {
-                Ok((process, pipes)) => self.attend(process, pipes, cut).await,
+                Ok((process, pipes)) => self.wait_for_exit(process, pipes, cancel).await,
                 Err(why) => (Exit::NotStarted(why), HookOutput::default()),
             },
         };
@@ -89,27 +89,27 @@ impl HookRun {
         Ok((process, pipes))
     }
 
-    async fn attend(
+    async fn wait_for_exit(
         &self,
         mut process: Process,
         mut pipes: Pipes,
-        cut: impl Future<Output = ()>,
+        cancel: impl Future<Output = ()>,
     ) -> (Exit, HookOutput) {
         let mut collector = Collector::open(&self.log, &headline(self.hook, &self.environment));
         let ended = async {
             tokio::select! {
                 () = process.exited() => None,
                 () = tokio::time::sleep(self.timeout) => Some(Exit::TimedOut(self.timeout)),
-                () = cut => Some(Exit::CutOff),
+                () = cancel => Some(Exit::CutOff),
             }
         };
         let ended = pipes.drain_until(&mut collector, ended).await;
-        let grace = if self.only_looks() { LOOK_GRACE } else { KILL_GRACE };
+        let grace = if self.is_periodic_check() { CHECK_GRACE } else { KILL_GRACE };
         if ended.is_some() {
             process.signal_group(Signal::TERM);
             let _ = pipes.drain_until(&mut collector, timeout(grace, process.exited())).await;
         }
-        // What the hook left behind in its group ends with it. The leader isn't reaped yet, so the group is ours.
+        // Kill the rest of the process group. The leader is not reaped yet, so the group id cannot have been reused.
         process.signal_group(Signal::KILL);
         let has_exited = timeout(grace, process.exited()).await.is_ok();
         let status = if has_exited { process.reap() } else { None };
@@ -118,7 +118,7 @@ impl HookRun {
         if !is_gone {
             let pid = members_of_group(process.pid()).first().copied().unwrap_or(process.pid());
             collector.push(Stream::Err, format!("\n{}\n", describe(pid)).as_bytes());
-            hold(&self.log, pid, async move {
+            mark_stuck(&self.log, pid, async move {
                 process.group_gone().await;
                 process.reap();
             });
@@ -131,13 +131,13 @@ impl HookRun {
         (exit, collector.finish())
     }
 
-    /// Whether it is a hook that is run again and again, and that the journal doesn't know.
-    fn only_looks(&self) -> bool {
+    /// Whether this hook runs periodically and is not journalled.
+    fn is_periodic_check(&self) -> bool {
         matches!(self.hook, Hook::HealthCheck | Hook::Suitability)
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "for people alone")]
+#[allow(clippy::disallowed_methods, reason = "the time is only displayed")]
 fn headline(hook: Hook, environment: &HookEnvironment) -> String {
     let seconds = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
@@ -188,7 +188,7 @@ mod tests {
     const LONG: Duration = Duration::from_secs(30);
 
     #[tokio::test]
-    async fn exit_code_output_and_environment_come_through() {
+    async fn hook_gets_its_environment_and_returns_code_and_output() {
         let dir = tempfile::tempdir().unwrap();
         let script = "echo \"$ROLLCALL_GROUP $ROLLCALL_REASON $ROLLCALL_CONFIG_MAX_CLIENTS\"; echo oops >&2; exit 3";
         let end = hook(dir.path(), script, LONG).run().await;
@@ -205,11 +205,11 @@ mod tests {
         let end = hook(dir.path(), script, Duration::from_millis(300)).run().await;
         assert_eq!(end.exit, Exit::TimedOut(Duration::from_millis(300)));
         let child: u32 = fs::read_to_string(dir.path().join("child")).unwrap().trim().parse().unwrap();
-        assert!(read_stat(child).is_none_or(|stat| stat.is_zombie), "its child lives on");
+        assert!(read_stat(child).is_none_or(|stat| stat.is_zombie), "the hook's child is still running");
     }
 
     #[tokio::test]
-    async fn children_that_keep_the_pipes_open_do_not_hold_the_agent() {
+    async fn children_holding_the_pipes_do_not_block_the_agent() {
         let dir = tempfile::tempdir().unwrap();
         let begun = Instant::now();
         let end = hook(dir.path(), "setsid sleep 60 & echo done", LONG).run().await;
@@ -232,7 +232,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let run = hook(dir.path(), "head -c 1000000 /dev/zero; echo late > late", LONG);
         let (mut process, pipes) = run.start().await.unwrap();
-        // A process in the middle of its exec has no environment yet; no agent dies and comes back as fast as that.
+        // The environment is unreadable during exec. A real agent restart takes longer than that.
         let begun = Instant::now();
         while find_by_environment(HOOK_TOKEN, &run.token.to_string()).is_empty() {
             assert!(begun.elapsed() < LONG, "the hook never began");

@@ -1,4 +1,4 @@
-//! What an earlier agent's run of a hook has left.
+//! Handles a hook that is still running after an agent restart.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -10,15 +10,15 @@ use rustix::process::Signal;
 use tokio::time::timeout;
 
 use super::HOOK_TOKEN;
-use super::held::hold;
 use super::output::Collector;
 use super::pipes::Pipes;
 use super::run::KILL_GRACE;
+use super::stuck::mark_stuck;
 use crate::process::{Process, find_by_environment, group_gone, kill_by_environment, read_stat};
 
-/// Waits for what an earlier agent's run of a hook has left, draining what it prints; after `limit`, or when `cut`
-/// completes, it is killed. How it ended nobody can know. One that the kernel holds isn't waited for.
-pub async fn wait_for_survivor(token: RunToken, limit: Duration, log: &Path, cut: impl Future<Output = ()>) {
+/// Waits for a hook that a previous agent run started, and collects its output. Kills it after `limit` or when `cancel`
+/// completes. Its exit status is not available. A process stuck in the kernel is recorded and not waited for.
+pub async fn wait_for_survivor(token: RunToken, limit: Duration, log: &Path, cancel: impl Future<Output = ()>) {
     let value = token.to_string();
     let found = find_by_environment(HOOK_TOKEN, &value);
     let leader = found.iter().find_map(|(pid, _)| {
@@ -26,13 +26,13 @@ pub async fn wait_for_survivor(token: RunToken, limit: Duration, log: &Path, cut
         Process::adopt(*pid, stat.start_time)
     });
     if let Some(process) = leader {
-        tracing::info!(pid = process.pid(), "a hook outlived the agent; waiting for its end");
+        tracing::info!(pid = process.pid(), "a hook outlived the agent; waiting for it to exit");
         let mut collector = Collector::open(log, "after a restart of the agent");
         let ended = async {
             tokio::select! {
                 () = process.exited() => true,
                 () = tokio::time::sleep(limit) => false,
-                () = cut => false,
+                () = cancel => false,
             }
         };
         let has_ended = match pipes_of(process.pid()) {
@@ -49,7 +49,7 @@ pub async fn wait_for_survivor(token: RunToken, limit: Duration, log: &Path, cut
     let _ = tokio::task::spawn_blocking(move || kill_by_environment(HOOK_TOKEN, |found| found == killed)).await;
     let left = find_by_environment(HOOK_TOKEN, &value).into_iter().find_map(|(pid, _)| Some((pid, read_stat(pid)?)));
     if let Some((pid, stat)) = left.filter(|(_, stat)| !stat.is_zombie) {
-        hold(log, pid, group_gone(stat.group));
+        mark_stuck(log, pid, group_gone(stat.group));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads archives as people make them: by GNU tar, by macOS's, by several programs one after the other.
+//! Reads tar archives from GNU tar and macOS, including concatenated ones.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -7,31 +7,31 @@ use std::path::{Path, PathBuf};
 use flate2::bufread::GzDecoder;
 use tar::{Entry, EntryType};
 
-use super::BringError;
+use super::UnpackError;
 use super::contents::{Contents, FileNode, Node};
 use super::sparse::{SparseFile, is_named_sparse};
 use crate::disk::DiskError;
 
-/// An archive's bytes, unpacked.
-pub(super) type Unpacked = Box<dyn Read>;
+/// An archive's decompressed bytes.
+pub(super) type Decompressed = Box<dyn Read>;
 
 /// Opens an archive that was compressed with zstd.
-pub(super) fn open_zst(path: &Path) -> Result<Unpacked, BringError> {
+pub(super) fn open_zst(path: &Path) -> Result<Decompressed, UnpackError> {
     let file = File::open(path).map_err(DiskError::new("read", path))?;
-    let decoder = zstd::Decoder::new(file).map_err(|error| BringError::Damaged(format!("not zstd: {error}")))?;
+    let decoder = zstd::Decoder::new(file).map_err(|error| UnpackError::Damaged(format!("not zstd: {error}")))?;
     Ok(Box::new(decoder))
 }
 
 /// Opens an archive that was compressed with gzip.
-pub(super) fn open_gz(path: &Path) -> Result<Unpacked, BringError> {
+pub(super) fn open_gz(path: &Path) -> Result<Decompressed, UnpackError> {
     let file = File::open(path).map_err(DiskError::new("read", path))?;
     Ok(Box::new(GzMembers(Some(GzDecoder::new(BufReader::new(file))))))
 }
 
-/// All members of a gzip file, one after the other. What follows the last one is ignored, as gzip does: padding, signatures.
+/// Reads all members of a gzip file in order. Like gzip, it ignores trailing data such as padding or a signature.
 struct GzMembers<R: BufRead>(Option<GzDecoder<R>>);
 
-/// Every member begins with it.
+/// The first byte of every gzip member.
 const GZIP_MAGIC: u8 = 0x1f;
 
 impl<R: BufRead> Read for GzMembers<R> {
@@ -52,7 +52,7 @@ impl<R: BufRead> Read for GzMembers<R> {
     }
 }
 
-/// One thing in an archive.
+/// One entry of an archive.
 pub(super) struct Member {
     path: PathBuf,
     kind: MemberKind,
@@ -66,8 +66,8 @@ enum MemberKind {
 }
 
 impl Member {
-    /// Adds it to what the release will hold; `entry` is its number.
-    pub(super) fn add_to(self, contents: &mut Contents, entry: usize) -> Result<(), BringError> {
+    /// Adds this member to `contents`. `entry` is its index in the archive.
+    pub(super) fn add_to(self, contents: &mut Contents, entry: usize) -> Result<(), UnpackError> {
         let node = match self.kind {
             MemberKind::Folder => Node::Folder,
             MemberKind::File { bytes, is_executable } => Node::File(FileNode { entry, bytes, is_executable }),
@@ -78,25 +78,25 @@ impl Member {
     }
 }
 
-/// Shows every member with its number and its content, which may be left unread.
+/// Calls `visit` with each member's index, metadata and content. `visit` need not read the content.
 ///
 /// # Errors
-/// What `visit` says; also what can't be read, by name.
+/// The error from `visit`, or an error that describes the unreadable entry.
 pub(super) fn read_members(
-    archive: Unpacked,
-    mut visit: impl FnMut(usize, Member, &mut dyn Read) -> Result<(), BringError>,
-) -> Result<(), BringError> {
+    archive: Decompressed,
+    mut visit: impl FnMut(usize, Member, &mut dyn Read) -> Result<(), UnpackError>,
+) -> Result<(), UnpackError> {
     let mut archive = tar::Archive::new(archive);
-    // Archives that were put behind each other have zeros between them.
+    // Concatenated archives are separated by zero blocks.
     archive.set_ignore_zeros(true);
-    let entries = archive.entries().map_err(|error| BringError::Damaged(error.to_string()))?;
+    let entries = archive.entries().map_err(|error| UnpackError::Damaged(error.to_string()))?;
     for (number, entry) in entries.enumerate() {
         let what = if number == 0 { "not a tar archive" } else { "the archive breaks off" };
-        let mut entry = entry.map_err(|error| BringError::Damaged(format!("{what}: {error}")))?;
+        let mut entry = entry.map_err(|error| UnpackError::Damaged(format!("{what}: {error}")))?;
         if entry.header().entry_type() == EntryType::XGlobalHeader {
             continue;
         }
-        let path = entry.path().map_err(|error| BringError::Damaged(error.to_string()))?.into_owned();
+        let path = entry.path().map_err(|error| UnpackError::Damaged(error.to_string()))?.into_owned();
         let sparse = sparse_file(&mut entry, &path)?;
         let Some(member) = member_of(&entry, path, sparse.as_ref())? else { continue };
         match sparse {
@@ -107,12 +107,12 @@ pub(super) fn read_members(
     Ok(())
 }
 
-/// What the headers say about holes. A file whose map can't be read is refused: it would be cut off.
-fn sparse_file(entry: &mut Entry<'_, Unpacked>, path: &Path) -> Result<Option<SparseFile>, BringError> {
+/// Reads an entry's sparse headers. Refuses a file with an unreadable map, which would be restored truncated.
+fn sparse_file(entry: &mut Entry<'_, Decompressed>, path: &Path) -> Result<Option<SparseFile>, UnpackError> {
     let wrong = |why: String| {
         let path = path.display();
         let hint = "make the archive without --sparse (macOS: tar --no-read-sparse)";
-        BringError::Damaged(format!("{path} has holes that can't be restored: {why}; {hint}"))
+        UnpackError::Damaged(format!("{path} has holes that can't be restored: {why}; {hint}"))
     };
     let extensions = entry.pax_extensions().map_err(|error| wrong(error.to_string()))?;
     let sparse = extensions.map_or(Ok(None), SparseFile::of).map_err(&wrong)?;
@@ -122,15 +122,15 @@ fn sparse_file(entry: &mut Entry<'_, Unpacked>, path: &Path) -> Result<Option<Sp
     Ok(sparse)
 }
 
-/// None: it says nothing about the release.
+/// Converts a tar entry. Returns `None` for the root folder `./`.
 fn member_of(
-    entry: &Entry<'_, Unpacked>,
+    entry: &Entry<'_, Decompressed>,
     path: PathBuf,
     sparse: Option<&SparseFile>,
-) -> Result<Option<Member>, BringError> {
+) -> Result<Option<Member>, UnpackError> {
     let header = entry.header();
-    let link = entry.link_name().map_err(|error| BringError::Damaged(error.to_string()))?;
-    // Very old archives have folders as files whose names end in a slash.
+    let link = entry.link_name().map_err(|error| UnpackError::Damaged(error.to_string()))?;
+    // Very old archives store a folder as a file whose name ends in a slash.
     let is_folder = entry.path_bytes().ends_with(b"/");
     let kind = match (header.entry_type(), link) {
         (EntryType::Directory, _) => MemberKind::Folder,
@@ -142,7 +142,7 @@ fn member_of(
         (EntryType::Symlink, Some(target)) => MemberKind::Link { target: target.into_owned() },
         (EntryType::Link, Some(target)) => MemberKind::HardLink { target: target.into_owned() },
         (kind, _) => {
-            return Err(BringError::Damaged(format!("the entry {} is a {kind:?}, which is refused", path.display())));
+            return Err(UnpackError::Damaged(format!("the entry {} is a {kind:?}, which is refused", path.display())));
         }
     };
     if matches!(kind, MemberKind::Folder) && path.components().all(|part| part == std::path::Component::CurDir) {
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_member_is_read_and_padding_is_not() {
+    fn all_gzip_members_are_read_and_padding_is_ignored() {
         let mut bytes = Vec::new();
         for text in ["one ", "", "two"] {
             let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
@@ -176,6 +176,6 @@ mod tests {
             GzMembers(Some(GzDecoder::new(bytes))).read_to_string(&mut text).map(|_| text)
         };
         assert_eq!(read(&bytes).unwrap(), "one two");
-        assert!(read(&whole[..whole.len() - 3]).is_err(), "one that is cut off is an error");
+        assert!(read(&whole[..whole.len() - 3]).is_err(), "a truncated member is an error");
     }
 }

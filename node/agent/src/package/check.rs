@@ -1,4 +1,4 @@
-//! What nodes would say about a release, told without one.
+//! Runs a node's checks on a release without a cluster, for `rollcall-node check`.
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -7,30 +7,30 @@ use std::path::{Path, PathBuf};
 
 use rollcall_ident::{Digest, ReleaseIdent};
 
-use super::bring_error::amount;
 use super::inspect::{inspect, install_text};
-use super::unpack::{Durability, bring, contents_of_folder};
+use super::unpack::{Durability, contents_of_folder, copy_or_unpack};
+use super::unpack_error::format_size;
 use super::user::find_user;
-use super::{BringError, FetchError, Found, Manifest};
+use super::{FetchError, Found, Manifest, UnpackError};
 use crate::disk::DiskError;
 
-/// What is to be said about a release.
+/// The result of checking a release.
 #[derive(Debug)]
 pub struct CheckedRelease {
-    /// For these any node refuses it; a line each, with the file.
+    /// Problems for which every node refuses the release. Each is one line that names the file.
     pub problems: Vec<String>,
-    /// What depends on the machine, and isn't so on this one.
+    /// The release's size, and problems that may apply only to this machine.
     pub notes: Vec<String>,
-    /// Which release it is; none: it doesn't say.
+    /// The release's ident. `None` if the manifest is unreadable.
     pub ident: Option<ReleaseIdent>,
-    /// What it can be promoted with.
+    /// The digest to promote the release with.
     pub digest: Digest,
 }
 
-/// Checks a release as it lies there: a folder, or an archive, which is unpacked into a temporary folder meanwhile.
+/// Checks a release folder or archive. An archive is unpacked into a temporary folder.
 ///
 /// # Errors
-/// [`FetchError`]: it can't be read, or not unpacked here.
+/// [`FetchError`] if the release cannot be read or unpacked.
 pub fn check_release(path: &Path) -> Result<CheckedRelease, FetchError> {
     let found = Found::at(path).map_err(FetchError::io(path))?;
     let mut checked = CheckedRelease { problems: Vec::new(), notes: Vec::new(), ident: None, digest: found.digest()? };
@@ -38,7 +38,7 @@ pub fn check_release(path: &Path) -> Result<CheckedRelease, FetchError> {
     let folder = match &found {
         Found::Folder(folder) => {
             match contents_of_folder(folder) {
-                Err(BringError::Disk(error)) => return Err(error.into()),
+                Err(UnpackError::Disk(error)) => return Err(error.into()),
                 Err(error) => checked.problems.push(error.to_string()),
                 Ok(contents) => checked.note_size(contents.bytes_on_disk(BLOCK_BYTES)),
             }
@@ -48,37 +48,37 @@ pub fn check_release(path: &Path) -> Result<CheckedRelease, FetchError> {
             temporary = TemporaryFolder::new()?;
             let folder = temporary.0.join("release");
             fs::create_dir(&folder).map_err(FetchError::io(&folder))?;
-            match bring(&found, &folder, Durability::Temporary) {
-                Err(BringError::Damaged(problem)) => {
+            match copy_or_unpack(&found, &folder, Durability::Temporary) {
+                Err(UnpackError::Damaged(problem)) => {
                     checked.problems.push(format!("{}: {problem}", path.display()));
                     return Ok(checked);
                 }
-                Err(BringError::NoRoom { place, .. }) => {
-                    let hint = "no room to unpack the archive for a moment; set TMPDIR to a folder that has it";
+                Err(UnpackError::NoRoom { place, .. }) => {
+                    let hint = "no room to unpack the archive; set TMPDIR to a folder with enough free space";
                     return Err(FetchError::io(&place)(io::Error::other(hint)));
                 }
-                Err(BringError::Disk(error)) => return Err(error.into()),
+                Err(UnpackError::Disk(error)) => return Err(error.into()),
                 Ok(()) => checked.note_size(contents_of_folder(&folder).map_or(0, |c| c.bytes_on_disk(BLOCK_BYTES))),
             }
             folder
         }
     };
-    checked.look_over(&folder, path)?;
+    checked.inspect_release(&folder, path)?;
     Ok(checked)
 }
 
-/// Of nearly all file systems.
+/// The block size of nearly all file systems.
 const BLOCK_BYTES: u64 = 4096;
 
 impl CheckedRelease {
     fn note_size(&mut self, bytes: u64) {
-        self.notes.push(format!("it takes {} on the disk of each node", amount(bytes)));
+        self.notes.push(format!("it takes {} on the disk of each node", format_size(bytes)));
     }
 
-    fn look_over(&mut self, folder: &Path, named: &Path) -> Result<(), FetchError> {
+    fn inspect_release(&mut self, folder: &Path, named: &Path) -> Result<(), FetchError> {
         let manifest = match Manifest::read(folder) {
             Ok(manifest) => Some(manifest),
-            Err(BringError::Disk(error)) => return Err(error.into()),
+            Err(UnpackError::Disk(error)) => return Err(error.into()),
             Err(error) => {
                 let problem = error.to_string();
                 if !self.problems.iter().any(|known| known.starts_with(&problem)) {
@@ -91,11 +91,11 @@ impl CheckedRelease {
         if let (Some(ident), Some(named)) = (&self.ident, ident_of_path(named))
             && *ident != named
         {
-            self.problems.push(format!("rollcall.toml: it says that this is {ident}, but it lies under {named}"));
+            self.problems.push(format!("rollcall.toml: it says that this is {ident}, but its path says {named}"));
         }
         for finding in inspect(folder, self.ident.as_ref(), &install_text(folder))? {
-            let told = if finding.problem.is_of_this_machine() { &mut self.notes } else { &mut self.problems };
-            told.push(finding.to_string());
+            let list = if finding.problem.is_machine_specific() { &mut self.notes } else { &mut self.problems };
+            list.push(finding.to_string());
         }
         if let Some(Err(problem)) = manifest.and_then(|manifest| manifest.service.user).map(|name| find_user(&name)) {
             self.notes.push(format!("rollcall.toml: {problem}"));
@@ -104,7 +104,7 @@ impl CheckedRelease {
     }
 }
 
-/// In a depot the path says which release it must be.
+/// Parses the ident from a depot path that ends in `origin/name/version/release`.
 fn ident_of_path(path: &Path) -> Option<ReleaseIdent> {
     let path = std::path::absolute(path).ok()?;
     let text = path.to_str()?;
@@ -113,7 +113,7 @@ fn ident_of_path(path: &Path) -> Option<ReleaseIdent> {
     text[begin..].parse().ok()
 }
 
-/// For this user alone, and removed at the end.
+/// A private folder that is removed on drop.
 struct TemporaryFolder(PathBuf);
 
 impl TemporaryFolder {
@@ -126,7 +126,7 @@ impl TemporaryFolder {
 
 impl Drop for TemporaryFolder {
     fn drop(&mut self) {
-        // The system clears its temporary folders, too.
+        // Best effort: the system also cleans its temporary folders.
         let _ = fs::remove_dir_all(&self.0);
     }
 }

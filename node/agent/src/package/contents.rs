@@ -1,18 +1,18 @@
-//! What a release will hold, known before any of it is written.
+//! Lists and validates a release's entries before any of them is written.
 //!
-//! Entries are added in the order in which their source has them; one that comes again replaces the earlier one.
+//! Entries are added in source order. A later entry replaces an earlier one with the same path.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
 
-use super::BringError;
+use super::UnpackError;
 use super::tree::{MAX_BYTES, MAX_ENTRIES, is_inside, link_is_inside};
 
-/// What a release says about itself.
+/// The file name of a release's manifest.
 pub(super) const MANIFEST: &str = "rollcall.toml";
 
-/// What will lie at one path.
+/// The entry at one path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Node {
     /// A folder.
@@ -21,7 +21,7 @@ pub(super) enum Node {
     File(FileNode),
     /// A symbolic link.
     Link {
-        /// As it is written.
+        /// The link's target, unresolved.
         target: PathBuf,
     },
 }
@@ -29,11 +29,11 @@ pub(super) enum Node {
 /// A file that will be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FileNode {
-    /// The number of the source's entry that has its content.
+    /// The index of the source entry that holds the content.
     pub entry: usize,
-    /// Its size.
+    /// The file size.
     pub bytes: u64,
-    /// Whether its owner may run it.
+    /// Whether the owner's execute bit is set.
     pub is_executable: bool,
 }
 
@@ -46,7 +46,7 @@ impl Node {
     }
 }
 
-/// Everything that a release will hold.
+/// All entries of a release.
 #[derive(Debug, Default)]
 pub(super) struct Contents {
     nodes: BTreeMap<PathBuf, Node>,
@@ -58,37 +58,37 @@ impl Contents {
     /// Adds an entry.
     ///
     /// # Errors
-    /// It leads out of the release, or the release is too large with it.
-    pub(super) fn add(&mut self, path: &Path, node: Node) -> Result<(), BringError> {
+    /// The path leads out of the release, or the entry exceeds a size limit.
+    pub(super) fn add(&mut self, path: &Path, node: Node) -> Result<(), UnpackError> {
         let shown = path.display();
         if !is_inside(path) {
-            return Err(BringError::Damaged(format!("the entry {shown} leads out of the release")));
+            return Err(UnpackError::Damaged(format!("the entry {shown} leads out of the release")));
         }
         self.entry_count += 1;
         if self.entry_count > MAX_ENTRIES {
-            return Err(BringError::Damaged(format!("more than {MAX_ENTRIES} entries, at {shown}")));
+            return Err(UnpackError::Damaged(format!("more than {MAX_ENTRIES} entries, at {shown}")));
         }
         let path = normal(path);
         self.bytes -= self.nodes.get(&path).map_or(0, Node::bytes);
         if node.bytes() > MAX_BYTES - self.bytes {
-            return Err(BringError::Damaged(format!("more than {MAX_BYTES} bytes, at {shown}")));
+            return Err(UnpackError::Damaged(format!("more than {MAX_BYTES} bytes, at {shown}")));
         }
         self.bytes += node.bytes();
         self.nodes.insert(path, node);
         Ok(())
     }
 
-    /// Adds a hard link: a second file with the content that its target has by now.
+    /// Adds a hard link as a copy of the entry that is currently at `target`.
     ///
     /// # Errors
-    /// As [`Self::add`]; also where nothing that can be linked came before it.
-    pub(super) fn add_hard_link(&mut self, path: &Path, target: &Path) -> Result<(), BringError> {
+    /// As for [`Self::add`], or `target` is not an earlier file or symbolic link.
+    pub(super) fn add_hard_link(&mut self, path: &Path, target: &Path) -> Result<(), UnpackError> {
         if !is_inside(target) {
             return Err(leads_out(path, target));
         }
         match self.nodes.get(&normal(target)).cloned() {
             Some(node @ (Node::File(_) | Node::Link { .. })) => self.add(path, node),
-            Some(Node::Folder) | None => Err(BringError::Damaged(format!(
+            Some(Node::Folder) | None => Err(UnpackError::Damaged(format!(
                 "the hard link {} leads to {}, but no such file comes before it",
                 path.display(),
                 target.display()
@@ -96,14 +96,14 @@ impl Contents {
         }
     }
 
-    /// Archives are often made of a folder instead of what is in it. That folder is left out. macOS puts files beside it
-    /// that only describe it.
-    pub(super) fn leave_out_top_folder(&mut self) {
+    /// Strips a single top-level folder that contains the whole release. Ignores the metadata files that macOS adds
+    /// next to it.
+    pub(super) fn strip_top_folder(&mut self) {
         if self.nodes.contains_key(Path::new(MANIFEST)) {
             return;
         }
         let tops = self.nodes.keys().filter_map(|path| path.iter().next());
-        let mut tops = tops.filter(|name| !is_of_macos(name));
+        let mut tops = tops.filter(|name| !is_macos_metadata(name));
         let Some(top) = tops.next().map(PathBuf::from) else { return };
         if tops.any(|other| other != top.as_os_str()) || !self.nodes.contains_key(&top.join(MANIFEST)) {
             return;
@@ -115,11 +115,11 @@ impl Contents {
             .collect();
     }
 
-    /// Checks what can only be told once all entries are known.
+    /// Runs the checks that need all entries.
     ///
     /// # Errors
-    /// What is wrong, by name.
-    pub(super) fn check(&self) -> Result<(), BringError> {
+    /// A link leads out of the release, an entry's parent is not a folder, or the manifest is missing.
+    pub(super) fn check(&self) -> Result<(), UnpackError> {
         for (path, node) in &self.nodes {
             if let Node::Link { target } = node
                 && !link_is_inside(path, target)
@@ -129,7 +129,7 @@ impl Contents {
             let is_no_folder = |above: &&Path| !matches!(self.nodes.get(*above), None | Some(Node::Folder));
             if let Some(above) = path.ancestors().skip(1).find(is_no_folder) {
                 let (path, above) = (path.display(), above.display());
-                return Err(BringError::Damaged(format!("{path} lies below {above}, which isn't a folder")));
+                return Err(UnpackError::Damaged(format!("{path} lies below {above}, which isn't a folder")));
             }
         }
         if self.nodes.contains_key(Path::new(MANIFEST)) {
@@ -137,15 +137,15 @@ impl Contents {
         }
         let elsewhere = self.nodes.keys().find(|path| path.file_name() == Some(OsStr::new(MANIFEST)));
         let hint = elsewhere.map(|path| format!("; {} isn't at its top", path.display())).unwrap_or_default();
-        Err(BringError::Damaged(format!("it has no {MANIFEST}{hint}")))
+        Err(UnpackError::Damaged(format!("it has no {MANIFEST}{hint}")))
     }
 
-    /// What will lie where, sorted by path.
+    /// All entries, sorted by path.
     pub(super) fn nodes(&self) -> impl Iterator<Item = (&Path, &Node)> {
         self.nodes.iter().map(|(path, node)| (path.as_path(), node))
     }
 
-    /// The files that have their content from each entry of the source.
+    /// Groups the files by the source entry that holds their content.
     pub(super) fn files_by_entry(&self) -> BTreeMap<usize, Vec<(&Path, FileNode)>> {
         let mut files: BTreeMap<usize, Vec<(&Path, FileNode)>> = BTreeMap::new();
         for (path, node) in self.nodes() {
@@ -156,7 +156,7 @@ impl Contents {
         files
     }
 
-    /// How much of a disk with blocks of this size it takes.
+    /// The space that the release needs on a disk with this block size.
     pub(super) fn bytes_on_disk(&self, block: u64) -> u64 {
         let blocks = |node: &Node| match node {
             Node::File(file) => file.bytes.div_ceil(block),
@@ -167,17 +167,17 @@ impl Contents {
     }
 }
 
-fn leads_out(path: &Path, target: &Path) -> BringError {
+fn leads_out(path: &Path, target: &Path) -> UnpackError {
     let (path, target) = (path.display(), target.display());
-    BringError::Damaged(format!("the link {path} leads out of the release, to {target}"))
+    UnpackError::Damaged(format!("the link {path} leads out of the release, to {target}"))
 }
 
-/// Without `./`.
+/// Removes `.` components.
 fn normal(path: &Path) -> PathBuf {
     path.components().filter(|part| matches!(part, Component::Normal(_))).collect()
 }
 
-fn is_of_macos(name: &OsStr) -> bool {
+fn is_macos_metadata(name: &OsStr) -> bool {
     name.as_encoded_bytes().starts_with(b"._") || name == ".DS_Store"
 }
 
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_entry_of_a_path_counts() {
+    fn last_entry_for_a_path_wins() {
         let mut contents = contents(&["rollcall.toml", "./data", "data"]);
         assert_eq!(paths(&contents), ["data", "rollcall.toml"]);
         assert_eq!(contents.nodes().next().unwrap().1, &file(2, 1));
@@ -232,29 +232,29 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_on_top_of_everything_is_left_out() {
+    fn single_top_folder_is_stripped() {
         let mut on_top = contents(&["._app-1.0", "app-1.0/", "app-1.0/rollcall.toml", "app-1.0/hooks/run"]);
-        on_top.leave_out_top_folder();
+        on_top.strip_top_folder();
         assert_eq!(paths(&on_top), ["hooks/run", "rollcall.toml"]);
 
         let mut two = contents(&["app/rollcall.toml", "docs/README"]);
-        two.leave_out_top_folder();
+        two.strip_top_folder();
         assert_eq!(paths(&two), ["app/rollcall.toml", "docs/README"]);
         let error = two.check().unwrap_err().to_string();
         assert!(error.contains("app/rollcall.toml isn't at its top"), "{error}");
     }
 
     #[test]
-    fn links_are_checked_where_they_will_lie() {
+    fn links_are_checked_after_stripping_the_top_folder() {
         let mut contents = contents(&["app/rollcall.toml"]);
         contents.add(Path::new("app/out"), Node::Link { target: PathBuf::from("../other") }).unwrap();
-        contents.leave_out_top_folder();
+        contents.strip_top_folder();
         let error = contents.check().unwrap_err().to_string();
         assert!(error.contains("the link out leads out"), "{error}");
     }
 
     #[test]
-    fn nothing_lies_below_a_file_or_a_link() {
+    fn entry_below_a_link_is_refused() {
         let mut contents = contents(&["rollcall.toml", "lib/x"]);
         contents.add(Path::new("lib"), Node::Link { target: PathBuf::from("data") }).unwrap();
         let error = contents.check().unwrap_err().to_string();

@@ -1,7 +1,7 @@
 //! The BLAKE3 digest of a release.
 //!
-//! Of an archive: of its bytes, so `b3sum release.tar.zst` prints it. Of a folder: of its files and links, sorted by path
-//! (as bytes, `/` between parts), each as
+//! An archive's digest covers its bytes, so `b3sum release.tar.zst` prints it. A folder's digest covers its files and
+//! links, sorted bytewise by path with `/` as the separator. Each is hashed as:
 //!
 //! ```text
 //! kind (1 byte: `f` file, `x` file with a run bit for its owner, `l` symbolic link)
@@ -9,8 +9,7 @@
 //! length of the content (u64, little endian), content; of a link its target
 //! ```
 //!
-//! Folders themselves, owners, times and other mode bits don't count, and neither does what the agent itself has put at the
-//! top of a release's folder on a node.
+//! The digest excludes folders, owners, times, other mode bits, and the agent's own files at the top of the release.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -23,7 +22,7 @@ use rollcall_ident::Digest;
 use super::FetchError;
 use super::tree::{Entry, EntryKind, walk};
 
-/// BOUND: how much of a file is in memory at once.
+/// BOUND: the size of the read buffer.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// The digest of an archive.
@@ -39,7 +38,7 @@ pub fn digest_of_file(path: &Path) -> Result<Digest, FetchError> {
 /// The digest of a folder.
 ///
 /// # Errors
-/// [`FetchError::Io`], also for something that is neither file, folder nor link.
+/// [`FetchError::Io`], including for an entry that is not a file, folder or link.
 pub fn digest_of_tree(root: &Path) -> Result<Digest, FetchError> {
     let mut hasher = blake3::Hasher::new();
     for entry in walk(root)? {
@@ -98,7 +97,7 @@ mod tests {
 
     use super::*;
 
-    /// The definition, for ever: what was promoted with a digest must match it on every node.
+    /// This definition must never change: a promoted digest has to match on every node.
     #[test]
     fn golden_digest_of_a_tree() {
         let dir = tempfile::tempdir().unwrap();
@@ -122,7 +121,7 @@ mod tests {
         fs::write(dir.path().join(".rollcall-digest"), format!("{digest}\n")).unwrap();
         assert_eq!(digest_of_tree(dir.path()).unwrap(), digest, "the agent's own files don't count");
         fs::write(dir.path().join("hooks/.rollcall-digest"), "").unwrap();
-        assert_ne!(digest_of_tree(dir.path()).unwrap(), digest, "elsewhere it is a file like others");
+        assert_ne!(digest_of_tree(dir.path()).unwrap(), digest, "that name counts in a subfolder");
         fs::remove_file(dir.path().join("hooks/.rollcall-digest")).unwrap();
 
         fs::set_permissions(dir.path().join("a"), fs::Permissions::from_mode(0o755)).unwrap();

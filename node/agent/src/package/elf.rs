@@ -1,4 +1,4 @@
-//! What a compiled program says about the machine that it needs.
+//! Reads the processor and the dynamic loader from an ELF executable.
 
 use std::fs::File;
 use std::io;
@@ -10,10 +10,10 @@ const MAGIC: &[u8] = b"\x7fELF";
 /// `PT_INTERP`
 const LOADER_SEGMENT: u32 = 3;
 
-/// BOUND: a path.
+/// BOUND: the length of the loader's path (`PATH_MAX`).
 const MAX_LOADER_BYTES: usize = 4096;
 
-/// Processors by their number in ELF files, named as QEMU and `uname -m` do.
+/// ELF machine numbers, with the names that QEMU and `uname -m` use.
 const PROCESSORS: [(u16, &str); 10] = [
     (3, "i386"),
     (8, "mips"),
@@ -31,26 +31,26 @@ const PROCESSORS: [(u16, &str); 10] = [
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Program {
     processor: u16,
-    /// What loads its libraries; none: it needs none.
+    /// The dynamic loader. `None` for a static executable.
     pub loader: Option<String>,
 }
 
 impl Program {
-    /// Reads a program's headers; none: it isn't one.
+    /// Reads the ELF headers. Returns `None` if the file is not ELF.
     pub(super) fn read(file: &File) -> io::Result<Option<Self>> {
         let mut header = [0; 64];
         let read = file.read_at(&mut header, 0)?;
         if !header.starts_with(MAGIC) || read < 52 {
             return Ok(None);
         }
-        let fields = Fields { is_wide: header[4] == 2, is_big_endian: header[5] == 2 };
+        let fields = Fields { is_64_bit: header[4] == 2, is_big_endian: header[5] == 2 };
         let processor = fields.short(&header, 18);
-        // A program whose headers are cut off has no loader that could be missing.
+        // Treat truncated headers as naming no loader.
         let loader = fields.loader(file, &header).unwrap_or_default();
         Ok(Some(Self { processor, loader }))
     }
 
-    /// What it was built for, where that can't run here.
+    /// Returns the program's processor if this machine cannot run it.
     pub(super) fn foreign_processor(&self) -> Option<String> {
         let own = own_processor()?;
         let runs_both = [("x86_64", "i386"), ("aarch64", "arm")];
@@ -60,7 +60,7 @@ impl Program {
     }
 }
 
-/// This machine's processor; none: nothing is known about it.
+/// This machine's processor. `None` if it is not in [`PROCESSORS`].
 pub(super) fn own_processor() -> Option<&'static str> {
     let name = match std::env::consts::ARCH {
         "x86" => "i386",
@@ -71,15 +71,15 @@ pub(super) fn own_processor() -> Option<&'static str> {
     PROCESSORS.iter().map(|(_, known)| *known).find(|known| *known == name)
 }
 
-/// Whether the system hands such programs to QEMU.
+/// Whether `binfmt_misc` runs this processor's programs through QEMU.
 fn is_emulated(processor: &str) -> bool {
     Path::new("/proc/sys/fs/binfmt_misc").join(format!("qemu-{processor}")).exists()
 }
 
-/// How numbers are written in one file.
+/// The word size and byte order of an ELF file.
 #[derive(Clone, Copy)]
 struct Fields {
-    is_wide: bool,
+    is_64_bit: bool,
     is_big_endian: bool,
 }
 
@@ -95,10 +95,10 @@ impl Fields {
     }
 
     fn loader(self, file: &File, header: &[u8]) -> io::Result<Option<String>> {
-        // Of the table of segments: where it begins, how long each entry is, how many there are; of an entry: where its
-        // content begins, and how long that is.
+        // Offsets of `e_phoff`, `e_phentsize` and `e_phnum` in the file header, offsets of `p_offset` and `p_filesz` in
+        // a program header, and the word size.
         let (table, size, count, offset, length, word) =
-            if self.is_wide { (32, 54, 56, 8, 32, 8) } else { (28, 42, 44, 4, 16, 4) };
+            if self.is_64_bit { (32, 54, 56, 8, 32, 8) } else { (28, 42, 44, 4, 16, 4) };
         let table = self.number(header, table, word);
         let size = u64::from(self.short(header, size));
         for i in 0..u64::from(self.short(header, count)) {
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn this_very_program_runs_here() {
+    fn test_executable_is_accepted() {
         let program = Program::read(&File::open("/proc/self/exe").unwrap()).unwrap().unwrap();
         assert_eq!(program.foreign_processor(), None);
         assert!(program.loader.is_none_or(|loader| Path::new(&loader).exists()));

@@ -1,4 +1,4 @@
-//! How much environment the kernel hands to a program.
+//! Checks an environment against the kernel's size limits.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -6,19 +6,19 @@ use std::process::Command;
 
 use rustix::process::{Resource, getrlimit};
 
-/// `MAX_ARG_STRLEN`, in pages: of one variable with its name.
+/// `MAX_ARG_STRLEN` in pages: the limit for one variable, including its name.
 const MAX_VARIABLE_PAGES: usize = 32;
 
-/// The kernel takes a quarter of the stack's limit for arguments and environment, yet never more than this.
+/// The kernel limits arguments and environment to a quarter of the stack limit, and at most this.
 const MAX_TOTAL_BYTES: u64 = 6 << 20;
 
-/// Left for arguments, and for what a step adds.
+/// Reserved for arguments and for the variables of a step.
 const RESERVED_BYTES: u64 = 16 << 10;
 
 /// Checks that a command's environment isn't too long for the kernel.
 ///
 /// # Errors
-/// Which variable is, and the way out.
+/// A message that names the problem and how to fix it.
 pub fn check_environment(command: &Command) -> Result<(), String> {
     let longest = MAX_VARIABLE_PAGES * rustix::param::page_size();
     let mut variables: BTreeMap<OsString, usize> =
@@ -31,11 +31,11 @@ pub fn check_environment(command: &Command) -> Result<(), String> {
         if value.as_encoded_bytes().contains(&0) {
             return Err(format!("{} holds a zero byte, which no hook can be given", name.display()));
         }
-        // With `=` and the zero at its end.
+        // Count the `=` and the terminating zero.
         if name.len() + value.len() + 2 > longest {
             return Err(format!(
-                "{} has {} bytes, and the system hands at most {longest} to a hook in one variable; put the value into a \
-                 file, and configure the file's name",
+                "{} has {} bytes, but the system allows at most {longest} in one variable; put the value into a file \
+                 and configure the file's name",
                 name.display(),
                 value.len()
             ));
@@ -48,8 +48,8 @@ pub fn check_environment(command: &Command) -> Result<(), String> {
     let limit = (stack / 4).min(MAX_TOTAL_BYTES).saturating_sub(RESERVED_BYTES);
     if total as u64 > limit {
         return Err(format!(
-            "all variables together have {total} bytes, and the system hands at most {limit} to a hook; put long values \
-             into files, and configure the files' names"
+            "all variables together have {total} bytes, but the system allows at most {limit}; put long values into \
+             files and configure the files' names"
         ));
     }
     Ok(())
@@ -59,7 +59,7 @@ pub fn check_environment(command: &Command) -> Result<(), String> {
 mod tests {
     use super::*;
 
-    /// What the check says must be what the kernel does.
+    /// The check must agree with the kernel.
     #[test]
     fn the_longest_environment_that_is_accepted_can_be_started() {
         let longest = MAX_VARIABLE_PAGES * rustix::param::page_size() - "LONG=\0".len();

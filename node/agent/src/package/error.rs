@@ -1,95 +1,95 @@
-//! Why a release can't be had.
+//! Errors from fetching a release.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use rollcall_ident::{Digest, ReleaseIdent};
 
-use super::bring_error::amount;
 use super::finding::{Findings, Problem};
+use super::unpack_error::format_size;
 use crate::disk::DiskError;
 
-/// Why a release couldn't be fetched and verified. Nothing that runs was touched.
+/// Why a release could not be fetched and verified. The running service is not affected.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
-    /// The source doesn't have it.
+    /// The source does not have the release.
     #[error("{ident} isn't in {place}: neither a folder nor a .tar.zst or .tar.gz of that name is there")]
     NotFound {
-        /// What was asked for.
+        /// The requested release.
         ident: ReleaseIdent,
-        /// Where it should have been.
+        /// The folder that was searched.
         place: String,
     },
-    /// It isn't what was promoted.
+    /// The digest differs from the promoted one.
     #[error("the digest of {ident} is {found}, but {expected} was promoted")]
     DigestDiffers {
-        /// What was asked for.
+        /// The requested release.
         ident: ReleaseIdent,
         /// The digest that was promoted.
         expected: Digest,
         /// The digest that was found.
         found: Digest,
     },
-    /// It holds something that it must not, or lacks something.
+    /// The release has a forbidden entry or lacks a required one.
     #[error("{ident} is damaged: {problem}")]
     Damaged {
-        /// What was asked for.
+        /// The requested release.
         ident: ReleaseIdent,
-        /// What is wrong with it.
+        /// A description of the damage.
         problem: String,
     },
-    /// It would fail once the service was stopped.
+    /// The release would fail on this node after the service is stopped.
     #[error("{ident} can't be run here: {findings}")]
     Unfit {
-        /// What was asked for.
+        /// The requested release.
         ident: ReleaseIdent,
-        /// What stands in the way.
+        /// The problems found.
         findings: Findings,
     },
-    /// The disk is too small for it.
+    /// The disk has too little free space.
     #[error(
         "{ident} needs {} on the disk of {}, which has less left: free some space there",
-        amount(*bytes),
+        format_size(*bytes),
         place.display()
     )]
     NoRoom {
-        /// What was asked for.
+        /// The requested release.
         ident: ReleaseIdent,
-        /// How much it needs.
+        /// The space that the release needs.
         bytes: u64,
-        /// Where it should lie.
+        /// The destination folder.
         place: PathBuf,
     },
-    /// Its `rollcall.toml` is another release's.
+    /// The manifest names a different release.
     #[error("{ident} says in its rollcall.toml that it is {found}")]
     WrongIdent {
-        /// What was asked for.
+        /// The requested release.
         ident: ReleaseIdent,
-        /// What it says.
+        /// The ident in the manifest.
         found: ReleaseIdent,
     },
-    /// A hook can't be run.
+    /// A hook is not executable.
     #[error("hooks/{hook} of {ident} has no run bit: chmod +x it and release again")]
     HookNotExecutable {
-        /// What was asked for.
+        /// The requested release.
         ident: ReleaseIdent,
         /// The hook's name.
         hook: &'static str,
     },
-    /// The group's configuration that goes with it can't be had.
+    /// The group configuration for this release is unavailable or unusable.
     #[error("the configuration of {ident}: {problem}")]
     Config {
         /// The release with its configuration.
         ident: ReleaseIdent,
-        /// What is wrong, and the way out.
+        /// The problem and how to fix it.
         problem: String,
     },
-    /// The disk or the source refused.
+    /// An I/O error on the source or the store.
     #[error("{}: {source}", path.display())]
     Io {
-        /// Which file.
+        /// The affected file.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
 }
@@ -101,7 +101,7 @@ impl From<DiskError> for FetchError {
 }
 
 impl FetchError {
-    /// In snake_case, as reports carry it.
+    /// The error's name in reports, in snake_case.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -109,7 +109,7 @@ impl FetchError {
             Self::DigestDiffers { .. } => "digest_differs",
             Self::Damaged { .. } => "damaged",
             Self::Unfit { findings, .. } => match findings.0.first().map(|finding| &finding.problem) {
-                // As these were called before there were others.
+                // These two keep their released names.
                 Some(Problem::NoRun) => "damaged",
                 Some(Problem::NoRunBit) => "hook_not_executable",
                 _ => "unfit",
@@ -122,22 +122,22 @@ impl FetchError {
         }
     }
 
-    /// The same about a release that will lie in `folder` and is still in `temporary`, which is another one at each try: a
-    /// message that changes would be reported again and again.
-    pub(super) fn without(self, temporary: &Path, folder: &Path) -> Self {
-        let lasting = |path: PathBuf| match path.strip_prefix(temporary) {
+    /// Replaces the prefix `temporary` with `folder` in the error's path. Each attempt uses a new temporary folder, and
+    /// a changed message would be reported again.
+    pub(super) fn with_final_path(self, temporary: &Path, folder: &Path) -> Self {
+        let final_path = |path: PathBuf| match path.strip_prefix(temporary) {
             Ok(rest) if rest.as_os_str().is_empty() => folder.to_owned(),
             Ok(rest) => folder.join(rest),
             Err(_) => path,
         };
         match self {
-            Self::Io { path, source } => Self::Io { path: lasting(path), source },
-            Self::NoRoom { ident, bytes, place } => Self::NoRoom { ident, bytes, place: lasting(place) },
+            Self::Io { path, source } => Self::Io { path: final_path(path), source },
+            Self::NoRoom { ident, bytes, place } => Self::NoRoom { ident, bytes, place: final_path(place) },
             other => other,
         }
     }
 
-    /// For `map_err`.
+    /// Returns a closure for `map_err`.
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Io { path: path.to_owned(), source }
     }

@@ -1,16 +1,16 @@
-//! What stands in the way of a release, each with its place and the way out.
+//! Problems found in a release, each with its location and a fix.
 
 use std::fmt;
 use std::path::PathBuf;
 
 use rollcall_steps::Hook;
 
-/// One thing that is wrong with a release.
+/// One problem and its location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// A file of the release, with its line where there is one.
+    /// A file of the release, with a line number if one applies.
     pub place: String,
-    /// What is wrong with it.
+    /// The problem.
     pub problem: Problem,
 }
 
@@ -20,80 +20,80 @@ impl fmt::Display for Finding {
     }
 }
 
-/// What can be wrong with a release that is whole.
+/// A problem in a release that was fetched intact.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
-    /// There is no service.
+    /// The `run` hook is missing.
     #[error("it is missing, and driver = \"supervise\" needs it")]
     NoRun,
-    /// The folder of hooks has another name.
+    /// The `hooks` folder is misspelled.
     #[error("this folder has to be called hooks")]
     MisnamedFolder,
-    /// It would never run.
+    /// A hook's name is misspelled.
     #[error(
         "it would never run, as this hook has to be called {}; rename it, or move it out of hooks/ if it isn't a hook",
         .0.name()
     )]
     MisnamedHook(Hook),
-    /// It would never run.
+    /// A symbolic link has no target.
     #[error("it is a link to {}, which isn't there", .0.display())]
     DanglingLink(PathBuf),
-    /// It has a hook's name.
+    /// An entry has a hook's name but is not a file.
     #[error("it has a hook's name, but isn't a file")]
     NotAFile,
-    /// It can't be run.
+    /// A hook is not executable.
     #[error("it has no run bit: chmod +x it and release again")]
     NoRunBit,
-    /// `run` would end at once.
+    /// The `run` hook is empty.
     #[error("it is empty, so the service would end at once")]
     EmptyRun,
     /// The interpreter's name ends in a carriage return.
     #[error("its lines end as on Windows (CRLF), so it can't be started; convert it: sed -i 's/\\r$//' FILE")]
     WindowsLines,
-    /// The system doesn't see the `#!` behind it.
+    /// A byte order mark hides the `#!` from the kernel.
     #[error("it begins with a byte order mark, so it can't be started; save it as UTF-8 without one")]
     ByteOrderMark,
-    /// No shell reads it.
+    /// A hook is encoded as UTF-16, which shells cannot read.
     #[error("it is UTF-16 text, so it can't be started; save it as UTF-8")]
     Utf16,
-    /// It was written for another system.
+    /// A hook contains a template, which Rollcall does not render.
     #[error(
         "nothing fills in {text}{}; hooks find their configuration in ROLLCALL_CONFIG and ROLLCALL_CONFIG_KEY, and a \
-         template for another program belongs into a file outside of hooks/",
+         template for another program belongs in a file outside of hooks/",
         more(*more_lines)
     )]
     Template {
-        /// The first one.
+        /// The first template.
         text: String,
-        /// How many more lines have one.
+        /// The number of other lines with templates.
         more_lines: usize,
     },
-    /// The program in its first line.
+    /// The interpreter in the `#!` line is missing.
     #[error("its interpreter {0} isn't on this machine")]
     NoInterpreter(String),
-    /// The loader of a program that is linked dynamically.
+    /// The loader of a dynamically linked program is missing.
     #[error("it needs the loader {0}, which isn't on this machine: was it built for another C library?")]
     NoLoader(String),
-    /// It can't run on this processor.
+    /// A program was built for another processor.
     #[error("it is a program for {built_for}, and this machine is {machine}")]
     OtherProcessor {
-        /// What it was built for.
+        /// The program's processor.
         built_for: String,
-        /// What this machine has.
+        /// This machine's processor.
         machine: &'static str,
     },
-    /// Nothing can be started from the disk.
+    /// The store's file system is mounted `noexec`.
     #[error("the disk of {} is mounted noexec, so no hook can be started from it", .0.display())]
     NoExecution(PathBuf),
-    /// Whom the service runs as.
+    /// The service's user does not exist.
     #[error("[service] user = {0:?}: there is no such user on this machine")]
     NoUser(String),
     /// The service's user can't start anything in the release.
     #[error("[service] user = {user:?}: {why}")]
     UserKeptOut {
-        /// Whom the service runs as.
+        /// The service's user.
         user: String,
-        /// What stands in the way, and the way out.
+        /// The cause and how to fix it.
         why: String,
     },
 }
@@ -107,9 +107,9 @@ fn more(lines: usize) -> String {
 }
 
 impl Problem {
-    /// Whether it is a matter of this machine: on another one the same release may be all right.
+    /// Whether the problem depends on this machine, so that the release may work on another.
     #[must_use]
-    pub fn is_of_this_machine(&self) -> bool {
+    pub fn is_machine_specific(&self) -> bool {
         match self {
             Self::NoInterpreter(_)
             | Self::NoLoader(_)
@@ -132,19 +132,19 @@ impl Problem {
     }
 }
 
-/// BOUND: so many are told in one message; `rollcall-node check` prints them all.
-const TOLD: usize = 5;
+/// BOUND: findings in one message. `rollcall-node check` prints all of them.
+const MAX_SHOWN: usize = 5;
 
-/// Everything that was found; at least one thing.
+/// A non-empty list of findings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Findings(pub Vec<Finding>);
 
 impl fmt::Display for Findings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (i, finding) in self.0.iter().take(TOLD).enumerate() {
+        for (i, finding) in self.0.iter().take(MAX_SHOWN).enumerate() {
             write!(f, "{}{finding}", if i == 0 { "" } else { " · " })?;
         }
-        match self.0.len().saturating_sub(TOLD) {
+        match self.0.len().saturating_sub(MAX_SHOWN) {
             0 => Ok(()),
             left => write!(f, " · and {left} more, which `rollcall-node check` prints"),
         }

@@ -1,4 +1,4 @@
-//! A hook's file: what starts it, and what would keep it from being started.
+//! Builds the command for a hook file, and finds problems that would keep it from starting.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -13,10 +13,10 @@ use super::elf::{Program, own_processor};
 use super::finding::Problem;
 use super::template::template_in;
 
-/// What runs a script that doesn't say what it is for, as in any shell.
+/// Runs scripts without a `#!` line, as a shell would.
 const SHELL: &str = "/bin/sh";
 
-/// BOUND: so much of a hook is looked at.
+/// BOUND: bytes of a hook that are inspected.
 pub(super) const MAX_TEXT_BYTES: u64 = 1 << 20;
 
 /// Enough for a first line.
@@ -24,10 +24,10 @@ const HEAD_BYTES: u64 = 4096;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// The command that starts a hook: its file, or a shell where it is a script without `#!`, which the kernel refuses.
+/// Returns the command that starts a hook. A script without `#!` runs under a shell, because the kernel refuses it.
 #[must_use]
 pub fn hook_command(file: &Path) -> Command {
-    // One that can't be read may still be run; otherwise its start says what is wrong.
+    // An unreadable file may still be executable. If it is not, starting it reports the error.
     if read_head(file, HEAD_BYTES).is_ok_and(|head| is_bare_script(&head)) {
         let mut command = Command::new(SHELL);
         command.arg(file);
@@ -37,14 +37,14 @@ pub fn hook_command(file: &Path) -> Command {
     }
 }
 
-/// Up to so many bytes from a file's beginning.
+/// Reads up to `limit` bytes from the start of a file.
 pub(super) fn read_head(file: &Path, limit: u64) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
     File::open(file)?.take(limit).read_to_end(&mut head)?;
     Ok(head)
 }
 
-/// Text that has no `#!`. Shells tell text by its first line, too.
+/// Whether this is text without `#!`. Like a shell, it treats a zero byte in the first line as binary.
 fn is_bare_script(head: &[u8]) -> bool {
     !head.starts_with(b"#!") && !first_line(head).contains(&0)
 }
@@ -53,18 +53,18 @@ fn first_line(text: &[u8]) -> &[u8] {
     text.split(|byte| *byte == b'\n').next().unwrap_or_default()
 }
 
-/// The release that hooks are looked at in.
+/// Inspects the hooks of one release.
 pub(super) struct HookInspector<'a> {
-    /// Where it lies now.
+    /// The release's current folder.
     pub folder: &'a Path,
-    /// What it is called, where that is known.
+    /// The release's ident, if known.
     pub ident: Option<&'a ReleaseIdent>,
-    /// The `install` hook that is still to run, and may bring interpreters.
+    /// The text of the `install` hook, if it has yet to run. It may install interpreters.
     pub install: &'a [u8],
 }
 
 impl HookInspector<'_> {
-    /// What keeps a hook from being started, with the line where there is one.
+    /// Returns the problems that would keep a hook from starting, with line numbers if they apply.
     pub(super) fn inspect(&self, hook: Hook, path: &Path) -> io::Result<Vec<(Option<usize>, Problem)>> {
         let metadata = fs::metadata(path)?;
         if !metadata.is_file() {
@@ -82,7 +82,7 @@ impl HookInspector<'_> {
         if hook == Hook::Run && bytes.is_empty() {
             problems.push((None, Problem::EmptyRun));
         }
-        // What starts `install` can't come with it.
+        // `install` cannot install its own interpreter.
         let install = if hook == Hook::Install { &[] } else { self.install };
         self.inspect_script(&bytes, install, &mut problems);
         Ok(problems)
@@ -98,7 +98,7 @@ impl HookInspector<'_> {
             problems.push((None, Problem::ByteOrderMark));
         }
         let bytes = unmarked.unwrap_or(bytes);
-        // Behind a script's text there may be an archive.
+        // A script may have a binary payload appended.
         let text = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
         if text.is_empty() || (text.len() < bytes.len() && !text.contains(&b'\n')) {
             return;
@@ -111,17 +111,17 @@ impl HookInspector<'_> {
         let interpreter = first.strip_prefix("#!").map(str::trim);
         problems.extend(template_problem(&text, interpreter.is_none_or(is_shell)));
         let missing = interpreter.filter(|line| !line.contains("{{")).and_then(|line| self.missing(line));
-        // What `install` names may come with it.
+        // `install` may provide an interpreter that it mentions.
         if let Some(missing) = missing.filter(|missing| !names(install, missing)) {
             problems.push((None, Problem::NoInterpreter(missing)));
         }
     }
 
-    /// The program that a first line asks for, where it isn't there.
+    /// Returns the program in a `#!` line if it is missing.
     fn missing(&self, interpreter: &str) -> Option<String> {
         let (program, argument) = interpreter.split_once([' ', '\t']).unwrap_or((interpreter, ""));
-        // A relative one would be looked for where the hook runs; what is there then nobody knows yet.
-        if program.starts_with('/') && !self.is_there(Path::new(program)) {
+        // Skip a relative path. It resolves against the hook's working directory, whose content is not known yet.
+        if program.starts_with('/') && !self.program_exists(Path::new(program)) {
             return Some(program.to_owned());
         }
         if Path::new(program).file_name().is_none_or(|name| name != "env") {
@@ -129,19 +129,20 @@ impl HookInspector<'_> {
         }
         let (name, is_split) = name_for_env(argument.trim())?;
         let paths = std::env::var_os("PATH").unwrap_or_default();
-        if std::env::split_paths(&paths).any(|folder| self.is_there(&folder.join(name))) {
+        if std::env::split_paths(&paths).any(|folder| self.program_exists(&folder.join(name))) {
             return None;
         }
-        let hint = if !is_split && name.contains(' ') { " (all of it is taken for its name: use env -S)" } else { "" };
+        let hint =
+            if !is_split && name.contains(' ') { " (env treats all of this as one name: use env -S)" } else { "" };
         Some(format!("{name}{hint}"))
     }
 
-    fn is_there(&self, program: &Path) -> bool {
+    fn program_exists(&self, program: &Path) -> bool {
         let is_file = |path: &Path| path.metadata().is_ok_and(|metadata| metadata.is_file());
         is_file(program) || self.in_release(program).is_some_and(|path| is_file(&path))
     }
 
-    /// A path into the release, where it will lie on nodes.
+    /// Maps a path inside the installed release to the release's current folder.
     fn in_release(&self, program: &Path) -> Option<PathBuf> {
         let ident = format!("/{}/", self.ident?.bare());
         let (_, rest) = program.to_str()?.split_once(&ident)?;
@@ -149,13 +150,13 @@ impl HookInspector<'_> {
     }
 }
 
-/// Whether a script names a program, by its name without folders.
+/// Whether a script contains the base name of `program`.
 pub(super) fn names(script: &[u8], program: &str) -> bool {
     let name = program.rsplit('/').next().unwrap_or_default().as_bytes();
     !name.is_empty() && script.windows(name.len()).any(|part| part == name)
 }
 
-/// What `env` looks for, and whether it takes the rest for arguments. None: that can't be told.
+/// Returns the program that `env` would run, and whether `-S` splits the arguments. `None` if this is unclear.
 fn name_for_env(argument: &str) -> Option<(&str, bool)> {
     match argument.strip_prefix("-S").or_else(|| argument.strip_prefix("--split-string=")) {
         Some(words) => {
@@ -166,11 +167,11 @@ fn name_for_env(argument: &str) -> Option<(&str, bool)> {
     }
 }
 
-/// Whether a first line asks for a shell.
+/// Whether a `#!` line names a shell.
 fn is_shell(interpreter: &str) -> bool {
     let names = interpreter.split_whitespace().filter_map(|word| word.rsplit('/').next());
     let mut names = names.filter(|name| !name.starts_with('-') && *name != "env");
-    // One that a template names is Habitat's, whose hooks are for a shell nearly always.
+    // A templated interpreter indicates a Habitat hook, and those are nearly always shell scripts.
     names.next().is_none_or(|name| name.ends_with("sh") || name == "busybox" || interpreter.contains("{{"))
 }
 
@@ -207,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_be_started_has_no_problem() {
+    fn valid_hooks_have_no_problems() {
         for text in [
             "#!/bin/sh\nexec sleep 1\n",
             "#! /bin/sh -e\n",
@@ -224,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_keeps_a_hook_from_being_started_is_named() {
+    fn each_start_problem_is_named() {
         let utf16: Vec<u8> = "\u{feff}#!/bin/sh\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         let cases: [(&[u8], &str); 10] = [
             (b"#!/bin/sh\r\nexec sleep 1\r\n", "CRLF"),
@@ -250,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interpreter_that_install_names_may_come_with_it() {
+    fn interpreter_mentioned_by_install_may_be_missing() {
         let text = b"#!/usr/bin/no-such-python3\n";
         assert_eq!(inspect(text, "#!/bin/sh\napt-get install -y no-such-python3\n"), [""; 0]);
         assert_eq!(inspect(text, "#!/bin/sh\napt-get install -y ruby\n").len(), 1);
@@ -261,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_script_without_its_first_line_is_started_by_a_shell() {
+    fn script_without_shebang_runs_under_a_shell() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("run");
         for (text, program) in

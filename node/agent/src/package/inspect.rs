@@ -1,4 +1,4 @@
-//! Looks a release over before anybody is disturbed: what would fail later, and what would never run.
+//! Inspects a release before any service is stopped. Finds hooks that would fail to start or would never run.
 
 use std::fs;
 use std::io;
@@ -12,23 +12,23 @@ use super::finding::{Finding, Problem};
 use super::hook_file::{HookInspector, MAX_TEXT_BYTES, read_head};
 use crate::disk::DiskError;
 
-/// Endings of programs. Any other tells that a file isn't a hook, or was put aside: `run.md`, `run.bak`.
-const PROGRAM_ENDINGS: [&str; 16] =
+/// Extensions that a misnamed hook may have. Files with any other, such as `run.md` or `run.bak`, are not hooks.
+const PROGRAM_EXTENSIONS: [&str; 16] =
     ["sh", "bash", "dash", "ksh", "zsh", "py", "py3", "pl", "rb", "js", "lua", "php", "exe", "bat", "ps1", "txt"];
 
-/// BOUND: shorter names than this are a letter away from too many words.
+/// BOUND: shorter names are not checked for typos, because too many ordinary words differ from them by one letter.
 const MIN_TYPO_LENGTH: usize = 5;
 
-/// The text of the `install` hook, which may bring what the other hooks need.
+/// Reads the `install` hook, which may install what the other hooks need.
 pub(super) fn install_text(folder: &Path) -> Vec<u8> {
     read_head(&folder.join("hooks").join(Hook::Install.name()), MAX_TEXT_BYTES).unwrap_or_default()
 }
 
-/// Everything that is wrong with the hooks of the release in `folder`, sorted by name. `install` is the text of the hook that
-/// is still to run.
+/// Returns all problems with the hooks in `folder`, sorted by name. `install` is the text of the `install` hook if it
+/// has yet to run.
 ///
 /// # Errors
-/// [`DiskError`]: it can't be read.
+/// [`DiskError`] if the release cannot be read.
 pub(super) fn inspect(folder: &Path, ident: Option<&ReleaseIdent>, install: &[u8]) -> Result<Vec<Finding>, DiskError> {
     let hooks = folder.join("hooks");
     let mut findings = Vec::new();
@@ -72,7 +72,7 @@ pub(super) fn inspect(folder: &Path, ident: Option<&ReleaseIdent>, install: &[u8
 fn names_in(folder: &Path) -> Result<Vec<String>, DiskError> {
     let read = || -> io::Result<Vec<String>> {
         let names: io::Result<Vec<_>> = fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name())).collect();
-        // A name that isn't text is no hook's.
+        // A name that is not UTF-8 cannot be a hook.
         Ok(names?.into_iter().filter_map(|name| name.into_string().ok()).collect())
     };
     let mut names = read().map_err(DiskError::new("read", folder))?;
@@ -80,13 +80,14 @@ fn names_in(folder: &Path) -> Result<Vec<String>, DiskError> {
     Ok(names)
 }
 
-/// The hook that a file with another name was meant to be: `health_check`, `Run`, `pre-stop.sh`, `heatlh-check`.
+/// Returns the hook that a misnamed file was meant to be, as for `health_check`, `Run`, `pre-stop.sh` or
+/// `heatlh-check`.
 fn meant_hook(name: &str, path: &Path) -> Option<Hook> {
     if name.starts_with('.') || path.is_dir() {
         return None;
     }
     let (stem, ending) = match name.rsplit_once('.') {
-        Some((stem, ending)) if PROGRAM_ENDINGS.contains(&ending.to_ascii_lowercase().as_str()) => (stem, ending),
+        Some((stem, ending)) if PROGRAM_EXTENSIONS.contains(&ending.to_ascii_lowercase().as_str()) => (stem, ending),
         Some(_) => return None,
         None => (name, ""),
     };
@@ -102,7 +103,7 @@ fn meant_hook(name: &str, path: &Path) -> Option<Hook> {
     Hook::ALL.into_iter().find(is_near).filter(|_| is_runnable(path))
 }
 
-/// Letters and digits alone, small.
+/// Keeps only letters and digits, in lower case.
 fn letters_of(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
@@ -112,7 +113,7 @@ fn is_runnable(path: &Path) -> bool {
         || read_head(path, 2).is_ok_and(|head| head == b"#!")
 }
 
-/// Whether they differ by one letter that is missing, too many, wrong, or in its neighbour's place.
+/// Whether two names differ by one insertion, deletion, substitution or swap of adjacent letters.
 fn is_one_typo(a: &[u8], b: &[u8]) -> bool {
     let same_front = a.iter().zip(b).take_while(|(a, b)| a == b).count();
     let (a, b) = (&a[same_front..], &b[same_front..]);
@@ -132,7 +133,7 @@ mod tests {
 
     const SCRIPT: &str = "#!/bin/sh\nexec sleep 1000\n";
 
-    /// A release with these hooks; a name that ends in a slash is a folder.
+    /// Inspects a release with these hooks. A name that ends in a slash is a folder.
     fn findings(names: &[&str]) -> Vec<String> {
         let dir = tempfile::tempdir().unwrap();
         let hooks = dir.path().join("hooks");
@@ -149,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hook_with_another_name_is_never_taken_for_absent() {
+    fn misnamed_hook_is_reported_with_the_correct_name() {
         for (name, meant) in [
             ("health_check", "health-check"),
             ("healthcheck", "health-check"),
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn links_have_to_lead_somewhere() {
+    fn dangling_link_is_reported() {
         let dir = tempfile::tempdir().unwrap();
         let hooks = dir.path().join("hooks");
         fs::create_dir(&hooks).unwrap();
@@ -205,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_has_to_be_there() {
+    fn run_hook_is_required() {
         assert_eq!(findings(&["init"]), ["hooks/run: it is missing, and driver = \"supervise\" needs it"]);
         assert_eq!(findings(&["run/"]), ["hooks/run: it has a hook's name, but isn't a file"]);
         let dir = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! `rollcall.toml`: what a release says about itself.
+//! `rollcall.toml`, the manifest of a release.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,49 +11,49 @@ use rollcall_steps::{Hook, Rerun, rerun_policy};
 use serde::{Deserialize, Deserializer};
 
 use super::contents::MANIFEST;
-use super::{BringError, FetchError};
+use super::{FetchError, UnpackError};
 use crate::config::{parsed, parsed_option};
 use crate::disk::DiskError;
 use crate::driver::NO_STOP_TIMEOUT;
 
-/// BOUND: it is written by a person.
+/// BOUND: far more than a hand-written file needs.
 const MAX_MANIFEST_BYTES: u64 = 256 << 10;
 
-/// Long enough for a slow installation or a long drain, short enough to be noticed.
+/// Allows a slow install or drain, but still exposes a hung hook.
 const LONG_HOOK_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// What is asked and answered at once.
+/// For hooks that should return promptly.
 const SHORT_HOOK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The interval of samples must not be eaten by a hanging check.
+/// Keeps a hung check from using up the health check interval.
 const CHECK_HOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A service may have much to write at its end. systemd gives it as long.
+/// A service may need to write a lot of data when it stops. This is also systemd's default.
 const DEFAULT_STOP_TIMEOUT: Millis = Millis::from_secs(90);
 
 /// A release's manifest.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
-    /// Of this release; it must equal the name it lies under.
+    /// The release's ident. It must match the release's path.
     #[serde(deserialize_with = "parsed")]
     pub ident: ReleaseIdent,
-    /// About the process.
+    /// Settings for the service's process.
     #[serde(default)]
     pub service: ServiceSettings,
-    /// About single hooks, by name.
+    /// Settings for individual hooks, by name.
     #[serde(default)]
     hooks: BTreeMap<String, HookSettings>,
-    /// Exit codes of `install` that mean: done, reboot now.
+    /// Exit codes with which `install` reports success and requests a reboot.
     #[serde(default = "default_reboot_codes")]
     pub reboot_exit_codes: Vec<i32>,
-    /// Whether nodes that run it may go back to an earlier release; for the coordinator.
+    /// Whether nodes may go back from this release to an earlier one. The coordinator enforces it.
     #[serde(default = "yes")]
     pub rollback: bool,
-    /// Whether its installation reboots the machine; for the coordinator, which asks the other groups there first.
+    /// Whether the install reboots the machine. If so, the coordinator first checks the machine's other groups.
     #[serde(default)]
     pub reboots: bool,
-    /// What it binds to; handed through.
+    /// Service bindings. The agent does not interpret them.
     #[serde(default)]
     pub binds: toml::Table,
 }
@@ -62,11 +62,11 @@ pub struct Manifest {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ServiceSettings {
-    /// Whom `run` and the hooks beside it run as; none: the agent's user.
+    /// The user for `run` and its related hooks. `None` means the agent's user.
     pub user: Option<String>,
-    /// What asks the process to end.
+    /// The signal that stops the process.
     pub stop_signal: StopSignal,
-    /// How long it may take to end before its group is killed; [`NO_STOP_TIMEOUT`] where the file says `"infinity"`.
+    /// Time between the stop signal and killing the process group. `"infinity"` becomes [`NO_STOP_TIMEOUT`].
     #[serde(deserialize_with = "stop_timeout")]
     pub stop_timeout: Millis,
 }
@@ -81,12 +81,12 @@ impl Default for ServiceSettings {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct HookSettings {
-    /// After which the hook is killed with its group and counts as failed.
+    /// After this time the hook's process group is killed and the hook has failed.
     #[serde(deserialize_with = "parsed_option")]
     pub timeout: Option<Millis>,
-    /// How often `install` is tried again.
+    /// The number of retries for `install`.
     pub retries: u32,
-    /// What to do when it was started and nobody saw its end.
+    /// What to do if the hook started but its outcome is unknown.
     #[serde(deserialize_with = "parsed_option")]
     pub rerun: Option<RerunSetting>,
 }
@@ -148,37 +148,37 @@ impl Manifest {
     /// Reads the manifest in a release's folder.
     ///
     /// # Errors
-    /// [`FetchError::Damaged`] names line, key and what was expected; [`FetchError::WrongIdent`].
+    /// [`FetchError::Damaged`] with the line, the key and the expected value, or [`FetchError::WrongIdent`].
     pub fn load(folder: &Path, ident: &ReleaseIdent) -> Result<Self, FetchError> {
-        let manifest = Self::read(folder).map_err(|error| error.about(ident))?;
+        let manifest = Self::read(folder).map_err(|error| error.for_release(ident))?;
         if manifest.ident != ident.bare() {
             return Err(FetchError::WrongIdent { ident: ident.clone(), found: manifest.ident });
         }
         Ok(manifest)
     }
 
-    /// Reads the manifest in a folder, whatever release it is of.
+    /// Reads the manifest in a folder without checking its ident.
     ///
     /// # Errors
-    /// [`BringError::Damaged`] names line, key and what was expected, in one line.
-    pub(super) fn read(folder: &Path) -> Result<Self, BringError> {
+    /// [`UnpackError::Damaged`], with the line, the key and the expected value in a one-line message.
+    pub(super) fn read(folder: &Path) -> Result<Self, UnpackError> {
         let path = folder.join(MANIFEST);
-        let bytes = fs::metadata(&path).map_err(|_| BringError::Damaged(format!("it has no {MANIFEST}")))?.len();
+        let bytes = fs::metadata(&path).map_err(|_| UnpackError::Damaged(format!("it has no {MANIFEST}")))?.len();
         if bytes > MAX_MANIFEST_BYTES {
             let problem = format!("its {MANIFEST} has {bytes} bytes; at most {MAX_MANIFEST_BYTES} are allowed");
-            return Err(BringError::Damaged(problem));
+            return Err(UnpackError::Damaged(problem));
         }
         let text = fs::read(&path).map_err(DiskError::new("read", &path))?;
         let text = String::from_utf8(text)
-            .map_err(|_| BringError::Damaged(format!("{MANIFEST}: it isn't UTF-8 text; save it as UTF-8")))?;
+            .map_err(|_| UnpackError::Damaged(format!("{MANIFEST}: it isn't UTF-8 text; save it as UTF-8")))?;
         let manifest: Self = toml::from_str(&text).map_err(|error| {
             let begin = error.span().map_or(0, |span| span.start);
             let line = text.bytes().take(begin).filter(|byte| *byte == b'\n').count() + 1;
-            BringError::Damaged(format!("{MANIFEST}:{line}: {}", error.message().replace('\n', ", ")))
+            UnpackError::Damaged(format!("{MANIFEST}:{line}: {}", error.message().replace('\n', ", ")))
         })?;
         match manifest.hooks.keys().find(|name| Hook::from_name(name).is_none()) {
             Some(name) => {
-                Err(BringError::Damaged(format!("{MANIFEST}: [hooks.{name}]: there is no hook of that name")))
+                Err(UnpackError::Damaged(format!("{MANIFEST}: [hooks.{name}]: there is no hook of that name")))
             }
             None => Ok(manifest),
         }
@@ -191,13 +191,13 @@ impl Manifest {
         configured.map_or_else(|| default_timeout(hook), |timeout| Duration::from_millis(timeout.0))
     }
 
-    /// How often a hook is tried again after a failure.
+    /// The number of retries after a hook fails.
     #[must_use]
     pub fn retries(&self, hook: Hook) -> u32 {
         self.hooks.get(hook.name()).map_or(0, |settings| settings.retries)
     }
 
-    /// What to do about a hook that was started and whose end nobody saw.
+    /// The policy for a hook that started but whose outcome is unknown.
     #[must_use]
     pub fn rerun(&self, hook: Hook, has_probe: bool) -> Rerun {
         let configured = self.hooks.get(hook.name()).and_then(|settings| settings.rerun);
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_manifest_says_only_what_differs() {
+    fn omitted_keys_use_defaults() {
         let manifest = load(
             "ident = \"acme/app/1.0/20260101000000\"\n[service]\nstop_signal = \"INT\"\n\
              [hooks.install]\ntimeout = \"2m\"\nretries = 2\nrerun = \"fail\"\n",
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_says_that_there_is_no_way_back() {
+    fn rollback_can_be_disabled() {
         let head = "ident = \"acme/app/1.0/20260101000000\"\n";
         assert!(load(head).unwrap().rollback);
         assert!(!load(&format!("{head}rollback = false\n")).unwrap().rollback);
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_windows_editors_read_like_others() {
+    fn crlf_and_byte_order_mark_are_accepted() {
         let text = "ident = \"acme/app/1.0/20260101000000\"\r\n[service]\r\nuser = \"redis\"\r\n";
         for text in [text.to_owned(), format!("\u{feff}{text}")] {
             assert_eq!(load(&text).unwrap().service.user.as_deref(), Some("redis"));

@@ -1,10 +1,9 @@
-//! Releases: where they come from, what must be true of them, and where they lie.
+//! Fetches, validates and stores releases.
 //!
-//! A release becomes visible under its name only after all of it was checked and synced, so whatever stands there is
-//! whole. Nothing here disturbs a running service.
+//! A release appears under its name only after it is fully checked and synced, so every stored release is complete.
+//! Nothing here affects a running service.
 
 mod archive;
-mod bring_error;
 mod check;
 mod contents;
 mod digest;
@@ -23,9 +22,9 @@ mod store;
 mod template;
 mod tree;
 mod unpack;
+mod unpack_error;
 mod user;
 
-use bring_error::BringError;
 pub use check::{CheckedRelease, check_release};
 pub use digest::{digest_of_file, digest_of_tree};
 pub use environment::check_environment;
@@ -36,3 +35,4 @@ pub use manifest::{HookSettings, Manifest, StopSignal};
 pub use release::{HookConfig, Release};
 pub use source::{Found, Source};
 pub use store::{PackageStore, TakenOut};
+use unpack_error::UnpackError;

@@ -1,4 +1,4 @@
-//! A release that lies on this node's disk, checked.
+//! A validated release on this node's disk.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -9,25 +9,25 @@ use rollcall_steps::Hook;
 
 use super::{FetchError, Manifest};
 
-/// What hooks are given as their configuration.
+/// The configuration that hooks receive.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct HookConfig {
     /// The file.
     pub file: PathBuf,
-    /// What is in it.
+    /// The file's content.
     pub table: toml::Table,
 }
 
 /// A checked release.
 #[derive(Debug, Clone)]
 pub struct Release {
-    /// Which one it is, with the configuration of the group that goes with it.
+    /// The ident, including the group configuration that goes with it.
     pub ident: ReleaseIdent,
-    /// What its hooks are given.
+    /// The configuration for the release's hooks.
     pub config: HookConfig,
-    /// What it says about itself.
+    /// The manifest.
     pub manifest: Manifest,
-    /// Where it lies.
+    /// The release's folder.
     pub path: PathBuf,
 }
 
@@ -50,14 +50,14 @@ impl Release {
         Ok(release)
     }
 
-    /// The file of a hook; none: the release hasn't got it.
+    /// The path of a hook, if the release has it.
     #[must_use]
     pub fn hook(&self, hook: Hook) -> Option<PathBuf> {
         let path = self.path.join("hooks").join(hook.name());
         path.exists().then_some(path)
     }
 
-    /// The release alone, as its package says.
+    /// The ident from the manifest, without a configuration.
     #[must_use]
     pub fn package_ident(&self) -> &ReleaseIdent {
         &self.manifest.ident

@@ -15,13 +15,13 @@ pub enum Source {
     Dir(PathBuf),
 }
 
-/// Why a text isn't a source.
+/// Why a source cannot be parsed.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
-    /// Nothing that we know.
+    /// The scheme is unknown.
     #[error("{0:?} is not a source: dir:/path/of/releases was expected")]
     Unknown(String),
-    /// Planned.
+    /// The scheme is not implemented.
     #[error("{0:?}: depots by http(s):// are not built yet: use dir:/path/of/releases")]
     NotBuilt(String),
 }
@@ -40,7 +40,7 @@ impl FromStr for Source {
     }
 }
 
-/// A release as it lies in a source.
+/// The path and format of a release in a source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Found {
     /// A folder.
@@ -52,10 +52,10 @@ pub enum Found {
 }
 
 impl Found {
-    /// A release that lies at a path of any name. Archives are told by their endings, as nodes do.
+    /// Determines the format of the release at `path`. Archives are recognised by their extension, as on nodes.
     ///
     /// # Errors
-    /// Nothing is there, or nothing that nodes read.
+    /// The path does not exist or has an unsupported format.
     pub fn at(path: &Path) -> io::Result<Self> {
         let is_folder = path.metadata()?.is_dir();
         let name = path.to_string_lossy();
@@ -71,7 +71,7 @@ impl Found {
         }
     }
 
-    /// Its digest, as it lies there.
+    /// Computes the release's digest.
     ///
     /// # Errors
     /// [`FetchError::Io`]
@@ -84,7 +84,7 @@ impl Found {
 }
 
 impl Source {
-    /// Finds a release. A folder goes before an archive.
+    /// Finds a release. A folder takes precedence over an archive.
     ///
     /// # Errors
     /// [`FetchError::NotFound`]

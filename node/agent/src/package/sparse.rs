@@ -1,8 +1,9 @@
-//! Files with holes, as bsdtar (macOS) and `tar --sparse --format=posix` write them: only what is between the holes is in
-//! the archive, and where it belongs stands in a map.
+//! Restores sparse files from bsdtar (macOS) and `tar --sparse --format=posix`. The archive holds only the data between
+//! the holes, and a map of its offsets.
 //!
-//! Of GNU's three formats 0.0 and 0.1 have the map in the headers, 1.0 has it in front of the content
-//! (<https://www.gnu.org/software/tar/manual/html_section/Sparse-Formats.html>). GNU's old format is read by the `tar` crate.
+//! GNU formats 0.0 and 0.1 store the map in the headers, and format 1.0 before the content
+//! (<https://www.gnu.org/software/tar/manual/html_section/Sparse-Formats.html>). The `tar` crate reads GNU's old
+//! format.
 
 use std::collections::VecDeque;
 use std::io::{self, Read};
@@ -10,17 +11,17 @@ use std::path::{Path, PathBuf};
 
 use tar::PaxExtensions;
 
-/// BOUND: pieces between holes, of one file.
+/// BOUND: data segments per file.
 const MAX_PIECES: u64 = 1 << 20;
 
 const BLOCK_BYTES: usize = 512;
 
-/// What the headers say about a file with holes.
+/// The sparse headers of one file.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct SparseFile {
-    /// Its name; none: the entry has it.
+    /// The real path. `None` if the entry's own path applies.
     pub path: Option<PathBuf>,
-    /// Its size with all holes.
+    /// The file size, including holes.
     pub bytes: u64,
     map: Map,
 }
@@ -39,14 +40,14 @@ impl Default for Map {
 }
 
 impl SparseFile {
-    /// Reads an entry's headers; none: it is a file like others.
+    /// Parses an entry's headers. Returns `None` if the file is not sparse.
     ///
     /// # Errors
-    /// They can't be understood.
+    /// The headers are malformed.
     pub(super) fn of(extensions: PaxExtensions<'_>) -> Result<Option<Self>, String> {
         let mut file = Self::default();
         let (mut numbers, mut size, mut is_sparse) = (Vec::new(), None, false);
-        // An attribute that the crate can't read, such as a binary one, has nothing to do with holes.
+        // Skip attributes that the crate cannot parse, such as binary ones. They are not sparse headers.
         for extension in extensions.flatten() {
             let Some(key) = extension.key().ok().and_then(|key| key.strip_prefix("GNU.sparse.")) else { continue };
             is_sparse = true;
@@ -71,20 +72,20 @@ impl SparseFile {
         if !is_sparse {
             return Ok(None);
         }
-        file.bytes = size.ok_or("its size isn't told")?;
+        file.bytes = size.ok_or("its size is missing")?;
         if let Map::Known(pieces) = &mut file.map {
             *pieces = numbers.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect();
         }
         Ok(Some(file))
     }
 
-    /// The whole file, holes as zeros, from what the archive has of it.
+    /// Returns a reader that expands the archived data and fills the holes with zeros.
     pub(super) fn read<R: Read>(self, archived: R) -> SparseReader<R> {
         SparseReader { archived, map: self.map, at: 0, bytes: self.bytes }
     }
 }
 
-/// Whether an entry is a file with holes by its name, which is only used where the headers have another.
+/// Whether `path` is the placeholder that tar gives a sparse file whose real name is in the headers.
 pub(super) fn is_named_sparse(path: &Path) -> bool {
     path.iter().any(|part| part.as_encoded_bytes().starts_with(b"GNUSparseFile."))
 }
@@ -111,7 +112,7 @@ impl<R: Read> Read for SparseReader<R> {
             Some((offset, _)) if *offset < self.at => Err(wrong("pieces overlap")),
             Some((offset, length)) if *offset == self.at => {
                 if *length > self.bytes - self.at {
-                    return Err(wrong("a piece lies behind its end"));
+                    return Err(wrong("a piece extends past the end of the file"));
                 }
                 let count = up_to(*length);
                 let read = self.archived.read(&mut buffer[..count])?;
@@ -121,7 +122,7 @@ impl<R: Read> Read for SparseReader<R> {
                 (*offset, *length, self.at) = (*offset + read as u64, *length - read as u64, self.at + read as u64);
                 Ok(read)
             }
-            Some((offset, _)) if *offset > self.bytes => Err(wrong("a piece lies behind its end")),
+            Some((offset, _)) if *offset > self.bytes => Err(wrong("a piece starts past the end of the file")),
             next => {
                 let hole_end = next.map_or(self.bytes, |(offset, _)| *offset);
                 let count = up_to(hole_end - self.at);
@@ -137,7 +138,8 @@ fn wrong(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("the map of a file with holes is wrong: {what}"))
 }
 
-/// Decimal numbers, a line each, in whole blocks: how many pieces there are, then offset and length of each.
+/// Reads a format 1.0 map: the number of pieces, then each offset and length. The numbers are decimal, one per line,
+/// padded to whole blocks.
 fn read_map(from: &mut impl Read) -> io::Result<VecDeque<(u64, u64)>> {
     let (mut block, mut at) = ([0; BLOCK_BYTES], BLOCK_BYTES);
     let mut number = || -> io::Result<u64> {
@@ -213,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_map_is_an_error_and_never_a_shorter_file() {
+    fn invalid_map_is_an_error() {
         let sizes = ("GNU.sparse.size", "12");
         for map in ["3,3,4,2", "8,200", "20,2", "3,9"] {
             assert!(whole(&[sizes, ("GNU.sparse.map", map)], b"abcde").1.is_err(), "{map}");

@@ -1,4 +1,4 @@
-//! Releases on this node's disk: `pkgs/origin/name/version/release`, each whole and checked.
+//! The node's store of complete, validated releases: `pkgs/origin/name/version/release`.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -12,12 +12,12 @@ use super::finding::{Finding, Findings, Problem};
 use super::hook_file::names;
 use super::inspect::{inspect, install_text};
 use super::tree::DIGEST_FILE;
-use super::unpack::{Durability, bring, open_folders};
-use super::user::{inspect_user, let_through};
+use super::unpack::{Durability, copy_or_unpack, open_folders};
+use super::user::{allow_traversal, inspect_user};
 use super::{FetchError, Found, Manifest, Release, Source, digest_of_tree};
 use crate::disk::{DiskError, create_dir, sync_dir, write_atomic};
 
-/// Everybody may list and enter a folder.
+/// Mode bits that let the group and others list and enter a folder.
 const OPEN_TO_ALL: u32 = 0o055;
 
 /// The folder of releases.
@@ -27,7 +27,7 @@ pub struct PackageStore {
 }
 
 impl PackageStore {
-    /// Opens the store; what was being fetched when the agent died is removed.
+    /// Opens the store and removes interrupted fetches.
     ///
     /// # Errors
     /// [`DiskError`]
@@ -50,10 +50,10 @@ impl PackageStore {
         self.root.join(ident.bare().to_string())
     }
 
-    /// Reads a release that lies here.
+    /// Loads a stored release.
     ///
     /// # Errors
-    /// [`FetchError::NotFound`], or what has been broken in it since.
+    /// [`FetchError::NotFound`], or another error if the release was damaged after the fetch.
     pub fn load(&self, ident: &ReleaseIdent) -> Result<Release, FetchError> {
         let folder = self.folder(ident);
         if !folder.is_dir() {
@@ -62,23 +62,25 @@ impl PackageStore {
         Release::load(&folder, ident)
     }
 
-    /// The digest of a release that lies here; none: it doesn't.
+    /// The digest of a release, if it is stored.
     #[must_use]
     pub fn digest(&self, ident: &ReleaseIdent) -> Option<Digest> {
         digest_in(&self.folder(ident))
     }
 
-    /// Whether a release lies here with the digest that it must have.
+    /// Whether the release is stored with the expected digest.
     #[must_use]
     pub fn has(&self, ident: &ReleaseIdent, expected: Option<Digest>) -> bool {
         self.digest(ident).is_some_and(|found| expected.is_none_or(|expected| expected == found))
     }
 
-    /// Sees that a release lies here, verified and fit to run, and gives its digest. Blocks while it copies. One that runs
-    /// here or has run (`has_run`) is never replaced, and only refused for what has changed since.
+    /// Ensures that a release is stored, verified and runnable, and returns its digest. Blocks while copying.
+    ///
+    /// A release that has run here (`has_run`) is refused only for problems that arose since, and such a refusal never
+    /// replaces its files.
     ///
     /// # Errors
-    /// [`FetchError`]; whatever lay here still does.
+    /// [`FetchError`]. Stored releases are unchanged.
     pub fn fetch(
         &self,
         source: &Source,
@@ -94,43 +96,43 @@ impl PackageStore {
                 if folder != here {
                     self.publish(&folder, ident)?;
                 }
-                self.open_way_to(&here)?;
+                self.make_readable(&here)?;
                 return Ok(stored);
             };
-            // It may have been repaired in its source. Reading that costs less than a copy at each try.
+            // The source may have been repaired. Hashing it is cheaper than copying it on every attempt.
             let is_repaired = || source.find(ident)?.digest().map(|digest| digest != stored);
             if has_run || !is_repaired().unwrap_or(false) {
-                return Err(refusal.without(&folder, &here));
+                return Err(refusal.with_final_path(&folder, &here));
             }
         }
         let found = source.find(ident)?;
-        // It is another release's, or outdated, and may take the room that this one needs.
+        // The kept copy is outdated or belongs to another release. Free its space.
         let _ = fs::remove_dir_all(self.refused());
         let new = self.new_folder().join(uuid::Uuid::new_v4().to_string());
         let fetched = self.fetch_into(&new, &found, ident, expected).and_then(|digest| {
             self.check_fitness(&new, ident, has_run).inspect_err(|_| self.keep_refused(&new, ident))?;
             self.publish(&new, ident)?;
-            self.open_way_to(&here)?;
+            self.make_readable(&here)?;
             Ok(digest)
         });
         if fetched.is_err() {
-            // Best effort: the store removes it at the next start too.
+            // Best effort: the next start also removes it.
             let _ = fs::remove_dir_all(&new);
         }
-        fetched.map_err(|error| error.without(&new, &here))
+        fetched.map_err(|error| error.with_final_path(&new, &here))
     }
 
-    /// Where a release waits for what it needs: a user, an interpreter.
+    /// The folder that keeps a refused release until the cause, such as a missing user or interpreter, is fixed.
     fn folder_of_refused(&self, ident: &ReleaseIdent) -> PathBuf {
         self.refused().join(ident.bare().to_string())
     }
 
-    /// BOUND: it holds one release.
+    /// BOUND: this folder holds at most one release.
     fn refused(&self) -> PathBuf {
         self.new_folder().join("refused")
     }
 
-    /// Keeps a refused release for the next try.
+    /// Keeps a refused release for the next attempt.
     fn keep_refused(&self, new: &Path, ident: &ReleaseIdent) {
         let folder = self.folder_of_refused(ident);
         let keep = || -> io::Result<()> {
@@ -142,25 +144,25 @@ impl PackageStore {
         }
     }
 
-    /// Whether the release in `folder` could be run from the store, by all that can be known without running it.
+    /// Checks, without running it, that the release in `folder` could run from the store.
     fn check_fitness(&self, folder: &Path, ident: &ReleaseIdent, has_run: bool) -> Result<(), FetchError> {
         let manifest = Manifest::load(folder, ident)?;
-        // One that has run here has been installed, so nothing comes any more.
+        // A release that has run is already installed, so `install` provides nothing more.
         let install = if has_run { Vec::new() } else { install_text(folder) };
         let mut findings = inspect(folder, Some(ident), &install)?;
         if has_run {
-            // Names and templates that did no harm are no reason against the way back.
-            findings.retain(|Finding { problem, .. }| problem.is_of_this_machine() || *problem == Problem::NoRun);
+            // Misnamed hooks and templates did no harm before, so they must not block a rollback.
+            findings.retain(|Finding { problem, .. }| problem.is_machine_specific() || *problem == Problem::NoRun);
         }
         let disk = rustix::fs::statvfs(&self.root).map_err(|error| FetchError::io(&self.root)(error.into()))?;
         if disk.f_flag.contains(StatVfsMountFlags::NOEXEC) {
             findings.push(Finding { place: "hooks".to_owned(), problem: Problem::NoExecution(self.root.clone()) });
         }
         if let Some(user) = &manifest.service.user {
-            self.root.parent().into_iter().for_each(let_through);
-            // Installing often makes the user.
-            let is_to_come = |problem: &Problem| matches!(problem, Problem::NoUser(_)) && names(&install, user);
-            let problem = inspect_user(user, &self.root).filter(|problem| !is_to_come(problem));
+            self.root.parent().into_iter().for_each(allow_traversal);
+            // `install` often creates the user.
+            let install_provides = |problem: &Problem| matches!(problem, Problem::NoUser(_)) && names(&install, user);
+            let problem = inspect_user(user, &self.root).filter(|problem| !install_provides(problem));
             findings.extend(problem.map(|problem| Finding { place: "rollcall.toml".to_owned(), problem }));
         }
         match findings.is_empty() {
@@ -169,8 +171,8 @@ impl PackageStore {
         }
     }
 
-    /// Lets everybody read a release, whatever the umask was when its folders were made.
-    fn open_way_to(&self, folder: &Path) -> Result<(), FetchError> {
+    /// Makes a release readable by all users, whatever umask its folders were created with.
+    fn make_readable(&self, folder: &Path) -> Result<(), FetchError> {
         if is_closed(folder) || is_closed(&folder.join("hooks")) {
             open_folders(folder, Durability::Synced)?;
         }
@@ -196,16 +198,16 @@ impl PackageStore {
                     false => Err(FetchError::io(path)(io::Error::other("it was changed while it was read"))),
                 };
                 let digest = found.digest()?;
-                // One that is still being written has another digest at each try.
+                // Check this first: an archive that is still being written would report a new digest on each attempt.
                 check_unchanged()?;
                 check_digest(ident, expected, digest)?;
-                bring(found, new, Durability::Synced).map_err(|error| error.about(ident))?;
+                copy_or_unpack(found, new, Durability::Synced).map_err(|error| error.for_release(ident))?;
                 check_unchanged()?;
                 digest
             }
-            // The copy is what counts: the folder may change while it is copied.
+            // Hash the copy, because the source folder may change during copying.
             Found::Folder(_) => {
-                bring(found, new, Durability::Synced).map_err(|error| error.about(ident))?;
+                copy_or_unpack(found, new, Durability::Synced).map_err(|error| error.for_release(ident))?;
                 let digest = digest_of_tree(new)?;
                 check_digest(ident, expected, digest)?;
                 digest
@@ -216,7 +218,7 @@ impl PackageStore {
         Ok(digest)
     }
 
-    /// CRASH: between the two renames the release is missing; it is fetched again then.
+    /// CRASH: between the two renames the release is missing, and the next attempt fetches it again.
     fn publish(&self, new: &Path, ident: &ReleaseIdent) -> Result<(), FetchError> {
         let folder = self.folder(ident);
         let parent = folder.parent().unwrap_or(&self.root);
@@ -233,7 +235,7 @@ impl PackageStore {
         Ok(())
     }
 
-    /// Which releases of a package lie here.
+    /// Lists the stored releases of the package that `ident` belongs to.
     #[must_use]
     pub fn releases_of(&self, ident: &ReleaseIdent) -> Vec<ReleaseIdent> {
         let package = self.root.join(ident.package().to_string());
@@ -252,41 +254,41 @@ impl PackageStore {
         releases
     }
 
-    /// Takes a release out of the store; its files are deleted with what this returns. One that isn't there, as an agent
-    /// died after it had taken it out, is out.
+    /// Removes a release from the store. Call [`TakenOut::delete`] to delete its files. Succeeds if the release is
+    /// already gone, as after a crash.
     ///
     /// # Errors
-    /// [`DiskError`]: it is still there.
+    /// [`DiskError`]. The release is still stored.
     pub fn take_out(&self, ident: &ReleaseIdent) -> Result<TakenOut, DiskError> {
         let folder = self.folder(ident);
-        let doomed = self.new_folder().join(uuid::Uuid::new_v4().to_string());
-        match fs::rename(&folder, &doomed) {
-            Ok(()) => Ok(TakenOut(Some(doomed))),
+        let trash = self.new_folder().join(uuid::Uuid::new_v4().to_string());
+        match fs::rename(&folder, &trash) {
+            Ok(()) => Ok(TakenOut(Some(trash))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(TakenOut(None)),
             Err(error) => Err(DiskError::new("remove", &folder)(error)),
         }
     }
 }
 
-/// The files of a release that is in the store no more. What nobody deletes is deleted when the store is opened.
+/// The files of a removed release. If they are not deleted now, opening the store deletes them.
 #[derive(Debug)]
 #[must_use]
 pub struct TakenOut(Option<PathBuf>);
 
 impl TakenOut {
-    /// Deletes them. Blocks, for as long as many files take.
+    /// Deletes the files. This can block for a long time.
     ///
     /// # Errors
     /// [`DiskError`]
     pub fn delete(self) -> Result<(), DiskError> {
         match self.0 {
-            Some(doomed) => fs::remove_dir_all(&doomed).map_err(DiskError::new("remove", &doomed)),
+            Some(trash) => fs::remove_dir_all(&trash).map_err(DiskError::new("remove", &trash)),
             None => Ok(()),
         }
     }
 }
 
-/// The digest of what a folder's release was fetched from.
+/// Reads the digest that was recorded when the release was fetched.
 fn digest_in(folder: &Path) -> Option<Digest> {
     fs::read_to_string(folder.join(DIGEST_FILE)).ok()?.trim().parse().ok()
 }
@@ -302,7 +304,7 @@ fn open_if_closed(folder: &Path) -> Result<(), DiskError> {
     }
 }
 
-/// Changes whenever a file is written or replaced.
+/// Returns metadata that changes whenever the file is written or replaced.
 fn stamp(path: &Path) -> Result<(u64, u64, i64, i64), FetchError> {
     let metadata = fs::metadata(path).map_err(FetchError::io(path))?;
     Ok((metadata.ino(), metadata.size(), metadata.mtime(), metadata.mtime_nsec()))
@@ -319,9 +321,9 @@ fn check_digest(ident: &ReleaseIdent, expected: Option<Digest>, found: Digest) -
 mod tests {
     use super::*;
 
-    /// What a message says is reported anew whenever it changes.
+    /// The agent reports a failure again whenever its message changes.
     #[test]
-    fn the_same_failure_has_the_same_message_at_each_try() {
+    fn repeated_failure_has_a_stable_message() {
         let folder = tempfile::tempdir().unwrap();
         let store = PackageStore::open(&folder.path().join("pkgs")).unwrap();
         let depot = folder.path().join("depot");
@@ -332,7 +334,7 @@ mod tests {
             fs::File::create(&archive).unwrap(),
             flate2::Compression::fast(),
         ));
-        // No file system takes so long a name, so it fails in the temporary folder.
+        // The name is too long for any file system, so the write fails in the temporary folder.
         for name in ["rollcall.toml", &"x".repeat(300)] {
             let mut header = tar::Header::new_gnu();
             header.set_size(0);
@@ -348,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_that_was_refused_is_fetched_again_once_it_is_repaired() {
+    fn refused_release_is_fetched_again_after_repair() {
         let folder = tempfile::tempdir().unwrap();
         let store = PackageStore::open(&folder.path().join("pkgs")).unwrap();
         let ident: ReleaseIdent = "acme/app/1.0/20260101000000".parse().unwrap();
@@ -367,7 +369,7 @@ mod tests {
         let digest = fetch(false).unwrap();
         assert_eq!(digest, digest_of_tree(&store.folder(&ident)).unwrap(), "a depot can be filled from a node");
 
-        // It has run by now, and an earlier agent didn't mind the name.
+        // An older agent accepted this misnamed hook, and the release has run since.
         let stray = store.folder(&ident).join("hooks/health_check");
         fs::write(&stray, "#!/bin/sh\n").unwrap();
         assert_eq!(fetch(true), Ok(digest));
@@ -375,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_that_is_taken_out_is_out_whenever_its_files_go() {
+    fn interrupted_removal_is_completed_on_open() {
         let folder = tempfile::tempdir().unwrap();
         let store = PackageStore::open(folder.path()).unwrap();
         let ident: ReleaseIdent = "acme/app/1.0/20260101000000".parse().unwrap();
@@ -385,7 +387,7 @@ mod tests {
         let taken_out = store.take_out(&ident).unwrap();
         assert!(matches!(store.load(&ident), Err(FetchError::NotFound { .. })));
         assert_eq!(left(), 1);
-        // The agent dies here, does it once more, and has the store opened between.
+        // After a crash here, the agent repeats the removal and reopens the store.
         store.take_out(&ident).unwrap().delete().unwrap();
         PackageStore::open(folder.path()).unwrap();
         assert_eq!(left(), 0);

@@ -1,12 +1,12 @@
-//! Finds `{{ }}` templates that were meant to be filled in before a hook runs, as Habitat does.
+//! Finds `{{ }}` templates that a hook expects to be rendered, as in Habitat.
 //!
-//! Braces that a program of the hook's own reads are left alone: `docker inspect --format '{{.State.Running}}'`, awk,
-//! Python's f-strings, a shell's `{{a,b},c}`.
+//! Ignores braces that the hook passes to other programs: `docker inspect --format '{{.State.Running}}'`, awk, Python
+//! f-strings and shell brace expansion such as `{{a,b},c}`.
 
-/// How Habitat's own expressions begin.
+/// Prefixes of Habitat's expressions.
 const HABITAT: [&str; 8] = ["cfg.", "pkg.", "svc.", "sys.", "bind.", "pkgPathFor ", "toJson ", "toToml "];
 
-/// The first template in a line; none: there is none.
+/// Returns the first template in a line, if any.
 pub(super) fn template_in(line: &str, is_shell: bool) -> Option<&str> {
     let mut rest = line;
     loop {
@@ -21,11 +21,11 @@ pub(super) fn template_in(line: &str, is_shell: bool) -> Option<&str> {
     }
 }
 
-/// A name, a path or a block of Handlebars or Jinja, and neither Go's templates nor a program's text.
+/// Whether `text` looks like a Handlebars or Jinja name, path or block, and not like a Go template or program code.
 fn is_expression(text: &str) -> bool {
-    let begins_so = text.starts_with(|first: char| first.is_ascii_alphabetic() || "_#/^".contains(first));
-    let is_of_go = text.split([' ', '(']).any(|word| word.starts_with('.')) || ["end", "else"].contains(&text);
-    begins_so && !is_of_go && !text.contains(['$', ',', ';', '{', '}'])
+    let has_valid_start = text.starts_with(|first: char| first.is_ascii_alphabetic() || "_#/^".contains(first));
+    let is_go_template = text.split([' ', '(']).any(|word| word.starts_with('.')) || ["end", "else"].contains(&text);
+    has_valid_start && !is_go_template && !text.contains(['$', ',', ';', '{', '}'])
 }
 
 #[cfg(test)]

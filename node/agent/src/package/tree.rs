@@ -1,4 +1,4 @@
-//! What lies in a release's folder, in one order everywhere.
+//! Lists a release folder in a deterministic order.
 
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
@@ -13,43 +13,43 @@ pub(super) const MAX_ENTRIES: usize = 100_000;
 /// BOUND: bytes of one release on the disk.
 pub(super) const MAX_BYTES: u64 = 16 << 30;
 
-/// In a release's folder on a node: the digest of what it was fetched from.
+/// A file in each stored release that holds the digest of its source.
 pub(super) const DIGEST_FILE: &str = ".rollcall-digest";
 
-/// What the agent itself has at the top of a release's folder. It isn't part of the release, so that a depot can be filled
-/// from a node's folder.
+/// The agent's own files at the top of a stored release. They are not part of the release, so a depot can be filled
+/// from a node's store.
 const OWN_FILES: [&str; 2] = [DIGEST_FILE, ".rollcall-digest.tmp"];
 
-/// One thing in a release.
+/// One entry of a release.
 pub(super) struct Entry {
     /// Relative to the release's folder.
     pub path: PathBuf,
-    /// What it is.
+    /// The type of the entry.
     pub kind: EntryKind,
 }
 
-/// What a release may hold.
+/// The entry types that a release may contain.
 pub(super) enum EntryKind {
     /// A folder.
     Folder,
     /// A file.
     File {
-        /// For its owner.
+        /// Whether the owner's execute bit is set.
         is_executable: bool,
-        /// Its size.
+        /// The file size.
         bytes: u64,
     },
     /// A symbolic link.
     Link {
-        /// As it is written.
+        /// The link's target, unresolved.
         target: PathBuf,
     },
 }
 
-/// Everything of a release below `root`, sorted by path as bytes. Links aren't followed.
+/// Lists all entries below `root`, sorted bytewise by path. Does not follow links.
 ///
 /// # Errors
-/// [`DiskError`]; also for too many entries, and for what is neither file, folder nor link.
+/// [`DiskError`], including for too many entries or an unsupported file type.
 pub(super) fn walk(root: &Path) -> Result<Vec<Entry>, DiskError> {
     let mut entries = Vec::new();
     let mut folders = vec![PathBuf::new()];
@@ -90,7 +90,7 @@ fn kind_of(path: &Path) -> Result<EntryKind, DiskError> {
     }
 }
 
-/// Whether a path stays below the folder that it is relative to, whatever its parts are.
+/// Whether `path` is relative, names an entry, and has no `..` component.
 pub(super) fn is_inside(path: &Path) -> bool {
     path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
         && path.components().any(|part| matches!(part, Component::Normal(_)))

@@ -1,33 +1,33 @@
-//! From a source into a folder: archives are unpacked, folders copied, and everything that leads out is refused by name.
+//! Unpacks an archive or copies a folder. Refuses entries that lead out of the release.
 //!
-//! What comes is known before anything is written, so a release that is too large costs nothing.
+//! All entries are listed before anything is written, so an oversized release uses no disk space.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, symlink};
 use std::path::Path;
 
-use super::archive::{Unpacked, open_gz, open_zst, read_members};
+use super::archive::{Decompressed, open_gz, open_zst, read_members};
 use super::contents::{Contents, FileNode, Node};
 use super::tree::{EntryKind, walk};
-use super::{BringError, Found};
+use super::{Found, UnpackError};
 use crate::disk::DiskError;
 
-/// Whom a release's folders are for: whatever the umask is, the service's user has to read them.
+/// The mode of a release's folders. The service's user must be able to read them, whatever the umask.
 const FOLDER_MODE: u32 = 0o755;
 
-/// Whether what is written has to survive a power cut.
+/// Whether the written files must survive a power cut.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Durability {
     Synced,
     Temporary,
 }
 
-/// Brings what was found into the new folder `into`.
+/// Copies or unpacks `found` into the empty folder `into`.
 ///
 /// # Errors
-/// [`BringError`] names the entry that is refused; what was written so far is the caller's to remove.
-pub(super) fn bring(found: &Found, into: &Path, durability: Durability) -> Result<(), BringError> {
+/// [`UnpackError`], which names the refused entry. The caller removes any partial output.
+pub(super) fn copy_or_unpack(found: &Found, into: &Path, durability: Durability) -> Result<(), UnpackError> {
     match found {
         Found::Folder(path) => copy_folder(path, into, durability),
         Found::TarZst(path) => unpack(&|| open_zst(path), into, durability),
@@ -35,11 +35,11 @@ pub(super) fn bring(found: &Found, into: &Path, durability: Durability) -> Resul
     }
 }
 
-/// What a folder holds.
+/// Lists and validates a release folder.
 ///
 /// # Errors
-/// As [`bring`]: what no node takes.
-pub(super) fn contents_of_folder(from: &Path) -> Result<Contents, BringError> {
+/// As for [`copy_or_unpack`].
+pub(super) fn contents_of_folder(from: &Path) -> Result<Contents, UnpackError> {
     let mut contents = Contents::default();
     for (number, entry) in walk(from)?.into_iter().enumerate() {
         let node = match entry.kind {
@@ -53,7 +53,7 @@ pub(super) fn contents_of_folder(from: &Path) -> Result<Contents, BringError> {
     Ok(contents)
 }
 
-fn copy_folder(from: &Path, into: &Path, durability: Durability) -> Result<(), BringError> {
+fn copy_folder(from: &Path, into: &Path, durability: Durability) -> Result<(), UnpackError> {
     let contents = contents_of_folder(from)?;
     let target = Target::prepare(into, &contents, durability)?;
     for (path, node) in contents.nodes() {
@@ -66,15 +66,15 @@ fn copy_folder(from: &Path, into: &Path, durability: Durability) -> Result<(), B
     target.finish(&contents)
 }
 
-/// The archive is read twice: for what is in it, and for the files.
+/// Reads the archive twice: first to list and validate it, then to write the files.
 fn unpack(
-    open: &dyn Fn() -> Result<Unpacked, BringError>,
+    open: &dyn Fn() -> Result<Decompressed, UnpackError>,
     into: &Path,
     durability: Durability,
-) -> Result<(), BringError> {
+) -> Result<(), UnpackError> {
     let mut contents = Contents::default();
     read_members(open()?, |number, member, _| member.add_to(&mut contents, number))?;
-    contents.leave_out_top_folder();
+    contents.strip_top_folder();
     contents.check()?;
     let target = Target::prepare(into, &contents, durability)?;
     let files = contents.files_by_entry();
@@ -100,16 +100,16 @@ struct Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    /// Sees that there is room, and makes all folders.
-    fn prepare(root: &'a Path, contents: &Contents, durability: Durability) -> Result<Self, BringError> {
+    /// Checks the free space and creates all folders.
+    fn prepare(root: &'a Path, contents: &Contents, durability: Durability) -> Result<Self, UnpackError> {
         let disk = rustix::fs::statvfs(root).map_err(|error| DiskError::new("read", root)(error.into()))?;
         let bytes_on_disk = contents.bytes_on_disk(disk.f_frsize.max(1));
         let target = Self { root, bytes_on_disk, durability };
         if bytes_on_disk > disk.f_bavail.saturating_mul(disk.f_frsize) {
-            return Err(BringError::NoRoom { bytes: bytes_on_disk, place: root.to_owned() });
+            return Err(UnpackError::NoRoom { bytes: bytes_on_disk, place: root.to_owned() });
         }
         let count = contents.nodes().count() as u64;
-        // Some file systems have no such limit, and say zero.
+        // File systems without an inode limit report zero.
         if disk.f_files > 0 && count > disk.f_favail {
             let error = io::Error::other(format!("it needs {count} inodes, and the disk has fewer left"));
             return Err(DiskError::new("write", root)(error).into());
@@ -123,17 +123,17 @@ impl<'a> Target<'a> {
         Ok(target)
     }
 
-    fn writing(&self, path: &Path) -> impl FnOnce(io::Error) -> BringError {
-        BringError::writing(path, self.bytes_on_disk, self.root)
+    fn writing(&self, path: &Path) -> impl FnOnce(io::Error) -> UnpackError {
+        UnpackError::writing(path, self.bytes_on_disk, self.root)
     }
 
-    fn write_file(&self, path: &Path, file: FileNode, mut content: impl Read) -> Result<(), BringError> {
+    fn write_file(&self, path: &Path, file: FileNode, mut content: impl Read) -> Result<(), UnpackError> {
         let full = self.root.join(path);
         let mode = if file.is_executable { 0o755 } else { 0o644 };
         let mut write = || -> io::Result<u64> {
             let mut written = File::options().write(true).create_new(true).mode(mode).open(&full)?;
             let bytes = io::copy(&mut content.by_ref().take(file.bytes.saturating_add(1)), &mut written)?;
-            // Whatever the umask is: the run bit counts.
+            // Override the umask, because the execute bit is part of the digest.
             written.set_permissions(Permissions::from_mode(mode))?;
             if self.durability == Durability::Synced {
                 written.sync_all()?;
@@ -143,13 +143,13 @@ impl<'a> Target<'a> {
         let bytes = write().map_err(self.writing(&full))?;
         if bytes != file.bytes {
             let path = path.display();
-            return Err(BringError::Damaged(format!("{path} is cut off, or was changed while it was read")));
+            return Err(UnpackError::Damaged(format!("{path} is cut off, or was changed while it was read")));
         }
         Ok(())
     }
 
-    /// Links are made last, so that no file is ever written through one.
-    fn finish(&self, contents: &Contents) -> Result<(), BringError> {
+    /// Creates the links last, so that no file is written through one.
+    fn finish(&self, contents: &Contents) -> Result<(), UnpackError> {
         for (path, node) in contents.nodes() {
             if let Node::Link { target } = node {
                 let full = self.root.join(path);
@@ -160,7 +160,7 @@ impl<'a> Target<'a> {
     }
 }
 
-/// Lets everybody read a release's folders.
+/// Makes a release's folders readable by all users.
 ///
 /// # Errors
 /// [`DiskError`]

@@ -1,4 +1,4 @@
-//! Whom a service runs as: whether there is such a user, and whether it gets to its release.
+//! Checks that the service's user exists and can reach the release.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -10,11 +10,11 @@ use nix::unistd::User;
 use super::finding::Problem;
 use crate::process::{Account, launch};
 
-/// Prints the first of its arguments that the user can't enter. Asking the system, as that user, knows of access lists and
-/// whatever else decides.
+/// Prints the first argument that the user cannot enter. Running the test as that user also covers access control
+/// lists.
 const FIND_CLOSED: &str = r#"for folder; do test -x "$folder" || { printf %s "$folder"; exit 1; }; done"#;
 
-/// Whether there is such a user on this machine.
+/// Looks up a user on this machine.
 pub(super) fn find_user(name: &str) -> Result<User, Problem> {
     match User::from_name(name) {
         Ok(Some(user)) => Ok(user),
@@ -23,7 +23,7 @@ pub(super) fn find_user(name: &str) -> Result<User, Problem> {
     }
 }
 
-/// What keeps a user from running what lies in `folder`, which everybody may read.
+/// Returns the problem, if any, that keeps a user from running programs in the world-readable `folder`.
 pub(super) fn inspect_user(name: &str, folder: &Path) -> Option<Problem> {
     let user = match find_user(name) {
         Ok(user) => user,
@@ -50,20 +50,20 @@ pub(super) fn inspect_user(name: &str, folder: &Path) -> Option<Problem> {
     Some(Problem::UserKeptOut { user: name.to_owned(), why })
 }
 
-/// Lets others pass through a folder that a strict umask has closed: what the agent writes into it is closed by the same
-/// umask. One that was closed on purpose, under a umask that is open, stays closed.
-pub(super) fn let_through(folder: &Path) {
+/// Lets other users traverse a folder that a strict umask closed. The same umask still protects the files in it. Under
+/// a permissive umask the folder must have been closed deliberately, and stays closed.
+pub(super) fn allow_traversal(folder: &Path) {
     const OTHERS_ENTER: u32 = 0o001;
     let Ok(metadata) = fs::metadata(folder) else { return };
     let mode = metadata.permissions().mode();
     let is_ours = metadata.uid() == nix::unistd::geteuid().as_raw();
     if is_ours && mode & OTHERS_ENTER == 0 && umask().is_some_and(|umask| umask & OTHERS_ENTER != 0) {
-        // Where it can't be done the user is told what is closed.
+        // If this fails, `inspect_user` reports the closed folder.
         let _ = fs::set_permissions(folder, Permissions::from_mode(mode | 0o011));
     }
 }
 
-/// Read, as asking the system for it changes it for a moment.
+/// Reads the umask from `/proc`, because the `umask` system call also sets it.
 fn umask() -> Option<u32> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let umask = status.lines().find_map(|line| line.strip_prefix("Umask:"))?;

@@ -1,4 +1,4 @@
-//! A user of this machine, as whom programs are started.
+//! Looks up the user accounts that programs run as.
 
 use std::ffi::CString;
 use std::io;
@@ -7,14 +7,14 @@ use std::process::Command;
 
 use nix::unistd::{Gid, User, getgrouplist};
 
-/// A user, as the machine's user database has it.
+/// An entry of the machine's user database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
-    /// Its name.
+    /// The user name.
     pub name: String,
-    /// Its id.
+    /// The user id.
     pub uid: u32,
-    /// Its primary group.
+    /// The primary group id.
     pub gid: u32,
     home: PathBuf,
     shell: PathBuf,
@@ -30,7 +30,7 @@ impl Account {
     /// Looks a user up by name.
     ///
     /// # Errors
-    /// Says that there is none, or why it can't be looked up.
+    /// A message that the user does not exist, or why the lookup failed.
     pub fn find(name: &str) -> Result<Self, String> {
         match User::from_name(name) {
             Ok(Some(user)) => Ok(user.into()),
@@ -39,7 +39,7 @@ impl Account {
         }
     }
 
-    /// Its groups, the primary one among them: what `id` shows, and a login has.
+    /// The user's primary and supplementary groups, as `id` shows them.
     ///
     /// # Errors
     /// The group database can't be read.
@@ -54,13 +54,13 @@ impl Account {
         rustix::process::geteuid().as_raw() == self.uid
     }
 
-    /// Sets what a login sets: programs look for their files by it.
+    /// Sets the login variables, which programs use to find their files.
     pub(super) fn set_environment(&self, command: &mut Command) {
         command
             .env("HOME", &self.home)
             .env("USER", &self.name)
             .env("LOGNAME", &self.name)
-            // passwd(5): an empty field means this one.
+            // passwd(5): an empty shell field means `/bin/sh`.
             .env("SHELL", if self.shell.as_os_str().is_empty() { "/bin/sh".as_ref() } else { self.shell.as_path() });
     }
 }

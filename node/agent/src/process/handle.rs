@@ -1,4 +1,4 @@
-//! One process that we started, now or in an earlier life.
+//! A handle to a process that this or a previous agent run started.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -15,17 +15,17 @@ use super::launch::launch;
 use super::signal::{ProcessKey, may_be_ours, signal_group};
 use super::{Account, group_exists, members_of_group, read_stat};
 
-/// A file that was just written may be held open for an instant by a child that was forked meanwhile (ETXTBSY).
+/// Retries on ETXTBSY. A concurrently forked child can briefly hold a newly written executable open.
 const BUSY_RETRIES: u32 = 20;
 const BUSY_PAUSE: Duration = Duration::from_millis(5);
 
-/// A process, leader of its own group.
+/// A process that leads its own process group.
 #[derive(Debug)]
 pub struct Process {
     pid: u32,
     start_time: u64,
     pidfd: AsyncFd<OwnedFd>,
-    /// Ours to reap; none where it was re-adopted.
+    /// The child to reap. `None` for an adopted process.
     child: Option<Child>,
 }
 
@@ -33,21 +33,23 @@ pub struct Process {
 #[derive(Debug, thiserror::Error)]
 #[error("can't run {program}: {source}{}", hint(source))]
 pub struct SpawnError {
-    /// Which one.
+    /// The program, and the user if one was set.
     pub program: String,
-    /// What the system said.
+    /// The operating system's error.
     #[source]
     pub source: io::Error,
 }
 
-/// `ENOEXEC`
-const NO_FORMAT: i32 = 8;
+/// The errno for a file in no executable format.
+const ENOEXEC: i32 = 8;
 
 fn hint(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::NotFound => " (it, or the interpreter in its first line, is missing)",
-        io::ErrorKind::PermissionDenied => " (has it its run bit, and may its user enter every folder above it?)",
-        _ if error.raw_os_error() == Some(NO_FORMAT) => " (a script needs a first line like #!/bin/sh)",
+        io::ErrorKind::PermissionDenied => {
+            " (check that its run bit is set and that its user may enter every folder above it)"
+        }
+        _ if error.raw_os_error() == Some(ENOEXEC) => " (a script needs a first line like #!/bin/sh)",
         _ => "",
     }
 }
@@ -61,7 +63,8 @@ impl Process {
         Self::spawn_as(command, None).await
     }
 
-    /// Starts a program in a process group of its own, as this user would after a login; none: as the agent's user.
+    /// Starts a program in its own process group, with the groups and login variables of `account`. `None` means the
+    /// agent's user.
     ///
     /// # Errors
     /// [`SpawnError`]
@@ -85,9 +88,9 @@ impl Process {
             }
         };
         let pid = child.id();
-        // Until it is reaped its pid is its own, so neither of these can meet another process.
+        // The pid cannot be reused before the child is reaped, so both calls refer to the child.
         let opened = open_pidfd(pid).and_then(|pidfd| {
-            read_stat(pid).map(|stat| (pidfd, stat)).ok_or_else(|| io::Error::other("it has no stat"))
+            read_stat(pid).map(|stat| (pidfd, stat)).ok_or_else(|| io::Error::other("can't read its status from /proc"))
         });
         match opened {
             Ok((pidfd, stat)) => Ok(Self { pid, start_time: stat.start_time, pidfd, child: Some(child) }),
@@ -99,14 +102,14 @@ impl Process {
         }
     }
 
-    /// Re-adopts a process of an earlier life of the agent; none where it isn't that process any more.
+    /// Adopts a process from a previous agent run. Returns `None` if it has exited or the pid was reused.
     #[must_use]
     pub fn adopt(pid: u32, start_time: u64) -> Option<Self> {
         if !may_be_ours(pid) {
             return None;
         }
         let pidfd = open_pidfd(pid).ok()?;
-        // Checked behind the pidfd: from here on it can't become another one.
+        // Check the identity after opening the pidfd, which always refers to the same process.
         let stat = read_stat(pid)?;
         (stat.start_time == start_time && stat.group == pid && !stat.is_zombie).then_some(Self {
             pid,
@@ -116,19 +119,19 @@ impl Process {
         })
     }
 
-    /// Its process id, and its group's.
+    /// The process id, which is also the process group id.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.pid
     }
 
-    /// Clock ticks after boot.
+    /// The start time, in clock ticks since boot.
     #[must_use]
     pub fn start_time(&self) -> u64 {
         self.start_time
     }
 
-    /// How long ago it was started.
+    /// The time since the process started.
     #[must_use]
     pub fn age(&self) -> Duration {
         let ticks_per_second = rustix::param::clock_ticks_per_second().max(1);
@@ -139,43 +142,44 @@ impl Process {
     /// Completes once the process has exited.
     pub async fn exited(&self) {
         if self.pidfd.readable().await.is_err() {
-            // The reactor is gone: so is the agent.
+            // The runtime is shutting down.
             std::future::pending::<()>().await;
         }
     }
 
-    /// Whether another process of its group lives: a child that hasn't got out of it, or never will.
-    pub fn has_company(&self) -> bool {
+    /// Whether any other process in the group is alive.
+    pub fn has_other_members(&self) -> bool {
         members_of_group(self.pid).into_iter().any(|member| member != self.pid)
     }
 
-    /// Completes once no process of its group lives any more: a script's children may outlive it.
+    /// Completes once every process in the group has exited. A script's children may outlive it.
     pub async fn group_gone(&self) {
         self.exited().await;
         group_gone(self.pid).await;
     }
 
-    /// Whether nothing at all is left of its group. Only true once it was reaped; far cheaper than a look at every process.
+    /// Whether the group is empty, which requires the leader to be reaped. Much cheaper than scanning `/proc`.
     pub fn is_group_empty(&self) -> bool {
         !group_exists(self.pid)
     }
 
-    /// Its exit status, once it has exited; none where it isn't our child.
+    /// Reaps the exited process and returns its status. Returns `None` for an adopted process.
     pub fn reap(&mut self) -> Option<ExitStatus> {
         self.child.as_mut()?.wait().ok()
     }
 
-    /// Sends a signal to its whole group. Refused (false) unless the leader, alive or not yet reaped, is provably ours.
+    /// Signals the process group. Returns false and sends nothing unless this process, alive or unreaped, still leads
+    /// it.
     pub fn signal_group(&self, signal: Signal) -> bool {
         signal_group(ProcessKey { pid: self.pid, start_time: self.start_time }, signal)
     }
 }
 
-/// Completes once no process of this group lives. While one does its number isn't given to another group.
+/// Completes once every process in the group has exited. The group id is not reused before then.
 pub async fn group_gone(group: u32) {
     while let Some(member) = members_of_group(group).first() {
         if let Ok(pidfd) = open_pidfd(*member) {
-            // Only now, behind the pidfd, is it known to be (still) a member.
+            // Check membership again after opening the pidfd, in case the pid was reused.
             let is_member = read_stat(*member).is_some_and(|stat| stat.group == group && !stat.is_zombie);
             if is_member && pidfd.readable().await.is_err() {
                 std::future::pending::<()>().await;
@@ -184,7 +188,7 @@ pub async fn group_gone(group: u32) {
     }
 }
 
-/// Since the boot; zero where that can't be read.
+/// The time since boot, or zero if it cannot be read.
 fn uptime() -> Duration {
     let text = std::fs::read_to_string("/proc/uptime").unwrap_or_default();
     let seconds = text.split(' ').next().and_then(|seconds| seconds.parse().ok());
@@ -208,11 +212,11 @@ mod tests {
         let mut process = Process::spawn(Command::new("/bin/sh").args(["-c", "exit 7"])).await.unwrap();
         process.exited().await;
         assert_eq!(process.reap().unwrap().code(), Some(7));
-        assert!(!process.signal_group(Signal::KILL), "once reaped, its pid may be another's");
+        assert!(!process.signal_group(Signal::KILL), "a reaped pid may have been reused");
     }
 
     #[tokio::test]
-    async fn only_the_very_process_is_adopted() {
+    async fn adoption_requires_matching_pid_and_start_time() {
         let mut process = Process::spawn(Command::new("/bin/sleep").arg("60")).await.unwrap();
         assert!(Process::adopt(process.pid(), process.start_time() + 1).is_none());
         assert!(process.age() < Duration::from_secs(30), "{:?}", process.age());
@@ -225,7 +229,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn pids_that_are_never_ours_are_never_adopted() {
+    async fn protected_pids_are_never_adopted() {
         let group = rustix::process::getpgrp().as_raw_nonzero().get().cast_unsigned();
         for pid in [0, 1, std::process::id(), group, u32::MAX] {
             let start_time = read_stat(pid).map_or(0, |stat| stat.start_time);

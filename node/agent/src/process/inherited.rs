@@ -1,19 +1,22 @@
-//! Signals that whoever started the agent has had ignored (`nohup`, a script's `&`) or blocked.
+//! Keeps children from inheriting signals that the agent's parent ignored (`nohup`, a script's `&`) or blocked.
 //!
-//! A program inherits that from who starts it, and few undo it: a service would never end by the signal it is stopped with.
-//! A handler that does nothing is the same to the agent as ignoring, and isn't inherited.
+//! Few programs reset these, so a service could ignore its stop signal. The agent installs an empty handler for each.
+//! That has the same effect on the agent as ignoring the signal, but is not inherited.
 
 use std::fs;
 use std::sync::Once;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Left as they are. ILL, FPE and SEGV can't be handled that way, KILL and STOP not at all, 32 and 33 are the C library's.
-/// PIPE is ignored by Rust itself, which undoes it for what it starts. TTIN and TTOU: with a handler the agent would try
-/// for ever to write to a terminal that it may not write to.
-const LEFT: [i32; 10] = [4, 8, 9, 11, 13, 19, 21, 22, 32, 33];
+/// Signals that get no handler:
+///
+/// - ILL, FPE and SEGV cannot be handled this way, and KILL and STOP not at all.
+/// - 32 and 33 belong to the C library.
+/// - Rust ignores PIPE and resets it for children.
+/// - With a handler for TTIN or TTOU, the agent would retry a forbidden terminal access forever.
+const EXCLUDED: [i32; 10] = [4, 8, 9, 11, 13, 19, 21, 22, 32, 33];
 
-/// Sees that what is started from now on ignores no signal. Must be called within a runtime.
+/// Installs the handlers, so that later children ignore no signal. Must be called within a runtime.
 pub(super) fn stop_ignoring_signals() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -33,7 +36,7 @@ fn inherited(status: &str) -> Vec<i32> {
         line.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or_default()
     };
     let signals = mask("SigIgn:") | mask("SigBlk:");
-    (1..=64).filter(|number| signals >> (number - 1) & 1 == 1 && !LEFT.contains(number)).collect()
+    (1..=64).filter(|number| signals >> (number - 1) & 1 == 1 && !EXCLUDED.contains(number)).collect()
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Starts a program with its user's groups and with no signal ignored or blocked.
 //!
-//! On Linux a new process takes its groups, capabilities and signal mask from the *thread* that starts it. So each start has
-//! a thread of its own, which is changed and then ends; the agent's other threads stay as they are.
+//! On Linux, a new process inherits its groups, capabilities and signal mask from the *thread* that starts it. Each
+//! start therefore uses a temporary thread, which leaves the agent's other threads unchanged.
 
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -15,10 +15,10 @@ use rustix::thread::{CapabilitySet, capabilities, set_capabilities, set_thread_g
 use super::Account;
 use super::open_files::with_original_limit;
 
-/// Starts the program as `account`; none: as the agent's user.
+/// Starts the program as `account`, or as the agent's user if `None`.
 pub(crate) fn launch(command: &mut Command, account: Option<&Account>) -> io::Result<Child> {
     let start = || {
-        // What was pending for the agent is handled on this thread now: see `inherited.rs`.
+        // Unblocking delivers the agent's pending signals to this thread. `inherited.rs` installed handlers for them.
         SigSet::empty().thread_set_mask()?;
         with_original_limit(|| match account.filter(|account| !account.is_own()) {
             Some(account) => launch_as(command, account),
@@ -31,7 +31,7 @@ pub(crate) fn launch(command: &mut Command, account: Option<&Account>) -> io::Re
     })
 }
 
-/// Changes the groups of this thread for good, and starts the program with them.
+/// Permanently changes this thread's groups, then starts the program.
 fn launch_as(command: &mut Command, account: &Account) -> io::Result<Child> {
     let dumpable = dumpable_behavior();
     take_groups(account).map_err(|error| match error.kind() {
@@ -42,7 +42,7 @@ fn launch_as(command: &mut Command, account: &Account) -> io::Result<Child> {
         _ => error,
     })?;
     let child = command.uid(account.uid).spawn();
-    // The change of the group has turned off core dumps of the whole agent.
+    // Changing the group id disabled core dumps for the whole agent. Restore the setting.
     if let Ok(dumpable) = dumpable {
         let _ = set_dumpable_behavior(dumpable);
     }
@@ -54,8 +54,8 @@ fn take_groups(account: &Account) -> io::Result<()> {
     let gid = rustix::process::Gid::from_raw(account.gid);
     set_thread_groups(&groups)?;
     set_thread_res_gid(gid, gid, gid)?;
-    // `Command::uid` empties the list of groups, except where the right to change it is missing. `Command::groups`, which
-    // would say it plainly, isn't stable yet.
+    // `Command::uid` clears the supplementary groups unless the thread lacks `CAP_SETGID`, so drop that capability.
+    // `Command::groups` would be simpler but is not stable yet.
     let mut own = capabilities(None)?;
     own.effective.remove(CapabilitySet::SETGID);
     Ok(set_capabilities(None, own)?)

@@ -1,8 +1,10 @@
-//! Processes: started in a group of their own, known by pid and start time, watched through a pidfd.
+//! Starts, identifies and signals processes. Each leads its own process group, is identified by pid and start time, and
+//! is watched through a pidfd.
 //!
 //! # Invariants
-//! - No signal goes to a process whose identity wasn't just checked, nor to pid 0, 1 or our own group.
-//! - Nothing polls: an exit is an event on the pidfd, for our children and for processes that were re-adopted.
+//! - A process's identity is checked immediately before each signal. Pids 0 and 1 and the agent's own group are never
+//!   signalled.
+//! - Nothing polls. The pidfd reports the exit of both children and adopted processes.
 
 mod account;
 mod handle;

@@ -1,4 +1,4 @@
-//! Pipes that hooks and services print into.
+//! Pipes for the output of hooks and services.
 
 use std::fs::File;
 use std::io::{self, PipeReader};
@@ -8,31 +8,32 @@ use std::path::PathBuf;
 
 use super::Account;
 
-/// Opens a pipe for what a program prints that runs as `account` (none: the agent's user). The writing end is open for
-/// reading too: who holds it is never ended by SIGPIPE when its reader dies, but blocks at most. It belongs to the user, or
-/// `> /dev/stderr` would be refused, which opens it anew.
+/// Opens an output pipe for a program that runs as `account`, or as the agent's user if `None`.
+///
+/// The write end is also open for reading, so the program blocks instead of getting SIGPIPE if the reader dies. The
+/// user owns the pipe, because `> /dev/stderr` reopens it and would otherwise be denied.
 ///
 /// # Errors
-/// What the system says.
+/// The pipe cannot be created or reopened.
 pub fn open_pipe(account: Option<&Account>) -> io::Result<(PipeReader, File)> {
     let (reader, writer) = io::pipe()?;
     let both = File::options().read(true).write(true).open(format!("/proc/self/fd/{}", writer.as_raw_fd()))?;
     if let Some(account) = account.filter(|account| !account.is_own()) {
-        // Where that is refused so is the start as this user, which says why.
+        // If this fails, starting the program as that user fails too, with a clearer error.
         let _ = fchown(&both, Some(account.uid), Some(account.gid));
     }
     Ok((reader, both))
 }
 
-/// Which pipe it is, among all of this machine.
+/// Returns the pipe's inode number, which identifies it on this machine.
 ///
 /// # Errors
-/// What the system says.
+/// `fstat` fails.
 pub fn pipe_id(pipe: &File) -> io::Result<u64> {
     Ok(pipe.metadata()?.ino())
 }
 
-/// Opens a pipe for reading that a process has as its stdout or stderr.
+/// Opens the pipe `id` for reading, if it is the stdout or stderr of `pid`.
 #[must_use]
 pub fn reopen_pipe(pid: u32, id: u64) -> Option<File> {
     [1, 2].into_iter().map(|fd| PathBuf::from(format!("/proc/{pid}/fd/{fd}"))).find_map(|path| {

@@ -1,35 +1,35 @@
-//! What `/proc` tells about processes.
+//! Reads process information from `/proc`.
 
 use std::fs;
 
 /// From `/proc/PID/stat`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProcessStat {
-    /// Its process group.
+    /// The process group id.
     pub group: u32,
-    /// Its session: its own pid where it leads one, as a daemon does.
+    /// The session id. It equals the pid for a session leader, such as a daemon.
     pub session: u32,
-    /// Clock ticks after boot.
+    /// The start time, in clock ticks since boot.
     pub start_time: u64,
-    /// It has exited and waits to be reaped.
+    /// The process has exited but is not reaped yet.
     pub is_zombie: bool,
 }
 
 impl ProcessStat {
-    /// Whether its group leads a session of its own, as after `setsid`.
+    /// Whether the group's leader also leads the session, as after `setsid`.
     #[must_use]
     pub fn is_of_daemon(self) -> bool {
         self.group == self.session
     }
 }
 
-/// The stat of a process; none: there is no such process.
+/// Reads the status of a process. Returns `None` if it does not exist.
 #[must_use]
 pub fn read_stat(pid: u32) -> Option<ProcessStat> {
     parse_stat(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }
 
-/// The command's name stands in parentheses and may hold anything, parentheses too: fields count from the last one.
+/// Counts fields from the last `)`, because the command name may itself contain parentheses and spaces.
 fn parse_stat(text: &str) -> Option<ProcessStat> {
     let fields: Vec<&str> = text.rsplit_once(')')?.1.split_ascii_whitespace().collect();
     // proc(5): state is field 3, pgrp 5, session 6, starttime 22.
@@ -54,8 +54,9 @@ fn all_pids() -> impl Iterator<Item = u32> {
     entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok())
 }
 
-/// Pids of live processes that were started with this variable in their environment, and its value from `prefix` on.
-/// A process may overwrite its environment, so finding none proves nothing; finding one proves that it is ours.
+/// Finds live processes whose `variable` starts with `prefix`. Returns each pid with the rest of the value.
+///
+/// A process can overwrite its environment, so an empty result does not prove that none exists.
 #[must_use]
 pub fn find_by_environment(variable: &str, prefix: &str) -> Vec<(u32, String)> {
     let wanted = format!("{variable}={prefix}");
@@ -69,7 +70,7 @@ pub fn find_by_environment(variable: &str, prefix: &str) -> Vec<(u32, String)> {
         .collect()
 }
 
-/// The value that a process was started with; none: it has none, or can't be looked at.
+/// Reads `variable` from a process's initial environment. Returns `None` if it is unset or unreadable.
 #[must_use]
 pub fn environment_value(pid: u32, variable: &str) -> Option<String> {
     let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
@@ -78,7 +79,7 @@ pub fn environment_value(pid: u32, variable: &str) -> Option<String> {
     Some(String::from_utf8_lossy(entry).into_owned())
 }
 
-/// Whether this process was started with exactly this variable.
+/// Whether the process was started with `variable` set to exactly `value`.
 pub(super) fn has_in_environment(pid: u32, variable: &str, value: &str) -> bool {
     environment_value(pid, variable).is_some_and(|found| found == value)
 }
@@ -88,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stat_line_is_read_from_behind_the_name() {
+    fn stat_fields_are_counted_after_the_command_name() {
         let line = "42 (a) b (c)) S 1 40 39 0 -1 4194560 1 2 3 4 5 6 7 8 20 0 1 0 98765 1000 10";
         let stat = parse_stat(line).unwrap();
         assert_eq!(stat, ProcessStat { group: 40, session: 39, start_time: 98765, is_zombie: false });

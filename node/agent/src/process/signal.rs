@@ -1,11 +1,11 @@
-//! The one place where signals are sent.
+//! Sends signals. No other module does.
 //!
-//! A pid is used again, so it says nothing alone: who is to be signalled is known by pid and start time, and looked at once
-//! more right before. `clippy.toml` bans the calls elsewhere in this crate.
+//! Pids are reused, so a target is identified by pid and start time and checked again just before the signal.
+//! `clippy.toml` bans the system calls in the rest of this crate.
 //!
 //! # Invariants
-//! - Nothing goes to pid 0 (whoever calls), 1 (the machine), this process or its group, whatever a record says.
-//! - Nothing goes to a process whose start time isn't the one that was recorded: it only has the pid.
+//! - Pid 0 (the caller's group), pid 1 (init), the agent and its group are never signalled, whatever a record says.
+//! - A process whose start time differs from the recorded one is never signalled.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -20,18 +20,18 @@ use rustix::process::{
 
 use super::{ProcessStat, find_by_environment, has_in_environment, read_stat};
 
-/// BOUND: a process that goes on forking while it is killed is found again; one that outruns so many looks is left.
+/// BOUND: scans for processes to kill. Repeated scans catch children that were forked during the previous one.
 const ROUNDS: usize = 16;
 
-/// A killed process is gone at once, unless the kernel holds it.
+/// The total wait for killed processes to exit. Only a process stuck in the kernel takes this long.
 const END_LIMIT: Duration = Duration::from_secs(5);
 
-/// Which process: a pid alone is used again.
+/// Identifies a process even if its pid is reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProcessKey {
-    /// Its process id.
+    /// The process id.
     pub pid: u32,
-    /// Clock ticks after boot.
+    /// The start time, in clock ticks since boot.
     pub start_time: u64,
 }
 
@@ -48,49 +48,50 @@ impl Own {
     }
 }
 
-/// A pid that is nobody's, everybody's, the machine's or ours.
+/// Whether `pid` is 0, 1, out of range, the agent or the agent's process group.
 fn is_off_limits(pid: u32, own: Own) -> bool {
     pid <= 1 || i32::try_from(pid).is_err() || pid == own.pid || pid == own.group
 }
 
-/// Whether this pid may be anything that an agent has started.
+/// Whether `pid` could belong to a process that an agent started.
 pub(super) fn may_be_ours(pid: u32) -> bool {
     !is_off_limits(pid, Own::get())
 }
 
-/// Whether the group that `key` leads may be signalled, where `seen` is what has its pid now.
+/// Whether the group that `key` leads may be signalled. `seen` is the process that currently has the pid.
 fn may_signal_group(key: ProcessKey, seen: Option<ProcessStat>, own: Own) -> bool {
     let is_same = seen.is_some_and(|stat| stat.start_time == key.start_time && stat.group == key.pid);
     is_same && !is_off_limits(key.pid, own)
 }
 
-/// Whether `key` alone may be signalled, where `seen` is what has its pid now.
+/// Whether the single process `key` may be signalled. `seen` is the process that currently has the pid.
 fn may_signal_process(key: ProcessKey, seen: Option<ProcessStat>, own: Own) -> bool {
     let is_same = seen
         .is_some_and(|stat| stat.start_time == key.start_time && !stat.is_zombie && !is_off_limits(stat.group, own));
     is_same && !is_off_limits(key.pid, own)
 }
 
-/// Signals the whole group that a process leads. Refused (false) unless the leader, alive or not yet reaped, is that very
-/// process.
+/// Signals the group that `key` leads. Returns false and sends nothing unless the leader, alive or unreaped, matches
+/// `key`.
 pub(super) fn signal_group(key: ProcessKey, signal: Signal) -> bool {
     let own = Own::get();
     if !may_signal_group(key, read_stat(key.pid), own) {
         return false;
     }
     let Some(group) = i32::try_from(key.pid).ok().and_then(Pid::from_raw) else { return false };
-    assert!(!is_off_limits(key.pid, own), "a signal to group {group:?} would be one to ourselves or to everybody");
+    assert!(!is_off_limits(key.pid, own), "refusing to signal protected group {group:?}");
     kill_process_group(group, signal).is_ok()
 }
 
-/// Whether any process is in this group, one that waits to be reaped included. Nothing is sent.
+/// Whether the group has any process, including zombies. Sends no signal.
 pub(super) fn group_exists(group: u32) -> bool {
     let group = i32::try_from(group).ok().and_then(Pid::from_raw);
     group.is_some_and(|group| test_kill_process_group(group) != Err(Errno::SRCH))
 }
 
-/// Kills one process and waits for its end. It is looked at behind its pidfd, so that a pid that is used again meanwhile is
-/// never hit. Blocks, for `limit` at most; false: it wasn't killed, or isn't gone.
+/// Kills one process and blocks for up to `limit` until it exits. Returns whether it was killed and has exited.
+///
+/// The identity is checked after opening the pidfd, so a reused pid is never hit.
 fn kill_and_wait(key: ProcessKey, limit: Duration, is_still_ours: impl FnOnce() -> bool) -> bool {
     let own = Own::get();
     let Some(pid) = i32::try_from(key.pid).ok().and_then(Pid::from_raw) else { return false };
@@ -98,7 +99,7 @@ fn kill_and_wait(key: ProcessKey, limit: Duration, is_still_ours: impl FnOnce() 
     if !may_signal_process(key, read_stat(key.pid), own) || !is_still_ours() {
         return false;
     }
-    assert!(!is_off_limits(key.pid, own), "a signal to {pid:?} would be one to ourselves or to everybody");
+    assert!(!is_off_limits(key.pid, own), "refusing to signal protected pid {pid:?}");
     if pidfd_send_signal(&pidfd, Signal::KILL).is_err() {
         return false;
     }
@@ -106,13 +107,13 @@ fn kill_and_wait(key: ProcessKey, limit: Duration, is_still_ours: impl FnOnce() 
     poll(&mut [PollFd::new(pidfd.as_fd(), PollFlags::POLLIN)], limit).is_ok_and(|ready| ready > 0)
 }
 
-/// Kills every process whose environment has `variable` with a value that `is_ours` accepts, and waits for their ends.
-/// Looks again until none is left. Blocks; gives how many there were.
+/// Kills every process whose `variable` has a value that `is_ours` accepts, and scans again until none is left. Blocks
+/// until they exit and returns their number.
 pub fn kill_by_environment(variable: &str, is_ours: impl Fn(&str) -> bool) -> usize {
     kill_where(variable, |value, _| is_ours(value))
 }
 
-/// The same, but for daemons: who leads a session of its own, and what belongs to it, stays.
+/// Like [`kill_by_environment`], but spares daemons: session leaders and their process groups.
 pub fn kill_by_environment_but_daemons(variable: &str, is_ours: impl Fn(&str) -> bool) -> usize {
     kill_where(variable, |value, stat| is_ours(value) && !stat.is_of_daemon())
 }
@@ -126,7 +127,7 @@ fn kill_where(variable: &str, is_ours: impl Fn(&str, ProcessStat) -> bool) -> us
         for (pid, value) in found {
             let Some(stat) = read_stat(pid).filter(|stat| is_ours(&value, *stat)) else { continue };
             let key = ProcessKey { pid, start_time: stat.start_time };
-            // One that the kernel holds must not use up the time of each of the others.
+            // All waits share one limit, so stuck processes cannot multiply the total.
             let limit = END_LIMIT.saturating_sub(begun.elapsed());
             if kill_and_wait(key, limit, || has_in_environment(pid, variable, &value)) {
                 tracing::warn!(pid, "killed a process that was left behind");
@@ -168,33 +169,33 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever a record says and whatever has the pid by now.
+        /// Holds for any recorded key and any process that currently has the pid.
         #[test]
-        fn nobody_else_is_ever_signalled(key in key(), seen in stat()) {
+        fn only_the_recorded_process_is_signalled(key in key(), seen in stat()) {
             let is_never_ours = [0, 1, OWN.pid, OWN.group].contains(&key.pid) || i32::try_from(key.pid).is_err();
             for may in [may_signal_group(key, seen, OWN), may_signal_process(key, seen, OWN)] {
                 prop_assert!(!may || !is_never_ours);
                 prop_assert!(!may || seen.is_some_and(|stat| stat.start_time == key.start_time));
             }
-            // A group is signalled through its leader alone; a process alone, not where it is in our group.
+            // A group is signalled only through its leader. A member of the agent's group is never signalled.
             prop_assert!(!may_signal_group(key, seen, OWN) || seen.is_some_and(|stat| stat.group == key.pid));
             let in_our_group = seen.is_some_and(|stat| stat.group == OWN.group);
             prop_assert!(!may_signal_process(key, seen, OWN) || !in_our_group);
-            // And the very process is, or nothing would ever end.
+            // The recorded process itself can be signalled.
             let is_it = seen == Some(ProcessStat { group: key.pid, session: 1, start_time: key.start_time, is_zombie: false });
             prop_assert!(!is_it || is_never_ours || may_signal_group(key, seen, OWN));
         }
     }
 
     #[test]
-    fn real_processes_that_are_never_ours_are_refused() {
+    fn protected_and_mismatched_processes_are_not_signalled() {
         let own = Own::get();
         for pid in [0, 1, own.pid, own.group] {
             let start_time = read_stat(pid).map_or(0, |stat| stat.start_time);
             assert!(!signal_group(ProcessKey { pid, start_time }, Signal::CONT), "{pid}");
             assert!(!kill_and_wait(ProcessKey { pid, start_time }, END_LIMIT, || true), "{pid}");
         }
-        // One of our own group, too, and one that has the pid by now.
+        // Also refuse a member of the agent's group, and a process with a different start time.
         let mut child = Command::new("/bin/sleep").arg("60").spawn().unwrap();
         let start_time = read_stat(child.id()).unwrap().start_time;
         assert!(!kill_and_wait(ProcessKey { pid: child.id(), start_time }, END_LIMIT, || true));
@@ -210,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_carries_the_mark_is_gone_when_it_was_killed() {
+    fn kill_by_environment_kills_every_marked_process() {
         let mark = format!("{}", uuid::Uuid::new_v4());
         let script = "setsid sleep 60 & setsid sleep 60 & sleep 60";
         let mut leader =

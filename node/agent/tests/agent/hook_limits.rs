@@ -80,7 +80,7 @@ async fn a_drain_that_no_signal_ends_has_timed_out_and_is_not_started_beside_its
         assert_eq!(starts(&machine, "drain"), 1);
     }
     drop(mount);
-    eventually("the end of the hook", || machine.log().contains("it has ended at last").then_some(())).await;
+    eventually("the end of the hook", || machine.log().contains("the stuck process has exited").then_some(())).await;
     coordinator.run_step(2, Some(1), 40).await;
     assert_eq!(starts(&machine, "drain"), 2);
 }

@@ -1,4 +1,4 @@
-//! The supervisor with a real process.
+//! Tests the supervisor with a real process.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -51,7 +51,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
     })
 }
 
-/// A release whose service does this.
+/// Creates a release with `run` as the body of its `run` hook.
 fn release(context: &ServiceContext, dir: &Path, manifest: &str, run: &str) -> Arc<Release> {
     let ident: ReleaseIdent = "acme/app/1.0/20260101000000".parse().unwrap();
     let folder = dir.join("pkgs").join(ident.to_string());
@@ -62,7 +62,7 @@ fn release(context: &ServiceContext, dir: &Path, manifest: &str, run: &str) -> A
     Arc::new(context.load(&ident).unwrap())
 }
 
-async fn until_there(path: &Path) {
+async fn wait_for_file(path: &Path) {
     let begun = std::time::Instant::now();
     while !path.exists() {
         assert!(begun.elapsed() < LIMIT, "{} hasn't come", path.display());
@@ -71,7 +71,7 @@ async fn until_there(path: &Path) {
 }
 
 #[tokio::test]
-async fn a_stop_that_waits_is_cut_short_on_demand_and_another_is_not() {
+async fn kill_now_affects_only_a_stop_in_progress() {
     let dir = tempfile::tempdir().unwrap();
     let context = context(dir.path());
     let run = "trap 'touch asked' TERM; touch ready; while :; do sleep 0.02; done";
@@ -79,14 +79,14 @@ async fn a_stop_that_waits_is_cut_short_on_demand_and_another_is_not() {
     let folder = context.layout.root().to_owned();
     let supervisor = Supervisor::spawn(context, None);
     supervisor.keep_up(release, HookReason::Start).await;
-    until_there(&folder.join("ready")).await;
-    // Nothing is being stopped: neither the process nor a later stop may suffer.
+    wait_for_file(&folder.join("ready")).await;
+    // No stop is in progress, so this must affect neither the process nor the next stop.
     supervisor.kill_now();
     let stopping = tokio::spawn({
         let supervisor = supervisor.clone();
         async move { supervisor.stop().await }
     });
-    until_there(&folder.join("asked")).await;
+    wait_for_file(&folder.join("asked")).await;
     assert!(!stopping.is_finished() && supervisor.view().borrow().instance.is_some());
     supervisor.kill_now();
     let stopped = tokio::time::timeout(LIMIT, stopping).await.unwrap().unwrap().unwrap();

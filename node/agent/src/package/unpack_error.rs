@@ -1,4 +1,4 @@
-//! Why a release can't be brought from its source, told without its name.
+//! Errors from copying or unpacking a release, before its ident is attached.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,28 +8,28 @@ use rollcall_ident::ReleaseIdent;
 use super::FetchError;
 use crate::disk::DiskError;
 
-/// Why a release can't be brought onto a disk.
+/// Why a release cannot be copied or unpacked.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum BringError {
-    /// It holds something that it must not, lacks something, or is cut off.
+pub(super) enum UnpackError {
+    /// The release has a forbidden entry, lacks a required one, or is truncated.
     #[error("{0}")]
     Damaged(String),
-    /// The disk is too small for it.
-    #[error("it needs {} on the disk of {}, which has less left", amount(*bytes), place.display())]
+    /// The disk has too little free space.
+    #[error("it needs {} on the disk of {}, which has less left", format_size(*bytes), place.display())]
     NoRoom {
-        /// How much it needs.
+        /// The space that the release needs.
         bytes: u64,
-        /// Where it should lie.
+        /// The destination folder.
         place: PathBuf,
     },
-    /// The disk or the source refused.
+    /// An I/O error on the source or the destination.
     #[error(transparent)]
     Disk(#[from] DiskError),
 }
 
-impl BringError {
-    /// The same, about this release.
-    pub(super) fn about(self, ident: &ReleaseIdent) -> FetchError {
+impl UnpackError {
+    /// Converts this error to a [`FetchError`] for `ident`.
+    pub(super) fn for_release(self, ident: &ReleaseIdent) -> FetchError {
         let ident = ident.clone();
         match self {
             Self::Damaged(problem) => FetchError::Damaged { ident, problem },
@@ -38,7 +38,8 @@ impl BringError {
         }
     }
 
-    /// For `map_err`, where a release of so many bytes is written to `place`.
+    /// Returns a closure for `map_err` that turns "disk full" into [`Self::NoRoom`], for a release of `bytes` at
+    /// `place`.
     pub(super) fn writing(path: &Path, bytes: u64, place: &Path) -> impl FnOnce(io::Error) -> Self {
         move |error| match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
@@ -49,8 +50,8 @@ impl BringError {
     }
 }
 
-/// Bytes, as people say it.
-pub(super) fn amount(bytes: u64) -> String {
+/// Formats a size in binary units.
+pub(super) fn format_size(bytes: u64) -> String {
     let units = [("GiB", 30), ("MiB", 20), ("KiB", 10)];
     match units.into_iter().find(|(_, shift)| bytes >> shift > 0) {
         Some((unit, shift)) => {
@@ -66,9 +67,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn amounts_are_told_in_the_largest_unit_that_fits() {
+    fn sizes_use_the_largest_unit_that_fits() {
         for (bytes, expected) in [(0, "0 bytes"), (1023, "1023 bytes"), (1536, "1.5 KiB"), (17 << 30, "17.0 GiB")] {
-            assert_eq!(amount(bytes), expected);
+            assert_eq!(format_size(bytes), expected);
         }
     }
 }
