@@ -1,4 +1,4 @@
-//! What an operator does with peers: add one, remove one, hand leadership over.
+//! Operator requests that add a peer, remove a peer or transfer leadership.
 
 use std::time::Duration;
 
@@ -8,31 +8,32 @@ use tonic::Status;
 
 use crate::hosts::door::{Door, within};
 
-/// BOUND: a new peer has to catch up before it votes.
-const CARES_FOR: Duration = Duration::from_secs(15);
+/// BOUND: timeout of one request. A new peer must catch up before it votes.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Takes a peer out; asks the one behind `door`.
+/// Removes a peer. The request goes to the peer behind `door`.
 pub async fn remove_peer(door: &Door, peer_id: u64) -> Result<Vec<v1::Peer>, Status> {
     let request = v1::RemovePeerRequest { peer_id, options: None };
-    let answer = ClusterServiceClient::new(door.channel.clone()).remove_peer(within(CARES_FOR, request)).await?;
+    let answer = ClusterServiceClient::new(door.channel.clone()).remove_peer(within(REQUEST_TIMEOUT, request)).await?;
     Ok(answer.into_inner().peers)
 }
 
-/// Takes a blank peer in.
+/// Adds an uninitialised peer and returns its id.
 pub async fn add_peer(door: &Door, address: &str) -> Result<u64, Status> {
     let request = v1::AddPeerRequest { address: address.to_owned(), options: None };
-    let answer = ClusterServiceClient::new(door.channel.clone()).add_peer(within(CARES_FOR, request)).await?;
+    let answer = ClusterServiceClient::new(door.channel.clone()).add_peer(within(REQUEST_TIMEOUT, request)).await?;
     Ok(answer.into_inner().peer_id)
 }
 
-/// Hands leadership over; who leads afterwards.
+/// Transfers leadership and returns the id of the resulting leader.
 pub async fn transfer_leader(door: &Door, peer_id: u64) -> Result<u64, Status> {
     let request = v1::TransferLeaderRequest { peer_id };
-    let answer = ClusterServiceClient::new(door.channel.clone()).transfer_leader(within(CARES_FOR, request)).await?;
+    let answer =
+        ClusterServiceClient::new(door.channel.clone()).transfer_leader(within(REQUEST_TIMEOUT, request)).await?;
     Ok(answer.into_inner().leader_peer_id)
 }
 
-/// How the cluster stands, with everything that was acknowledged.
+/// Reads the cluster's status, linearizably unless `stale` is set.
 pub async fn status(door: &Door, stale: bool) -> Result<v1::ClusterStatusResponse, Status> {
     let request = v1::ClusterStatusRequest { options: Some(v1::ReadOptions { stale }) };
     let time = Duration::from_secs(2);

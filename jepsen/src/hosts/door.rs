@@ -1,38 +1,38 @@
-//! The way to one peer, and to no other: who asks through it knows who answered.
+//! A connection to exactly one peer. It never fails over, so the caller knows which peer answered.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tonic::transport::{Channel, Endpoint};
 
-/// BOUND: how long a connection may take to be made.
+/// BOUND: the connect timeout.
 const CONNECTS_WITHIN: Duration = Duration::from_millis(500);
 
-/// A peer as clients see it.
+/// A client's connection to one peer.
 #[derive(Debug, Clone)]
 pub struct Door {
     /// The peer's name.
     pub name: String,
     /// host:port.
     pub address: String,
-    /// The connection, made when it is needed.
+    /// The channel, which connects on first use.
     pub channel: Channel,
 }
 
 impl Door {
-    /// To the peer at `address`.
+    /// Creates a lazy connection to the peer at `address`.
     pub fn to(name: &str, address: &str) -> Result<Self> {
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
-            .with_context(|| format!("{address} is no address"))?
+            .with_context(|| format!("{address} is not a valid address"))?
             .connect_timeout(CONNECTS_WITHIN)
-            // A machine that lost its power says nothing of it.
+            // Keep-alives detect a machine that lost power without closing its connections.
             .http2_keep_alive_interval(Duration::from_secs(1))
             .keep_alive_timeout(Duration::from_secs(1));
         Ok(Self { name: name.to_owned(), address: address.to_owned(), channel: endpoint.connect_lazy() })
     }
 }
 
-/// A message that is answered within `time`, or not at all.
+/// Wraps `message` in a request with the timeout `time`.
 pub fn within<T>(time: Duration, message: T) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     request.set_timeout(time);

@@ -1,8 +1,8 @@
-//! What the peers' own logs say: the audit trail of each, record by record. It settles what clients could not know, and it
-//! has to be the same everywhere.
+//! Collects each peer's audit trail. The trails must agree, and they resolve operations whose outcome the clients never
+//! learned.
 //!
-//! It is read all the time: where the event history of each peer is damaged once in half an hour, none of them has all of it
-//! in the end.
+//! The trails are read throughout the run. In a long run faults may damage every peer's history, so no peer has all of
+//! it at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,37 +18,37 @@ use tonic::{Code, Status};
 use crate::hosts::Hosts;
 use crate::hosts::door::{Door, within};
 
-/// BOUND: one page.
+/// BOUND: timeout for one page.
 const PAGE_WITHIN: Duration = Duration::from_secs(10);
 
-/// BOUND: tries of one page; a leader may change once more.
+/// BOUND: attempts per page, enough for one more change of leader.
 const TRIES: usize = 2;
 
-/// In whose log stands what was read of any of them while the run went on.
+/// The peer name given to records that were read during the run, from any peer.
 pub const RECORDER: &str = "recorder";
 
-/// How often what is new is read while the run goes on.
+/// Interval between reads during the run.
 const EVERY: Duration = Duration::from_secs(5);
 
-/// The largest answer that the peers give.
+/// The largest response that a peer sends.
 const MAX_BYTES: usize = 64 << 20;
 
 /// One record in one peer's log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Logged {
-    /// Whose log.
+    /// The peer that returned the record.
     pub peer: String,
-    /// Its revision.
+    /// The record's revision.
     pub revision: u64,
-    /// The hash that chains it to the one before.
+    /// The audit chain's hash after this record.
     pub hash: String,
-    /// Who did it.
+    /// The actor of the write.
     pub actor: String,
-    /// Why.
+    /// The actor's reason.
     pub reason: String,
-    /// What came of it: kinds of events.
+    /// The kinds of the resulting events.
     pub kinds: Vec<String>,
-    /// The group that was declared, or else that of the first event: deadlines that are due come with any record.
+    /// The applied group, or else the first group in the events. Any record may also hold events of expired deadlines.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub group: String,
     /// The rollout of the first event that has one.
@@ -57,18 +57,18 @@ pub struct Logged {
     /// Nodes to which a token was granted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub granted: Vec<String>,
-    /// Nodes whose token was taken from them by force.
+    /// Nodes whose token was revoked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revoked: Vec<String>,
 }
 
 impl Logged {
-    /// Whether it is a write of a register.
+    /// Whether this is a write of the register workload.
     pub fn is_register(&self) -> bool {
         self.actor == "register" && self.kinds.iter().any(|kind| kind == "group_applied")
     }
 
-    /// As a register's write leaves it.
+    /// Builds the record of a register write.
     #[cfg(test)]
     pub fn register(peer: &str, key: &str, value: u64, revision: u64) -> Self {
         Self {
@@ -83,16 +83,16 @@ impl Logged {
     }
 }
 
-/// What was collected.
+/// The collected audit trails.
 #[derive(Debug, Default)]
 pub struct Collected {
-    /// The whole audit trail of each peer that shows one.
+    /// The records of all peers that could be read.
     pub log: Vec<Logged>,
-    /// What somebody should know of how it was come by.
+    /// Problems that occurred during collection.
     pub notes: Vec<String>,
 }
 
-/// Reads the audit trails while the run goes on. Dropping it ends that.
+/// Reads the audit trails in the background until it is dropped.
 #[derive(Debug)]
 pub struct Recorder {
     read: Arc<Mutex<BTreeSet<Logged>>>,
@@ -100,14 +100,15 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Reads from here on.
+    /// Starts the background reads.
     pub fn start(doors: &[Door]) -> Self {
         let read = Arc::new(Mutex::new(BTreeSet::new()));
         let task = tokio::spawn(record(doors.to_vec(), read.clone()));
         Self { read, task }
     }
 
-    /// What the peers show at the end, and behind it what was read. A record that was shown in two ways is there twice.
+    /// Returns the peers' final trails, followed by the records read during the run. Conflicting versions of a record
+    /// are all kept.
     pub async fn end(self, hosts: &Hosts) -> Result<Collected> {
         let Collected { mut log, notes } = collect(hosts).await?;
         log.extend(std::mem::take(&mut *self.read.lock().unwrap_or_else(PoisonError::into_inner)));
@@ -136,9 +137,9 @@ async fn record(doors: Vec<Door>, read: Arc<Mutex<BTreeSet<Logged>>>) {
                             continue;
                         }
                     }
-                    // Its history has begun anew, behind what was read: from its beginning.
+                    // The peer's history now starts after the cursor. Restart from its beginning.
                     Err(status) if status.code() == Code::OutOfRange => *since = 0,
-                    // Asked again later.
+                    // Retry in the next round.
                     Err(_) => {}
                 }
                 break;
@@ -148,7 +149,7 @@ async fn record(doors: Vec<Door>, read: Arc<Mutex<BTreeSet<Logged>>>) {
     }
 }
 
-/// The whole audit trail of each peer. One that doesn't show it is started again, as its message says; that is noted.
+/// Reads each peer's whole audit trail. If that fails, restarts the peer as its error message advises, and adds a note.
 async fn collect(hosts: &Hosts) -> Result<Collected> {
     let mut collected = Collected::default();
     for door in &hosts.doors {
@@ -194,7 +195,7 @@ async fn page(door: &Door, since_revision: u64) -> Result<v1::AuditResponse> {
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
-    Err(latest.context("nobody was asked")?).with_context(|| format!("{} doesn't show its audit trail", door.name))
+    Err(latest.context("no attempt was made")?).with_context(|| format!("can't read the audit trail of {}", door.name))
 }
 
 async fn ask(door: &Door, since_revision: u64) -> Result<v1::AuditResponse, Status> {

@@ -1,4 +1,4 @@
-//! A machine, and the one program of the product on it.
+//! A machine that runs one Rollcall program.
 
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -13,27 +13,27 @@ use crate::power::keeper;
 use crate::power::machine::Machine;
 use crate::procfs;
 
-/// BOUND: what the kernel does at once may take so long on a busy machine.
+/// BOUND: the wait for a signal to take effect on a busy machine.
 const DONE_WITHIN: Duration = Duration::from_secs(5);
 
-/// BOUND: bytes of a log's end that hold its last line.
-const LAST_WORDS: u64 = 8 << 10;
+/// BOUND: bytes read from the end of a log to find its last line.
+const LOG_TAIL_BYTES: u64 = 8 << 10;
 
 /// A machine with a peer, or with an agent.
 #[derive(Debug)]
 pub struct Host {
-    /// Power, disk and cable.
+    /// The machine's power, disk and network.
     pub machine: Machine,
-    /// The program's file.
+    /// The program's executable.
     program: PathBuf,
-    /// Its data on the machine's disk.
+    /// The program's data folder on the machine's disk.
     data: PathBuf,
-    /// Where its peer is reached; agents have none.
+    /// The peer's gRPC address. `None` for an agent.
     grpc: Option<String>,
 }
 
 impl Host {
-    /// Of a machine that keeps `program` running.
+    /// Wraps a machine that keeps `program` running.
     pub fn new(machine: Machine, program: PathBuf, data: PathBuf, grpc: Option<String>) -> Self {
         Self { machine, program, data, grpc }
     }
@@ -43,7 +43,7 @@ impl Host {
         self.machine.name()
     }
 
-    /// host:port of its peer.
+    /// The peer's host:port. Empty for an agent.
     pub fn grpc(&self) -> &str {
         self.grpc.as_deref().unwrap_or_default()
     }
@@ -53,7 +53,7 @@ impl Host {
         self.grpc.is_some()
     }
 
-    /// The program's data on the disk, there while the machine has power.
+    /// The program's data folder. It is mounted only while the machine has power.
     pub fn data(&self) -> &Path {
         &self.data
     }
@@ -64,7 +64,7 @@ impl Host {
         self.machine.processes().into_iter().find(is_it)
     }
 
-    /// The same, or why nothing can be done to it.
+    /// The program's process, or the reason why none runs.
     pub fn living(&self) -> Result<Pid, String> {
         if !self.machine.is_running() {
             return Err(format!("{} has no power", self.name()));
@@ -72,16 +72,16 @@ impl Host {
         self.process().ok_or_else(|| format!("the program of {} doesn't run", self.name()))
     }
 
-    /// SIGKILL to the program alone. Returns once it is gone; it is started again unless it is held.
+    /// Sends SIGKILL to the program only, and waits for its exit. It restarts unless it is held.
     pub async fn kill(&self, process: Pid) -> Result<()> {
-        // It may have ended by itself.
+        // The process may already have exited.
         let _ = kill(process, Signal::SIGKILL);
         self.await_end(process).await.with_context(|| format!("the program of {} outlives SIGKILL", self.name()))
     }
 
-    /// Ends the program as an init system does: SIGTERM, and SIGKILL where that isn't enough. Also where it stands still.
+    /// Stops the program like an init system: SIGTERM, then SIGKILL. This also works on a paused process.
     pub async fn end(&self, process: Pid) -> Result<()> {
-        // It may have ended by itself.
+        // The process may already have exited.
         let _ = kill(process, Signal::SIGTERM);
         match self.await_end(process).await {
             Ok(()) => Ok(()),
@@ -94,24 +94,24 @@ impl Host {
         until(|| !procfs::is_alive(id)).await
     }
 
-    /// Its file.
+    /// The program's executable.
     pub fn program(&self) -> &Path {
         &self.program
     }
 
-    /// From its next start on it is another one.
+    /// Sets the executable for the next start.
     pub fn replace_program(&mut self, program: &Path) -> Result<()> {
-        lay_program(self.machine.folder(), program)?;
+        link_program(self.machine.folder(), program)?;
         program.clone_into(&mut self.program);
         Ok(())
     }
 
-    /// From here on the program isn't started again.
+    /// Disables automatic restarts.
     pub fn hold(&self) -> Result<()> {
         Ok(std::fs::write(self.machine.folder().join(keeper::HOLD), "")?)
     }
 
-    /// It may be started again.
+    /// Enables automatic restarts.
     pub fn release(&self) -> Result<()> {
         match std::fs::remove_file(self.machine.folder().join(keeper::HOLD)) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
@@ -119,32 +119,32 @@ impl Host {
         }
     }
 
-    /// SIGSTOP; returns once it stands still.
+    /// Sends SIGSTOP and waits until the process is paused.
     pub async fn freeze(&self, process: Pid) -> Result<()> {
         kill(process, Signal::SIGSTOP)?;
         until(|| is_frozen(process)).await.with_context(|| format!("the program of {} doesn't stop", self.name()))
     }
 
-    /// SIGCONT; whether it still stood still.
+    /// Sends SIGCONT and returns whether the process was still paused.
     pub fn thaw(&self, process: Pid) -> bool {
-        let stood = is_frozen(process);
+        let was_paused = is_frozen(process);
         // It may have been killed meanwhile.
         let _ = kill(process, Signal::SIGCONT);
-        stood
+        was_paused
     }
 
-    /// How often the program has ended, for whatever reason.
+    /// How often the program has exited, for any reason.
     pub fn end_count(&self) -> usize {
         let ends = std::fs::read_to_string(self.machine.folder().join(keeper::ENDS)).unwrap_or_default();
         ends.lines().count()
     }
 
-    /// What its program said last, if that is why it can't start: its data is damaged, and the others have to take it in anew.
+    /// Returns the last log line if it says that the peer's data is damaged and the peer must be rebuilt.
     pub fn asks_to_be_rebuilt(&self) -> Option<String> {
         let log = std::fs::File::open(self.machine.log()).ok()?;
         let length = log.metadata().ok()?.len();
-        let mut end = vec![0; usize::try_from(length.min(LAST_WORDS)).ok()?];
-        log.read_exact_at(&mut end, length.saturating_sub(LAST_WORDS)).ok()?;
+        let mut end = vec![0; usize::try_from(length.min(LOG_TAIL_BYTES)).ok()?];
+        log.read_exact_at(&mut end, length.saturating_sub(LOG_TAIL_BYTES)).ok()?;
         let end = String::from_utf8_lossy(&end);
         let last = end.lines().last()?;
         (last.starts_with("rollcall-coordinator: ") && last.contains("Rebuild this peer")).then(|| last.to_owned())
@@ -167,25 +167,25 @@ impl Host {
     }
 }
 
-/// Makes the file `program` in a machine's folder lead to one; where that is.
-pub fn lay_program(folder: &Path, program: &Path) -> Result<PathBuf> {
+/// Points the symbolic link `program` in a machine's folder at an executable. Returns the link's path.
+pub fn link_program(folder: &Path, program: &Path) -> Result<PathBuf> {
     let (place, new) = (folder.join("program"), folder.join("program.new"));
     std::os::unix::fs::symlink(program, &new)?;
     std::fs::rename(new, &place)?;
     Ok(place)
 }
 
-/// Whether a process stands still by a signal.
+/// Whether a signal has paused the process.
 pub fn is_frozen(process: Pid) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
     stat.rsplit_once(')').is_some_and(|(_, rest)| rest.trim_start().starts_with('T'))
 }
 
-async fn until(is_so: impl Fn() -> bool) -> Result<()> {
+async fn until(condition: impl Fn() -> bool) -> Result<()> {
     let deadline = tokio::time::Instant::now() + DONE_WITHIN;
-    while !is_so() {
+    while !condition() {
         if tokio::time::Instant::now() > deadline {
-            bail!("not after {DONE_WITHIN:?}");
+            bail!("timed out after {DONE_WITHIN:?}");
         }
         tokio::time::sleep(Duration::from_millis(1)).await;
     }

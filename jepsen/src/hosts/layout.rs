@@ -1,4 +1,4 @@
-//! Lays the hosts of a run out in its folder, and switches them on.
+//! Creates the hosts of a run and starts them.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::clock::Clock;
 use crate::depot::Depot;
 use crate::hosts::Hosts;
 use crate::hosts::door::Door;
-use crate::hosts::host::{Host, lay_program};
+use crate::hosts::host::{Host, link_program};
 use crate::hosts::sight::Lookout;
 use crate::peer::PeerConfig;
 use crate::power::disk::Durability;
@@ -26,40 +26,40 @@ use crate::witness::Witness;
 /// The first node's number in the network; the peers' begin at 1.
 const FIRST_NODE: u8 = 11;
 
-/// BOUND: until a process listens, and agents are known.
-const THERE_WITHIN: Duration = Duration::from_secs(60);
+/// BOUND: the wait for a peer to listen.
+const LISTEN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What faketime reads the offset from, in a machine's folder.
+/// The file in a machine's folder from which libfaketime reads the clock offset.
 pub const OFFSET: &str = "clock-offset";
 
-/// What there is to be.
+/// The settings for a run's hosts.
 #[derive(Debug, Clone)]
 pub struct Layout {
     /// The run's folder.
     pub folder: PathBuf,
-    /// How many peers.
+    /// The number of peers.
     pub peer_count: usize,
-    /// How many nodes.
+    /// The number of nodes.
     pub node_count: usize,
-    /// Disks that keep a name only when its folder is synced.
+    /// Whether a directory entry is durable only after its folder is synced.
     pub strict: bool,
-    /// The library that lets a peer's wall clock jump; none: clocks can't be moved.
+    /// The path of libfaketime. Without it, clock faults are unavailable.
     pub faketime: Option<PathBuf>,
     /// A fault that is planted in each peer.
     pub planted: Option<String>,
 }
 
 impl Layout {
-    /// Switches everything on and makes a cluster of the peers. Also the depot, for those who roll releases.
+    /// Starts all hosts and initialises the cluster. Also returns the depot for rollout workloads.
     pub async fn switch_on(&self, clock: Clock) -> Result<(Hosts, Depot)> {
         let (sender, ends) = unbounded_channel();
-        let maker = Maker::new(self, sender)?;
+        let builder = HostBuilder::new(self, sender)?;
         let depot = Depot::create(self.folder.join("depot"))?;
         let witness = Witness::start_at(network::HARNESS.into(), &self.folder.join("witness.jsonl"), clock).await?;
-        let mut peers = (1..=self.peer_count).map(|number| maker.peer(number)).collect::<Result<Vec<Host>>>()?;
+        let mut peers = (1..=self.peer_count).map(|number| builder.peer(number)).collect::<Result<Vec<Host>>>()?;
         let endpoints: Vec<String> = peers.iter().map(|peer| peer.grpc().to_owned()).collect();
         let mut nodes = (1..=self.node_count)
-            .map(|number| maker.node(number, &endpoints, &depot, &witness))
+            .map(|number| builder.node(number, &endpoints, &depot, &witness))
             .collect::<Result<Vec<Host>>>()?;
         let doors = peers.iter().map(|peer| Door::to(peer.name(), peer.grpc())).collect::<Result<Vec<Door>>>()?;
         for peer in &mut peers {
@@ -73,15 +73,15 @@ impl Layout {
             node.machine.switch_on().await?;
         }
         let lookout = Lookout::start(&doors, &self.folder.join("sights.jsonl"), clock)?;
-        let next_release = maker.next_release;
+        let next_release = builder.next_release;
         let hosts = Hosts { peers, nodes, doors, lookout, witness, ends, next_release, to_rebuild: Vec::new() };
         hosts.await_recovery().await?;
         Ok((hosts, depot))
     }
 }
 
-/// Makes hosts.
-struct Maker<'a> {
+/// Builds hosts.
+struct HostBuilder<'a> {
     layout: &'a Layout,
     binaries: Binaries,
     next_release: Binaries,
@@ -89,13 +89,11 @@ struct Maker<'a> {
     ends: UnboundedSender<End>,
 }
 
-impl<'a> Maker<'a> {
+impl<'a> HostBuilder<'a> {
     fn new(layout: &'a Layout, ends: UnboundedSender<End>) -> Result<Self> {
-        let launcher = std::env::current_exe().context("can't tell where this program is")?;
+        let launcher = std::env::current_exe().context("can't find this program's executable")?;
         if layout.planted.is_some() && !cfg!(debug_assertions) {
-            bail!(
-                "a release has no room for a planted fault: this takes a debug build, or one of the profile `checked`"
-            );
+            bail!("release builds have no planted faults: use a debug build or the profile `checked`");
         }
         let binaries = Binaries::find()?;
         let next_release = binaries.next_release(&layout.folder)?;
@@ -115,18 +113,21 @@ impl<'a> Maker<'a> {
         machine.lay_folder("peer")?;
         let (data, config) = (machine.disk().join("peer"), machine.folder().join("coordinator.toml"));
         PeerConfig { data_dir: &data, grpc: &grpc, http: &http }.write(&config)?;
-        let mut environment =
-            self.layout.faketime.as_deref().map_or(Ok(Vec::new()), |library| fake(&machine, library))?;
+        let mut environment = self
+            .layout
+            .faketime
+            .as_deref()
+            .map_or(Ok(Vec::new()), |library| faketime_environment(&machine, library))?;
         environment.extend(self.layout.planted.iter().map(|fault| format!("ROLLCALL_PLANT={fault}")));
         environment.push(format!("ROLLCALL_SNAPSHOT_EVERY={SNAPSHOT_EVERY}"));
-        machine.set_command(self.kept(&machine, &self.binaries.coordinator, &config, environment)?);
+        machine.set_command(self.keeper_command(&machine, &self.binaries.coordinator, &config, environment)?);
         Ok(Host::new(machine, self.binaries.coordinator.clone(), data, Some(grpc)))
     }
 
     fn node(&self, number: usize, endpoints: &[String], depot: &Depot, witness: &Witness) -> Result<Host> {
         let mut machine = self.machine(format!("node-{number}"), FIRST_NODE + u8::try_from(number)? - 1)?;
         machine.lay_folder("agent")?;
-        // What the service shows of itself isn't synced: it is gone with the power.
+        // The service does not sync its state files, so a power cut removes them.
         machine.lay_folder("state")?;
         let state = machine.disk().join("state");
         let config = sample::agent_config(machine.name(), endpoints, depot, witness, &state);
@@ -135,12 +136,19 @@ impl<'a> Maker<'a> {
         let config = AgentConfig { data_dir: data.clone(), reboot_command, ..config };
         let path = machine.folder().join("agent.toml");
         config.write(&path)?;
-        machine.set_command(self.kept(&machine, &self.binaries.node, &path, Vec::new())?);
+        machine.set_command(self.keeper_command(&machine, &self.binaries.node, &path, Vec::new())?);
         Ok(Host::new(machine, self.binaries.node.clone(), data, None))
     }
 
-    /// The keeper's command, and in it the program's, by a name that may lead to another one later.
-    fn kept(&self, machine: &Machine, program: &Path, config: &Path, environment: Vec<String>) -> Result<Vec<String>> {
+    /// Builds the command that runs the program under the keeper. It uses a symbolic link, so upgrades can swap the
+    /// program.
+    fn keeper_command(
+        &self,
+        machine: &Machine,
+        program: &Path,
+        config: &Path,
+        environment: Vec<String>,
+    ) -> Result<Vec<String>> {
         let text = |path: &Path| path.display().to_string();
         let mut command =
             vec![text(&self.launcher), "keep".into(), "--folder".into(), text(machine.folder()), "--".into()];
@@ -148,31 +156,31 @@ impl<'a> Maker<'a> {
             command.push("env".into());
             command.extend(environment);
         }
-        command.extend([text(&lay_program(machine.folder(), program)?), "--config".into(), text(config)]);
+        command.extend([text(&link_program(machine.folder(), program)?), "--config".into(), text(config)]);
         Ok(command)
     }
 }
 
-/// A clock that can be moved: what a program's environment needs for it.
-fn fake(machine: &Machine, library: &Path) -> Result<Vec<String>> {
+/// Returns the environment that puts a program's wall clock under libfaketime.
+fn faketime_environment(machine: &Machine, library: &Path) -> Result<Vec<String>> {
     let offset = machine.folder().join(OFFSET);
     std::fs::write(&offset, "+0\n")?;
     Ok(vec![
         format!("LD_PRELOAD={}", library.display()),
         format!("FAKETIME_TIMESTAMP_FILE={}", offset.display()),
-        // Timers go by the monotonic clock, and hang when that is moved.
+        // Timers use the monotonic clock and would hang if it jumped.
         "FAKETIME_DONT_FAKE_MONOTONIC=1".into(),
         "FAKETIME_CACHE_DURATION=1".into(),
         "NO_FAKE_STAT=1".into(),
     ])
 }
 
-/// Waits until a peer takes connections.
+/// Waits until a peer accepts connections.
 pub async fn await_listening(peer: &Host) -> Result<()> {
-    let deadline = tokio::time::Instant::now() + THERE_WITHIN;
+    let deadline = tokio::time::Instant::now() + LISTEN_TIMEOUT;
     while tokio::net::TcpStream::connect(peer.grpc()).await.is_err() {
         if tokio::time::Instant::now() > deadline {
-            bail!("{} doesn't listen after {THERE_WITHIN:?}; its log: {}", peer.name(), peer.machine.log().display());
+            bail!("{} doesn't listen after {LISTEN_TIMEOUT:?}; its log: {}", peer.name(), peer.machine.log().display());
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

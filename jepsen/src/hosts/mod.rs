@@ -1,4 +1,5 @@
-//! The hosts of a run: peers, and nodes with agents, each a machine of namespaces with a disk that forgets, on one bridge.
+//! The peers and nodes of a run. Each is a set of namespaces on a shared bridge, with a disk that loses unsynced data
+//! in a power cut.
 
 pub mod care;
 pub mod door;
@@ -20,28 +21,28 @@ use door::Door;
 use host::Host;
 use sight::Lookout;
 
-/// BOUND: how long healed peers may take until all of them serve: longer than an election, a restart and a catch-up on a
+/// BOUND: the wait for all peers to serve after the faults end. It covers a restart, an election and a catch-up on a
 /// busy machine.
 pub const RECOVERED_WITHIN: Duration = Duration::from_secs(60);
 
-/// All hosts. Dropping it takes the power from each.
+/// All hosts. Dropping this powers them off.
 #[derive(Debug)]
 pub struct Hosts {
-    /// In the order of their names.
+    /// The peers, ordered by name.
     pub peers: Vec<Host>,
-    /// In the order of their names.
+    /// The nodes, ordered by name.
     pub nodes: Vec<Host>,
-    /// The way to each peer.
+    /// A connection to each peer.
     pub doors: Vec<Door>,
-    /// What the peers say of themselves.
+    /// Polls each peer's status.
     pub lookout: Lookout,
-    /// What hooks tell, and what was killed.
+    /// Records hook runs and kills.
     pub witness: Witness,
-    /// Machines that stopped.
+    /// Reports machines that stop.
     pub ends: UnboundedReceiver<End>,
-    /// What programs may be upgraded to.
+    /// The binaries for upgrade faults.
     pub next_release: Binaries,
-    /// Peers that have to be taken out, wiped and taken in again, and under which id they were known.
+    /// The names and old ids of peers that must be removed, wiped and added again.
     pub to_rebuild: Vec<(String, u64)>,
 }
 
@@ -56,25 +57,25 @@ impl Hosts {
         self.all().find(|host| host.name() == name).with_context(|| format!("no host named {name}"))
     }
 
-    /// The same, to switch it on and off.
+    /// Like [`Self::named`], but mutable.
     pub fn named_mut(&mut self, name: &str) -> Result<&mut Host> {
         let mut all = self.peers.iter_mut().chain(&mut self.nodes);
         all.find(|host| host.name() == name).with_context(|| format!("no host named {name}"))
     }
 
-    /// The peer that leads, as far as anybody can tell.
+    /// The leader according to the latest poll.
     pub fn leader(&self) -> Option<&Host> {
         let address = self.lookout.leader_address()?;
         self.peers.iter().find(|peer| peer.grpc() == address)
     }
 
-    /// The way to a peer that leads, or else to any.
+    /// A connection to the leader, or to the first peer if there is none.
     pub fn door(&self) -> Result<&Door> {
         let leader = self.leader().map(Host::name);
         self.doors.iter().find(|door| Some(door.name.as_str()) == leader).or(self.doors.first()).context("no peers")
     }
 
-    /// The id under which the others know a peer.
+    /// A peer's id according to the most up-to-date status.
     pub fn peer_id_of(&self, name: &str) -> Option<u64> {
         let grpc = self.named(name).ok()?.grpc().to_owned();
         let latest = self.lookout.latest();
@@ -82,7 +83,7 @@ impl Hosts {
         newest.peers.iter().find(|peer| peer.address == grpc).map(|peer| peer.peer_id)
     }
 
-    /// Finds the peers that ask to be rebuilt, as far as somebody knows their ids.
+    /// Adds peers that report damaged data to `to_rebuild`, if their id is known.
     pub fn find_damaged(&mut self) {
         let is_known = |name: &str| self.to_rebuild.iter().any(|(known, _)| known == name);
         let damaged = self.peers.iter().filter(|peer| !is_known(peer.name()) && peer.asks_to_be_rebuilt().is_some());
@@ -91,9 +92,9 @@ impl Hosts {
         self.to_rebuild.extend(found);
     }
 
-    /// Why one of the peers can't be counted on; none: all can. The program of one that is damaged is started again and
-    /// again: at some moments it lives, at none it serves.
-    pub fn unwell(&self) -> Option<String> {
+    /// Describes a peer that is not serving, if there is one. A running process is not enough: a damaged peer restarts
+    /// in a loop.
+    pub fn unavailable_peer(&self) -> Option<String> {
         let latest = self.lookout.latest();
         let serves = |peer: &Host| latest.get(peer.name()).is_some_and(|status| status.condition == "serving");
         self.peers.iter().find_map(|peer| match peer.living() {
@@ -103,16 +104,17 @@ impl Hosts {
         })
     }
 
-    /// Why no peer may be damaged for good now; none: the others would be a quorum, which takes it in anew.
+    /// Returns why a peer's data must not be destroyed now. `None` means that the others form a quorum that can add it
+    /// again.
     pub fn cannot_spare_a_peer(&self) -> Option<String> {
         if !self.to_rebuild.is_empty() {
             return Some("another peer has to be rebuilt first".to_owned());
         }
-        let ill = self.peers.iter().find(|peer| peer.machine.ailment().is_ill());
-        ill.map(|peer| format!("the disk of {} is ill", peer.name())).or_else(|| self.unwell())
+        let ill = self.peers.iter().find(|peer| peer.machine.ailment().is_failing());
+        ill.map(|peer| format!("the disk of {} is failing", peer.name())).or_else(|| self.unavailable_peer())
     }
 
-    /// Cuts the power of one; what that cost it. Nothing of it is left when this returns.
+    /// Cuts a host's power, waits until its processes are gone, and returns what its disk lost.
     pub async fn cut_power(&mut self, name: &str) -> Result<crate::power::disk::Loss> {
         let host = self.named_mut(name)?;
         let loss = host.machine.cut_power().await?;
@@ -122,13 +124,13 @@ impl Hosts {
         Ok(loss)
     }
 
-    /// Waits until a leader hears of all voters, and everybody has applied what it has; how long that took.
+    /// Waits until the leader reaches all voters and they have caught up. Returns the time taken.
     pub async fn await_recovery(&self) -> Result<Duration> {
         let begun = tokio::time::Instant::now();
-        // What there was once all were back: a peer with a new disk has all of it to fetch.
+        // The highest revision when all peers were first back. Every peer must reach it.
         let mut goal = None;
-        // By then everybody was looked at once more.
-        tokio::time::sleep(2 * sight::LOOKS_FOR).await;
+        // Wait until every peer has been polled again.
+        tokio::time::sleep(2 * sight::POLL_TIMEOUT).await;
         loop {
             let latest = self.lookout.latest();
             let whole = latest.len() == self.peers.len()
@@ -152,7 +154,7 @@ impl Hosts {
                         format!("{name} {} with {voters} voters at revision {}", status.condition, status.revision)
                     })
                     .collect();
-                bail!("after {RECOVERED_WITHIN:?} the peers aren't whole: {}", stands.join(", "));
+                bail!("the peers have not recovered after {RECOVERED_WITHIN:?}: {}", stands.join(", "));
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }

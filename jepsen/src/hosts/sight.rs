@@ -1,5 +1,5 @@
-//! What each peer says of the cluster, looked at all the time: faults are timed by it, and the report shows who led when.
-//! It proves nothing: verdicts come from elsewhere.
+//! Polls each peer's status. Faults use it to choose targets, and the report uses it to show the leader. No verdict
+//! depends on it.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -17,28 +17,28 @@ use tokio::task::JoinHandle;
 use crate::clock::Clock;
 use crate::hosts::door::{Door, within};
 
-/// How often each peer is looked at.
+/// The poll interval.
 const EVERY: Duration = Duration::from_millis(200);
 
-/// BOUND: how long a look may take.
-pub const LOOKS_FOR: Duration = Duration::from_millis(400);
+/// BOUND: timeout of one poll.
+pub const POLL_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// What changed at one look.
+/// A poll result that differs from the previous one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sight {
     /// Nanoseconds since the run began.
     pub at: u64,
-    /// Who was looked at.
+    /// The polled peer.
     pub peer: String,
-    /// Whom it takes for the leader, by name; none: nobody, or it doesn't answer.
+    /// The leader's name according to this peer. `None` if it knows no leader or did not answer.
     pub leader: Option<String>,
-    /// Whether it answered.
+    /// Whether the peer answered.
     pub answers: bool,
-    /// Nodes that hold a token, as it knows.
+    /// The token holders according to this peer.
     pub holders: Vec<String>,
 }
 
-/// The latest looks. Dropping it ends them.
+/// Polls all peers until it is dropped, and keeps the latest results.
 #[derive(Debug)]
 pub struct Lookout {
     latest: Arc<Mutex<BTreeMap<String, v1::ClusterStatusResponse>>>,
@@ -46,24 +46,24 @@ pub struct Lookout {
 }
 
 impl Lookout {
-    /// Looks at all peers from here on; changes are written to the file at `path`.
+    /// Starts polling. Changes are written to the file at `path`.
     pub fn start(doors: &[Door], path: &Path, clock: Clock) -> Result<Self> {
         let file = Arc::new(Mutex::new(std::fs::File::create(path)?));
         let latest = Arc::new(Mutex::new(BTreeMap::new()));
         let watch = |door: &Door| {
             let (door, names) = (door.clone(), doors.iter().map(|d| (d.address.clone(), d.name.clone())).collect());
-            tokio::spawn(look_at(door, names, latest.clone(), file.clone(), clock))
+            tokio::spawn(poll_peer(door, names, latest.clone(), file.clone(), clock))
         };
         let tasks = doors.iter().map(watch).collect();
         Ok(Self { latest, tasks })
     }
 
-    /// What each peer that answered last time said.
+    /// The status of each peer that answered its latest poll.
     pub fn latest(&self) -> BTreeMap<String, v1::ClusterStatusResponse> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The address of the peer that takes itself for the leader; of several the one that knows most.
+    /// The address of the peer that claims to be the leader. If several do, the highest revision wins.
     pub fn leader_address(&self) -> Option<String> {
         let latest = self.latest();
         let leaders = latest.values().filter(|status| status.leader_peer_id == status.answering_peer_id);
@@ -78,7 +78,7 @@ impl Drop for Lookout {
     }
 }
 
-async fn look_at(
+async fn poll_peer(
     door: Door,
     names: BTreeMap<String, String>,
     latest: Arc<Mutex<BTreeMap<String, v1::ClusterStatusResponse>>>,
@@ -109,7 +109,7 @@ async fn look_at(
         if before.as_ref() != Some(&what)
             && let Ok(line) = serde_json::to_string(&sight)
         {
-            // It serves the report only.
+            // Only the report uses this file.
             let _ = writeln!(file.lock().unwrap_or_else(PoisonError::into_inner), "{line}");
         }
         before = Some(what);
@@ -119,14 +119,14 @@ async fn look_at(
 async fn ask(door: &Door) -> Option<v1::ClusterStatusResponse> {
     let request = v1::ClusterStatusRequest { options: Some(v1::ReadOptions { stale: true }) };
     let mut client = ClusterServiceClient::new(door.channel.clone());
-    let answer = tokio::time::timeout(LOOKS_FOR, client.status(within(LOOKS_FOR, request))).await;
+    let answer = tokio::time::timeout(POLL_TIMEOUT, client.status(within(POLL_TIMEOUT, request))).await;
     Some(answer.ok()?.ok()?.into_inner())
 }
 
 async fn holders(door: &Door) -> Vec<String> {
     let request = v1::ListTokensRequest { options: Some(v1::ReadOptions { stale: true }) };
     let mut client = TokenServiceClient::new(door.channel.clone());
-    let answer = tokio::time::timeout(LOOKS_FOR, client.list(within(LOOKS_FOR, request))).await;
+    let answer = tokio::time::timeout(POLL_TIMEOUT, client.list(within(POLL_TIMEOUT, request))).await;
     let Ok(Ok(answer)) = answer else { return Vec::new() };
     answer.into_inner().tokens.into_iter().map(|token| token.node_name).collect()
 }

@@ -1,10 +1,10 @@
-//! Programs of the system that faults are made with.
+//! Runs the system tools that inject faults.
 
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-/// Runs one; what it printed. An error that says which package brings it, where it isn't there.
+/// Runs a command and returns its stdout. If the tool is missing, the error names its package.
 pub fn run(command: &[&str]) -> Result<String> {
     let (program, arguments) = command.split_first().context("no program")?;
     let output = Command::new(program)
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failure_names_the_command_and_what_it_said() {
+    fn errors_name_the_command_or_its_package() {
         let error = run(&["nsenter", "--no-such-option"]).unwrap_err().to_string();
         assert!(error.starts_with("nsenter --no-such-option: "), "{error}");
         assert!(run(&["no-such-program"]).unwrap_err().to_string().contains("apt-get install"));

@@ -1,5 +1,5 @@
-//! The wall clock of a peer jumps, by minutes or days, forwards or back. Its monotonic clock is left alone: timers go by
-//! that, and a real machine's doesn't jump either.
+//! Moves a peer's wall clock forward or back by minutes or days. As on a real machine, the monotonic clock and timers
+//! are unaffected.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -11,16 +11,16 @@ use rand::seq::IndexedRandom;
 
 use crate::hosts::Hosts;
 use crate::hosts::layout::OFFSET;
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 
-/// The library reads its file anew this often.
+/// libfaketime rereads the offset file within this time.
 const TAKES_EFFECT: Duration = Duration::from_millis(1_200);
 
-/// Where Debian's package has it.
+/// The paths of libfaketime on Debian.
 const LIBRARIES: [&str; 2] =
     ["/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1", "/usr/lib/aarch64-linux-gnu/faketime/libfaketime.so.1"];
 
-/// The library that moves clocks, where it is installed.
+/// The path of libfaketime, if it is installed.
 pub fn library() -> Option<std::path::PathBuf> {
     LIBRARIES.iter().map(Path::new).find(|path| path.exists()).map(Path::to_path_buf)
 }
@@ -32,7 +32,7 @@ pub struct Jumped {
     seconds: i64,
 }
 
-/// One peer's clock jumps.
+/// Moves one peer's clock.
 pub fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let Some(host) = hosts.peers.choose(random) else { return Ok(Begun::Skipped("there is no peer".into())) };
     let size = *[90, 3_600, 86_400, 30 * 86_400].choose(random).unwrap_or(&90);
@@ -48,29 +48,29 @@ pub fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     set(host.machine.folder(), seconds)?;
     let what = format!("the wall clock of {name} jumps by {seconds} s");
     let active = Active::Clock(Jumped { host: name.clone(), seconds });
-    Ok(Begun::Installed(Wound { what, targets: vec![name], active }))
+    Ok(Begun::Installed(Injected { what, targets: vec![name], active }))
 }
 
 impl Jumped {
-    /// It jumps back. What shows that it had jumped is the peer's own answer to what time it is.
-    pub async fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+    /// Restores the clock. The `Date` header of the peer's HTTP response is the evidence of the jump.
+    pub async fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         let host = hosts.named(&self.host)?;
-        // At least until the library has looked once.
+        // Wait until libfaketime has read the offset.
         tokio::time::sleep(TAKES_EFFECT).await;
         let asked = date_of(&host.grpc().replace(":7400", ":7480")).await;
         set(host.machine.folder(), 0)?;
-        let Some(told) = asked else { return Ok(Bite::unseen("the peer doesn't say what time it is")) };
-        Ok(bite(told - unix_now(), self.seconds))
+        let Some(told) = asked else { return Ok(Effect::unseen("the peer sent no Date header")) };
+        Ok(effect(told - unix_now(), self.seconds))
     }
 }
 
-/// What a date that is off by so much shows of a jump of `seconds`. A server's date never goes back: it stands still until
-/// the clock is there again.
-fn bite(off: i64, seconds: i64) -> Bite {
+/// Decides whether a `Date` that is `off` seconds wrong confirms a jump of `seconds`. The server's cached date never
+/// goes back; after a backward jump it stops advancing.
+fn effect(off: i64, seconds: i64) -> Effect {
     if seconds < 0 {
-        return Bite { bit: off < 0, evidence: format!("the peer's date has stood still for {} s", -off) };
+        return Effect { is_observed: off < 0, evidence: format!("the peer's date has stood still for {} s", -off) };
     }
-    Bite { bit: (off - seconds).abs() < 60, evidence: format!("the peer's clock is off by {off} s") }
+    Effect { is_observed: (off - seconds).abs() < 60, evidence: format!("the peer's clock is off by {off} s") }
 }
 
 fn set(folder: &Path, seconds: i64) -> Result<()> {
@@ -83,7 +83,7 @@ fn unix_now() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| i64::try_from(since.as_secs()).unwrap_or(0))
 }
 
-/// The `Date` of an answer by HTTP, in seconds since 1970.
+/// The `Date` header of an HTTP response, in Unix seconds.
 async fn date_of(http: &str) -> Option<i64> {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let ask = async {
@@ -96,7 +96,7 @@ async fn date_of(http: &str) -> Option<i64> {
     tokio::time::timeout(Duration::from_secs(2), ask).await.ok()?
 }
 
-/// `Mon, 30 Nov 2026 23:40:13 GMT`
+/// Parses a date such as `Mon, 30 Nov 2026 23:40:13 GMT`.
 fn parse_date(text: &str) -> Option<i64> {
     const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
     let words: Vec<&str> = text.split_whitespace().collect();
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_of_http_are_read() {
+    fn http_dates_are_parsed() {
         assert_eq!(parse_date("Thu, 01 Jan 1970 00:00:07 GMT"), Some(7));
         assert_eq!(parse_date("Thu, 29 Feb 2024 12:00:00 GMT"), Some(1_709_208_000));
         assert_eq!(parse_date("nonsense"), None);
@@ -127,8 +127,8 @@ mod tests {
 
     #[test]
     fn a_jump_shows_in_the_date() {
-        assert!(bite(3_599, 3_600).bit && !bite(0, 3_600).bit && !bite(-1, 3_600).bit);
-        assert!(bite(-2, -3_600).bit && !bite(0, -3_600).bit);
+        assert!(effect(3_599, 3_600).is_observed && !effect(0, 3_600).is_observed && !effect(-1, 3_600).is_observed);
+        assert!(effect(-2, -3_600).is_observed && !effect(0, -3_600).is_observed);
     }
 
     #[test]

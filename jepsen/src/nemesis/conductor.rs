@@ -1,4 +1,4 @@
-//! Carries a schedule out, and tells what came of each fault.
+//! Runs a fault schedule and records each fault's outcome.
 
 use std::time::Duration;
 
@@ -17,59 +17,59 @@ use crate::ops::Kind;
 use crate::ops::book::{Book, Entry};
 use crate::screen::{Screen, Tone};
 
-/// BOUND: how often what came to nothing is tried again, and for how long it lasts then, in milliseconds.
+/// BOUND: extra attempts for a kind of fault that has had no confirmed effect.
 const TRIES: u64 = 3;
-/// See above.
-const MADE_UP_MS: u64 = 3_000;
+/// The duration of such an attempt, in milliseconds.
+const RETRY_DURATION_MS: u64 = 3_000;
 
-/// BOUND: how often a peer that has to be taken in anew is tried, while the others are on their way back.
+/// BOUND: rounds of rebuilding damaged peers while the others recover.
 const REBUILDS: usize = 8;
-/// See above.
+/// Delay between those rounds.
 const BETWEEN_REBUILDS: Duration = Duration::from_secs(2);
-/// See above: within one of them.
+/// Attempts per peer in one round.
 const TRIES_OF_A_REBUILD: usize = 6;
 
-/// What became of a planned fault.
+/// The outcome of a planned fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Fate {
-    /// It was made, and seen to bite.
+    /// The fault was injected and its effect was observed.
     Installed,
-    /// It could not be made.
+    /// The fault could not be injected.
     Skipped,
-    /// Nobody can tell whether it did anything.
+    /// No effect was confirmed.
     Indeterminate,
 }
 
-/// A fault as it was done.
+/// The record of one executed fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inflicted {
-    /// As planned.
+    /// The fault's number in the schedule.
     pub number: usize,
-    /// What kind.
+    /// The kind of fault.
     pub fault: Fault,
-    /// What was done.
+    /// A readable description.
     pub what: String,
-    /// To whom.
+    /// The affected hosts.
     pub targets: Vec<String>,
-    /// What became of it.
+    /// The outcome.
     pub fate: Fate,
-    /// Counters, ids, states; or why it is no more than that.
+    /// Counters, ids or states that show the effect, or the reason why there are none.
     pub evidence: String,
-    /// Nanoseconds since the run began.
+    /// The start, in nanoseconds since the run began.
     pub began: u64,
-    /// The same.
+    /// The end, in nanoseconds since the run began.
     pub ended: u64,
 }
 
 impl Inflicted {
-    /// Whether it hit a host at any moment of that time.
+    /// Whether the fault affected `host` at any time between `since` and `until`.
     pub fn hit(&self, host: &str, since: Duration, until: Duration) -> bool {
         let (began, ended) = (Duration::from_nanos(self.began), Duration::from_nanos(self.ended));
         self.targets.iter().any(|target| target == host) && began <= until && ended > since
     }
 
-    /// One that was seen to bite.
+    /// Builds a fault with a confirmed effect.
     #[cfg(test)]
     pub fn seen(fault: Fault, host: &str, began: Duration, ended: Duration) -> Self {
         let nanos = |at: Duration| u64::try_from(at.as_nanos()).unwrap_or(u64::MAX);
@@ -86,24 +86,24 @@ impl Inflicted {
     }
 }
 
-/// Carries out what was planned.
+/// Injects and ends the planned faults.
 pub struct Conductor<'a> {
     hosts: &'a mut Hosts,
     book: Book,
     clock: Clock,
     screen: &'a Screen,
-    lasting: Vec<(Instant, Inflicted, Active)>,
-    /// What was done, in the order of its ends.
+    active_faults: Vec<(Instant, Inflicted, Active)>,
+    /// Finished faults, in the order they ended.
     pub done: Vec<Inflicted>,
 }
 
 impl<'a> Conductor<'a> {
-    /// For one run.
+    /// Creates the conductor for one run.
     pub fn new(hosts: &'a mut Hosts, book: Book, clock: Clock, screen: &'a Screen) -> Self {
-        Self { hosts, book, clock, screen, lasting: Vec::new(), done: Vec::new() }
+        Self { hosts, book, clock, screen, active_faults: Vec::new(), done: Vec::new() }
     }
 
-    /// From the first fault to the last one's end; every fault is over when this returns.
+    /// Runs the schedule. Every fault has ended when this returns.
     pub async fn play(&mut self, schedule: &[Planned]) -> Result<()> {
         let begun = Instant::now();
         for planned in schedule {
@@ -113,33 +113,33 @@ impl<'a> Conductor<'a> {
             tokio::time::sleep_until(at).await;
             self.begin(planned).await?;
         }
-        while let Some(last) = self.lasting.iter().map(|(at, ..)| *at).max() {
+        while let Some(last) = self.active_faults.iter().map(|(at, ..)| *at).max() {
             self.end_those_due(last).await?;
         }
         Ok(())
     }
 
-    /// What came to nothing so far comes once more, alone: a run that was asked for it needs it.
+    /// Retries, one at a time, each requested kind of fault that has had no confirmed effect.
     pub async fn make_up_for(&mut self, faults: &[Fault], seed: u64) -> Result<()> {
         for try_number in 0..TRIES {
             let is_done = |fault: &Fault| self.done.iter().any(|it| it.fault == *fault && it.fate == Fate::Installed);
             let missing: Vec<Fault> = faults.iter().filter(|fault| !is_done(fault)).copied().collect();
             for fault in missing {
                 self.heal().await?;
-                // Whoever is needed for it may still be on its way back.
+                // The fault may need a peer that is still recovering.
                 let _ = self.hosts.await_recovery().await;
                 let number = 1_000 + self.done.len();
                 let seed = seed.wrapping_add(try_number * 1_000 + number as u64);
-                let planned = Planned { number, fault, at_ms: 0, lasts_ms: MADE_UP_MS, seed };
+                let planned = Planned { number, fault, at_ms: 0, lasts_ms: RETRY_DURATION_MS, seed };
                 self.play(&[planned]).await?;
             }
         }
         Ok(())
     }
 
-    /// Ends what still lasts at once, and puts right what the faults have left.
+    /// Ends all active faults now and repairs the hosts.
     pub async fn heal(&mut self) -> Result<()> {
-        while let Some((_, inflicted, active)) = self.lasting.pop() {
+        while let Some((_, inflicted, active)) = self.active_faults.pop() {
             self.end(inflicted, active).await?;
         }
         let names: Vec<String> = self.hosts.all().map(|host| host.name().to_owned()).collect();
@@ -156,8 +156,8 @@ impl<'a> Conductor<'a> {
         }
         for _ in 0..REBUILDS {
             self.rebuild(TRIES_OF_A_REBUILD).await?;
-            // Whoever is still on its way back may have to say that it is damaged.
-            if self.hosts.to_rebuild.is_empty() && self.hosts.unwell().is_none() {
+            // A peer that is still starting may yet report damage.
+            if self.hosts.to_rebuild.is_empty() && self.hosts.unavailable_peer().is_none() {
                 break;
             }
             tokio::time::sleep(BETWEEN_REBUILDS).await;
@@ -165,7 +165,7 @@ impl<'a> Conductor<'a> {
         Ok(())
     }
 
-    /// Takes in again who isn't one of the peers since an earlier fault, where that can be done now. Until then it was hurt.
+    /// Rebuilds peers that earlier faults removed or damaged, if possible. Those faults count as active until then.
     async fn rebuild(&mut self, tries: usize) -> Result<()> {
         self.hosts.find_damaged();
         if self.hosts.to_rebuild.is_empty() {
@@ -189,12 +189,12 @@ impl<'a> Conductor<'a> {
 
     async fn end_those_due(&mut self, until: Instant) -> Result<()> {
         loop {
-            self.lasting.sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
-            match self.lasting.last() {
+            self.active_faults.sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
+            match self.active_faults.last() {
                 Some((at, ..)) if *at <= until => tokio::time::sleep_until(*at).await,
                 _ => return Ok(()),
             }
-            if let Some((_, inflicted, active)) = self.lasting.pop() {
+            if let Some((_, inflicted, active)) = self.active_faults.pop() {
                 self.end(inflicted, active).await?;
             }
         }
@@ -215,12 +215,12 @@ impl<'a> Conductor<'a> {
             ended: self.now(),
         };
         match begun {
-            Begun::Installed(wound) => {
-                (inflicted.what, inflicted.targets) = (wound.what, wound.targets);
+            Begun::Installed(injected) => {
+                (inflicted.what, inflicted.targets) = (injected.what, injected.targets);
                 self.note(&inflicted, "begins");
                 self.screen.say(&self.screen.tint(Tone::Yellow, &inflicted.what));
                 let until = Instant::now() + Duration::from_millis(planned.lasts_ms);
-                self.lasting.push((until, inflicted, wound.active));
+                self.active_faults.push((until, inflicted, injected.active));
                 return Ok(());
             }
             Begun::Skipped(why) => (inflicted.fate, inflicted.evidence) = (Fate::Skipped, why),
@@ -233,10 +233,10 @@ impl<'a> Conductor<'a> {
     }
 
     async fn end(&mut self, mut inflicted: Inflicted, active: Active) -> Result<()> {
-        let bite = end(active, self.hosts).await?;
+        let effect = end(active, self.hosts).await?;
         inflicted.ended = self.now();
-        inflicted.evidence = bite.evidence;
-        if !bite.bit {
+        inflicted.evidence = effect.evidence;
+        if !effect.is_observed {
             inflicted.fate = Fate::Indeterminate;
         }
         self.note(&inflicted, "ends");

@@ -1,5 +1,5 @@
-//! Hooks that misbehave, as scripts of strangers do: they hang until they are ended, leave processes behind, fill the
-//! disk, or take a healthy service for a sick one. The sample service's hooks look for a file that asks them to.
+//! Makes hooks hang, leave processes behind, fill the disk or fail the health check. The sample service's hooks read
+//! the requested behaviour from a file.
 
 use std::path::PathBuf;
 
@@ -8,10 +8,10 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
 use crate::hosts::Hosts;
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 use crate::power::ailment::Illness;
 
-/// What a hook does, by the name that it knows it under.
+/// Each behaviour's name in that file, and its description.
 const MOODS: [(&str, &str); 4] = [
     ("hang", "hooks hang until they are ended"),
     ("fork", "hooks leave processes behind"),
@@ -28,7 +28,7 @@ pub struct Misbehaving {
     refused_before: u64,
 }
 
-/// Those of one node begin to.
+/// Makes the hooks of one node misbehave.
 pub fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let Some(host) = hosts.nodes.choose(random) else {
         return Ok(Begun::Skipped("there is no node: --workload rollout".into()));
@@ -41,34 +41,34 @@ pub fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     if place.exists() {
         return Ok(Begun::Skipped(format!("the hooks of {name} misbehave already")));
     }
-    // What was seen of an earlier one.
+    // Remove the evidence of an earlier hook fault.
     let _ = std::fs::remove_file(seen(host));
     if let Err(error) = std::fs::write(&place, format!("{mood}\n")) {
-        return Ok(Begun::Skipped(format!("the disk of {name} takes nothing: {error}")));
+        return Ok(Begun::Skipped(format!("can't write to the disk of {name}: {error}")));
     }
     let refused_before = host.machine.ailment().refused_count();
     if mood == "fill" {
         host.machine.ailment().set(Some(Illness::FullDisk));
     }
     let active = Active::Hook(Misbehaving { host: name.clone(), mood, boot: host.machine.boot_id(), refused_before });
-    Ok(Begun::Installed(Wound { what: format!("{name}: {what}"), targets: vec![name], active }))
+    Ok(Begun::Installed(Injected { what: format!("{name}: {what}"), targets: vec![name], active }))
 }
 
 impl Misbehaving {
-    /// They behave again.
-    pub fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+    /// Restores the hooks' normal behaviour.
+    pub fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         let host = hosts.named(&self.host)?;
         if self.mood == "fill" {
             host.machine.ailment().set(None);
         }
         if !host.machine.is_running() || host.machine.boot_id() != self.boot {
-            return Ok(Bite::unseen(format!("{} lost its power meanwhile", self.host)));
+            return Ok(Effect::unseen(format!("{} lost its power meanwhile", self.host)));
         }
-        // A disk that is ill just now keeps the file; it is gone with the next boot then, as nobody syncs it.
+        // If this fails, the next reboot removes the file, which is never synced.
         let _ = std::fs::remove_file(state(host).join("mood"));
         if self.mood == "fill" {
             let refused = host.machine.ailment().refused_count() - self.refused_before;
-            return Ok(Bite { bit: refused > 0, evidence: format!("calls refused: {refused}") });
+            return Ok(Effect { is_observed: refused > 0, evidence: format!("calls refused: {refused}") });
         }
         let hooks = std::fs::read_to_string(seen(host)).unwrap_or_default();
         let hooks: Vec<&str> = hooks.lines().collect();
@@ -76,11 +76,11 @@ impl Misbehaving {
             [] => "no hook ran meanwhile".to_owned(),
             [first, ..] => format!("{} hooks, {first} first", hooks.len()),
         };
-        Ok(Bite { bit: !hooks.is_empty(), evidence })
+        Ok(Effect { is_observed: !hooks.is_empty(), evidence })
     }
 }
 
-/// What the service shows of itself, and is asked to do.
+/// The folder of the sample service's state and control files.
 fn state(host: &crate::hosts::host::Host) -> PathBuf {
     host.machine.disk().join("state")
 }

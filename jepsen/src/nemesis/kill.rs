@@ -1,4 +1,5 @@
-//! SIGKILL of a peer or an agent. What the kernel holds of its files stays; it is started again at once, or after a while.
+//! Kills a peer or an agent with SIGKILL. Its data in the page cache survives. It restarts at once or when the fault
+//! ends.
 
 use anyhow::Result;
 use nix::unistd::Pid;
@@ -8,7 +9,7 @@ use rand::seq::IndexedRandom;
 
 use crate::hosts::Hosts;
 use crate::hosts::host::Host;
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 
 /// A program that was killed.
 #[derive(Debug)]
@@ -17,7 +18,7 @@ pub struct Killed {
     process: Pid,
 }
 
-/// Kills one program; the leader's as often as anybody else's.
+/// Kills one program. The choice is biased towards the leader.
 pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let leader = hosts.leader().map(|host| host.name().to_owned()).filter(|_| random.random_bool(0.4));
     let all: Vec<&Host> = hosts.all().collect();
@@ -38,15 +39,15 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     }
     let what = format!("SIGKILL of {name}{}", if stays_down { ", which stays down" } else { "" });
     let active = Active::Kill(Killed { host: name.clone(), process });
-    Ok(Begun::Installed(Wound { what, targets: vec![name], active }))
+    Ok(Begun::Installed(Injected { what, targets: vec![name], active }))
 }
 
 impl Killed {
-    /// It may run again.
-    pub fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+    /// Lets the program restart.
+    pub fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         let host = hosts.named(&self.host)?;
         host.release()?;
         let now = host.process().map_or("none yet".to_owned(), |process| process.to_string());
-        Ok(Bite::seen(format!("process {} is gone, now {now}", self.process)))
+        Ok(Effect::seen(format!("process {} is gone, now {now}", self.process)))
     }
 }

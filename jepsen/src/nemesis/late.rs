@@ -1,5 +1,5 @@
-//! Packets that come late, and out of order: they wait in a queue of the kernel's (NFQUEUE) until this program, inside the
-//! machine's network, lets each of them go after a time of its own.
+//! Delays and reorders packets. This program runs in a machine's network namespace and releases each packet from an
+//! NFQUEUE after a random delay.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -11,27 +11,27 @@ use clap::Args;
 use nfq::{Message, Queue, Verdict};
 use rand::Rng;
 
-/// BOUND: packets that wait at once; what comes beyond that is lost, as on a real line.
+/// BOUND: queued packets. Further packets are dropped, as on a real link.
 const LONGEST_QUEUE: u32 = 4_096;
 
-/// How exactly packets are late. The library's socket can't be waited for and timed at once.
-const EXACT_TO: Duration = Duration::from_millis(1);
+/// The resolution of the delays. The library cannot wait on its socket with a timeout, so it is polled.
+const RESOLUTION: Duration = Duration::from_millis(1);
 
-/// What the delayer has to know.
+/// Arguments of the packet delayer.
 #[derive(Debug, Args)]
 pub struct Delayer {
     /// The queue's number
     #[arg(long)]
     queue: u16,
-    /// No packet waits less, in milliseconds
+    /// The minimum delay, in milliseconds
     #[arg(long)]
     least: u64,
-    /// No packet waits longer, in milliseconds
+    /// The maximum delay, in milliseconds
     #[arg(long)]
     most: u64,
 }
 
-/// A packet that waits, ordered by when it may go.
+/// A queued packet, ordered by its release time.
 struct Waiting {
     until: Instant,
     message: Message,
@@ -57,7 +57,7 @@ impl Ord for Waiting {
     }
 }
 
-/// Delays packets until it is killed. What waits then is lost.
+/// Delays packets until the process is killed, which drops the queued ones.
 pub fn delay(delayer: &Delayer) -> Result<()> {
     let mut queue = Queue::open().context("the kernel has no NFQUEUE")?;
     queue.bind(delayer.queue)?;
@@ -72,14 +72,14 @@ pub fn delay(delayer: &Delayer) -> Result<()> {
                 queue.verdict(message)?;
             }
         }
-        // While nothing waits, it waits for the next packet.
+        // Block only while no packet is queued.
         queue.set_nonblocking(!waiting.is_empty());
         match queue.recv() {
             Ok(message) => {
                 let time = random.random_range(delayer.least..=delayer.most.max(delayer.least));
                 waiting.push(Reverse(Waiting { until: Instant::now() + Duration::from_millis(time), message }));
             }
-            Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::sleep(EXACT_TO),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::sleep(RESOLUTION),
             Err(error) => return Err(error).context("can't read from the queue"),
         }
     }

@@ -1,6 +1,5 @@
-//! Bad links: a narrow one, whose packets wait and are then dropped; one that loses some of what comes in; one on which
-//! it comes late and out of order; and one that is cut while the peer behind it is killed, so that nobody hears of the end
-//! of its connections: they are half-open.
+//! Link faults: limited bandwidth, packet loss, delay with reordering, and half-open connections. For the last, the
+//! link is cut before the peer is killed, so the other side never sees its connections close.
 
 use std::process::{Child, Command, Stdio};
 
@@ -13,30 +12,30 @@ use rand::seq::IndexedRandom;
 use crate::hosts::Hosts;
 use crate::hosts::host::Host;
 use crate::nemesis::wire::{Chain, DROP, Sees};
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 
-/// How late packets are, in milliseconds: from a long line to one on which heartbeats miss their time.
+/// Delay ranges in milliseconds, from a long-distance link to one that makes heartbeats time out.
 const LATE_MS: [(u64, u64); 3] = [(5, 60), (20, 200), (50, 600)];
 
-/// A link that is bad.
+/// An active link fault.
 #[derive(Debug)]
-pub enum Bad {
-    /// Packets vanish.
+pub enum LinkFault {
+    /// Some incoming packets are dropped.
     Lossy(Chain),
-    /// So little gets through.
+    /// Outgoing bandwidth is limited.
     Narrow {
-        /// Whose.
+        /// The affected host.
         host: String,
-        /// In which boot.
+        /// The boot in which the limit was set.
         boot: String,
     },
-    /// Packets come late, and overtake each other.
+    /// Incoming packets are delayed and reordered.
     Late(Chain, Delayer),
-    /// Nothing gets in or out, and the program at its end was killed.
+    /// All packets are dropped, and the peer was killed.
     HalfOpen(Chain, Pid),
 }
 
-/// The program that lets packets go. Dropping it ends it.
+/// The packet delayer's process. Dropping this kills it.
 #[derive(Debug)]
 pub struct Delayer(Child);
 
@@ -48,10 +47,10 @@ impl Drop for Delayer {
     }
 }
 
-/// Makes the link of one machine bad.
+/// Injects a fault into one machine's link.
 pub async fn begin(number: usize, hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let kind = random.random_range(0..4);
-    // Nodes say little: a narrow link is wide enough for them. And whose agent is killed is the other nemesis's matter.
+    // Two kinds apply only to peers: nodes send too little to hit a bandwidth limit, and the kill fault covers agents.
     let all: Vec<&Host> = if matches!(kind, 0 | 2) { hosts.all().collect() } else { hosts.peers.iter().collect() };
     let Some(host) = all.choose(random) else { return Ok(Begun::Skipped("there is no host".into())) };
     let name = host.name().to_owned();
@@ -71,7 +70,7 @@ fn lossy(number: usize, hosts: &Hosts, name: String, percent: u32) -> Result<Beg
     let mut rule: Vec<String> = rule.into_iter().map(str::to_owned).collect();
     rule.push(format!("0.{percent:02}"));
     let chain = Chain::put(number, hosts, &name, Sees::Incoming, &[rule], DROP)?;
-    Ok(installed(format!("{percent} of 100 packets to {name} vanish"), name, Bad::Lossy(chain)))
+    Ok(installed(format!("{percent} of 100 packets to {name} vanish"), name, LinkFault::Lossy(chain)))
 }
 
 fn narrow(host: &Host, name: String, rate: u32) -> Begun {
@@ -79,10 +78,10 @@ fn narrow(host: &Host, name: String, rate: u32) -> Begun {
     let command =
         ["tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", &limit, "burst", "4kb", "latency", "300ms"];
     if let Err(error) = host.in_network(&command) {
-        // One is enough.
+        // For example, the link already has a limit.
         return Begun::Skipped(format!("{error:#}"));
     }
-    let bad = Bad::Narrow { host: name.clone(), boot: host.machine.boot_id() };
+    let bad = LinkFault::Narrow { host: name.clone(), boot: host.machine.boot_id() };
     installed(format!("{name} sends {rate} kbit/s at most"), name, bad)
 }
 
@@ -98,11 +97,11 @@ fn late(number: usize, hosts: &Hosts, name: String, (least, most): (u64, u64)) -
         .spawn()
         .context("can't start nsenter (Debian's package util-linux brings it)")?;
     let delayer = Delayer(child);
-    // Until the delayer is there, and where it isn't any more, they go on as if nothing were.
+    // `--queue-bypass` lets packets through while no delayer is running.
     let target = ["NFQUEUE", "--queue-num", &queue, "--queue-bypass"];
     let chain = Chain::put(number, hosts, &name, Sees::Incoming, &[Vec::new()], &target)?;
     let what = format!("packets to {name} come {least} to {most} ms late, and overtake each other");
-    Ok(installed(what, name, Bad::Late(chain, delayer)))
+    Ok(installed(what, name, LinkFault::Late(chain, delayer)))
 }
 
 async fn half_open(number: usize, hosts: &Hosts, name: String) -> Result<Begun> {
@@ -113,20 +112,24 @@ async fn half_open(number: usize, hosts: &Hosts, name: String) -> Result<Begun> 
     };
     let chain = Chain::put(number, hosts, &name, Sees::Both, &[Vec::new()], DROP)?;
     host.kill(process).await?;
-    Ok(installed(format!("the link of {name} is cut, and SIGKILL of its peer"), name, Bad::HalfOpen(chain, process)))
+    Ok(installed(
+        format!("the link of {name} is cut, and SIGKILL of its peer"),
+        name,
+        LinkFault::HalfOpen(chain, process),
+    ))
 }
 
-fn installed(what: String, name: String, bad: Bad) -> Begun {
-    Begun::Installed(Wound { what, targets: vec![name], active: Active::Link(bad) })
+fn installed(what: String, name: String, bad: LinkFault) -> Begun {
+    Begun::Installed(Injected { what, targets: vec![name], active: Active::Link(bad) })
 }
 
-impl Bad {
-    /// It is as good as before.
-    pub fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+impl LinkFault {
+    /// Restores the link.
+    pub fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         Ok(match self {
             Self::Lossy(chain) => {
                 let count = chain.take_out(hosts);
-                Bite { bit: count > 0, evidence: format!("packets dropped: {count}") }
+                Effect { is_observed: count > 0, evidence: format!("packets dropped: {count}") }
             }
             Self::Late(chain, mut delayer) => {
                 let ended = delayer.0.try_wait()?;
@@ -135,25 +138,25 @@ impl Bad {
                     Some(how) => format!("the delayer ended before: {how}"),
                     None => format!("packets that came late: {count}"),
                 };
-                Bite { bit: count > 0 && ended.is_none(), evidence }
+                Effect { is_observed: count > 0 && ended.is_none(), evidence }
             }
             Self::HalfOpen(chain, process) => {
                 let count = chain.take_out(hosts);
                 let evidence = format!("process {process} is gone, packets dropped: {count}");
-                Bite { bit: count > 0, evidence }
+                Effect { is_observed: count > 0, evidence }
             }
             Self::Narrow { host, boot } => {
                 let found = hosts.named(&host)?;
                 if found.machine.boot_id() != boot {
-                    return Ok(Bite::unseen(format!("{host} lost its power meanwhile")));
+                    return Ok(Effect::unseen(format!("{host} lost its power meanwhile")));
                 }
                 let told = found.in_network(&["tc", "-s", "qdisc", "show", "dev", "eth0"]).unwrap_or_default();
-                // A machine that goes just now takes it along.
+                // If the machine has just stopped, the limit is gone with it.
                 let _ = found.in_network(&["tc", "qdisc", "del", "dev", "eth0", "root"]);
                 let over = number_after(&told, "overlimits ").unwrap_or(0);
                 let dropped = number_after(&told, "dropped ").unwrap_or(0);
                 let evidence = format!("packets that waited: {over}, dropped: {dropped}");
-                Bite { bit: over + dropped > 0, evidence }
+                Effect { is_observed: over + dropped > 0, evidence }
             }
         })
     }

@@ -1,5 +1,5 @@
-//! Changes of membership: a peer is removed while it runs on, or loses its whole disk; then it comes back as a new one,
-//! with an empty disk and under another id.
+//! Membership faults: a running peer is removed, or a peer loses its disk. It then rejoins with an empty disk and a new
+//! id.
 
 use std::time::Duration;
 
@@ -11,19 +11,19 @@ use rand::seq::IndexedRandom;
 use crate::hosts::host::Host;
 use crate::hosts::layout::await_listening;
 use crate::hosts::{Hosts, care};
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 
-/// BOUND: tries of a change of the peers; between two, a leader may be elected.
+/// BOUND: attempts at a membership change. An election may happen between them.
 const TRIES: usize = 6;
 
-/// A peer that isn't one of them for a while.
+/// A peer that was removed or wiped.
 #[derive(Debug)]
 pub struct Gone {
     host: String,
     peer_id: u64,
 }
 
-/// Removes a peer, or takes its disk away.
+/// Removes a peer or wipes its disk.
 pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let loses_disk = random.random_bool(0.5);
     if let Some(why) = hosts.cannot_spare_a_peer() {
@@ -32,7 +32,7 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let Some(host) = hosts.peers.choose(random) else { return Ok(Begun::Skipped("there is no peer".into())) };
     let name = host.name().to_owned();
     let Some(peer_id) = hosts.peer_id_of(&name) else {
-        return Ok(Begun::Skipped(format!("nobody knows the id of {name}")));
+        return Ok(Begun::Skipped(format!("the id of {name} is unknown")));
     };
     let active = Active::Member(Gone { host: name.clone(), peer_id });
     if loses_disk {
@@ -45,15 +45,15 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
         host.release()?;
         hosts.to_rebuild.push((name.clone(), peer_id));
         let what = format!("{name} (peer {peer_id}) comes back with an empty disk");
-        return Ok(Begun::Installed(Wound { what, targets: vec![name], active }));
+        return Ok(Begun::Installed(Injected { what, targets: vec![name], active }));
     }
     let removed = care::remove_peer(hosts.door()?, peer_id).await;
-    // Whatever came of it: it is removed, or will be.
+    // Even if the outcome is unknown, the rebuild completes the removal.
     hosts.to_rebuild.push((name.clone(), peer_id));
     match removed {
         Ok(_) => {
-            let what = format!("{name} (peer {peer_id}) is removed, and runs on");
-            Ok(Begun::Installed(Wound { what, targets: vec![name], active }))
+            let what = format!("{name} (peer {peer_id}) is removed and keeps running");
+            Ok(Begun::Installed(Injected { what, targets: vec![name], active }))
         }
         Err(status) if status.code() == tonic::Code::FailedPrecondition => {
             hosts.to_rebuild.pop();
@@ -61,29 +61,29 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
         }
         Err(status) => {
             let what = format!("removing {name} (peer {peer_id}): {}", status.message());
-            Ok(Begun::Installed(Wound { what, targets: vec![name], active }))
+            Ok(Begun::Installed(Injected { what, targets: vec![name], active }))
         }
     }
 }
 
 impl Gone {
-    /// It becomes a new peer.
-    pub async fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+    /// Adds the host again as a new peer.
+    pub async fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         let said = rebuild_all(hosts).await?;
         let now = hosts.peer_id_of(&self.host);
         let is_new = hosts.to_rebuild.iter().all(|(name, _)| *name != self.host);
         let evidence = format!("it was peer {}; {said}; now {now:?}", self.peer_id);
-        Ok(if is_new { Bite::seen(evidence) } else { Bite::unseen(evidence) })
+        Ok(if is_new { Effect::seen(evidence) } else { Effect::unseen(evidence) })
     }
 }
 
-/// Takes each peer that needs it out, wipes it, and takes it in again. What fails is tried again, before the next fault and
-/// at the end of the run.
+/// Removes, wipes and adds each peer in `to_rebuild`. Failures are retried before the next fault and at the end of the
+/// run.
 pub async fn rebuild_all(hosts: &mut Hosts) -> Result<String> {
     rebuild_within(hosts, TRIES).await
 }
 
-/// The same, with so many tries.
+/// Like [`rebuild_all`], with `tries` attempts per peer.
 pub async fn rebuild_within(hosts: &mut Hosts, tries: usize) -> Result<String> {
     let mut said = Vec::new();
     for (name, peer_id) in std::mem::take(&mut hosts.to_rebuild) {
@@ -99,21 +99,21 @@ pub async fn rebuild_within(hosts: &mut Hosts, tries: usize) -> Result<String> {
 }
 
 async fn rebuild(hosts: &mut Hosts, name: &str, peer_id: u64, tries: usize) -> Result<Result<u64, String>> {
-    if hosts.named(name)?.machine.ailment().is_ill() {
-        return Ok(Err("its disk is ill".into()));
+    if hosts.named(name)?.machine.ailment().is_failing() {
+        return Ok(Err("its disk is failing".into()));
     }
-    // The others have to be there to agree to it.
+    // The change needs the other peers.
     if let Some(why) = hosts.peers.iter().filter(|peer| peer.name() != name).find_map(|peer| peer.living().err()) {
         return Ok(Err(why));
     }
-    let mut latest = "nobody was asked".to_owned();
+    let mut latest = "no attempt was made".to_owned();
     for _ in 0..tries {
         let door = match hosts.doors.iter().find(|door| hosts.leader().is_some_and(|leader| leader.name() == door.name))
         {
             Some(door) if door.name != name => door.clone(),
             _ => match hosts.doors.iter().find(|door| door.name != name) {
                 Some(door) => door.clone(),
-                None => return Ok(Err("it is the only one".into())),
+                None => return Ok(Err("it is the only peer".into())),
             },
         };
         match replace(hosts, name, peer_id, &door).await? {
@@ -138,7 +138,7 @@ async fn replace(
     };
     let known = status.peers.iter().find(|peer| peer.address == host.grpc());
     if let Some(known) = known.filter(|known| known.peer_id != peer_id) {
-        // An earlier try has done it, and its answer was lost.
+        // An earlier attempt added the peer, but the response was lost.
         return Ok(if known.voter { Ok(known.peer_id) } else { Err("it doesn't vote yet".into()) });
     }
     if known.is_some()
@@ -152,7 +152,7 @@ async fn replace(
         host.kill(process).await?;
     }
     wipe(host)?;
-    // A cluster that the next release has taken to another level takes in nobody who doesn't know it.
+    // Upgraded peers may have raised the feature level, which a new peer must support.
     let next = hosts.next_release.coordinator.clone();
     if hosts.peers.iter().any(|peer| peer.program() == next) {
         hosts.named_mut(name)?.replace_program(&next)?;
@@ -163,7 +163,7 @@ async fn replace(
     Ok(care::add_peer(door, host.grpc()).await.map_err(|status| status.message().to_owned()))
 }
 
-/// Empties the data folder, as if there were another disk: a well one.
+/// Simulates a new, healthy disk by emptying the data folder.
 fn wipe(host: &Host) -> Result<()> {
     host.machine.ailment().set(None);
     std::fs::remove_dir_all(host.data())?;

@@ -1,5 +1,5 @@
-//! Faults, one kind per file. Each begins, lasts, and ends; several may last at once. What is asked for is one thing, what
-//! came of it another: a fault that could not be made is skipped, and one that nobody saw bite is indeterminate.
+//! Faults, one kind per file. Each has a start and an end, and faults may overlap. A fault that cannot be injected is
+//! *skipped*. One whose effect is not observed is *indeterminate*.
 
 pub mod clock;
 pub mod conductor;
@@ -33,13 +33,13 @@ pub enum Fault {
     Kill,
     /// SIGSTOP, for shorter and longer than an election takes
     Pause,
-    /// Networks that are split, or let through one way only
+    /// Network partitions, including one-way ones
     Partition,
-    /// Slow, lossy and late links, and connections of which one end is gone
+    /// Slow, lossy or delayed links, and half-open connections
     Link,
-    /// Power cuts: of one, of all peers at once, of a quorum that must remember
+    /// Power cuts of one machine, all peers, or a member of a bare quorum
     Power,
-    /// A full disk, or one that fails to write and sync; sometimes the power goes then
+    /// A full or failing disk, sometimes followed by a power cut
     Disk,
     /// One bit flips in a stopped peer's files
     Rot,
@@ -47,18 +47,18 @@ pub enum Fault {
     Clock,
     /// A peer is removed or loses its disk, and comes back as a new one
     Member,
-    /// Leadership is handed over
+    /// Leadership is transferred
     Transfer,
     /// A machine reboots itself
     Reboot,
-    /// Hooks hang, leave processes behind, fill the disk, or take a healthy service for a sick one
+    /// Hooks hang, leave processes behind, fill the disk, or fail the health check
     Hook,
     /// A program is replaced by the next release
     Upgrade,
 }
 
 impl Fault {
-    /// All of them.
+    /// All kinds of fault.
     pub const ALL: [Self; 13] = [
         Self::Kill,
         Self::Pause,
@@ -75,7 +75,7 @@ impl Fault {
         Self::Upgrade,
     ];
 
-    /// How long it has to last to be seen, in milliseconds: as long as whoever it hits may be silent anyway.
+    /// The minimum duration in milliseconds. A shorter fault could pass while its target is idle.
     pub fn least_ms(self) -> u64 {
         match self {
             Self::Hook => 3_000,
@@ -92,12 +92,12 @@ impl Fault {
         }
     }
 
-    /// Whether it hurts nodes only.
+    /// Whether this fault applies only to nodes.
     pub fn needs_nodes(self) -> bool {
         self == Self::Hook
     }
 
-    /// As it is asked for.
+    /// The name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill",
@@ -117,29 +117,29 @@ impl Fault {
     }
 }
 
-/// What came of a beginning.
+/// The result of injecting a fault.
 #[derive(Debug)]
 pub enum Begun {
-    /// It lasts.
-    Installed(Wound),
-    /// It could not be made; why.
+    /// The fault is active.
+    Installed(Injected),
+    /// The fault could not be injected, for this reason.
     Skipped(String),
-    /// Nobody can tell; why.
+    /// It is unknown whether the fault was injected, for this reason.
     Indeterminate(String),
 }
 
-/// A fault that lasts.
+/// An injected fault.
 #[derive(Debug)]
-pub struct Wound {
-    /// What was done, for people.
+pub struct Injected {
+    /// A readable description.
     pub what: String,
-    /// To which hosts.
+    /// The affected hosts.
     pub targets: Vec<String>,
-    /// What its end needs.
+    /// The state needed to end the fault.
     pub active: Active,
 }
 
-/// What is needed to end a fault.
+/// The state needed to end a fault.
 #[derive(Debug)]
 pub enum Active {
     /// See [`kill`].
@@ -147,13 +147,13 @@ pub enum Active {
     /// See [`pause`].
     Pause(pause::Paused),
     /// See [`partition`].
-    Partition(partition::Parted),
+    Partition(partition::Partitioned),
     /// See [`link`].
-    Link(link::Bad),
+    Link(link::LinkFault),
     /// See [`power`].
     Power(power::Cut),
     /// See [`disk`].
-    Disk(disk::Ill),
+    Disk(disk::DiskFault),
     /// See [`rot`].
     Rot(rot::Flipped),
     /// See [`clock`].
@@ -170,28 +170,28 @@ pub enum Active {
     Upgrade(upgrade::Upgraded),
 }
 
-/// What was seen of a fault by its end.
+/// The observed effect of a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Bite {
-    /// Whether it did anything.
-    pub bit: bool,
-    /// What shows it: counters, ids, states.
+pub struct Effect {
+    /// Whether an effect was observed.
+    pub is_observed: bool,
+    /// The counters, ids or states that show it.
     pub evidence: String,
 }
 
-impl Bite {
-    /// It did something.
+impl Effect {
+    /// An effect was observed.
     pub fn seen(evidence: impl Into<String>) -> Self {
-        Self { bit: true, evidence: evidence.into() }
+        Self { is_observed: true, evidence: evidence.into() }
     }
 
-    /// Nothing shows that it did anything.
+    /// No effect was observed.
     pub fn unseen(evidence: impl Into<String>) -> Self {
-        Self { bit: false, evidence: evidence.into() }
+        Self { is_observed: false, evidence: evidence.into() }
     }
 }
 
-/// Begins a fault; `number` is its own in this run. An error is a failure of the harness.
+/// Injects a fault. `number` is unique within the run. An error is a failure of the harness.
 pub async fn begin(fault: Fault, number: usize, hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     match fault {
         Fault::Kill => kill::begin(hosts, random).await,
@@ -210,8 +210,8 @@ pub async fn begin(fault: Fault, number: usize, hosts: &mut Hosts, random: &mut 
     }
 }
 
-/// Ends a fault; what was seen of it. An error is a failure of the harness.
-pub async fn end(active: Active, hosts: &mut Hosts) -> Result<Bite> {
+/// Ends a fault and returns its observed effect. An error is a failure of the harness.
+pub async fn end(active: Active, hosts: &mut Hosts) -> Result<Effect> {
     match active {
         Active::Kill(it) => it.end(hosts),
         Active::Pause(it) => it.end(hosts),

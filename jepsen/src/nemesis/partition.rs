@@ -1,4 +1,4 @@
-//! Partitions between peers, and of a node from all peers. Clients still reach everybody.
+//! Partitions the peers, or isolates a node from all peers. Clients can still reach every host.
 
 use anyhow::Result;
 use rand::Rng;
@@ -7,45 +7,45 @@ use rand::seq::{IndexedRandom, SliceRandom};
 
 use crate::hosts::Hosts;
 use crate::nemesis::wire::{Chain, DROP, Sees, from};
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 
 /// How a network is split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
-    /// The leader alone, or with the fewer.
+    /// The leader is on the minority side.
     LeaderInMinority,
-    /// The leader with the more.
+    /// The leader is on the majority side.
     LeaderInMajority,
-    /// One, whoever it is.
+    /// One follower is isolated.
     Alone,
-    /// Two halves that see one peer in common.
+    /// Two halves can both reach one peer, but not each other.
     Bridge,
-    /// Each sees its two neighbours only.
+    /// Each peer reaches only its two neighbours.
     Ring,
-    /// One hears nobody, and is heard.
+    /// One peer can send but not receive.
     Deaf,
-    /// One is heard by nobody, and hears.
+    /// One peer can receive but not send.
     Mute,
 }
 
 impl Shape {
-    /// All of them.
+    /// All shapes.
     pub const ALL: [Self; 7] =
         [Self::LeaderInMinority, Self::LeaderInMajority, Self::Alone, Self::Bridge, Self::Ring, Self::Deaf, Self::Mute];
 
-    /// Who doesn't hear whom any more, by places in `count` peers of which the leader has place 0.
+    /// The blocked `(receiver, sender)` pairs among `count` peers. The leader has index 0.
     pub fn edges(self, count: usize) -> Vec<(usize, usize)> {
-        let fewer = count.saturating_sub(1) / 2;
+        let minority = count.saturating_sub(1) / 2;
         let cut = |is_cut: &dyn Fn(usize, usize) -> bool| {
             let all = (0..count).flat_map(|to| (0..count).map(move |from| (to, from)));
             all.filter(|(to, from)| to != from && is_cut(*to, *from)).collect()
         };
         match self {
-            Self::LeaderInMinority => cut(&|to, from| (to < fewer) != (from < fewer)),
-            Self::LeaderInMajority => cut(&|to, from| (to > fewer) != (from > fewer)),
+            Self::LeaderInMinority => cut(&|to, from| (to < minority) != (from < minority)),
+            Self::LeaderInMajority => cut(&|to, from| (to > minority) != (from > minority)),
             Self::Alone => cut(&|to, from| (to == count - 1) != (from == count - 1)),
-            // The bridge is the one in the middle.
-            Self::Bridge => cut(&|to, from| (to < fewer && from > fewer) || (to > fewer && from < fewer)),
+            // The middle peer is the bridge.
+            Self::Bridge => cut(&|to, from| (to < minority && from > minority) || (to > minority && from < minority)),
             Self::Ring => cut(&|to, from| {
                 let apart = to.abs_diff(from);
                 apart != 1 && apart != count - 1
@@ -57,20 +57,20 @@ impl Shape {
 
     fn name(self) -> &'static str {
         match self {
-            Self::LeaderInMinority => "the leader is with the fewer",
-            Self::LeaderInMajority => "the leader is with the more",
-            Self::Alone => "one is alone",
-            Self::Bridge => "two halves see one in common",
-            Self::Ring => "each sees its neighbours only",
-            Self::Deaf => "one hears nobody",
-            Self::Mute => "nobody hears one",
+            Self::LeaderInMinority => "the leader is in the minority",
+            Self::LeaderInMajority => "the leader is in the majority",
+            Self::Alone => "one peer is isolated",
+            Self::Bridge => "one peer bridges two halves",
+            Self::Ring => "each peer reaches only its neighbours",
+            Self::Deaf => "one peer cannot receive",
+            Self::Mute => "one peer cannot send",
         }
     }
 }
 
-/// A network that is split.
+/// An active partition.
 #[derive(Debug)]
-pub struct Parted {
+pub struct Partitioned {
     chains: Vec<Chain>,
 }
 
@@ -84,10 +84,10 @@ pub fn begin(number: usize, hosts: &mut Hosts, random: &mut StdRng) -> Result<Be
     let mut names: Vec<String> = hosts.peers.iter().map(|peer| peer.name().to_owned()).collect();
     names.shuffle(random);
     match &leader {
-        // Some of the shapes are about the leader; the others are about anybody.
+        // Put the leader at index 0. Two of the shapes require a leader.
         Some(leader) => names.sort_by_key(|name| name != leader),
         None if matches!(shape, Shape::LeaderInMinority | Shape::LeaderInMajority) => {
-            return Ok(Begun::Skipped("nobody leads".into()));
+            return Ok(Begun::Skipped("there is no leader".into()));
         }
         None => {}
     }
@@ -110,7 +110,7 @@ pub fn begin(number: usize, hosts: &mut Hosts, random: &mut StdRng) -> Result<Be
     }
     let order = names.join(", ");
     let what = format!("partition: {} ({order})", shape.name());
-    Ok(Begun::Installed(Wound { what, targets, active: Active::Partition(Parted { chains }) }))
+    Ok(Begun::Installed(Injected { what, targets, active: Active::Partition(Partitioned { chains }) }))
 }
 
 fn cut_off_a_node(number: usize, hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
@@ -122,18 +122,18 @@ fn cut_off_a_node(number: usize, hosts: &mut Hosts, random: &mut StdRng) -> Resu
     }
     let rules: Vec<Vec<String>> = hosts.peers.iter().map(|peer| from(peer.machine.address())).collect();
     let chains = vec![Chain::put(number, hosts, &node, Sees::Incoming, &rules, DROP)?];
-    let what = format!("partition: {node} hears no peer");
-    Ok(Begun::Installed(Wound { what, targets: vec![node], active: Active::Partition(Parted { chains }) }))
+    let what = format!("partition: {node} is isolated from the peers");
+    Ok(Begun::Installed(Injected { what, targets: vec![node], active: Active::Partition(Partitioned { chains }) }))
 }
 
-impl Parted {
-    /// The network is whole again.
-    pub fn end(self, hosts: &mut Hosts) -> Bite {
+impl Partitioned {
+    /// Heals the partition.
+    pub fn end(self, hosts: &mut Hosts) -> Effect {
         let counts: Vec<(&str, u64)> = self.chains.iter().map(|chain| (chain.host(), chain.take_out(hosts))).collect();
         let all: u64 = counts.iter().map(|(_, count)| count).sum();
         let listed: Vec<String> = counts.iter().map(|(host, count)| format!("{host} {count}")).collect();
         let evidence = format!("packets dropped: {}", listed.join(", "));
-        Bite { bit: all > 0, evidence }
+        Effect { is_observed: all > 0, evidence }
     }
 }
 
@@ -142,16 +142,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_shape_cuts_what_it_says() {
+    fn each_shape_blocks_the_expected_edges() {
         assert_eq!(Shape::LeaderInMinority.edges(3), [(0, 1), (0, 2), (1, 0), (2, 0)]);
         assert_eq!(Shape::LeaderInMajority.edges(3), [(0, 2), (1, 2), (2, 0), (2, 1)]);
         assert_eq!(Shape::Bridge.edges(3), [(0, 2), (2, 0)]);
-        assert_eq!(Shape::Ring.edges(3), [], "of three each is the others' neighbour");
+        assert_eq!(Shape::Ring.edges(3), [], "in a ring of three, all are neighbours");
         assert_eq!(Shape::Ring.edges(5).len(), 10);
         assert_eq!(Shape::Deaf.edges(3), [(0, 1), (0, 2)]);
         assert_eq!(Shape::Mute.edges(3), [(1, 0), (2, 0)]);
         let bridge = Shape::Bridge.edges(5);
-        assert!(bridge.iter().all(|(to, from)| *to != 2 && *from != 2), "all see the one in the middle");
+        assert!(bridge.iter().all(|(to, from)| *to != 2 && *from != 2), "all reach the middle peer");
         assert_eq!(bridge.len(), 8);
     }
 }

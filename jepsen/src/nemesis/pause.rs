@@ -1,4 +1,4 @@
-//! SIGSTOP: a program that does nothing for a while, and goes on as if nothing had been. Its connections stay open.
+//! Pauses a program with SIGSTOP and resumes it later. Its connections stay open.
 
 use anyhow::Result;
 use nix::unistd::Pid;
@@ -8,15 +8,15 @@ use rand::seq::IndexedRandom;
 
 use crate::hosts::Hosts;
 use crate::hosts::host::{Host, is_frozen};
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 
-/// Programs that stand still.
+/// Paused programs.
 #[derive(Debug)]
 pub struct Paused {
     stopped: Vec<(String, Pid)>,
 }
 
-/// Stops one program; often the leader's.
+/// Pauses one program. The choice is biased towards the leader.
 pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let leader = hosts.leader().map(|host| host.name().to_owned()).filter(|_| random.random_bool(0.5));
     let all: Vec<&Host> = hosts.all().collect();
@@ -24,7 +24,7 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let Some(name) = leader.or(chosen) else { return Ok(Begun::Skipped("there is no host".into())) };
     let host = hosts.named(&name)?;
     let process = match host.living() {
-        Ok(process) if is_frozen(process) => return Ok(Begun::Skipped(format!("{name} stands still already"))),
+        Ok(process) if is_frozen(process) => return Ok(Begun::Skipped(format!("{name} is already paused"))),
         Ok(process) => process,
         Err(why) => return Ok(Begun::Skipped(why)),
     };
@@ -32,16 +32,16 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
         return Ok(Begun::Indeterminate(format!("{error:#}")));
     }
     if !host.is_peer() {
-        // From here on it may not write down what its hooks did.
+        // A paused agent cannot journal the results of its hooks.
         hosts.witness.killed(&name, "paused")?;
     }
     let active = Active::Pause(Paused { stopped: vec![(name.clone(), process)] });
-    Ok(Begun::Installed(Wound { what: format!("SIGSTOP of {name}"), targets: vec![name], active }))
+    Ok(Begun::Installed(Injected { what: format!("SIGSTOP of {name}"), targets: vec![name], active }))
 }
 
 impl Paused {
-    /// They go on.
-    pub fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+    /// Resumes the programs.
+    pub fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         let mut stood = Vec::new();
         for (name, process) in &self.stopped {
             if hosts.named(name)?.thaw(*process) {
@@ -49,8 +49,8 @@ impl Paused {
             }
         }
         if stood.len() < self.stopped.len() {
-            return Ok(Bite::unseen("it was killed or let go on meanwhile"));
+            return Ok(Effect::unseen("the process was killed or resumed during the fault"));
         }
-        Ok(Bite::seen(stood.join(", ")))
+        Ok(Effect::seen(stood.join(", ")))
     }
 }

@@ -1,7 +1,9 @@
-//! Power cuts: what wasn't synced is gone, or got to the disk in part, so that writes are torn; and nobody hears of the
-//! end. One machine, all peers at once, or the quorum that
-//! must remember: one peer is stopped, the others acknowledge writes, one of these loses its power and comes back, and the
-//! one that has seen nothing goes on.
+//! Power cuts. Unsynced data is lost or torn, and connections are not closed. A cut hits one of:
+//!
+//! - a single machine,
+//! - all peers at once,
+//! - a member of a bare quorum: a minority is paused, the rest acknowledge writes, one of them loses power, and then
+//!   the minority resumes. The acknowledged writes must survive.
 
 use std::time::Duration;
 
@@ -13,25 +15,25 @@ use rand::seq::{IndexedRandom, SliceRandom};
 
 use crate::hosts::Hosts;
 use crate::hosts::host::is_frozen;
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 use crate::power::disk::Loss;
 
-/// How long the others write while one is stopped.
+/// How long the quorum takes writes while the minority is paused.
 const WRITE_FOR: Duration = Duration::from_millis(1_500);
 
-/// Machines without power, and programs that stand still until they have it back.
+/// Machines without power, and programs that stay paused until it returns.
 #[derive(Debug)]
 pub struct Cut {
-    machines: Vec<Dark>,
+    machines: Vec<PoweredOff>,
     stopped: Vec<(String, Pid)>,
 }
 
 /// A machine without power.
 #[derive(Debug)]
-struct Dark {
+struct PoweredOff {
     name: String,
     boot: String,
-    /// What had got to the disk without a sync just before.
+    /// Unsynced bytes that were written back just before the cut.
     torn: usize,
     lost: Loss,
 }
@@ -70,7 +72,7 @@ async fn amnesia_quorum(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun>
     for peer in &hosts.peers {
         match peer.living() {
             Ok(process) if !is_frozen(process) => names.push(peer.name().to_owned()),
-            Ok(_) => return Ok(Begun::Skipped(format!("{} stands still: there would be no quorum", peer.name()))),
+            Ok(_) => return Ok(Begun::Skipped(format!("{} is paused: there would be no quorum", peer.name()))),
             Err(why) => return Ok(Begun::Skipped(format!("{why}: there would be no quorum"))),
         }
     }
@@ -98,33 +100,33 @@ async fn cut(hosts: &mut Hosts, names: &[String], random: &mut StdRng) -> Result
     for name in names {
         let machine = &hosts.named(name)?.machine;
         let boot = machine.boot_id();
-        // Nothing is written back by itself, some, or nearly everything.
+        // The probability that an unsynced sector is written back.
         let written = *[0.0, 0.0, 0.3, 0.9].choose(random).unwrap_or(&0.0);
         let torn = machine.write_back(|| random.random_bool(written));
         let lost = hosts.cut_power(name).await?;
-        machines.push(Dark { name: name.clone(), boot, torn, lost });
+        machines.push(PoweredOff { name: name.clone(), boot, torn, lost });
     }
     Ok(Cut { machines, stopped: Vec::new() })
 }
 
 fn installed(what: String, cut: Cut) -> Begun {
     let stopped = cut.stopped.iter().map(|(name, _)| name.clone());
-    let targets = cut.machines.iter().map(|dark| dark.name.clone()).chain(stopped).collect();
-    Begun::Installed(Wound { what, targets, active: Active::Power(cut) })
+    let targets = cut.machines.iter().map(|machine| machine.name.clone()).chain(stopped).collect();
+    Begun::Installed(Injected { what, targets, active: Active::Power(cut) })
 }
 
 impl Cut {
-    /// They have power again.
-    pub async fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+    /// Restores power and resumes the paused programs.
+    pub async fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         let mut seen = Vec::new();
-        for Dark { name, boot: before, torn, lost } in &self.machines {
+        for PoweredOff { name, boot: before, torn, lost } in &self.machines {
             let host = hosts.named_mut(name)?;
             if !host.machine.is_running() {
                 host.machine.switch_on().await?;
             }
             let now = host.machine.boot_id();
             if now == *before {
-                return Ok(Bite::unseen(format!("{name} is still in its old boot")));
+                return Ok(Effect::unseen(format!("{name} is still in its old boot")));
             }
             let (before, now) = (before.get(..8).unwrap_or_default(), now.get(..8).unwrap_or_default());
             let (of, bytes, names) = (if *torn > 0 { " of" } else { "" }, lost.bytes, lost.names);
@@ -132,8 +134,8 @@ impl Cut {
         }
         for (name, process) in &self.stopped {
             let stood = hosts.named(name)?.thaw(*process);
-            seen.push(format!("{name} {}", if stood { "stood still to the end" } else { "went on before" }));
+            seen.push(format!("{name} {}", if stood { "stayed paused" } else { "resumed early" }));
         }
-        Ok(Bite::seen(seen.join("; ")))
+        Ok(Effect::seen(seen.join("; ")))
     }
 }

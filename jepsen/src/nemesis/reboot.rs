@@ -1,4 +1,4 @@
-//! A machine reboots itself at once, by reboot(2) and without a sync, as a script does that knows nothing of Rollcall.
+//! Reboots a machine with reboot(2), without a sync and without asking Rollcall.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
 use crate::hosts::Hosts;
-use crate::nemesis::{Active, Begun, Bite, Wound};
+use crate::nemesis::{Active, Begun, Effect, Injected};
 
-/// BOUND: until the kernel has ended it.
+/// BOUND: the wait for the machine to stop.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 
-/// A machine that is away.
+/// A machine that is rebooting.
 #[derive(Debug)]
 pub struct Rebooting {
     host: String,
@@ -20,7 +20,7 @@ pub struct Rebooting {
     lost: usize,
 }
 
-/// One machine reboots; a node where there are any.
+/// Reboots a node, or a peer if there are no nodes.
 pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let from = if hosts.nodes.is_empty() { &hosts.peers } else { &hosts.nodes };
     let Some(host) = from.choose(random) else { return Ok(Begun::Skipped("there is no host".into())) };
@@ -30,7 +30,7 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     }
     let before = host.machine.boot_id();
     let launcher = std::env::current_exe()?.display().to_string();
-    // It is killed in the middle of it.
+    // The reboot kills this command.
     let _ = host.inside(&[&launcher, "reboot"]);
     let rebooted = tokio::time::timeout(ENDS_WITHIN, async {
         while let Some(end) = hosts.ends.recv().await {
@@ -49,19 +49,19 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
         hosts.witness.killed(&name, "all")?;
     }
     let active = Active::Reboot(Rebooting { host: name.clone(), before, lost: loss.bytes });
-    Ok(Begun::Installed(Wound { what: format!("{name} reboots itself"), targets: vec![name], active }))
+    Ok(Begun::Installed(Injected { what: format!("{name} reboots itself"), targets: vec![name], active }))
 }
 
 impl Rebooting {
-    /// It is back.
-    pub async fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+    /// Starts the machine again.
+    pub async fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         let host = hosts.named_mut(&self.host)?;
         if !host.machine.is_running() {
             host.machine.switch_on().await?;
         }
         let (before, now) = (self.before, host.machine.boot_id());
-        let bit = before != now;
+        let is_observed = before != now;
         let (before, now) = (before.get(..8).unwrap_or_default(), now.get(..8).unwrap_or_default());
-        Ok(Bite { bit, evidence: format!("boot {before} → {now}, lost {} bytes", self.lost) })
+        Ok(Effect { is_observed, evidence: format!("boot {before} → {now}, lost {} bytes", self.lost) })
     }
 }

@@ -1,5 +1,5 @@
-//! One bit of a stopped peer's files flips. It must never be served: either the peer doesn't start and says what is
-//! damaged and what to do (which is then done), or it didn't need the bit, or has it from somewhere else.
+//! Flips one bit in a stopped peer's files. The peer must never serve the damage. It either refuses to start and asks
+//! to be rebuilt, which this fault then does, or it does not need the data or can restore it.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
@@ -13,10 +13,10 @@ use rand::seq::IndexedRandom;
 
 use crate::hosts::Hosts;
 use crate::hosts::host::Host;
-use crate::nemesis::{Active, Begun, Bite, Wound, member};
+use crate::nemesis::{Active, Begun, Effect, Injected, member};
 
-/// How soon a peer that won't start has said so.
-const SAYS_WITHIN: Duration = Duration::from_secs(4);
+/// How long to wait for the peer to report the damage.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A bit that was flipped.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub struct Flipped {
     place: String,
 }
 
-/// Stops a peer that doesn't lead, and flips a bit.
+/// Stops a follower and flips a bit.
 pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let leader = hosts.leader().map(|host| host.name().to_owned());
     let followers: Vec<&Host> = hosts.peers.iter().filter(|peer| Some(peer.name()) != leader.as_deref()).collect();
@@ -35,14 +35,14 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
         Ok(process) => process,
         Err(why) => return Ok(Begun::Skipped(why)),
     };
-    // Whoever won't start afterwards has to be taken out by it.
+    // The id is needed to remove the peer if it does not restart.
     if hosts.peer_id_of(&name).is_none() {
-        return Ok(Begun::Skipped(format!("nobody knows the id of {name}")));
+        return Ok(Begun::Skipped(format!("the id of {name} is unknown")));
     }
     if let Some(why) = hosts.cannot_spare_a_peer() {
         return Ok(Begun::Skipped(why));
     }
-    // Whoever gives it its power back starts it too, while this fault is still on.
+    // Hold the peer so that it does not restart during the fault.
     host.hold()?;
     host.kill(process).await?;
     let files = files_below(host.data());
@@ -53,29 +53,33 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
     let place = flip(file, random)?;
     let place = place.replace(&format!("{}/", host.data().display()), "");
     let active = Active::Rot(Flipped { host: name.clone(), place: place.clone() });
-    Ok(Begun::Installed(Wound { what: format!("{name} stops, and a bit flips: {place}"), targets: vec![name], active }))
+    Ok(Begun::Installed(Injected {
+        what: format!("{name} stops, and a bit flips: {place}"),
+        targets: vec![name],
+        active,
+    }))
 }
 
 impl Flipped {
-    /// It starts again; where it won't, it is rebuilt as it says. While its machine has no power it says nothing: it is
-    /// looked at again before each fault, and at the end.
-    pub async fn end(self, hosts: &mut Hosts) -> Result<Bite> {
+    /// Restarts the peer, and rebuilds it if it asks for that. A machine without power reports nothing, so the
+    /// conductor checks again before each fault and at the end.
+    pub async fn end(self, hosts: &mut Hosts) -> Result<Effect> {
         hosts.named(&self.host)?.release()?;
-        let deadline = tokio::time::Instant::now() + SAYS_WITHIN;
+        let deadline = tokio::time::Instant::now() + REPORT_TIMEOUT;
         while tokio::time::Instant::now() < deadline {
             if let Some(line) = hosts.named(&self.host)?.asks_to_be_rebuilt() {
                 hosts.find_damaged();
                 let rebuilt = member::rebuild_all(hosts).await?;
                 let line: String = line.chars().take(160).collect();
-                return Ok(Bite::seen(format!("{}: detected: {line}; {rebuilt}", self.place)));
+                return Ok(Effect::seen(format!("{}: detected: {line}; {rebuilt}", self.place)));
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        Ok(Bite::seen(format!("{}: nothing is said of it; what the peer serves is judged by the workload", self.place)))
+        Ok(Effect::seen(format!("{}: no damage was reported; the workload checks what the peer serves", self.place)))
     }
 }
 
-/// Files with something in them that the peer reads when it starts.
+/// Lists the non-empty files below `folder`.
 fn files_below(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut open = vec![folder.to_path_buf()];

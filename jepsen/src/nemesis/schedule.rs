@@ -1,5 +1,5 @@
-//! Which fault begins when and how long it lasts: drawn from a seed before anything runs. Each has a seed of its own for
-//! what it draws itself, so that leaving one out changes nothing about the others.
+//! Generates the fault schedule from a seed before the run. Each fault has its own seed, so removing one does not
+//! change the others.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,35 +12,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::nemesis::Fault;
 
-/// Between the beginnings of two faults, in milliseconds. Shorter than most last: they overlap.
+/// Milliseconds between the starts of two faults. Long faults therefore overlap.
 const APART_MS: std::ops::Range<u64> = 1_500..5_000;
 
-/// How long one lasts, in milliseconds: shorter and longer than an election takes.
+/// Ranges for a fault's duration in milliseconds: shorter and longer than an election.
 const LASTS_MS: [std::ops::Range<u64>; 2] = [200..900, 1_500..7_000];
 
-/// One fault as it is planned.
+/// One planned fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Planned {
-    /// Its own number.
+    /// The fault's unique number.
     pub number: usize,
-    /// What.
+    /// The kind of fault.
     pub fault: Fault,
-    /// When, since the first fault might have come.
+    /// The start, relative to the start of the schedule.
     pub at_ms: u64,
-    /// For how long.
+    /// The duration.
     pub lasts_ms: u64,
-    /// What it draws itself, is drawn from it.
+    /// The seed for the fault's own random choices.
     pub seed: u64,
 }
 
 impl Planned {
-    /// When it ends.
+    /// The end, relative to the start of the schedule.
     pub fn ends_ms(&self) -> u64 {
         self.at_ms + self.lasts_ms
     }
 }
 
-/// Faults of these kinds, for so long. Each kind comes once before any comes a second time.
+/// Generates a schedule of length `time`. Every kind occurs once before any repeats.
 pub fn draw(faults: &[Fault], time: Duration, seed: u64) -> Vec<Planned> {
     let mut random = StdRng::seed_from_u64(seed);
     let until = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
@@ -65,13 +65,13 @@ pub fn draw(faults: &[Fault], time: Duration, seed: u64) -> Vec<Planned> {
     planned
 }
 
-/// What a file holds.
+/// Reads a schedule from a file.
 pub fn load(path: &Path) -> Result<Vec<Planned>> {
     let text = std::fs::read_to_string(path).with_context(|| format!("can't read {}", path.display()))?;
-    serde_json::from_str(&text).with_context(|| format!("{} is no schedule of faults", path.display()))
+    serde_json::from_str(&text).with_context(|| format!("{} is not a fault schedule", path.display()))
 }
 
-/// Writes it to a file.
+/// Writes a schedule to a file.
 pub fn store(path: &Path, planned: &[Planned]) -> Result<()> {
     std::fs::write(path, serde_json::to_string_pretty(planned)?)
         .with_context(|| format!("can't write {}", path.display()))
@@ -83,7 +83,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn a_seed_draws_the_same_again_and_every_kind_comes() {
+    fn schedule_is_reproducible_and_covers_every_kind() {
         let time = Duration::from_secs(120);
         let one = draw(&Fault::ALL, time, 7);
         assert_eq!(one, draw(&Fault::ALL, time, 7));
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_stored_is_loaded() {
+    fn schedule_round_trips_through_a_file() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("schedule.json");
         let drawn = draw(&[Fault::Kill], Duration::from_secs(30), 1);

@@ -1,24 +1,24 @@
-//! Rules in a machine's own packet filter: one chain per fault, so that faults don't undo each other, and its counters
-//! tell what the fault has done. What goes round inside of the machine is let through.
+//! Manages iptables rules in a machine's network namespace. Each fault has its own chain, so faults do not interfere
+//! and the chain's counters show the effect. Loopback traffic is not filtered.
 
 use anyhow::Result;
 
 use crate::hosts::Hosts;
 
-/// What becomes of a packet that a rule matches: it vanishes.
+/// The iptables target that drops a packet.
 pub const DROP: &[&str] = &["DROP"];
 
 /// Which packets a chain sees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sees {
-    /// Those that come in.
+    /// Incoming packets.
     Incoming,
-    /// Those that come in, and those that go out.
+    /// Incoming and outgoing packets.
     Both,
 }
 
 impl Sees {
-    /// The kernel's chains that ours hangs in, each with the interface that it is about.
+    /// The built-in chains that jump to this one, each with its interface option.
     fn hooks(self) -> &'static [[&'static str; 3]] {
         match self {
             Self::Incoming => &[["INPUT", "-i", "eth0"]],
@@ -27,7 +27,7 @@ impl Sees {
     }
 }
 
-/// A chain that was put into a machine.
+/// A chain that is installed on a machine.
 #[derive(Debug)]
 pub struct Chain {
     host: String,
@@ -37,7 +37,7 @@ pub struct Chain {
 }
 
 impl Chain {
-    /// Puts rules into `host`; what one of them matches jumps to `target`.
+    /// Installs a chain on `host`. Packets that match any of `rules` jump to `target`.
     pub fn put(
         number: usize,
         hosts: &Hosts,
@@ -61,7 +61,7 @@ impl Chain {
         Ok(chain)
     }
 
-    /// Takes them out again; how many packets they have matched. None, where the machine has lost its power since.
+    /// Removes the chain and returns the number of matched packets, or 0 if the machine has rebooted since.
     pub fn take_out(&self, hosts: &Hosts) -> u64 {
         let Ok(host) = hosts.named(&self.host) else { return 0 };
         if host.machine.boot_id() != self.boot {
@@ -69,7 +69,7 @@ impl Chain {
         }
         let filter = |arguments: &[&str]| host.in_network(&[&["iptables", "-w"], arguments].concat());
         let listed = filter(&["-L", &self.name, "-v", "-x", "-n"]).unwrap_or_default();
-        // A machine that goes just now takes its rules with it.
+        // If the machine has just stopped, its rules are gone with it.
         for [hook, flag, interface] in self.sees.hooks() {
             let _ = filter(&["-D", hook, flag, interface, "-j", &self.name]);
         }
@@ -78,18 +78,18 @@ impl Chain {
         matched(&listed)
     }
 
-    /// In which machine it is.
+    /// The name of the chain's host.
     pub fn host(&self) -> &str {
         &self.host
     }
 }
 
-/// The first column of each rule, below two lines of heading.
+/// Sums the packet counters in `iptables -L -v` output: the first column, after two header lines.
 fn matched(listed: &str) -> u64 {
     listed.lines().skip(2).filter_map(|line| line.split_whitespace().next()?.parse::<u64>().ok()).sum()
 }
 
-/// Matches what comes from an address.
+/// A rule that matches packets from `address`.
 pub fn from(address: std::net::Ipv4Addr) -> Vec<String> {
     vec!["-s".to_owned(), address.to_string()]
 }

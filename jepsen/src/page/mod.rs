@@ -1,5 +1,4 @@
-//! The report of a run: one page without anything beside it, which shows what was done, what was seen, and what was made
-//! of it.
+//! Writes a run's report as one self-contained HTML page with the faults, observations and verdicts.
 
 mod plot;
 mod tables;
@@ -51,7 +50,7 @@ fn page(stored: &Stored, results: &Results) -> String {
         "<h2>Promises</h2>".to_owned(),
         tables::verdicts(&results.verdicts),
         results.ending.notes.iter().map(|note| format!("<p class=\"facts\">Noted: {}</p>", escape(note))).collect(),
-        "<h2>What happened when</h2>".to_owned(),
+        "<h2>Timeline</h2>".to_owned(),
         timeline::key(!records.is_empty()),
         timeline::svg(stored, &sights, &records),
         "<h2>Operations</h2>".to_owned(),
@@ -66,15 +65,15 @@ fn page(stored: &Stored, results: &Results) -> String {
 fn numbers(stored: &Stored, results: &Results) -> String {
     let pairs = pairs(&stored.history);
     let count = |kind| pairs.iter().filter(|pair| pair.kind() == kind).count();
-    let bitten = results.faults.iter().filter(|it| it.fate == crate::nemesis::conductor::Fate::Installed).count();
+    let observed = results.faults.iter().filter(|it| it.fate == crate::nemesis::conductor::Fate::Installed).count();
     let recovered = results.ending.recovered_in_ms.map_or("never".to_owned(), |ms| format!("{ms} ms"));
     let all = [
         (pairs.len().to_string(), "operations"),
         (count(Kind::Ok).to_string(), "ok"),
-        (count(Kind::Fail).to_string(), "certainly without effect"),
-        (count(Kind::Info).to_string(), "nobody knows"),
-        (format!("{bitten} of {}", results.faults.len()), "faults seen to bite"),
-        (recovered, "until all served again"),
+        (count(Kind::Fail).to_string(), "without effect"),
+        (count(Kind::Info).to_string(), "outcome unknown"),
+        (format!("{observed} of {}", results.faults.len()), "faults with an observed effect"),
+        (recovered, "recovery time"),
     ];
     let cells: Vec<String> = all
         .iter()
@@ -83,7 +82,7 @@ fn numbers(stored: &Stored, results: &Results) -> String {
     format!("<div class=\"numbers\">{}</div>", cells.join(""))
 }
 
-/// What draws the same faults again.
+/// The command that reproduces the run's fault schedule.
 fn command(results: &Results) -> String {
     let settings = &results.settings;
     let join = |names: Vec<&str>| if names.is_empty() { "none".to_owned() } else { names.join(",") };
@@ -105,7 +104,7 @@ fn word_of(outcome: Outcome) -> (&'static str, &'static str) {
     }
 }
 
-/// A link to the page, for a terminal.
+/// The page's path, for printing.
 pub fn place(folder: &Path) -> String {
     folder.join("report.html").display().to_string()
 }

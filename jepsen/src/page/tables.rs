@@ -8,7 +8,7 @@ use crate::nemesis::conductor::{Fate, Inflicted};
 use crate::ops::{Kind, Op, pairs};
 use crate::page::word_of;
 
-/// What was promised, and how it came out.
+/// The table of checked properties and their verdicts.
 pub fn verdicts(verdicts: &[Verdict]) -> String {
     let rows = verdicts.iter().map(|verdict| {
         let (word, class) = word_of(verdict.outcome);
@@ -21,7 +21,7 @@ pub fn verdicts(verdicts: &[Verdict]) -> String {
     table("<th></th><th>promise</th><th>evidence</th>", rows)
 }
 
-/// What clients asked, how it came out, and how long it took.
+/// The table of client operations, with outcomes and latencies.
 pub fn operations(history: &[Op]) -> String {
     let mut by_f: BTreeMap<&str, ([usize; 3], Vec<u64>)> = BTreeMap::new();
     for pair in pairs(history) {
@@ -47,7 +47,7 @@ pub fn operations(history: &[Op]) -> String {
     table(head, rows)
 }
 
-/// What was done to the hosts, and what shows that it did something.
+/// The table of faults, with the evidence of their effects.
 pub fn faults(faults: &[Inflicted]) -> String {
     let mut faults: Vec<&Inflicted> = faults.iter().collect();
     faults.sort_by_key(|fault| fault.number);
@@ -81,7 +81,7 @@ fn table(head: &str, rows: impl Iterator<Item = String>) -> String {
     )
 }
 
-/// Of nanoseconds.
+/// Converts nanoseconds to seconds.
 pub fn seconds(nanos: u64) -> f64 {
     std::time::Duration::from_nanos(nanos).as_secs_f64()
 }

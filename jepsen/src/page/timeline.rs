@@ -1,5 +1,4 @@
-//! What happened when: faults, who led, who held a token, what hooks did, how many operations came out how, and how long
-//! each took.
+//! Draws the timeline: faults, leaders, token holders, hook runs, throughput and latency.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,15 +15,15 @@ use crate::stored::Stored;
 /// BOUND: columns of the histogram of operations.
 const COLUMNS: u64 = 240;
 
-/// BOUND: points of ok operations that are drawn; of more, every so many-th.
+/// BOUND: successful operations drawn as points. Above this, they are sampled evenly.
 const OK_POINTS: usize = 6_000;
 
-/// The latencies that the scale goes over, in nanoseconds: 0.3 ms to 10 s.
+/// The lower end of the latency axis: 0.3 ms in nanoseconds.
 const FASTEST: f64 = 3e5;
-/// See above.
+/// The upper end of the latency axis: 10 s in nanoseconds.
 const SLOWEST: f64 = 1e10;
 
-/// What the colours mean.
+/// The colour legend.
 pub fn key(has_nodes: bool) -> String {
     let class = |class: &str, text: &str| format!("<span><i style=\"background:var(--{class})\"></i>{text}</span>");
     let mut all = vec![
@@ -32,8 +31,8 @@ pub fn key(has_nodes: bool) -> String {
         class("follow", "follows"),
         class("silent", "doesn't answer"),
         class("ok", "ok"),
-        class("fail", "certainly no effect"),
-        class("info", "nobody knows"),
+        class("fail", "no effect"),
+        class("info", "outcome unknown"),
     ];
     if has_nodes {
         let hooks = ["drain", "install", "run", "undrain"];
@@ -42,7 +41,7 @@ pub fn key(has_nodes: bool) -> String {
     format!("<div class=\"key\">{}</div>", all.join(""))
 }
 
-/// All bands.
+/// Draws all bands.
 pub fn svg(stored: &Stored, sights: &[Sight], records: &[Record]) -> String {
     let pairs = pairs(&stored.history);
     let last = stored.history.last().map_or(0, |op| op.time);
@@ -59,7 +58,7 @@ fn draw_faults(sheet: &mut Sheet, faults: &[Inflicted]) {
     sheet.title("Faults");
     let mut faults: Vec<&Inflicted> = faults.iter().collect();
     faults.sort_by_key(|fault| fault.began);
-    // Each in the first row that is free by then.
+    // Place each fault in the first row that is free at its start.
     let mut rows: Vec<u64> = Vec::new();
     let top = sheet.y;
     for fault in faults {
@@ -75,7 +74,7 @@ fn draw_faults(sheet: &mut Sheet, faults: &[Inflicted]) {
         let tip = format!("{} — {}", fault.what, fault.evidence);
         let width = sheet.bar((fault.began, ended), y, 14.0, paint, &tip);
         let label = format!("{} {}", fault.fault.name(), fault.targets.join(" "));
-        // About six units a letter.
+        // A character is about six units wide.
         let fits = label.chars().count() as f64 * 5.4 + 8.0 < width;
         let short = fault.fault.name();
         if fits {
@@ -92,7 +91,7 @@ fn draw_peers(sheet: &mut Sheet, sights: &[Sight], last: u64) {
     for sight in sights {
         peers.entry(&sight.peer).or_default().push(sight);
     }
-    sheet.title("Peers, as they see themselves");
+    sheet.title("Peer roles, as each peer reports them");
     for (peer, sights) in peers {
         sheet.name(peer, sheet.y + 11.0);
         let ends = sights.iter().skip(1).map(|sight| sight.at).chain([last]);
@@ -118,7 +117,7 @@ fn draw_nodes(sheet: &mut Sheet, sights: &[Sight], records: &[Record], last: u64
     if nodes.is_empty() {
         return;
     }
-    sheet.title("Nodes: tokens as a peer saw them (above), hooks as the witness heard them");
+    sheet.title("Nodes: tokens (top) and hook runs (bottom)");
     for (node, records) in nodes {
         sheet.name(node, sheet.y + 13.0);
         for (from, to) in held(sights, node, last) {
@@ -132,7 +131,7 @@ fn draw_nodes(sheet: &mut Sheet, sights: &[Sight], records: &[Record], last: u64
                 record.event == EventKind::Killed || (record.hook == begin.hook && record.pid == begin.pid)
             };
             let end = records[place + 1..].iter().find(is_end).map_or(begin.at, |record| record.at);
-            // What runs on is drawn as its start.
+            // Draw only the start of the long-running `run` hook.
             let end = if begin.hook == "run" { begin.at } else { end };
             let tip = format!("{} on {node}, attempt {}, fence {}", begin.hook, begin.attempt, begin.fence);
             sheet.bar((nanos(begin.at), nanos(end)), sheet.y + 6.0, 10.0, hook_colour(&begin.hook), &tip);
@@ -141,7 +140,7 @@ fn draw_nodes(sheet: &mut Sheet, sights: &[Sight], records: &[Record], last: u64
     }
 }
 
-/// When a node was seen to hold a token, at the peer that saw it first.
+/// The periods in which any peer reported that `node` holds a token.
 fn held(sights: &[Sight], node: &str, last: u64) -> Vec<(u64, u64)> {
     let mut spans = Vec::new();
     let mut holding: BTreeMap<&str, bool> = BTreeMap::new();
@@ -164,7 +163,7 @@ fn held(sights: &[Sight], node: &str, last: u64) -> Vec<(u64, u64)> {
 
 fn draw_counts(sheet: &mut Sheet, pairs: &[Pair], last: u64) {
     const HEIGHT: f64 = 70.0;
-    sheet.title("Operations that came out, per second");
+    sheet.title("Completed operations per second");
     let wide = (last / COLUMNS).max(1);
     let mut columns: BTreeMap<u64, [u32; 3]> = BTreeMap::new();
     for completed in pairs.iter().filter_map(|pair| pair.completed) {
@@ -194,7 +193,7 @@ fn draw_counts(sheet: &mut Sheet, pairs: &[Pair], last: u64) {
 
 fn draw_latencies(sheet: &mut Sheet, pairs: &[Pair], faults: &[Inflicted]) {
     const HEIGHT: f64 = 190.0;
-    sheet.title("How long each took (shaded: faults)");
+    sheet.title("Latency (shaded: faults)");
     let (top, bottom) = (sheet.y, sheet.y + HEIGHT);
     for fault in faults.iter().filter(|fault| fault.fate == Fate::Installed) {
         sheet.shade((fault.began, fault.ended), top, bottom);

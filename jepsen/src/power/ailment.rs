@@ -1,28 +1,28 @@
-//! What a disk refuses while it is ill: nothing, whatever needs room, or whatever is to be written.
+//! Injects ENOSPC and EIO errors into a simulated disk.
 
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
-/// Why it refuses.
+/// A disk's failure mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Illness {
-    /// ENOSPC: there is no room for anything new. What is there can be synced.
+    /// Creating and writing fail with ENOSPC. Syncing still works.
     FullDisk,
-    /// EIO: nothing can be written any more.
+    /// Creating, writing and syncing fail with EIO.
     BadDisk,
 }
 
-/// What is asked of it.
+/// The operations that can fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Call {
-    /// A new file, folder or link.
+pub enum Operation {
+    /// Creating a file, folder or link.
     Create,
-    /// Bytes.
+    /// Writing data.
     Write,
-    /// Durability.
+    /// Syncing a file or folder.
     Sync,
 }
 
-/// The state of one disk's health, and how often it showed.
+/// A disk's current failure mode and its count of failed operations.
 #[derive(Debug, Default)]
 pub struct Ailment {
     illness: AtomicU8,
@@ -30,7 +30,7 @@ pub struct Ailment {
 }
 
 impl Ailment {
-    /// It falls ill, or with `None` is well again.
+    /// Sets the failure mode. `None` makes the disk healthy.
     pub fn set(&self, illness: Option<Illness>) {
         let number = match illness {
             None => 0,
@@ -40,21 +40,21 @@ impl Ailment {
         self.illness.store(number, Ordering::SeqCst);
     }
 
-    /// Whether it is ill.
-    pub fn is_ill(&self) -> bool {
+    /// Whether a failure mode is set.
+    pub fn is_failing(&self) -> bool {
         self.illness.load(Ordering::SeqCst) != 0
     }
 
-    /// How many calls it has refused in its life.
+    /// The total number of failed operations.
     pub fn refused_count(&self) -> u64 {
         self.refused_count.load(Ordering::SeqCst)
     }
 
-    /// Why it refuses such a call now, which is counted.
-    pub(crate) fn refuses(&self, call: Call) -> Option<Illness> {
+    /// Returns the failure mode if `call` must fail now, and counts the failure.
+    pub(crate) fn refuses(&self, call: Operation) -> Option<Illness> {
         let illness = match (self.illness.load(Ordering::SeqCst), call) {
-            (1, Call::Create | Call::Write) => Illness::FullDisk,
-            (2, Call::Create | Call::Write | Call::Sync) => Illness::BadDisk,
+            (1, Operation::Create | Operation::Write) => Illness::FullDisk,
+            (2, Operation::Create | Operation::Write | Operation::Sync) => Illness::BadDisk,
             _ => return None,
         };
         self.refused_count.fetch_add(1, Ordering::SeqCst);
@@ -67,14 +67,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_still_syncs_and_a_bad_one_does_nothing() {
+    fn full_disk_still_syncs_but_failing_disk_does_not() {
         let ailment = Ailment::default();
-        assert_eq!((ailment.refuses(Call::Write), ailment.is_ill()), (None, false));
+        assert_eq!((ailment.refuses(Operation::Write), ailment.is_failing()), (None, false));
         ailment.set(Some(Illness::FullDisk));
-        assert_eq!((ailment.refuses(Call::Create), ailment.refuses(Call::Sync)), (Some(Illness::FullDisk), None));
+        assert_eq!(
+            (ailment.refuses(Operation::Create), ailment.refuses(Operation::Sync)),
+            (Some(Illness::FullDisk), None)
+        );
         ailment.set(Some(Illness::BadDisk));
-        assert_eq!((ailment.refuses(Call::Sync), ailment.is_ill()), (Some(Illness::BadDisk), true));
+        assert_eq!((ailment.refuses(Operation::Sync), ailment.is_failing()), (Some(Illness::BadDisk), true));
         ailment.set(None);
-        assert_eq!((ailment.refuses(Call::Sync), ailment.refused_count()), (None, 2));
+        assert_eq!((ailment.refuses(Operation::Sync), ailment.refused_count()), (None, 2));
     }
 }

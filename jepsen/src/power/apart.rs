@@ -1,4 +1,4 @@
-//! Namespaces for the run as a whole: an aborted run leaves no process, no mount and no network behind.
+//! Isolates a whole run in namespaces, so that an aborted run leaves no process, mount or network behind.
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;
@@ -6,20 +6,20 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use nix::mount::{MsFlags, mount};
 
-/// Set for the process inside.
+/// The environment variable that marks the re-executed process.
 const INSIDE: &str = "ROLLCALL_APART";
 
-/// Returns in namespaces of this run's own, in which this program was started again with the same arguments; everything
-/// that it starts ends with it. Needs root.
+/// Re-executes this program with the same arguments in new namespaces, and returns only there. All its children end
+/// with it. Requires root.
 pub fn live_apart() -> Result<()> {
     if std::env::var_os(INSIDE).is_some() {
-        // Mounts made here reach the machines, and those undone here are gone there; none reaches what is outside.
+        // Propagate mounts and unmounts to the machines' namespaces. They do not reach the host.
         return Ok(mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_SHARED, None::<&str>)?);
     }
     if !nix::unistd::geteuid().is_root() {
         bail!("only root may cut a machine's power here: start it with sudo");
     }
-    let own = std::env::current_exe().context("can't tell where this program is")?;
+    let own = std::env::current_exe().context("can't find this program's executable")?;
     let error = Command::new("unshare")
         .args(["--mount", "--net", "--pid", "--fork", "--kill-child=KILL", "--mount-proc"])
         .arg(own)

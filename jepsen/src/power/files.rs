@@ -1,7 +1,7 @@
-//! The kernel's file requests, answered from a [`Disk`] while it has power.
+//! Serves FUSE requests from a [`Disk`] while it has power.
 //!
-//! Left to the kernel, as only it can know: permissions (`default_permissions`), locks, positions, copying. There are no
-//! extended attributes, and no times of reading.
+//! The kernel handles permissions (`default_permissions`), locks, file positions and copying. Extended attributes and
+//! access times are not supported.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -15,14 +15,14 @@ use fuser::{
     ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
 
-use crate::power::ailment::{Call, Illness};
+use crate::power::ailment::{Illness, Operation};
 use crate::power::disk::{Attributes, Body, Bytes, Disk, Ino, Inode, Kept, Place, Refusal, Special};
 use crate::power::mount::{PoweredGuard, Switched};
 
-/// Nobody but this kernel changes the disk: what it was told stays true until it asks for a change itself.
-const STAYS_TRUE: Duration = Duration::from_secs(3_600);
+/// How long the kernel may cache replies. All changes pass through the kernel, so its cache stays valid.
+const CACHE_TTL: Duration = Duration::from_secs(3_600);
 
-/// What `statfs` tells: 64 GiB, all free; a disk that is full of a sudden says so by its refusals.
+/// `statfs` always reports 64 GiB free. An injected full disk shows only as ENOSPC.
 const BLOCKS: u64 = 16 * 1024 * 1024;
 const BLOCK_SIZE: u32 = 4_096;
 
@@ -35,7 +35,8 @@ const ZERO_RANGE: i32 = 16;
 #[derive(Debug)]
 pub(crate) struct Files {
     switched: Arc<Switched>,
-    /// What open folders listed when they were opened: a name that goes meanwhile makes nobody miss another one.
+    /// The listing of each open folder, taken at `opendir`, so that a concurrent removal cannot make `readdir` skip an
+    /// entry.
     listings: Mutex<(u64, BTreeMap<u64, Vec<Listed>>)>,
 }
 
@@ -51,15 +52,15 @@ impl Files {
         Self { switched, listings: Mutex::default() }
     }
 
-    /// Does something with the disk; EIO once it has no power.
+    /// Runs `action` on the disk. Fails with EIO if the disk has no power.
     fn with<T>(&self, action: impl FnOnce(&mut PoweredGuard<'_>) -> Result<T, Errno>) -> Result<T, Errno> {
         action(&mut self.switched.powered().ok_or(Errno::EIO)?)
     }
 
-    /// The same with what changes it: an ill disk refuses.
+    /// Like [`Self::with`], but first applies the injected failure mode.
     fn change<T>(
         &self,
-        call: Call,
+        call: Operation,
         action: impl FnOnce(&mut PoweredGuard<'_>) -> Result<T, Errno>,
     ) -> Result<T, Errno> {
         self.with(|disk| match self.switched.ailment.refuses(call) {
@@ -69,9 +70,9 @@ impl Files {
         })
     }
 
-    /// A sync. Where it fails, the kernel takes what it could not write for written: the next sync won't try again.
+    /// Syncs an inode. As on Linux, the next sync does not retry the data of a failed one.
     fn sync(&self, ino: Ino) -> Result<(), Errno> {
-        self.with(|disk| match self.switched.ailment.refuses(Call::Sync) {
+        self.with(|disk| match self.switched.ailment.refuses(Operation::Sync) {
             Some(_) => {
                 disk.fail_sync(ino);
                 Err(Errno::EIO)
@@ -80,12 +81,12 @@ impl Files {
         })
     }
 
-    /// A new inode, told to the kernel.
+    /// Creates an inode and counts the kernel's reference to it.
     fn create_inode(&self, request: &Request, place: Place, mode: u32, body: Body) -> Result<FileAttr, Errno> {
         let at = SystemTime::now();
-        self.change(Call::Create, |disk| {
+        self.change(Operation::Create, |disk| {
             let mode = u16::try_from(mode & 0o7777).unwrap_or_default();
-            // A folder that hands its group down (setgid) isn't used here.
+            // Group inheritance from setgid folders is not implemented.
             let (uid, gid) = (request.uid(), request.gid());
             let attributes = Attributes { mode, uid, gid, read_at: at, written_at: at, changed_at: at };
             let ino = disk.create(place, body, attributes)?;
@@ -162,14 +163,14 @@ fn size(number: u64) -> Result<usize, Errno> {
 
 fn answer_entry(reply: ReplyEntry, result: Result<FileAttr, Errno>) {
     match result {
-        Ok(attr) => reply.entry(&STAYS_TRUE, &attr, Generation(0)),
+        Ok(attr) => reply.entry(&CACHE_TTL, &attr, Generation(0)),
         Err(errno) => reply.error(errno),
     }
 }
 
 fn answer_attr(reply: ReplyAttr, result: Result<FileAttr, Errno>) {
     match result {
-        Ok(attr) => reply.attr(&STAYS_TRUE, &attr),
+        Ok(attr) => reply.attr(&CACHE_TTL, &attr),
         Err(errno) => reply.error(errno),
     }
 }
@@ -310,7 +311,7 @@ impl Filesystem for Files {
     }
 
     fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
-        // What the kernel has of the file in its cache stays true, as above.
+        // The kernel's cached pages stay valid between opens.
         reply.opened(FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE);
     }
 
@@ -341,14 +342,14 @@ impl Filesystem for Files {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        match self.change(Call::Write, |disk| Ok(disk.write(ino.0, size(offset)?, data, SystemTime::now())?)) {
+        match self.change(Operation::Write, |disk| Ok(disk.write(ino.0, size(offset)?, data, SystemTime::now())?)) {
             Ok(()) => reply.written(u32::try_from(data.len()).unwrap_or(u32::MAX)),
             Err(errno) => reply.error(errno),
         }
     }
 
     fn flush(&self, _: &Request, _: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
-        // Closing a file keeps nothing.
+        // Closing a file does not make it durable.
         reply.ok();
     }
 
@@ -395,7 +396,7 @@ impl Filesystem for Files {
 
     fn create(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: i32, reply: ReplyCreate) {
         match self.create_inode(request, place(parent, name), mode, Body::File(Bytes::default())) {
-            Ok(attr) => reply.created(&STAYS_TRUE, &attr, Generation(0), FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE),
+            Ok(attr) => reply.created(&CACHE_TTL, &attr, Generation(0), FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE),
             Err(errno) => reply.error(errno),
         }
     }
@@ -410,7 +411,7 @@ impl Filesystem for Files {
         mode: i32,
         reply: ReplyEmpty,
     ) {
-        let done = self.change(Call::Write, |disk| {
+        let done = self.change(Operation::Write, |disk| {
             let now = SystemTime::now();
             let (start, end) = (size(offset)?, size(offset.saturating_add(length))?);
             let Body::File(bytes) = &disk.inode(ino.0)?.body else { return Err(Errno::ENODEV) };

@@ -1,6 +1,7 @@
-//! The first process of a machine, and the one that reboots it.
+//! A machine's init process, and the command that reboots the machine.
 //!
-//! A program that makes machines has to offer both as subcommands ([`FirstProcess`], `reboot`): it is its own launcher.
+//! A program that creates machines re-executes itself for both, so it must offer [`FirstProcess`] and `reboot` as
+//! subcommands.
 
 use std::io::Read;
 use std::os::unix::process::CommandExt;
@@ -16,16 +17,16 @@ use nix::unistd::{sethostname, setsid};
 
 use crate::power::network::bring_up_machine_end;
 
-/// What the first process has to know.
+/// Arguments of the init process.
 #[derive(Debug, Args)]
 pub struct FirstProcess {
     /// The machine's name
     #[arg(long)]
     name: String,
-    /// Its address with the length of the network's prefix
+    /// The machine's address, with its prefix length
     #[arg(long)]
     address: String,
-    /// Where `boot-id` and `machine-id` lie
+    /// The folder that holds `boot-id` and `machine-id`
     #[arg(long)]
     folder: PathBuf,
     /// The program that starts with the machine, and its arguments
@@ -33,20 +34,20 @@ pub struct FirstProcess {
     command: Vec<String>,
 }
 
-/// Boots the machine: name, ids, network, then its program. Takes care of orphans until the program ends, which is an
-/// error: a machine ends by losing its power, or by a reboot.
+/// Sets the host name, ids and network, starts the program, and reaps orphans. The program's exit is an error, because
+/// a machine stops only by a power cut or a reboot.
 pub fn first_process(machine: &FirstProcess) -> Result<()> {
-    // The cable is plugged in from outside; the end of this says that it was.
+    // The parent closes stdin once it has attached the network interface.
     std::io::stdin().read_to_end(&mut Vec::new())?;
     sethostname(&machine.name)?;
-    put_over(&machine.folder.join("boot-id"), Path::new("/proc/sys/kernel/random/boot_id"))?;
+    bind_mount(&machine.folder.join("boot-id"), Path::new("/proc/sys/kernel/random/boot_id"))?;
     let machine_id = Path::new("/etc/machine-id");
     if machine_id.exists() {
-        put_over(&machine.folder.join("machine-id"), machine_id)?;
+        bind_mount(&machine.folder.join("machine-id"), machine_id)?;
     }
     bring_up_machine_end(&machine.address)?;
     let (program, arguments) = machine.command.split_first().context("no program")?;
-    // A session of the machine's own, and as services have it a group for the program: those we come from are outside.
+    // Leave the session and process group that were inherited from outside the machine.
     setsid()?;
     let child = Command::new(program)
         .args(arguments)
@@ -70,7 +71,7 @@ pub fn reboot() -> Result<()> {
     match ask_to_reboot(RebootMode::RB_AUTOBOOT)? {}
 }
 
-fn put_over(file: &Path, place: &Path) -> Result<()> {
+fn bind_mount(file: &Path, place: &Path) -> Result<()> {
     mount(Some(file), place, None::<&str>, MsFlags::MS_BIND, None::<&str>)
-        .with_context(|| format!("can't put {} over {}", file.display(), place.display()))
+        .with_context(|| format!("can't bind-mount {} over {}", file.display(), place.display()))
 }

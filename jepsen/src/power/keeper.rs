@@ -1,5 +1,5 @@
-//! Keeps a machine's program running, as an init system does: what ends is started again after a moment, and each end is
-//! written down. While a file named `hold` lies in its folder nothing is started.
+//! Restarts a machine's program when it exits, like an init system, and logs each exit. A file named `hold` suspends
+//! the restarts.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -11,19 +11,19 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use clap::Args;
 
-/// How long it waits before it starts the program again; also how soon it sees that it may.
+/// The delay before a restart, and the poll interval for the `hold` file.
 const RESTARTS_AFTER: Duration = Duration::from_millis(100);
 
-/// While it lies in the keeper's folder, nothing is started.
+/// While this file exists in the keeper's folder, the program is not started.
 pub const HOLD: &str = "hold";
 
-/// One line for each end of the program.
+/// A file with one line for each exit of the program.
 pub const ENDS: &str = "ends";
 
-/// What the keeper has to know.
+/// Arguments of the keeper.
 #[derive(Debug, Args)]
 pub struct Keeper {
-    /// Where `hold` and `ends` lie
+    /// The folder for the files `hold` and `ends`
     #[arg(long)]
     folder: PathBuf,
     /// The program and its arguments
@@ -31,7 +31,7 @@ pub struct Keeper {
     command: Vec<String>,
 }
 
-/// Runs the program again and again; only the machine's end ends it.
+/// Keeps the program running until the machine stops.
 pub fn keep(keeper: &Keeper) -> Result<()> {
     let (program, arguments) = keeper.command.split_first().context("no program")?;
     loop {

@@ -1,9 +1,11 @@
-//! One machine: namespaces for processes, mounts, names and network, a boot id and a disk of its own, and one program
-//! that starts with it.
+//! A simulated machine: PID, mount, UTS and network namespaces, a boot id, a disk, and one program.
 //!
-//! Its first process is [`first`](crate::power::first); the machine lives as long as that does. Losing power has an
-//! order: first the cable is dead and the disk silent, so that nobody hears of anything that comes later; then every
-//! process gets its SIGKILL; then what was not synced is gone; then the machine may start again, with a new boot id.
+//! The machine runs as long as its init process ([`first`](crate::power::first)). A power cut has four steps:
+//!
+//! 1. The network link goes down and the disk stops responding, so nothing later is observable.
+//! 2. Every process gets SIGKILL.
+//! 3. Unsynced data is discarded.
+//! 4. The machine can start again, with a new boot id.
 
 use std::fs::OpenOptions;
 use std::net::Ipv4Addr;
@@ -24,17 +26,17 @@ use crate::power::mount::PoweredDisk;
 use crate::power::network::{self, Cable};
 use crate::procfs;
 
-/// BOUND: what takes a kernel milliseconds may take so long on a busy machine.
+/// BOUND: the wait for processes to start or exit on a busy machine.
 const DONE_WITHIN: Duration = Duration::from_secs(20);
 
-/// What a machine is made of.
+/// A machine's settings.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// Its name, also as the machine itself knows it.
+    /// The host name.
     pub name: String,
-    /// Its place in the network, from 1 on.
+    /// The machine's number in the network, starting at 1.
     pub number: u8,
-    /// How its disk keeps what is synced.
+    /// The disk's sync guarantees.
     pub durability: Durability,
     /// The program with `first-process` and `reboot`: see [`crate::power::first`].
     pub launcher: PathBuf,
@@ -52,29 +54,29 @@ pub struct Machine {
     ends: mpsc::UnboundedSender<End>,
 }
 
-/// A machine's first process ended, in one of its lives.
+/// Reports that a machine's init process has exited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct End {
-    /// Which machine, by its number.
+    /// The machine's number.
     pub number: u8,
-    /// In which of its lives, from 1 on.
+    /// The number of the boot that ended, starting at 1.
     pub boot: u32,
-    /// It asked the kernel to reboot; otherwise it was killed, or its program ended.
+    /// Whether the machine rebooted itself. Otherwise it was killed or its program exited.
     pub rebooted: bool,
 }
 
 #[derive(Debug)]
 struct Running {
-    /// As we see it.
+    /// The init process's pid, as seen from outside the machine.
     first: Pid,
-    /// Which processes are the machine's.
+    /// The machine's PID namespace.
     namespace: PathBuf,
     cable: Cable,
     ended: watch::Receiver<Option<ExitStatus>>,
 }
 
 impl Machine {
-    /// A machine below `folder`, switched off. `ends` hears of each end of its first process.
+    /// Creates a powered-off machine in `folder`. `ends` receives each exit of its init process.
     pub fn create(folder: PathBuf, plan: Plan, ends: mpsc::UnboundedSender<End>) -> Result<Self> {
         std::fs::create_dir_all(&folder)?;
         let machine_id = format!("{:032x}\n", rand::random::<u128>());
@@ -83,42 +85,42 @@ impl Machine {
         Ok(Self { plan, folder, disk, command: Vec::new(), boot: 0, running: None, ends })
     }
 
-    /// A folder on its disk that was there before its first boot, as its installation leaves one.
+    /// Creates a durable folder on the disk before the first boot, as an installer would.
     pub fn lay_folder(&self, name: &str) -> Result<()> {
         self.disk.lay_folder(name)
     }
 
-    /// What it starts when it boots: a program and its arguments.
+    /// Sets the program and arguments to run at boot.
     pub fn set_command(&mut self, command: Vec<String>) {
         self.command = command;
     }
 
-    /// Its name.
+    /// The host name.
     pub fn name(&self) -> &str {
         &self.plan.name
     }
 
-    /// Its address.
+    /// The IP address.
     pub fn address(&self) -> Ipv4Addr {
         network::address_of(self.plan.number)
     }
 
-    /// Its number.
+    /// The machine's number in the network.
     pub fn number(&self) -> u8 {
         self.plan.number
     }
 
-    /// What outlives every power cut: config and log, and no program's data.
+    /// The folder for the config and the log. It is outside the simulated disk and survives power cuts.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Where its disk is mounted while it has power.
+    /// The disk's mount point.
     pub fn disk(&self) -> &Path {
         self.disk.place()
     }
 
-    /// Copies what is on its disk now beside it, to be looked at after the run.
+    /// Copies the disk's current content to the machine's folder, for inspection after the run.
     pub fn keep_copy_of_disk(&self) -> Result<()> {
         let copy = self.folder.join("disk-at-the-end");
         let status = std::process::Command::new("cp").arg("-a").arg(self.disk()).arg(&copy).status()?;
@@ -128,47 +130,47 @@ impl Machine {
         Ok(())
     }
 
-    /// Where what its program says is kept.
+    /// The file that holds the program's output.
     pub fn log(&self) -> PathBuf {
         self.folder.join("log")
     }
 
-    /// How often it was started.
+    /// The number of boots.
     pub fn boot_count(&self) -> u32 {
         self.boot
     }
 
-    /// Whether it has power.
+    /// Whether the machine has power.
     pub fn is_running(&self) -> bool {
         self.running.is_some()
     }
 
-    /// Its first process as we see it, while it has power: the door to its namespaces.
+    /// The outside pid of the init process, if the machine runs. Use it to enter the machine's namespaces.
     pub fn first(&self) -> Option<Pid> {
         self.running.as_ref().map(|running| running.first)
     }
 
-    /// All processes in it, as we see them.
+    /// The outside pids of all the machine's processes.
     pub fn processes(&self) -> Vec<Pid> {
         self.running.as_ref().map(|running| processes_of(&running.namespace)).unwrap_or_default()
     }
 
-    /// The id of its present boot; empty before the first one.
+    /// The current boot id. Empty before the first boot.
     pub fn boot_id(&self) -> String {
         std::fs::read_to_string(self.folder.join("boot-id")).unwrap_or_default().trim().to_owned()
     }
 
-    /// What its disk refuses from here on, and how often it did.
+    /// The disk's error injection.
     pub fn ailment(&self) -> &Ailment {
         self.disk.ailment()
     }
 
-    /// Some of what waits for a sync gets to its disk by itself, by `is_written` for each sector; how many bytes that were.
+    /// Writes back the unsynced sectors that `is_written` selects. Returns the number of bytes.
     pub fn write_back(&self, is_written: impl FnMut() -> bool) -> usize {
         self.disk.write_back(is_written)
     }
 
-    /// Switches it on: a new boot id, its disk as it was kept, then its program.
+    /// Boots the machine with a new boot id and its disk's durable content.
     pub async fn switch_on(&mut self) -> Result<()> {
         if self.is_running() {
             bail!("{} has power already", self.plan.name);
@@ -185,31 +187,31 @@ impl Machine {
         let (ends, number, boot) = (self.ends.clone(), self.plan.number, self.boot);
         tokio::spawn(async move {
             let Ok(status) = child.wait().await else { return };
-            // The kernel ends the first process of a namespace that asked for a reboot in just this way (reboot(2)).
+            // reboot(2) in a PID namespace terminates the init process with SIGHUP.
             let rebooted = status.signal() == Some(Signal::SIGHUP as i32);
             sender.send_replace(Some(status));
-            // Where nobody listens any more, the run is over.
+            // The receiver is gone once the run is over.
             let _ = ends.send(End { number, boot, rebooted });
         });
         self.running = Some(Running { first, namespace, cable, ended });
-        // Its network is there: it may go on. It reads until the end of this.
+        // Closing stdin tells the init process that its network is ready.
         drop(go);
         Ok(())
     }
 
-    /// The power goes. Returns what was lost once nothing of the machine is left.
+    /// Cuts the power, waits until all processes are gone, and returns what the disk lost.
     pub async fn cut_power(&mut self) -> Result<Loss> {
         let running = self.running.take().with_context(|| format!("{} has no power", self.plan.name))?;
-        // A machine that has just ended by itself has no cable any more.
+        // The link is already gone if the machine has just stopped.
         let _ = running.cable.unplug();
         self.disk.silence();
-        // It may have ended by itself.
+        // The process may already have exited.
         let _ = kill(running.first, Signal::SIGKILL);
         wait_until_dying(&running.namespace).await?;
         self.lose(running).await
     }
 
-    /// After its first process ended by itself: what was lost with it.
+    /// Cleans up after the init process has exited on its own. Returns what the disk lost.
     pub async fn clean_up(&mut self) -> Result<Loss> {
         let running = self.running.take().with_context(|| format!("{} has no power", self.plan.name))?;
         self.lose(running).await
@@ -219,7 +221,7 @@ impl Machine {
         let loss = self.disk.lose();
         tokio::time::timeout(DONE_WITHIN, running.ended.wait_for(Option::is_some))
             .await
-            .with_context(|| format!("{} outlives its power", self.plan.name))??;
+            .with_context(|| format!("{} still runs after its power was cut", self.plan.name))??;
         self.disk.unmount()?;
         Ok(loss)
     }
@@ -248,10 +250,10 @@ impl Machine {
 impl Drop for Machine {
     fn drop(&mut self) {
         let Some(running) = &self.running else { return };
-        // It may have ended by itself.
+        // The process may already have exited.
         let _ = kill(running.first, Signal::SIGKILL);
         self.disk.lose();
-        // Until then its mounts are in use. Whatever outlives this is ended with the run's namespace.
+        // The mounts are busy until the processes exit. Any survivor ends with the run's namespace.
         let begun = std::time::Instant::now();
         while !processes_of(&running.namespace).is_empty() && begun.elapsed() < DONE_WITHIN {
             std::thread::sleep(Duration::from_millis(1));
@@ -259,7 +261,7 @@ impl Drop for Machine {
     }
 }
 
-/// As the kernel writes it.
+/// Generates a boot id in the kernel's format.
 fn new_boot_id() -> String {
     let id = format!("{:032x}", rand::random::<u128>());
     format!("{}-{}-4{}-8{}-{}\n", &id[..8], &id[8..12], &id[13..16], &id[17..20], &id[20..])
@@ -269,13 +271,13 @@ fn namespace_of(process: Pid) -> Option<PathBuf> {
     std::fs::read_link(format!("/proc/{process}/ns/pid")).ok()
 }
 
-/// The first process in the namespace that `unshare` makes, once it is there.
+/// Waits for the init process that `unshare` starts and returns its pid.
 async fn first_child_of(unshare: &Child) -> Result<Pid> {
     let parent = unshare.id().context("unshare ended at once")?;
     until(|| procfs::children_of(parent).first().map(|child| Ok(*child))).await
 }
 
-/// Until each process of a namespace has ended or its SIGKILL waits for it: not one of them runs another line of its own.
+/// Waits until each process in the namespace has exited or has a pending SIGKILL, so that none runs any more user code.
 async fn wait_until_dying(namespace: &Path) -> Result<()> {
     until(|| processes_of(namespace).into_iter().all(procfs::is_dying).then_some(Ok(()))).await
 }
@@ -284,7 +286,7 @@ fn processes_of(namespace: &Path) -> Vec<Pid> {
     procfs::all_processes().into_iter().filter(|process| namespace_of(*process).as_deref() == Some(namespace)).collect()
 }
 
-/// Looks each millisecond: neither of these can be waited for.
+/// Polls every millisecond, because there is no notification for these conditions.
 async fn until<T>(mut look: impl FnMut() -> Option<Result<T>>) -> Result<T> {
     let deadline = tokio::time::Instant::now() + DONE_WITHIN;
     loop {
@@ -292,7 +294,7 @@ async fn until<T>(mut look: impl FnMut() -> Option<Result<T>>) -> Result<T> {
             return found;
         }
         if tokio::time::Instant::now() > deadline {
-            bail!("not after {DONE_WITHIN:?}");
+            bail!("timed out after {DONE_WITHIN:?}");
         }
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -303,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_boot_id_looks_like_the_kernels_and_is_new_each_time() {
+    fn boot_ids_are_unique_and_in_the_kernel_format() {
         let (one, other) = (new_boot_id(), new_boot_id());
         assert_ne!(one, other);
         let lengths: Vec<usize> = one.trim().split('-').map(str::len).collect();

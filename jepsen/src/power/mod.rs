@@ -1,12 +1,12 @@
-//! Machines that lose power: each with namespaces of its own, and a disk that forgets what was not synced.
+//! Simulated machines that can lose power. Each has its own namespaces and a disk that then loses unsynced data.
 //!
-//! * [`disk`]: what a disk holds now, and what of it would still be there after a power cut; pure;
-//! * [`mount`]: the same as a FUSE file system, with a power switch;
-//! * [`machine`]: namespaces, a boot id and such a disk around one program; [`first`] is its first process, [`network`]
-//!   its cable;
-//! * [`ailment`]: what a disk refuses while it is ill;
-//! * [`keeper`]: keeps a machine's program running, as an init system does;
-//! * [`apart`]: namespaces around all of it.
+//! - [`disk`]: a pure model of a disk's current and durable content.
+//! - [`mount`]: that model as a FUSE file system with a power switch.
+//! - [`machine`]: namespaces, a boot id and a disk for one program. [`first`] is its init process and [`network`] its
+//!   link.
+//! - [`ailment`]: injected disk errors.
+//! - [`keeper`]: restarts a machine's program.
+//! - [`apart`]: namespaces for the whole run.
 
 pub mod ailment;
 pub mod apart;

@@ -1,11 +1,10 @@
 //! A disk as a FUSE file system, with a power switch.
 //!
-//! A power cut has two steps. [`PoweredDisk::silence`]: from here on nothing is answered, so that nobody is told of
-//! anything that comes later; whoever asks hangs. Then the machine's processes are killed. [`PoweredDisk::lose`]: only now
-//! what was not synced is lost. A disk that went on answering would promise things that it doesn't keep, and would
-//! accuse a correct program.
+//! A power cut first calls [`PoweredDisk::silence`], which blocks all requests. Then the machine's processes are
+//! killed, and [`PoweredDisk::lose`] discards the unsynced data. A disk that kept responding during the cut could
+//! acknowledge data and then lose it, which would make a correct program look faulty.
 //!
-//! Locks (flock, fcntl) and memory maps are the kernel's own, as no other machine shares the disk.
+//! The kernel handles locks (flock, fcntl) and memory maps, because no other machine shares the disk.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -34,17 +33,17 @@ enum Power {
     Off,
 }
 
-/// The disk behind its power switch.
+/// A disk and its power state.
 #[derive(Debug)]
 pub(crate) struct Switched {
     state: Mutex<(Power, Disk)>,
     changed: Condvar,
-    /// What it refuses.
+    /// The disk's error injection.
     pub(crate) ailment: Ailment,
 }
 
 impl Switched {
-    /// The disk while it has power. Hangs while it is silent; `None` once everybody who could ask is dead.
+    /// Locks the disk. Blocks while it is silenced, and returns `None` if it is off.
     pub(crate) fn powered(&self) -> Option<PoweredGuard<'_>> {
         let mut state = self.lock();
         while state.0 == Power::Silent {
@@ -63,7 +62,7 @@ impl Switched {
     }
 }
 
-/// The disk, while nobody switches it off.
+/// Access to the disk. The power state cannot change while this is held.
 #[derive(Debug)]
 pub(crate) struct PoweredGuard<'a>(MutexGuard<'a, (Power, Disk)>);
 
@@ -82,7 +81,7 @@ impl std::ops::DerefMut for PoweredGuard<'_> {
 }
 
 impl PoweredDisk {
-    /// An empty disk for the folder `place`; it isn't mounted yet.
+    /// Creates an empty, unmounted disk with the mount point `place`.
     pub fn new(place: PathBuf, durability: Durability) -> Self {
         let disk = Disk::new(durability, SystemTime::now());
         let switched = Arc::new(Switched {
@@ -93,17 +92,17 @@ impl PoweredDisk {
         Self { switched, place, session: None }
     }
 
-    /// Where it is mounted.
+    /// The mount point.
     pub fn place(&self) -> &Path {
         &self.place
     }
 
-    /// What it refuses, and how often it did.
+    /// The disk's error injection.
     pub fn ailment(&self) -> &Ailment {
         &self.switched.ailment
     }
 
-    /// A folder in its root that has been there, synced, since long ago.
+    /// Creates a durable folder in the disk's root.
     pub fn lay_folder(&self, name: &str) -> Result<()> {
         let at = SystemTime::now();
         let attributes = Attributes { mode: 0o755, uid: 0, gid: 0, read_at: at, written_at: at, changed_at: at };
@@ -112,7 +111,7 @@ impl PoweredDisk {
         made.and_then(|_| state.1.sync(ROOT)).map_err(|refusal| anyhow!("{name}: {refusal:?}"))
     }
 
-    /// Mounts it, with what is on it. An error where the machine can't: it needs root and `/dev/fuse`.
+    /// Mounts the disk. This requires root and `/dev/fuse`.
     pub fn power_on(&mut self) -> Result<()> {
         if self.session.is_some() {
             bail!("the disk at {} has power already", self.place.display());
@@ -130,13 +129,13 @@ impl PoweredDisk {
         Ok(())
     }
 
-    /// Stops to answer: every call that reaches the disk hangs from here on.
+    /// Blocks all further requests to the disk.
     pub fn silence(&self) {
         self.switched.switch(Power::Silent);
     }
 
-    /// Loses what was not synced. Only after all processes that used it were sent a SIGKILL: it ends the calls that they
-    /// hang in, with an error that nobody lives to see.
+    /// Discards unsynced data and fails the blocked requests. Send SIGKILL to all users of the disk first, so that none
+    /// sees those errors.
     pub fn lose(&self) -> Loss {
         let loss = {
             let mut state = self.switched.lock();
@@ -147,12 +146,12 @@ impl PoweredDisk {
         loss
     }
 
-    /// Some of what waits for a sync gets to the disk by itself, by `is_written` for each sector; how many bytes that were.
+    /// Writes back the unsynced sectors that `is_written` selects. Returns the number of bytes.
     pub fn write_back(&self, is_written: impl FnMut() -> bool) -> usize {
         self.switched.lock().1.write_back(is_written)
     }
 
-    /// Unmounts, once nobody uses it any more. The kernel's cache of it goes too.
+    /// Unmounts the unused disk, which also drops the kernel's cache of it.
     pub fn unmount(&mut self) -> Result<()> {
         let Some(session) = self.session.take() else { return Ok(()) };
         let unmounted = session.umount_and_join();

@@ -1,6 +1,6 @@
-//! One bridge, and a cable from it to each machine.
+//! The run's network: a bridge, and a veth pair to each machine.
 //!
-//! All of it lives in the network namespace of the run and vanishes with it.
+//! It exists only in the run's network namespace.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 /// The bridge's name.
 const BRIDGE: &str = "rollcall0";
 
-/// The run's own address on the bridge: here the witness listens.
+/// The harness's address on the bridge. The witness listens on it.
 pub const HARNESS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 
 /// The address of the n-th machine.
@@ -19,7 +19,7 @@ pub const fn address_of(number: u8) -> Ipv4Addr {
     Ipv4Addr::new(10, 77, 1, number)
 }
 
-/// Makes the bridge. Needs a network namespace of the run's own.
+/// Creates the bridge. The run must have its own network namespace.
 pub fn set_up() -> Result<()> {
     ip(&["link", "set", "lo", "up"])?;
     ip(&["link", "add", BRIDGE, "type", "bridge", "stp_state", "0", "forward_delay", "0"])?;
@@ -27,15 +27,15 @@ pub fn set_up() -> Result<()> {
     ip(&["link", "set", BRIDGE, "up"])
 }
 
-/// The cable of one machine in one of its lives. Its end at the machine dies with the machine.
+/// A machine's veth pair for one boot. It is removed with the machine's namespace.
 #[derive(Debug)]
 pub struct Cable {
     name: String,
 }
 
 impl Cable {
-    /// From the bridge into the network namespace of a process. A machine keeps its hardware address over its lives, so
-    /// that nobody has to learn a new one.
+    /// Connects the bridge to the network namespace of a process. A machine keeps its MAC address across boots, so ARP
+    /// caches stay valid.
     pub fn plug(number: u8, boot: u32, into: Pid) -> Result<Self> {
         let cable = Self { name: format!("m{number}b{boot}") };
         let (into, hardware) = (into.to_string(), format!("02:00:00:00:00:{number:02x}"));
@@ -45,13 +45,13 @@ impl Cable {
         Ok(cable)
     }
 
-    /// From here on nothing gets in or out: not even the news that connections were closed.
+    /// Takes the link down. No packet passes afterwards, not even one that closes a connection.
     pub fn unplug(&self) -> Result<()> {
         ip(&["link", "set", &self.name, "down"])
     }
 }
 
-/// What a machine does with its end.
+/// Configures the interfaces inside a machine.
 pub fn bring_up_machine_end(address: &str) -> Result<()> {
     ip(&["link", "set", "lo", "up"])?;
     ip(&["addr", "add", address, "dev", "eth0"])?;

@@ -2,36 +2,36 @@
 
 use std::ops::Range;
 
-/// What a disk writes as a whole.
+/// The unit of atomic writes.
 const SECTOR: usize = 512;
 
-/// What a file holds, and what it would hold after a power cut.
+/// A file's current content, and the content that would survive a power cut.
 #[derive(Debug, Clone, Default)]
 pub struct Bytes {
     now: Vec<u8>,
     kept: Vec<u8>,
-    /// Where both may differ; sorted, without overlaps. It may reach beyond the end of a file that was shortened.
+    /// Sorted, disjoint ranges in which the two may differ. They may extend past the end of a truncated file.
     unsynced: Vec<Range<usize>>,
 }
 
 impl Bytes {
-    /// Its length now.
+    /// The current length.
     pub fn len(&self) -> usize {
         self.now.len()
     }
 
-    /// Whether there is nothing in it now.
+    /// Whether the file is currently empty.
     pub fn is_empty(&self) -> bool {
         self.now.is_empty()
     }
 
-    /// Up to `length` bytes from `offset` on; fewer at the end.
+    /// Reads up to `length` bytes at `offset`.
     pub fn read(&self, offset: usize, length: usize) -> &[u8] {
         let end = offset.saturating_add(length).min(self.now.len());
         self.now.get(offset..end).unwrap_or_default()
     }
 
-    /// Writes; a gap before `offset` reads as zeros.
+    /// Writes `data` at `offset`. A gap before it reads as zeros.
     pub fn write(&mut self, offset: usize, data: &[u8]) {
         let end = offset + data.len();
         if end > self.now.len() {
@@ -41,14 +41,14 @@ impl Bytes {
         self.mark(offset..end);
     }
 
-    /// Shortens, or adds zeros.
+    /// Truncates the file or extends it with zeros.
     pub fn resize(&mut self, length: usize) {
         let before = self.now.len();
         self.now.resize(length, 0);
         self.mark(before.min(length)..before.max(length));
     }
 
-    /// Makes what is there now survive.
+    /// Makes the current content durable.
     pub fn keep(&mut self) {
         self.kept.resize(self.now.len(), 0);
         for range in std::mem::take(&mut self.unsynced) {
@@ -57,8 +57,8 @@ impl Bytes {
         }
     }
 
-    /// A sync that failed: what waits for it is taken for kept, and isn't. From here on it is in nobody's memory but the
-    /// kernel's, which may drop it at any time and then reads what the disk has.
+    /// Simulates a failed sync: the unsynced ranges are marked clean without being written. Once the kernel drops its
+    /// cached pages, reads return the old content.
     pub fn give_up(&mut self) {
         for range in std::mem::take(&mut self.unsynced) {
             for at in range.start..range.end.min(self.now.len()) {
@@ -67,8 +67,8 @@ impl Bytes {
         }
     }
 
-    /// Some of what waits for a sync gets to the disk by itself: those sectors of which `is_written` says so. So a write may
-    /// be torn by the next power cut. How many bytes got there.
+    /// Writes back the unsynced sectors for which `is_written` returns true, so that a power cut can tear a write.
+    /// Returns the number of bytes written.
     pub fn write_back(&mut self, mut is_written: impl FnMut() -> bool) -> usize {
         let mut written = 0;
         for range in &self.unsynced {
@@ -87,14 +87,14 @@ impl Bytes {
         written
     }
 
-    /// Forgets what was not kept; how many bytes that were.
+    /// Discards unsynced changes and returns their size in bytes.
     pub fn forget(&mut self) -> usize {
         let lost = std::mem::take(&mut self.unsynced).iter().map(ExactSizeIterator::len).sum();
         self.now.clone_from(&self.kept);
         lost
     }
 
-    /// Whether there is nothing to lose.
+    /// Whether all changes are synced.
     pub fn is_synced(&self) -> bool {
         self.unsynced.is_empty()
     }
@@ -103,7 +103,7 @@ impl Bytes {
         if range.is_empty() {
             return;
         }
-        // Most writes go on where the one before ended.
+        // Merge with adjacent and overlapping ranges. Most writes continue the previous one.
         let first = self.unsynced.partition_point(|other| other.end < range.start);
         let behind = self.unsynced.partition_point(|other| other.start <= range.end);
         let touched = &self.unsynced[first..behind];
@@ -119,7 +119,7 @@ mod tests {
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
     #[test]
-    fn what_was_not_synced_is_lost_and_the_rest_is_not() {
+    fn only_unsynced_data_is_lost() {
         let mut bytes = Bytes::default();
         bytes.write(0, b"synced");
         bytes.keep();
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_failed_sync_gave_up_no_later_sync_keeps() {
+    fn later_sync_does_not_restore_data_from_a_failed_sync() {
         let mut bytes = Bytes::default();
         bytes.write(0, b"one");
         bytes.keep();
@@ -152,7 +152,7 @@ mod tests {
         bytes.write(0, &[1; 300]);
         bytes.keep();
         bytes.write(100, &[2; 1_300]);
-        // The first sector, not the second, and the third.
+        // Write back the first and the third sector.
         let mut sectors = [true, false, true].into_iter();
         assert_eq!(bytes.write_back(|| sectors.next().unwrap()), 412 + 376);
         assert_eq!(bytes.read(0, 2_000).len(), 1_400, "programs see all of it");
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_reads_as_zeros_also_where_something_stood_before() {
+    fn gap_reads_as_zeros_after_truncation() {
         let mut bytes = Bytes::default();
         bytes.write(0, b"abcd");
         bytes.keep();
@@ -176,9 +176,9 @@ mod tests {
         assert_eq!(bytes.read(7, 9), b"");
     }
 
-    /// Against a model without ranges: two plain copies.
+    /// The model is two plain buffers without range tracking.
     #[test]
-    fn any_sequence_keeps_what_a_whole_copy_would() {
+    fn random_operations_match_a_simple_model() {
         let mut random = StdRng::seed_from_u64(7);
         for _ in 0..500 {
             let (mut bytes, mut now, mut kept) = (Bytes::default(), Vec::new(), Vec::new());

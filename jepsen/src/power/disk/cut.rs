@@ -1,4 +1,4 @@
-//! The power goes: what was not kept is gone.
+//! Simulates a power cut, which discards everything that is not durable.
 
 use std::collections::BTreeSet;
 
@@ -6,18 +6,17 @@ use std::collections::BTreeSet;
 use crate::power::disk::Bytes;
 use crate::power::disk::{Body, Disk, ROOT};
 
-/// What a power cut took with it.
+/// The data lost in a power cut.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Loss {
-    /// Bytes of files that were written and not synced, and were not only files that vanished as a whole.
+    /// Unsynced bytes. This excludes the synced content of files that lost their directory entry.
     pub bytes: usize,
-    /// Names that were added, removed or changed, and not synced.
+    /// Directory entries with unsynced changes.
     pub names: usize,
 }
 
 impl Disk {
-    /// Writes some of what waits for a sync back, as a kernel does that has time for it: see [`Bytes::write_back`]. How many
-    /// bytes that were.
+    /// Simulates background write-back (see [`Bytes::write_back`]). Returns the number of bytes written.
     pub fn write_back(&mut self, mut is_written: impl FnMut() -> bool) -> usize {
         let files = self.inodes.values_mut().filter_map(|inode| match &mut inode.body {
             Body::File(bytes) => Some(bytes),
@@ -26,7 +25,7 @@ impl Disk {
         files.map(|bytes| bytes.write_back(&mut is_written)).sum()
     }
 
-    /// Forgets everything that was not kept; how much that was.
+    /// Discards everything that is not durable and returns the loss.
     pub fn cut(&mut self) -> Loss {
         let mut loss = Loss::default();
         for inode in self.inodes.values_mut() {
@@ -47,7 +46,7 @@ impl Disk {
         loss
     }
 
-    /// A folder that was synced, but never its name, is lost with everything in it.
+    /// Drops unreachable inodes. A synced folder whose own entry is not durable is lost with all its content.
     fn drop_unreachable(&mut self) {
         let (mut reached, mut open) = (BTreeSet::new(), vec![ROOT]);
         while let Some(ino) = open.pop() {

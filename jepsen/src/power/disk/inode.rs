@@ -1,4 +1,4 @@
-//! One file, folder or link: as it is, and as it would be after a power cut.
+//! The current and the durable state of a file, folder or link.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -10,32 +10,32 @@ use crate::power::disk::bytes::Bytes;
 /// An inode's number.
 pub type Ino = u64;
 
-/// A name in a folder.
+/// A directory entry: the folder and the name.
 pub type Place = (Ino, OsString);
 
-/// Something now, and what of it would survive.
+/// A value's current and durable versions.
 #[derive(Debug, Clone, Default)]
 pub struct Kept<T> {
-    /// As programs see it.
+    /// The version that programs see.
     pub now: T,
-    /// After a power cut.
+    /// The version that survives a power cut.
     pub kept: T,
 }
 
-/// Who owns it, who may use it, and its times.
+/// Ownership, permissions and timestamps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Attributes {
-    /// Permissions, without the kind.
+    /// Permission bits, without the file type.
     pub mode: u16,
     /// The owner.
     pub uid: u32,
     /// The group.
     pub gid: u32,
-    /// The last read. Kept up only by who sets it.
+    /// The access time. Only explicit updates change it.
     pub read_at: SystemTime,
     /// The last change of the content.
     pub written_at: SystemTime,
-    /// The last change of anything.
+    /// The last change of the content or the attributes.
     pub changed_at: SystemTime,
 }
 
@@ -44,15 +44,15 @@ pub struct Attributes {
 pub enum Body {
     /// A regular file.
     File(Bytes),
-    /// A folder's names.
+    /// A folder's entries.
     Folder(Kept<BTreeMap<OsString, Ino>>),
     /// A symbolic link's target.
     Link(PathBuf),
-    /// A named pipe or a socket: nothing that could be lost.
+    /// A named pipe or a socket, which stores no data.
     Special(Special),
 }
 
-/// What programs meet at under a name.
+/// The type of a special file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Special {
     /// A named pipe.
@@ -64,29 +64,29 @@ pub enum Special {
 /// One inode.
 #[derive(Debug, Clone)]
 pub struct Inode {
-    /// `kept` is `None` until anything of it has become durable.
+    /// `kept` is `None` until the inode first becomes durable.
     pub attributes: Kept<Option<Attributes>>,
-    /// What it holds.
+    /// The inode's content.
     pub body: Body,
-    /// Under which names it can be found; a folder under one at most.
+    /// The directory entries that point to the inode. A folder has at most one.
     pub places: Kept<BTreeSet<Place>>,
-    /// How often somebody was told its number and has not given it back.
+    /// The FUSE lookup count: the references that the kernel holds.
     pub looked_up: u64,
 }
 
 impl Inode {
-    /// A new one, under no name yet.
+    /// Creates an inode without a directory entry.
     pub fn new(body: Body, attributes: Attributes) -> Self {
         let attributes = Kept { now: Some(attributes), kept: None };
         Self { attributes, body, places: Kept::default(), looked_up: 0 }
     }
 
-    /// As programs see them.
+    /// The current attributes.
     pub fn attributes(&self) -> Attributes {
         self.attributes.now.expect("every inode is made with attributes, and a cut removes those without")
     }
 
-    /// Whether neither programs nor the disk after a power cut can reach it.
+    /// Whether the inode is unreachable both now and after a power cut.
     pub fn is_garbage(&self) -> bool {
         self.looked_up == 0 && self.places.now.is_empty() && self.places.kept.is_empty()
     }

@@ -1,8 +1,8 @@
-//! What a disk holds now, and what of it would still be there after a power cut. Pure: no clock, no IO.
+//! An in-memory file system that tracks which data would survive a power cut. It is pure: no clock and no I/O.
 //!
-//! Everything that programs do changes what is there *now*. What is *kept* changes by syncs only (see `sync`), and a cut
-//! makes the one out of the other. Real file systems write back more than they were asked for; this one only where it is
-//! told to (see `cut`), so whoever forgot a sync loses.
+//! Operations change the current state (`now`). Syncs change the durable state (`kept`), and a power cut resets the
+//! current state to it. Unlike a real file system, this one writes back unsynced data only on request, so a missing
+//! sync is always exposed.
 
 mod bytes;
 mod cut;
@@ -20,12 +20,12 @@ pub use inode::{Attributes, Body, Ino, Inode, Kept, Place, Special};
 /// The root folder's number.
 pub const ROOT: Ino = 1;
 
-/// Which promises a sync gives.
+/// The guarantees of a sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
-    /// As ext4 with its journal: who syncs a file or a folder also keeps the names that lead to it.
+    /// Like ext4: syncing a file or folder also persists the directory entries on its path.
     Journaled,
-    /// As POSIX has it: a file's sync keeps its content, and only its folder's sync keeps its name.
+    /// As in POSIX: syncing a file persists its content, and only syncing its folder persists its name.
     Strict,
 }
 
@@ -68,22 +68,22 @@ impl Disk {
         self.inodes.get(&ino).ok_or(Refusal::NotFound)
     }
 
-    /// The inode under a name.
+    /// Looks up a name in a folder.
     pub fn find(&self, folder: Ino, name: &OsStr) -> Result<Ino, Refusal> {
         self.names(folder)?.now.get(name).copied().ok_or(Refusal::NotFound)
     }
 
-    /// The names in a folder, now.
+    /// Lists a folder's current entries.
     pub fn list(&self, folder: Ino) -> Result<Vec<(OsString, Ino)>, Refusal> {
         Ok(self.names(folder)?.now.iter().map(|(name, ino)| (name.clone(), *ino)).collect())
     }
 
-    /// The folder that a folder lies in; the root in itself.
+    /// The parent of a folder. The root is its own parent.
     pub fn parent(&self, folder: Ino) -> Result<Ino, Refusal> {
         Ok(self.inode(folder)?.places.now.first().map_or(ROOT, |(parent, _)| *parent))
     }
 
-    /// A new inode under a new name.
+    /// Creates an inode with a new directory entry.
     pub fn create(&mut self, place: Place, body: Body, attributes: Attributes) -> Result<Ino, Refusal> {
         match self.find(place.0, &place.1) {
             Ok(_) => return Err(Refusal::Exists),
@@ -97,7 +97,7 @@ impl Disk {
         Ok(ino)
     }
 
-    /// Another name for what is no folder.
+    /// Adds a hard link. Fails for a folder.
     pub fn link(&mut self, ino: Ino, place: Place, at: SystemTime) -> Result<(), Refusal> {
         if matches!(self.inode(ino)?.body, Body::Folder(_)) {
             return Err(Refusal::IsAFolder);
@@ -109,7 +109,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Removes a name of what is no folder.
+    /// Removes a directory entry. Fails for a folder.
     pub fn unlink(&mut self, place: &Place, at: SystemTime) -> Result<(), Refusal> {
         let ino = self.find(place.0, &place.1)?;
         if matches!(self.inode(ino)?.body, Body::Folder(_)) {
@@ -131,7 +131,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Gives something another place, in one go; what had that place is replaced, unless `keep_target` is asked for.
+    /// Renames atomically. An existing target is replaced, or causes an error if `keep_target` is set.
     pub fn rename(&mut self, from: &Place, to: &Place, keep_target: bool, at: SystemTime) -> Result<(), Refusal> {
         let ino = self.find(from.0, &from.1)?;
         let is_folder = matches!(self.inode(ino)?.body, Body::Folder(_));
@@ -163,7 +163,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Part of a file.
+    /// Reads part of a file.
     pub fn read(&self, ino: Ino, offset: usize, length: usize) -> Result<&[u8], Refusal> {
         match &self.inode(ino)?.body {
             Body::File(bytes) => Ok(bytes.read(offset, length)),
@@ -177,7 +177,7 @@ impl Disk {
         self.change(ino, at, |bytes| bytes.write(offset, data))
     }
 
-    /// Shortens a file or adds zeros.
+    /// Truncates a file or extends it with zeros.
     pub fn resize(&mut self, ino: Ino, length: usize, at: SystemTime) -> Result<(), Refusal> {
         self.change(ino, at, |bytes| bytes.resize(length))
     }
@@ -191,14 +191,14 @@ impl Disk {
         Ok(())
     }
 
-    /// Somebody outside knows the number now.
+    /// Increments the inode's lookup count.
     pub fn looked_up(&mut self, ino: Ino) {
         if let Some(inode) = self.inodes.get_mut(&ino) {
             inode.looked_up += 1;
         }
     }
 
-    /// Somebody outside gave the number back, so many times.
+    /// Decrements the inode's lookup count by `times`.
     pub fn forgotten(&mut self, ino: Ino, times: u64) {
         if let Some(inode) = self.inodes.get_mut(&ino) {
             inode.looked_up = inode.looked_up.saturating_sub(times);
@@ -252,11 +252,11 @@ impl Disk {
     }
 
     fn touch_folder(&mut self, folder: Ino, at: SystemTime) {
-        // It exists: a name in it was just changed.
+        // The folder exists, because one of its entries just changed.
         let _ = self.set(folder, |attributes| (attributes.written_at, attributes.changed_at) = (at, at));
     }
 
-    /// Whether a folder is the other one or lies below it.
+    /// Whether `folder` is `above` or one of its descendants.
     fn is_below(&self, folder: Ino, above: Ino) -> bool {
         let mut at = folder;
         while at != above {
@@ -268,7 +268,7 @@ impl Disk {
         true
     }
 
-    /// Gives the room back of what nobody can reach.
+    /// Frees the inode if it is unreachable.
     fn collect(&mut self, ino: Ino) {
         if ino != ROOT && self.inodes.get(&ino).is_some_and(Inode::is_garbage) {
             self.inodes.remove(&ino);

@@ -1,16 +1,16 @@
-//! What a sync keeps.
+//! Defines what a sync makes durable.
 //!
-//! * A file's sync keeps its content, its length and its attributes, and not its name, unless the disk is `Journaled`.
-//! * A folder's sync keeps the names in it: those that were added, and that others are gone.
-//! * A rename is kept as a whole or not at all, whichever of its two folders is synced. Each file system in use promises
-//!   that, though POSIX doesn't.
+//! - Syncing a file persists its content, length and attributes. It persists the name only on a `Journaled` disk.
+//! - Syncing a folder persists its added and removed entries.
+//! - A rename is persisted atomically when either of its folders is synced. Common file systems guarantee this,
+//!   although POSIX does not.
 
 use std::ffi::OsString;
 
 use crate::power::disk::{Body, Disk, Durability, Ino, Inode, Place, Refusal};
 
 impl Disk {
-    /// fsync or fdatasync of a file, a folder, or anything else that can be open.
+    /// Simulates fsync or fdatasync on any inode.
     pub fn sync(&mut self, ino: Ino) -> Result<(), Refusal> {
         let inode = self.inode_mut(ino)?;
         inode.attributes.kept = inode.attributes.now;
@@ -27,20 +27,20 @@ impl Disk {
             self.keep_name(&(ino, name));
         }
         if self.durability == Durability::Journaled {
-            self.keep_way_to(ino);
+            self.keep_path_to(ino);
         }
         Ok(())
     }
 
-    /// fsync that failed: what the file holds is taken for kept, and lost as soon as the kernel drops its copy of it.
+    /// Simulates a failed fsync. The unsynced data is lost once the kernel drops its cached pages.
     pub fn fail_sync(&mut self, ino: Ino) {
         if let Ok(Inode { body: Body::File(bytes), .. }) = self.inode_mut(ino) {
             bytes.give_up();
         }
     }
 
-    /// The names that lead from the root to it.
-    fn keep_way_to(&mut self, ino: Ino) {
+    /// Persists the directory entries on the path from the root to `ino`.
+    fn keep_path_to(&mut self, ino: Ino) {
         let mut open = vec![ino];
         while let Some(ino) = open.pop() {
             let Ok(inode) = self.inode(ino) else { continue };
@@ -53,7 +53,7 @@ impl Disk {
         }
     }
 
-    /// Makes what stands under one name now survive, and what belongs to the same rename with it.
+    /// Persists one directory entry, and the other half of its rename if there is one.
     fn keep_name(&mut self, place: &Place) {
         let Some(names) = self.names_mut(place.0) else { return };
         let (now, before) = (names.now.get(&place.1).copied(), names.kept.get(&place.1).copied());
@@ -69,28 +69,28 @@ impl Disk {
         }
         if let Some(inode) = now.and_then(|ino| self.inodes.get_mut(&ino)) {
             inode.places.kept.insert(place.clone());
-            // A name leads to an inode that exists, though perhaps without its content.
+            // A durable entry needs a durable inode, even if the content is not durable.
             inode.attributes.kept = inode.attributes.kept.or(inode.attributes.now);
         }
-        // ORDER: by now this name is done, so that following a rename comes to an end.
+        // ORDER: this entry is already persisted, so the recursion through renames terminates.
         for ino in [now, before].into_iter().flatten() {
             self.keep_other_names(ino);
             self.collect(ino);
         }
     }
 
-    /// Where something moved: it is kept at its new place, and no more at the old one.
+    /// Completes a rename: persists the inode's new entry and the removal of its old one.
     fn keep_other_names(&mut self, ino: Ino) {
         let Ok(inode) = self.inode(ino) else { return };
         let places = &inode.places;
-        // A name that was only added (a hard link) is no rename, and has to wait for its own sync.
+        // An added hard link is not a rename and needs its own sync.
         let moved = places.kept.is_empty() && !places.now.is_empty();
         let stale: Vec<Place> = places.kept.difference(&places.now).cloned().collect();
         for place in stale {
             self.keep_name(&place);
         }
         if moved {
-            self.keep_way_to(ino);
+            self.keep_path_to(ino);
         }
     }
 }

@@ -11,10 +11,10 @@ fn now() -> SystemTime {
     SystemTime::UNIX_EPOCH
 }
 
-/// A disk in a tiny language: paths instead of numbers.
-struct Tried(Disk);
+/// Wraps a disk so that tests can use paths instead of inode numbers.
+struct TestDisk(Disk);
 
-impl Tried {
+impl TestDisk {
     fn new(durability: Durability) -> Self {
         Self(Disk::new(durability, now()))
     }
@@ -62,7 +62,7 @@ impl Tried {
         Some(String::from_utf8(self.0.read(ino, 0, 1_000).ok()?.to_vec()).unwrap())
     }
 
-    /// After the power was cut: the same for programs and for the next cut.
+    /// Cuts the power and checks that no unsynced state remains.
     fn cut(&mut self) -> Loss {
         let loss = self.0.cut();
         assert_eq!(self.0.cut(), Loss::default(), "a second cut takes nothing more");
@@ -75,7 +75,7 @@ const BOTH: [Durability; 2] = [Durability::Journaled, Durability::Strict];
 #[test]
 fn an_unsynced_write_is_lost_and_a_synced_one_is_kept() {
     for durability in BOTH {
-        let mut disk = Tried::new(durability);
+        let mut disk = TestDisk::new(durability);
         disk.write("a", "old");
         disk.sync("a");
         disk.sync("");
@@ -90,7 +90,7 @@ fn an_unsynced_write_is_lost_and_a_synced_one_is_kept() {
 #[test]
 fn a_files_sync_keeps_its_name_on_a_journaled_disk_only() {
     let names_after_cut = |durability| {
-        let mut disk = Tried::new(durability);
+        let mut disk = TestDisk::new(durability);
         disk.folder("d");
         disk.folder("d/e");
         disk.write("d/e/a", "text");
@@ -105,7 +105,7 @@ fn a_files_sync_keeps_its_name_on_a_journaled_disk_only() {
 #[test]
 fn a_folders_sync_keeps_names_but_no_content() {
     for durability in BOTH {
-        let mut disk = Tried::new(durability);
+        let mut disk = TestDisk::new(durability);
         disk.write("a", "text");
         disk.sync("");
         disk.cut();
@@ -114,8 +114,8 @@ fn a_folders_sync_keeps_names_but_no_content() {
 }
 
 #[test]
-fn a_strict_disk_wants_each_folder_on_the_way_synced() {
-    let mut disk = Tried::new(Durability::Strict);
+fn strict_disk_needs_every_parent_folder_synced() {
+    let mut disk = TestDisk::new(Durability::Strict);
     disk.folder("d");
     disk.write("d/a", "text");
     disk.sync("d/a");
@@ -134,7 +134,7 @@ fn a_strict_disk_wants_each_folder_on_the_way_synced() {
 #[test]
 fn a_rename_without_its_folders_sync_is_lost() {
     for durability in BOTH {
-        let mut disk = Tried::new(durability);
+        let mut disk = TestDisk::new(durability);
         disk.write("a", "old");
         disk.sync("a");
         disk.sync("");
@@ -157,8 +157,8 @@ fn a_rename_without_its_folders_sync_is_lost() {
 }
 
 #[test]
-fn a_rename_onto_a_file_without_the_new_ones_sync_leaves_it_empty() {
-    let mut disk = Tried::new(Durability::Strict);
+fn renaming_an_unsynced_file_leaves_the_target_empty() {
+    let mut disk = TestDisk::new(Durability::Strict);
     disk.write("a", "old");
     disk.sync("a");
     disk.sync("");
@@ -170,10 +170,10 @@ fn a_rename_onto_a_file_without_the_new_ones_sync_leaves_it_empty() {
 }
 
 #[test]
-fn a_move_between_folders_is_kept_as_a_whole_whichever_is_synced() {
+fn move_between_folders_is_atomic_whichever_is_synced() {
     for durability in BOTH {
         for synced in ["from", "to"] {
-            let mut disk = Tried::new(durability);
+            let mut disk = TestDisk::new(durability);
             for folder in ["from", "to", "from/d"] {
                 disk.folder(folder);
             }
@@ -190,8 +190,8 @@ fn a_move_between_folders_is_kept_as_a_whole_whichever_is_synced() {
 }
 
 #[test]
-fn what_moves_into_a_new_folder_takes_it_along() {
-    let mut disk = Tried::new(Durability::Strict);
+fn persisted_move_also_persists_its_new_folder() {
+    let mut disk = TestDisk::new(Durability::Strict);
     disk.write("a", "text");
     disk.sync("a");
     disk.sync("");
@@ -205,7 +205,7 @@ fn what_moves_into_a_new_folder_takes_it_along() {
 #[test]
 fn an_unsynced_unlink_is_undone() {
     for durability in BOTH {
-        let mut disk = Tried::new(durability);
+        let mut disk = TestDisk::new(durability);
         disk.write("a", "text");
         disk.sync("a");
         disk.sync("");
@@ -221,7 +221,7 @@ fn an_unsynced_unlink_is_undone() {
 
 #[test]
 fn an_unsynced_change_of_permissions_is_lost() {
-    let mut disk = Tried::new(Durability::Journaled);
+    let mut disk = TestDisk::new(Durability::Journaled);
     disk.write("a", "");
     disk.sync("a");
     let ino = disk.ino("a").unwrap();
@@ -236,7 +236,7 @@ fn an_unsynced_change_of_permissions_is_lost() {
 
 #[test]
 fn a_hard_link_needs_its_own_folders_sync() {
-    let mut disk = Tried::new(Durability::Strict);
+    let mut disk = TestDisk::new(Durability::Strict);
     for folder in ["d", "e"] {
         disk.folder(folder);
     }
@@ -253,9 +253,9 @@ fn a_hard_link_needs_its_own_folders_sync() {
 }
 
 #[test]
-fn what_nobody_can_reach_gives_its_room_back() {
+fn unreachable_inodes_are_freed() {
     for durability in BOTH {
-        let mut disk = Tried::new(durability);
+        let mut disk = TestDisk::new(durability);
         let empty = disk.0.inodes.len();
         disk.write("a", "text");
         let ino = disk.ino("a").unwrap();
@@ -275,19 +275,19 @@ fn what_nobody_can_reach_gives_its_room_back() {
     }
 }
 
-impl Tried {
+impl TestDisk {
     fn text_of(&self, ino: Ino) -> Option<String> {
         Some(String::from_utf8(self.0.read(ino, 0, 1_000).ok()?.to_vec()).unwrap())
     }
 }
 
 #[test]
-fn what_can_not_be_done_is_refused() {
-    let mut disk = Tried::new(Durability::Journaled);
+fn invalid_operations_are_refused() {
+    let mut disk = TestDisk::new(Durability::Journaled);
     disk.folder("d");
     disk.folder("d/e");
     disk.write("d/a", "");
-    let refused = |disk: &mut Tried, from: &str, to: &str, keep| {
+    let refused = |disk: &mut TestDisk, from: &str, to: &str, keep| {
         let (from, to) = (disk.place(from), disk.place(to));
         disk.0.rename(&from, &to, keep, now()).unwrap_err()
     };
