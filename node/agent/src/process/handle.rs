@@ -230,7 +230,7 @@ mod tests {
 
     #[tokio::test]
     async fn protected_pids_are_never_adopted() {
-        let group = rustix::process::getpgrp().as_raw_nonzero().get().cast_unsigned();
+        let group = nix::unistd::getpgrp().as_raw().cast_unsigned();
         for pid in [0, 1, std::process::id(), group, u32::MAX] {
             let start_time = read_stat(pid).map_or(0, |stat| stat.start_time);
             assert!(Process::adopt(pid, start_time).is_none());

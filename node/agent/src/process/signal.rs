@@ -13,9 +13,10 @@ use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::unistd::getpgrp;
 use rustix::io::Errno;
 use rustix::process::{
-    Pid, PidfdFlags, Signal, getpgrp, kill_process_group, pidfd_open, pidfd_send_signal, test_kill_process_group,
+    Pid, PidfdFlags, Signal, kill_process_group, pidfd_open, pidfd_send_signal, test_kill_process_group,
 };
 
 use super::{ProcessStat, find_by_environment, has_in_environment, read_stat};
@@ -44,7 +45,8 @@ struct Own {
 
 impl Own {
     fn get() -> Self {
-        Self { pid: std::process::id(), group: getpgrp().as_raw_nonzero().get().cast_unsigned() }
+        // The group id is 0 if its leader is outside this PID namespace. The `getpgrp` of rustix forbids that value.
+        Self { pid: std::process::id(), group: getpgrp().as_raw().cast_unsigned() }
     }
 }
 
