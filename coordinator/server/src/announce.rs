@@ -1,4 +1,4 @@
-//! A peer says of itself what the log should know: where it runs, and what.
+//! Records this peer's machine, version and supported feature level in the log.
 
 use std::time::Duration;
 
@@ -9,21 +9,21 @@ use tokio_util::sync::CancellationToken;
 
 use crate::raft::Consensus;
 
-/// BOUND: for one try. There may be no leader for long; then it tries again.
-const TRY: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_secs(1);
+/// BOUND: timeout of one attempt. Attempts repeat while there is no leader.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Says it once the log doesn't, and again whenever the log doesn't any more: until `stopping`.
+/// Proposes this peer's facts whenever the state has different ones, until `stopping` is cancelled.
 pub async fn announce(consensus: Consensus, machine: MachineId, stopping: CancellationToken) {
-    stopping.run_until_cancelled(said(&consensus, &machine)).await;
+    stopping.run_until_cancelled(keep_facts_current(&consensus, &machine)).await;
 }
 
-async fn said(consensus: &Consensus, machine: &MachineId) {
+async fn keep_facts_current(consensus: &Consensus, machine: &MachineId) {
     let me = consensus.peer_id();
     let mut applied = consensus.applied();
     let mut view = applied.current();
     loop {
-        // Until it has applied its own registration, and once it is removed, there is nobody to speak of.
+        // A peer that is not registered yet, or was removed, proposes nothing.
         let facts = PeerFacts {
             machine_id: machine.told_at(view.state.feature_level()),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -32,15 +32,17 @@ async fn said(consensus: &Consensus, machine: &MachineId) {
         let is_missing = view.state.peers().get(&me).is_some_and(|peer| peer.facts.as_ref() != Some(&facts));
         if is_missing {
             let command = Command::DescribePeer { peer: me, facts };
-            match consensus.propose_until(Proposal::internal(command), Instant::now() + TRY).await {
+            match consensus.propose_until(Proposal::internal(command), Instant::now() + ATTEMPT_TIMEOUT).await {
                 Ok(outcome) => {
-                    let Some(seen) = applied.wait_for(outcome.revision, Instant::now() + TRY).await else { continue };
+                    let Some(seen) = applied.wait_for(outcome.revision, Instant::now() + ATTEMPT_TIMEOUT).await else {
+                        continue;
+                    };
                     view = seen;
                     continue;
                 }
-                Err(error) => tracing::debug!(%error, "the log doesn't know of this peer's machine yet"),
+                Err(error) => tracing::debug!(%error, "could not record this peer's machine and version; retrying"),
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
             view = applied.current();
             continue;
         }

@@ -1,4 +1,4 @@
-//! `rollcall-coordinator snapshot inspect`: what is in a snapshot's file, as JSON.
+//! `rollcall-coordinator snapshot inspect`: describes a snapshot file as JSON.
 
 use std::path::{Path, PathBuf};
 
@@ -8,18 +8,18 @@ use serde_json::{Value, json};
 
 use crate::storage::{HistoryContents, StateCounts, StorageError, inspect_snapshot};
 
-/// Why a file can't be shown.
+/// Why a file cannot be inspected.
 #[derive(Debug, thiserror::Error)]
 pub enum InspectError {
-    /// It isn't a whole snapshot.
+    /// The file is not an intact snapshot.
     #[error("{}: not a whole snapshot: {what}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What was found, in words.
+        /// A description of the damage.
         what: String,
     },
-    /// The file can't be read, or is from the future.
+    /// The file cannot be read, or a newer release wrote it.
     #[error(transparent)]
     Storage(StorageError),
 }
@@ -27,14 +27,14 @@ pub enum InspectError {
 impl From<StorageError> for InspectError {
     fn from(error: StorageError) -> Self {
         match error {
-            // What a peer says of its own disk isn't the advice for any file.
+            // `StorageError::Damaged` advises rebuilding the peer, which does not apply to a saved file.
             StorageError::Damaged { path, what } => Self::Damaged { path, what },
             error => Self::Storage(error),
         }
     }
 }
 
-/// Checks the file, and describes it in the words that `coordinator/cli/README.md` promises.
+/// Verifies and describes the file. The JSON field names are a public interface.
 ///
 /// # Errors
 /// [`InspectError`] names the file and what is wrong with it.
@@ -80,7 +80,7 @@ pub fn snapshot(path: &Path) -> Result<Value, InspectError> {
     }))
 }
 
-/// None where no command was applied yet.
+/// Formats a time. Returns `None` for zero, which means that no command was applied yet.
 fn rfc_3339(time: WallTime) -> Option<String> {
     let timestamp = i64::try_from(time.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     timestamp.filter(|_| time.0 > 0).map(|timestamp| format!("{timestamp:.3}"))

@@ -1,5 +1,5 @@
-//! `rollcall-coordinator cluster recover` and `snapshot restore`: a new cluster of one peer's data, or of a saved snapshot,
-//! and what came of it as JSON. No peer may run on the folder.
+//! `rollcall-coordinator cluster recover` and `snapshot restore`: create a new cluster from one peer's data or a saved
+//! snapshot, and describe the result as JSON. No peer may be running in the folder.
 
 use std::path::Path;
 
@@ -11,49 +11,48 @@ use crate::config::{Origin, RefoundArgs};
 use crate::storage::{RefoundError, Refounded, Refounding, Remains, look_at_peer, refound_peer, refound_snapshot};
 use crate::world::wall_clock;
 
-/// Why no new cluster was made. Nothing was changed.
+/// Why the command failed. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum RefoundCommandError {
-    /// The files don't allow it.
+    /// The data cannot be recovered.
     #[error(transparent)]
     Refound(#[from] RefoundError),
-    /// Nobody has said that the majority is lost.
+    /// The operator has not confirmed with `--force` that the majority is lost.
     #[error(
-        "nothing was changed. {} holds peer {peer} of cluster {cluster}, whose voters are {voters}, with everything up to \
-         revision {revision} (term {term}). `--force` makes a new cluster of it, of which the other peers are no members: \
-         only where a majority of them is lost for good, since every change that none but they have is lost with them. \
-         Compare what each peer that is left has, and take the one with the highest term, and among those the highest \
-         revision",
+        "nothing was changed. {} holds peer {peer} of cluster {cluster}, whose voters are {voters}, with everything \
+         up to revision {revision} (term {term}). `--force` makes a new cluster from it, without the other peers. \
+         Use it only if a majority of the peers is lost for good: changes that only they have are lost too. Compare \
+         the remaining peers and take the one with the highest term, and among those the highest revision",
         path.display()
     )]
     NotForced {
         /// The data directory.
         path: std::path::PathBuf,
-        /// The peer in it.
+        /// The peer's id.
         peer: u64,
-        /// Its cluster.
+        /// The peer's cluster.
         cluster: ClusterId,
-        /// Who votes there.
+        /// The cluster's voters.
         voters: String,
-        /// The last entry.
+        /// The index of the last entry.
         revision: u64,
-        /// The term of its leader.
+        /// The term of that entry.
         term: u64,
     },
-    /// The address isn't one.
+    /// The advertised address is invalid.
     #[error("{address:?} is not an address to advertise: {expected}")]
     Address {
-        /// What was given.
+        /// The given address.
         address: String,
-        /// What would be one.
+        /// The expected form.
         expected: String,
     },
 }
 
-/// Makes a new cluster of a stopped peer's data directory.
+/// Creates a new cluster from a stopped peer's data directory.
 ///
 /// # Errors
-/// [`RefoundCommandError`] names what stands in the way, and the way out.
+/// [`RefoundCommandError`] names the cause and the remedy.
 pub fn peer(path: &Path, args: RefoundArgs, force: bool) -> Result<Value, RefoundCommandError> {
     if !force {
         let (identity, Remains { revision, term, voters, .. }) = look_at_peer(path)?;
@@ -70,10 +69,10 @@ pub fn peer(path: &Path, args: RefoundArgs, force: bool) -> Result<Value, Refoun
     Ok(described(path, refound_peer(path, &refounding(args)?)?))
 }
 
-/// Makes a new cluster of a saved snapshot, in an empty data directory.
+/// Creates a new cluster from a saved snapshot, in an empty data directory.
 ///
 /// # Errors
-/// [`RefoundCommandError`] names what stands in the way, and the way out.
+/// [`RefoundCommandError`] names the cause and the remedy.
 pub fn snapshot(file: &Path, path: &Path, args: RefoundArgs) -> Result<Value, RefoundCommandError> {
     Ok(described(path, refound_snapshot(file, path, &refounding(args)?)?))
 }
@@ -88,7 +87,7 @@ fn refounding(args: RefoundArgs) -> Result<Refounding, RefoundCommandError> {
     Ok(Refounding { cluster, address, actor: Actor(actor), reason, wall_time: wall_clock() })
 }
 
-/// In the words that `coordinator/cli/README.md` promises.
+/// Describes the result. The JSON field names are a public interface.
 fn described(path: &Path, refounded: Refounded) -> Value {
     let Refounded { identity, address, revision, remains, given_up, freeze, former_files } = refounded;
     json!({

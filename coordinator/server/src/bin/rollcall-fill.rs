@@ -1,8 +1,8 @@
-//! Fills a data directory with many applied entries, as a cluster of one peer would have them. For measurements: nobody
-//! installs it. It is a program and no example, so that one build makes it together with what is measured.
+//! Fills a single-peer data directory with applied entries for benchmarks. It is not installed. It is a binary instead
+//! of an example, so that it is built together with the programs under test.
 //!
-//! `rollcall-fill DIR HOST:PORT ENTRIES` makes a cluster of a peer that is to be reached at the address, has it apply the entries,
-//! and ends it in order.
+//! `rollcall-fill DIR HOST:PORT ENTRIES` initialises a cluster with one peer at that address, applies the entries and
+//! shuts down cleanly.
 
 use anyhow::Context as _;
 use futures::StreamExt as _;
@@ -10,21 +10,21 @@ use rollcall_coordinator::raft::{Consensus, Observers, Origin, Peer, PeerConfig,
 use rollcall_rollout::{Actor, Command, Proposal};
 use tokio::time::{Duration, Instant};
 
-/// As the coordinator has it.
+/// The same allocator as the coordinator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Writes on their way at once: they share syncs.
+/// The limit on concurrent writes, which share syncs.
 const AT_ONCE: usize = 2_000;
 
-/// BOUND: channels that are made and taken away again, so that the state stays as large as a cluster's is.
+/// BOUND: channels created and deleted in each round, so that the state keeps a realistic size.
 const CHANNELS: u64 = 1_000;
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [dir, address, entries] = &arguments[..] else { anyhow::bail!("usage: rollcall-fill DIR HOST:PORT ENTRIES") };
-    let entries: u64 = entries.parse().context("ENTRIES is no number")?;
+    let entries: u64 = entries.parse().context("ENTRIES is not a number")?;
     let config = PeerConfig {
         data_dir: dir.into(),
         address: address.clone(),
@@ -33,8 +33,8 @@ async fn main() -> anyhow::Result<()> {
     };
     let peer = Peer::start(config).await?;
     peer.init_cluster(&[], Origin::default()).await?;
-    let consensus = peer.consensus().context("the peer runs")?;
-    // In rounds: a channel is made before it is taken away.
+    let consensus = peer.consensus().context("the peer did not start")?;
+    // Each round creates all channels before it deletes them.
     let mut left = entries;
     while left > 0 {
         for make in [true, false] {

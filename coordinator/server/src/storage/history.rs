@@ -65,7 +65,7 @@ pub enum HistoryError {
 /// A request to the history thread.
 pub(super) enum Command {
     /// Appends records.
-    Append(Happened),
+    Append(HistoryBatch),
     /// Reads records, starting at `from`.
     Read { from: Revision, limit: usize, reply: oneshot::Sender<Result<HistoryPage, HistoryError>> },
     /// Discards everything and restarts after `floor`, with `anchor` as the audit chain's head.
@@ -77,7 +77,7 @@ pub(super) enum Command {
 /// The records of entries up to `applied`, and the audit chain's head after them. Revisions that are already recorded
 /// are skipped.
 #[derive(Debug)]
-pub(super) struct Happened {
+pub(super) struct HistoryBatch {
     pub records: Vec<Sealed>,
     pub applied: Revision,
     pub head: ChainHead,
@@ -192,8 +192,8 @@ impl History {
     }
 
     /// Queues records, which later reads will see. Waits only if the queue is full.
-    pub(super) async fn append(&self, happened: Happened) {
-        self.send(Command::Append(happened)).await;
+    pub(super) async fn append(&self, batch: HistoryBatch) {
+        self.send(Command::Append(batch)).await;
     }
 
     /// Sends a command, or drops it if the thread has ended and logged why. The state machine works without the
@@ -217,8 +217,8 @@ impl History {
     /// Publishes the new bounds before the thread executes the command. Only a reset moves the end backwards.
     fn announce(&self, command: &Command) {
         match command {
-            Command::Append(happened) => {
-                self.bounds.send_if_modified(|bounds| bounds.advance_to(happened.applied, happened.head));
+            Command::Append(batch) => {
+                self.bounds.send_if_modified(|bounds| bounds.advance_to(batch.applied, batch.head));
             }
             &Command::Reset { floor, anchor } => {
                 self.bounds.send_replace(HistoryBounds { floor, applied: floor, head: anchor });

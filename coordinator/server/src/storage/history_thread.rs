@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::error::StorageError;
 use super::history::{
-    Command, Happened, History, HistoryBounds, HistoryError, HistoryPage, MAX_PAGE_RECORDS, QUEUED_COMMANDS,
+    Command, History, HistoryBatch, HistoryBounds, HistoryError, HistoryPage, MAX_PAGE_RECORDS, QUEUED_COMMANDS,
 };
 use super::history_book::{HistoryDb, HistoryDbError};
 use crate::world::simulated;
@@ -106,7 +106,7 @@ impl HistoryWorker {
 
     pub(super) fn execute(&mut self, command: Command) {
         match command {
-            Command::Append(happened) => self.append(happened),
+            Command::Append(batch) => self.append(batch),
             Command::Read { from, limit, reply } => self.answer(from, limit, reply),
             Command::Reset { floor, anchor } => self.reset(floor, anchor),
             Command::Flush { reply } => {
@@ -121,7 +121,7 @@ impl HistoryWorker {
         }
     }
 
-    fn append(&mut self, Happened { records, applied, head }: Happened) {
+    fn append(&mut self, HistoryBatch { records, applied, head }: HistoryBatch) {
         self.last = (applied, head);
         self.retry();
         let Ok(db) = &mut self.db else { return };
@@ -258,7 +258,7 @@ mod tests {
         let bounds = Arc::new(watch::Sender::new(HistoryBounds::default()));
         let mut worker = HistoryWorker::open(dir, 1_000, bounds.clone());
         let head = ChainHead { revision: Revision(7), ..ChainHead::default() };
-        worker.append(Happened { records: Vec::new(), applied: Revision(7), head });
+        worker.append(HistoryBatch { records: Vec::new(), applied: Revision(7), head });
         fs::remove_file(parent.path().join("disk")).unwrap();
         let unavailable = |found| matches!(found, Err(HistoryError::Unavailable { .. }));
         assert!(unavailable(worker.read(Revision(8), 10)), "no retry before the delay");

@@ -7,7 +7,7 @@ use rollcall_rollout::{ChainHead, ChainedRecord};
 use tokio::sync::watch;
 
 use super::error::StorageError;
-use super::history::{Happened, History, HistoryBounds, RETAINED_REVISIONS};
+use super::history::{History, HistoryBatch, HistoryBounds, RETAINED_REVISIONS};
 use super::history_packs::Sealed;
 use super::identity::DataDir;
 use super::log_open;
@@ -156,11 +156,11 @@ pub(super) fn fill_history(history: &History, file: &SnapshotFile, contents: &Lo
     file.load(|records: Vec<ChainedRecord>| {
         if let Some((applied, head)) = records.last().map(|record| (record.record.revision, record.head())) {
             let records = records.iter().map(Sealed::from).collect();
-            block_on(history.append(Happened { records, applied, head }));
+            block_on(history.append(HistoryBatch { records, applied, head }));
         }
         Ok(())
     })?;
     let head = contents.state.audit_head();
-    block_on(history.append(Happened { records: Vec::new(), applied: last, head }));
+    block_on(history.append(HistoryBatch { records: Vec::new(), applied: last, head }));
     Ok(())
 }

@@ -1,10 +1,10 @@
-//! The replicated state of a peer: held in memory, rebuilt from the newest snapshot and the log behind it.
+//! A peer's replicated state. It is held in memory and rebuilt from the newest snapshot and the log after it.
 //!
 //! # Invariants
-//! - A new state is published before anybody is told that their command was applied: who got an answer and reads on the
-//!   same peer sees what it did.
-//! - A batch becomes visible as a whole, with the log id it ends at.
-//! - Nothing here decides anything: [`State::apply`] does, and it is pure.
+//! - A new state is published before its commands are answered, so a client that then reads from the same peer sees its
+//!   write.
+//! - A batch becomes visible atomically, together with its last log id.
+//! - All decisions are made by the pure [`State::apply`].
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use rollcall_rollout::{Applied, ChainedRecord, State};
 use tokio::sync::watch;
 
 use super::error::StorageError;
-use super::history::{Happened, History};
+use super::history::{History, HistoryBatch};
 use super::history_packs::Sealed;
 use super::recover::fill_history;
 use super::snapshot_build::SnapshotBuilder;
@@ -26,13 +26,13 @@ use super::snapshot_file::SnapshotFile;
 use super::snapshot_store::{SnapshotStore, off_the_runtime};
 use super::types::{Answer, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
-/// BOUND: entries that become visible together, and whose answers wait for each other.
+/// BOUND: entries that are published and answered together.
 const APPLY_BATCH: usize = 256;
 
-/// What has been applied on this peer. Cheap to clone.
+/// This peer's applied state. It is cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct AppliedState {
-    /// The state after that entry.
+    /// The state after `last_applied`.
     pub state: Arc<State>,
     /// The last entry that was applied.
     pub last_applied: Option<LogId>,
@@ -59,10 +59,10 @@ fn revision_of(last: Option<&LogId>) -> Revision {
     Revision(last.map_or(0, |last| last.index))
 }
 
-/// Is told how long each entry took to be applied.
+/// Receives the time taken to apply each entry.
 pub type ApplyObserver = Arc<dyn Fn(Duration) + Send + Sync>;
 
-/// Applies the log, behind openraft's traits.
+/// Implements openraft's state machine trait for [`State`].
 pub struct StateMachine {
     state: State,
     publish: watch::Sender<AppliedState>,
@@ -77,17 +77,17 @@ impl StateMachine {
         Self { state, publish: watch::Sender::new(start), history, snapshots, observer: None }
     }
 
-    /// The same, with somebody who is told how long entries take.
+    /// Sets the observer of apply times.
     pub fn observed_by(self, observer: Option<ApplyObserver>) -> Self {
         Self { observer, ..self }
     }
 
-    /// What has been applied, now and from now on.
+    /// Subscribes to the applied state.
     pub fn subscribe(&self) -> watch::Receiver<AppliedState> {
         self.publish.subscribe()
     }
 
-    /// Applies the entries of a batch, publishes the state behind them, and answers who waits.
+    /// Applies a batch, publishes the resulting state, and answers the proposers.
     async fn apply_batch(&mut self, batch: Vec<EntryResponder<TypeConfig>>) {
         let Some((last, _)) = batch.last() else { return };
         let last_applied = last.log_id;
@@ -115,8 +115,8 @@ impl StateMachine {
             }
         });
         let (applied, head) = (Revision(last_applied.index), self.state.audit_head());
-        self.history.append(Happened { records, applied, head }).await;
-        // ORDER: answered last, so that an answer never runs ahead of what can be read here.
+        self.history.append(HistoryBatch { records, applied, head }).await;
+        // ORDER: answer last, so that every answered write is already readable on this peer.
         for (responder, answer) in answers {
             responder.send(answer);
         }
@@ -141,7 +141,7 @@ impl StateMachine {
     }
 }
 
-/// INVARIANT: an entry that this build doesn't know how to apply ends it, and isn't skipped.
+/// INVARIANT: an entry of an unsupported feature level stops the peer. It is never skipped.
 fn check_level(item: EntryResponder<TypeConfig>) -> io::Result<EntryResponder<TypeConfig>> {
     if let EntryPayload::Normal(proposal) = &item.0.payload {
         proposal.0.check_level().map_err(StorageError::from)?;
@@ -188,8 +188,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let (store, history, announced) = (self.snapshots.clone(), self.history.clone(), meta.clone());
         let state = off_the_runtime(move || {
             let (contents, file) = store.install(&announced, &snapshot)?;
-            // CRASH: the snapshot is installed and the history is half filled: the next start sees that it doesn't reach
-            // the snapshot, and fills it again.
+            // CRASH: the snapshot is installed but the history is incomplete. The next start detects that and rebuilds
+            // it.
             fill_history(&history, &file, &contents)?;
             Ok(contents.state)
         })

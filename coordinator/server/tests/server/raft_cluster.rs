@@ -1,4 +1,4 @@
-//! A cluster of peers: writes and reads through any of them, whoever leads.
+//! Tests writes and reads through any peer, across changes of leader.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -36,11 +36,11 @@ async fn init_makes_a_cluster_of_blank_peers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn init_makes_nothing_unless_all_peers_are_there_and_blank() {
+async fn init_changes_nothing_unless_all_peers_are_reachable_and_blank() {
     logs();
     let cluster = Cluster::blank(2, quick()).await;
     let first = cluster.peers[0].peer.clone();
-    // A port that nobody listens on.
+    // An unused port.
     let unused = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let others = vec![cluster.peers[1].address.clone(), unused.clone()];
     let error = cluster.peers[0].spawn(async move { first.init_cluster(&others, origin()).await }).await.unwrap_err();
@@ -53,7 +53,7 @@ async fn init_makes_nothing_unless_all_peers_are_there_and_blank() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_acknowledged_by_any_peer_is_read_at_every_peer() {
+async fn acknowledged_write_is_readable_on_every_peer() {
     logs();
     let mut cluster = Cluster::new(3, steady()).await;
     cluster.await_leader().await;
@@ -92,13 +92,13 @@ async fn concurrent_writes_and_reads_all_succeed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_that_share_their_way_to_the_leader_have_outcomes_of_their_own() {
+async fn forwarded_writes_in_one_batch_have_separate_outcomes() {
     logs();
     let mut cluster = Cluster::new(3, steady()).await;
     let leader = cluster.await_leader().await;
     let follower = &cluster.peers[(leader + 1) % 3];
     follower.propose(write("taken")).await.unwrap().outcome.unwrap();
-    // Many more than there are calls on their way, every third of them refused.
+    // Send far more writes than there are concurrent forwarding calls. Every third is rejected.
     let asked = (0..300).map(|number| {
         let name = if number % 3 == 0 { "taken".to_owned() } else { format!("channel-{number}") };
         let consensus = follower.consensus();
@@ -114,16 +114,16 @@ async fn writes_that_share_their_way_to_the_leader_have_outcomes_of_their_own() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_hung_leader_holds_is_in_nobodys_way_once_another_leads() {
+async fn writes_stuck_at_a_hung_leader_do_not_block_new_writes() {
     logs();
-    // The next one has to be elected long before anybody gives up what is held.
+    // The election must finish well before the stuck writes time out.
     let mut cluster = Cluster::new(3, Tuning::default()).await;
     let leader = cluster.await_leader().await;
     let hung = cluster.peers.remove(leader);
     let frozen = hung.freeze().await;
     let (began, mut held) = (Instant::now(), Vec::new());
     for peer in &cluster.peers {
-        // One after the other, so that each takes a call of its own while there are any.
+        // Space the writes out, so that they occupy all forwarding calls.
         for number in 0..8 {
             let (consensus, name) = (peer.consensus(), format!("held-{}-{number}", peer.id()));
             held.push(peer.begin(async move { consensus.propose(write(&name)).await }));
@@ -134,9 +134,9 @@ async fn what_a_hung_leader_holds_is_in_nobodys_way_once_another_leads() {
     for peer in &cluster.peers {
         peer.propose(write(&format!("after-{}", peer.id()))).await.unwrap().outcome.unwrap();
     }
-    // After five seconds they are given up; where the machine took so long nothing is proved.
+    // Stuck writes time out after five seconds, so the check is skipped on a machine that slow.
     let is_soon = began.elapsed() < Duration::from_secs(4);
-    assert!(!is_soon || held.iter().any(|held| !held.is_finished()), "they waited for what the old leader held");
+    assert!(!is_soon || held.iter().any(|held| !held.is_finished()), "new writes waited for the stuck ones");
     drop(frozen);
 }
 
@@ -158,7 +158,7 @@ async fn a_killed_leader_is_replaced_and_cluster_time_does_not_go_back() {
     applied.outcome.unwrap();
     let view = cluster.peers[1].read().await;
     assert!(view.state.clock() >= before, "{:?} after {before:?}", view.state.clock());
-    // Time stood still while nobody led: it can't have run further than the new leader has led.
+    // Cluster time stops without a leader, so it advanced at most as long as the new leader has led.
     let leader = cluster.await_leader().await;
     let led = u64::try_from(cluster.peers[leader].leadership().unwrap().since.elapsed().as_millis()).unwrap();
     assert!(view.state.clock().0 <= before.0 + led + 1, "{:?} {led} ms after {before:?}", view.state.clock());
@@ -195,7 +195,7 @@ async fn leadership_is_handed_over_without_an_election() {
     cluster.peers[(leader + 2) % 3].spawn(async move { asked.transfer_leader(to).await }).await.unwrap();
     assert_eq!(cluster.await_leader().await, next);
 
-    // A leader that is stopped in order hands over too: nobody would be elected for a minute.
+    // A clean shutdown also transfers leadership. With this tuning an election would take a minute.
     let stopped = cluster.peers.remove(next).stop().await;
     cluster.peers[0].propose(write("after")).await.unwrap();
     cluster.peers.push(stopped.restart().await);
@@ -206,7 +206,7 @@ async fn leadership_is_handed_over_without_an_election() {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_majority_nothing_is_acknowledged_and_stale_reads_are_labelled() {
     logs();
-    // The lease outlasts what is done between its last heartbeat and the write.
+    // The lease must last from the final heartbeat until the write.
     let mut cluster = Cluster::new(3, Tuning { election_max_ms: 4_000, ..quick() }).await;
     let leader = cluster.await_leader().await;
     cluster.peers.swap(0, leader);
@@ -217,8 +217,8 @@ async fn without_a_majority_nothing_is_acknowledged_and_stale_reads_are_labelled
     for peer in cluster.peers.drain(1..).collect::<Vec<_>>() {
         peer.kill().await;
     }
-    // Its lease isn't over yet, so openraft takes it in: nobody can say what becomes of it, although every later try is
-    // refused for certain.
+    // The lease is still valid, so openraft accepts the write. Its outcome stays unknown even though every retry is
+    // refused.
     let consensus = cluster.peers[0].consensus();
     let deadline = Instant::now() + Duration::from_secs(7);
     let doubtful = async move { consensus.propose_until(write_with_id("doubtful", "request-2"), deadline).await };
@@ -236,7 +236,7 @@ async fn without_a_majority_nothing_is_acknowledged_and_stale_reads_are_labelled
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everybody_restarted_at_once_still_has_everything() {
+async fn restarting_all_peers_loses_nothing() {
     logs();
     let mut cluster = Cluster::new(3, small_snapshots()).await;
     cluster.await_leader().await;
@@ -281,10 +281,10 @@ async fn an_idle_cluster_appends_nothing() {
         let members = cluster.peers[leader].consensus().members_here();
         members.iter().all(|member| member.last_heard_ms.is_some()).then_some(())
     };
-    // Ten heartbeats long.
+    // Wait for ten heartbeats.
     let deadline = Instant::now() + Duration::from_secs(1);
     while Instant::now() < deadline {
-        eventually("the leader hears of all", heard).await;
+        eventually("all peers have answered the leader", heard).await;
         sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(log(), before);

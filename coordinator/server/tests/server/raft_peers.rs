@@ -1,4 +1,4 @@
-//! Peers that come, go, lose their disks, or are somebody else's.
+//! Tests adding and removing peers, lost disks, and peers with the wrong data directory.
 
 use rollcall_coordinator::raft::{MembershipError, Observers, PeerProblem};
 use rollcall_ident::{PeerId, Revision};
@@ -12,11 +12,11 @@ async fn voters(peer: &TestPeer) -> Vec<PeerId> {
     peer.members().await.into_iter().filter(|member| member.voter).map(|member| member.peer).collect()
 }
 
-/// What the leader sees wrong with a peer.
+/// Waits until the leader reports a problem with `peer` other than being unreachable.
 async fn problem_of(cluster: &mut Cluster, peer: PeerId) -> PeerProblem {
     let leader = cluster.await_leader().await;
     let leader = &cluster.peers[leader];
-    eventually_async("the leader sees what is wrong", || async {
+    eventually_async("the leader reports the problem", || async {
         let members = leader.members().await;
         let problem = members.into_iter().find(|member| member.peer == peer)?.problem?;
         (!matches!(problem, PeerProblem::Unreachable { .. })).then_some(problem)
@@ -29,7 +29,7 @@ async fn a_new_peer_behind_a_purged_log_gets_a_snapshot() {
     logs();
     let mut cluster = Cluster::new(3, small_snapshots()).await;
     let leader = cluster.await_leader().await;
-    // Long reasons are in the history, and make the snapshot several chunks large.
+    // Long reasons enlarge the history that the snapshot includes.
     let reason = Some("because ".repeat(5_000));
     for i in 0..60 {
         let proposal = Proposal { reason: reason.clone(), ..write(&format!("channel-{i}")) };
@@ -37,7 +37,7 @@ async fn a_new_peer_behind_a_purged_log_gets_a_snapshot() {
     }
     let status = {
         let leader = cluster.peers[leader].consensus();
-        eventually("the log is purged behind a snapshot", || {
+        eventually("the log is purged after a snapshot", || {
             let status = leader.status();
             (status.snapshot >= Revision(40) && status.log_entries < 40).then_some(status)
         })
@@ -51,9 +51,9 @@ async fn a_new_peer_behind_a_purged_log_gets_a_snapshot() {
     let view = new.read().await;
     assert_eq!(voters(new).await.len(), 4);
     assert!((0..60).all(|i| has_channel(&view, &format!("channel-{i}"))));
-    assert!(new.consensus().status().snapshot >= status.snapshot, "it came by a snapshot");
-    assert!(new.consensus().snapshot_bytes() > Some(0), "and says how large it is");
-    // The events behind the snapshot come with it.
+    assert!(new.consensus().status().snapshot >= status.snapshot, "the peer received a snapshot");
+    assert!(new.consensus().snapshot_bytes() > Some(0), "the peer reports the snapshot's size");
+    // The snapshot includes the event history.
     let consensus = new.consensus();
     eventually("the history is filled", || (consensus.history().applied() >= view.revision).then_some(())).await;
     let events = new.spawn(async move {
@@ -78,12 +78,12 @@ async fn peers_are_added_and_removed_through_any_peer() {
         let id = cluster.add(count - 2, &address).await.unwrap();
         assert_eq!(cluster.peers[count - 1].id(), id);
         assert_eq!(voters(&cluster.peers[0]).await.len(), count);
-        // Adding what is there already changes nothing.
+        // Adding an existing peer changes nothing.
         assert_eq!(cluster.add(0, &address).await, Ok(id));
     }
     assert_eq!(cluster.remove(0, PeerId(999)).await, Err(MembershipError::NoSuchPeer { peer: PeerId(999) }));
 
-    // The leader itself goes: another takes over and removes it.
+    // To remove the leader, another peer takes over first.
     let leader = cluster.await_leader().await;
     let id = cluster.peers[leader].id();
     let asked = (leader + 1) % 4;
@@ -95,21 +95,21 @@ async fn peers_are_added_and_removed_through_any_peer() {
     assert!(!view.state.peers().contains_key(&id));
     cluster.peers[0].propose(write("after")).await.unwrap().outcome.unwrap();
 
-    // It runs on, bothers nobody, and learns why nobody talks to it.
+    // The removed peer keeps running, starts no election, and learns that it was removed.
     let removed = gone.consensus();
     let term = removed.status().term;
     eventually("the removed peer is told", || {
         removed.members_here().iter().any(|member| member.problem == Some(PeerProblem::WeAreRemoved)).then_some(())
     })
     .await;
-    assert_eq!(removed.status().term, term, "it wants to be elected");
-    // Its id is gone for good.
+    assert_eq!(removed.status().term, term, "the removed peer started an election");
+    // Its id is never reused.
     let error = cluster.add(0, &gone.address).await.unwrap_err();
     assert_eq!(error, MembershipError::WasRemoved { address: gone.address.clone(), peer: id });
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_others_depend_on_is_not_removed() {
+async fn removal_that_would_lose_quorum_is_refused() {
     logs();
     let mut cluster = Cluster::new(3, quick()).await;
     let leader = cluster.await_leader().await;
@@ -117,7 +117,7 @@ async fn a_peer_that_others_depend_on_is_not_removed() {
     let (killed, live) = (cluster.peers[2].id(), cluster.peers[1].id());
     cluster.peers.remove(2).kill().await;
     let consensus = cluster.peers[0].consensus();
-    eventually("the leader misses it", || {
+    eventually("the leader sees that the peer is silent", || {
         let members = consensus.members_here();
         let heard = members.iter().find(|member| member.peer == killed)?.last_heard_ms?;
         (heard > quick().election_max_ms).then_some(())
@@ -125,7 +125,7 @@ async fn a_peer_that_others_depend_on_is_not_removed() {
     .await;
     let error = cluster.remove(0, live).await.unwrap_err();
     assert_eq!(error, MembershipError::WouldLoseQuorum { peer: live, live: 1, voters: 2 });
-    // The dead one may go.
+    // The dead peer can be removed.
     cluster.remove(1, killed).await.unwrap();
     assert_eq!(voters(&cluster.peers[0]).await.len(), 2);
 }
@@ -144,7 +144,7 @@ async fn a_peer_that_lost_its_disk_is_refused_until_it_is_a_new_peer() {
     let text = PeerProblem::Blank { peer: id }.to_string();
     assert!(text.contains(&format!("remove-peer {id}")) && text.contains("add-peer"), "{text}");
     assert!(empty.peer.consensus().is_none(), "it must not take part");
-    // Nothing is lost meanwhile.
+    // The cluster still accepts writes.
     cluster.peers[0].propose(write("meanwhile")).await.unwrap().outcome.unwrap();
 
     let error = cluster.add(0, &address).await.unwrap_err();
@@ -164,7 +164,7 @@ async fn another_clusters_peer_is_refused_and_keeps_its_data() {
     let mut ours = Cluster::new(3, quick()).await;
     let mut theirs = Cluster::new(1, quick()).await;
     theirs.peers[0].propose(write("theirs")).await.unwrap().outcome.unwrap();
-    // The peer that has the same id as theirs, so that only the cluster tells them apart.
+    // Both clusters have a peer 1, so only the cluster id distinguishes them.
     let id = PeerId(1);
     assert_eq!(ours.peers[0].id(), id);
     let (consensus, to) = (ours.peers[1].consensus(), ours.peers[1].id());
@@ -185,7 +185,7 @@ async fn another_clusters_peer_is_refused_and_keeps_its_data() {
     assert_eq!(error, expected);
     let text = error.to_string();
     assert!(text.contains(&their_id.to_string()) && text.contains(&our_id.to_string()), "{text}");
-    // Both clusters are as they were.
+    // Both clusters are unchanged.
     let view = foreign.read().await;
     assert!(has_channel(&view, "theirs"));
     assert!(!has_channel(&ours.peers[0].read().await, "theirs"));
@@ -204,7 +204,7 @@ async fn a_peer_with_another_peers_data_directory_is_refused() {
     let confused = second_address.restart_with(&third_disk.dir).await;
     assert_eq!(confused.id(), third);
     let leader = cluster.peers[0].consensus();
-    let seen = eventually("the leader sees who answers there", || {
+    let seen = eventually("the leader reports the wrong peer", || {
         let problem = leader.members_here().into_iter().find(|member| member.peer == second)?.problem?;
         (!matches!(problem, PeerProblem::Unreachable { .. })).then_some(problem)
     })
@@ -218,7 +218,7 @@ async fn an_interrupted_addition_is_repeated_and_gives_a_new_id() {
     let mut cluster = Cluster::new(3, quick()).await;
     let leader = cluster.await_leader().await;
     let address = cluster.start_blank().await;
-    // An earlier try got as far as the registry.
+    // Simulate an earlier attempt that only registered the peer.
     let register =
         Proposal { actor: origin().actor, ..Proposal::internal(Command::AddPeer { address: address.clone() }) };
     let registered = cluster.peers[leader].propose(register).await.unwrap();
@@ -240,10 +240,10 @@ async fn an_addition_whose_leader_dies_can_be_repeated_elsewhere() {
     let new = cluster.peers.pop().unwrap();
     let (consensus, to_add) = (cluster.peers[leader].consensus(), address.clone());
     let adding = cluster.peers[leader].begin(async move { consensus.add_peer(&to_add, origin()).await });
-    // Between the join and the vote, which is three syncs of a majority later: without a look every so often.
+    // The promotion to voter follows the join by only three commits, so wait on a watch instead of polling.
     new.peer.running().wait_for(Option::is_some).await.unwrap();
     cluster.peers.remove(leader).kill().await;
-    // In the middle of it, or just behind it where this thread was held up: the rest holds all the same.
+    // The kill lands during the addition or, on a slow machine, just after it. The checks hold either way.
     let _ = adding.await;
     cluster.await_leader().await;
     let added = eventually_async("the addition goes through", || async { cluster.add(1, &address).await.ok() }).await;

@@ -1,7 +1,7 @@
-//! Peers in one process: real storage, real tonic on loopback, each on a runtime of its own that can be killed.
+//! Runs peers in one process, with real storage and gRPC on loopback. Each has its own runtime, so it can be killed.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
-// Each test program uses a part of it.
+// Each test binary uses only part of this module.
 #![allow(dead_code)]
 
 use std::future::Future;
@@ -19,13 +19,13 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Server;
 
-/// Nothing here takes longer, on the slowest machine.
+/// The timeout for every wait, long enough for a slow machine.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Threads of each peer.
+/// Worker threads per peer.
 const WORKERS: usize = 2;
 
-/// Short elections; small snapshots where a test asks for them.
+/// Tuning with short elections.
 pub fn quick() -> Tuning {
     Tuning {
         leader_timeout_ms: 1_000,
@@ -36,7 +36,7 @@ pub fn quick() -> Tuning {
     }
 }
 
-/// Nobody is elected unasked, however long the machine holds a leader up.
+/// Tuning with timeouts so long that a busy machine causes no election.
 pub fn steady() -> Tuning {
     Tuning { leader_timeout_ms: 60_000, election_min_ms: 60_000, election_max_ms: 90_000, ..quick() }
 }
@@ -45,7 +45,7 @@ pub fn small_snapshots() -> Tuning {
     Tuning { snapshot_every: 20, keep_entries: 5, purge_batch: 1, ..quick() }
 }
 
-/// One peer on a runtime of its own.
+/// One peer with its own runtime.
 pub struct TestPeer {
     runtime: Option<Runtime>,
     pub peer: Peer,
@@ -55,7 +55,7 @@ pub struct TestPeer {
 }
 
 impl TestPeer {
-    /// Starts what is in `dir`, on `address` if it had one.
+    /// Starts a peer from `dir`, on `address` or else on a free port.
     pub async fn start(dir: &Path, address: Option<&str>, tuning: Tuning) -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(WORKERS).enable_all().build().unwrap();
         let (dir, bind) = (dir.to_owned(), address.unwrap_or("127.0.0.1:0").to_owned());
@@ -74,7 +74,7 @@ impl TestPeer {
         Self { runtime: Some(runtime), peer, address, dir, tuning }
     }
 
-    /// Stops everything of it at once, as SIGKILL would.
+    /// Stops all of the peer's tasks at once, like SIGKILL.
     pub async fn kill(mut self) -> Stopped {
         let runtime = self.runtime.take().unwrap();
         let stopped = Stopped { address: self.address.clone(), dir: self.dir.clone(), tuning: self.tuning };
@@ -83,7 +83,7 @@ impl TestPeer {
         stopped
     }
 
-    /// Does nothing more until what this returns is dropped, as after SIGSTOP: connections stay, and nobody answers.
+    /// Pauses the peer, like SIGSTOP, until the result is dropped. Its connections stay open.
     pub async fn freeze(&self) -> Vec<std::sync::mpsc::Sender<()>> {
         let mut frozen = Vec::new();
         for _ in 0..WORKERS {
@@ -91,7 +91,7 @@ impl TestPeer {
             let (tell, stands) = tokio::sync::oneshot::channel();
             self.begin(async move {
                 tell.send(()).unwrap();
-                // It blocks the thread, and is meant to.
+                // Deliberately block the worker thread.
                 let _ = thawed.recv();
             });
             stands.await.unwrap();
@@ -100,7 +100,7 @@ impl TestPeer {
         frozen
     }
 
-    /// Stops in order.
+    /// Shuts the peer down cleanly.
     pub async fn stop(self) -> Stopped {
         let peer = self.peer.clone();
         self.spawn(async move { peer.shutdown().await }).await;
@@ -130,7 +130,7 @@ impl TestPeer {
         self.spawn(async move { consensus.propose_until(proposal, Instant::now() + PATIENCE).await }).await
     }
 
-    /// Tries once.
+    /// Proposes without retrying.
     pub async fn propose_once(&self, proposal: Proposal) -> Result<Answer, ProposeError> {
         let consensus = self.consensus();
         self.spawn(async move { consensus.propose(proposal).await }).await
@@ -153,14 +153,14 @@ impl TestPeer {
 
 impl Drop for TestPeer {
     fn drop(&mut self) {
-        // A runtime can't wait for its end inside another one.
+        // A blocking shutdown is not allowed inside another runtime.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
     }
 }
 
-/// A peer that doesn't run; its disk is there.
+/// A stopped peer whose data directory still exists.
 pub struct Stopped {
     pub address: String,
     pub dir: PathBuf,
@@ -172,13 +172,13 @@ impl Stopped {
         TestPeer::start(&self.dir, Some(&self.address), self.tuning).await
     }
 
-    /// Starts another disk at this peer's address.
+    /// Starts a peer from another data directory at this peer's address.
     pub async fn restart_with(self, dir: &Path) -> TestPeer {
         TestPeer::start(dir, Some(&self.address), self.tuning).await
     }
 }
 
-/// Some peers with their disks.
+/// A set of peers and their data directories.
 pub struct Cluster {
     pub peers: Vec<TestPeer>,
     pub disks: tempfile::TempDir,
@@ -205,7 +205,7 @@ impl Cluster {
         cluster
     }
 
-    /// One more peer, blank.
+    /// Starts another uninitialised peer and returns its address.
     pub async fn start_blank(&mut self) -> String {
         let dir = self.new_disk();
         let peer = TestPeer::start(&dir, None, self.tuning).await;
@@ -221,7 +221,7 @@ impl Cluster {
         dir
     }
 
-    /// Waits until all running peers agree on a leader among them; its place in `peers`.
+    /// Waits until all running peers agree on a running leader. Returns its index in `peers`.
     pub async fn await_leader(&mut self) -> usize {
         let leader = eventually("all peers see the same leader", || {
             let seen: Vec<_> =
@@ -249,7 +249,7 @@ pub fn origin() -> Origin {
     Origin { actor: Actor(String::from("test")), reason: Some(String::from("a test")) }
 }
 
-/// A write whose effect can be seen: a new channel.
+/// An observable write that creates a channel.
 pub fn write(name: &str) -> Proposal {
     let channel: ChannelName = name.parse().unwrap();
     Proposal { actor: origin().actor, reason: None, ..Proposal::internal(Command::CreateChannel { channel }) }
@@ -263,7 +263,7 @@ pub fn has_channel(view: &rollcall_coordinator::raft::View, name: &str) -> bool 
     view.state.channels().contains_key(&name.parse::<ChannelName>().unwrap())
 }
 
-/// Looks until there is something to see.
+/// Polls until `look` returns a value.
 pub async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -275,7 +275,7 @@ pub async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T
     }
 }
 
-/// As [`eventually`], asking instead of looking.
+/// Like [`eventually`], with an async check.
 pub async fn eventually_async<T, F: Future<Output = Option<T>>>(what: &str, mut ask: impl FnMut() -> F) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -287,7 +287,7 @@ pub async fn eventually_async<T, F: Future<Output = Option<T>>>(what: &str, mut 
     }
 }
 
-/// The port of a peer that was killed is free at once, but not always at the first try.
+/// Binds with retries, because a killed peer's port may briefly stay in use.
 async fn bind_soon(address: &str) -> TcpListener {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -299,7 +299,7 @@ async fn bind_soon(address: &str) -> TcpListener {
     }
 }
 
-/// Shows what the peers log if RUST_LOG says so.
+/// Prints the peers' logs as selected by `RUST_LOG`.
 pub fn logs() {
     let filter = tracing_subscriber::EnvFilter::from_default_env();
     let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
