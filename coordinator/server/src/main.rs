@@ -75,6 +75,8 @@ fn apply_test_switches() -> anyhow::Result<()> {
     let fault: rollcall_rollout::Planted =
         name.parse().with_context(|| format!("ROLLCALL_PLANT={name}: there is no such fault"))?;
     rollcall_rollout::plant(Some(fault));
+    // The linter would stop the peer before a black-box test could see the fault.
+    rollcall_rollout::disable_linter();
     tracing::warn!(%fault, "planted");
     Ok(())
 }
