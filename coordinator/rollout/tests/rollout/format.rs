@@ -1,8 +1,7 @@
 //! Format 1, which version 0.1.0 stored and replicated: its bytes are read for ever, and at feature level 1 its logs are applied with
 //! the outcomes that version 0.1.0 had.
 //!
-//! `tests/format_1` was recorded by that version and is never edited. A later level gets a folder of its own:
-//! `docs/internals/formats.md` says how.
+//! `tests/format_1` was recorded by that version and is never edited. `format_levels.rs` covers later levels.
 
 #![allow(clippy::disallowed_methods, reason = "the test may read files, the crate may not")]
 
@@ -56,7 +55,7 @@ impl Recorded {
 }
 
 /// Random histories, always the same ones.
-fn histories() -> impl Iterator<Item = Vec<(Revision, LogEntry)>> {
+pub fn histories() -> impl Iterator<Item = Vec<(Revision, LogEntry)>> {
     let mut runner = TestRunner::deterministic();
     (0..HISTORIES).map(move |_| {
         let actions = vec(action(), ACTIONS).new_tree(&mut runner).unwrap().current();

@@ -10,6 +10,7 @@ mod support;
 mod doctor;
 mod expected_revision;
 mod format;
+mod format_levels;
 mod golden;
 mod identity;
 mod machine;
