@@ -1,28 +1,27 @@
-//! The audit chain: each record of the history is hashed together with the hash before it, so that nobody can change,
-//! remove or slip in a record without changing every hash behind it. Where the chain stands is part of the replicated
-//! state, and so the same on every peer.
+//! The audit chain. Each history record is hashed with the previous hash, so changing, removing or inserting a record
+//! changes every later hash. The head of the chain is part of the replicated state.
 //!
-//! The hash is plain BLAKE3 over the 32 bytes before it and the record's [`canonical_bytes`]: whoever is handed those
-//! bytes can check the chain without this crate.
+//! The hash is BLAKE3 over the previous 32-byte hash and the record's [`canonical_bytes`], so a client can verify it
+//! without this crate.
 //!
 //! # Invariants
-//! - INVARIANT I-18: the head in the state is the fold of every record with events from the first one on. Entries without
-//!   events (a clock that advances, a refusal, a retry, a new leader's blank) changed nothing, stand in no history, and are
-//!   no links. A record that was removed shows all the same: the next one names the hash that is missing.
+//! - INVARIANT I-18: the head covers every record that has events. Entries without events, such as rejections and
+//!   retries, are in neither the history nor the chain. A removed record is detected because the next one names its
+//!   hash.
 //!
 //! # Deliberately absent
-//! Keys. Whoever can rewrite the snapshots, the logs and the histories of all peers can make another chain; a head that
-//! was written down elsewhere before (`rollcall audit` prints it) tells the two apart.
+//! Signatures. Someone who can rewrite the data of all peers can forge a chain. A head saved elsewhere (`rollcall
+//! audit` prints it) reveals that.
 
 use bincode::{Decode, Encode, Kind};
 use rollcall_ident::{Digest, Revision};
 
 use crate::{HistoryRecord, State};
 
-/// Where the chain stands after a record. The default stands before the first one.
+/// The head of the chain after a record. The default is the empty chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct ChainHead {
-    /// The revision of the record; 0 where there is none yet.
+    /// The revision of the record, or 0 for the empty chain.
     pub revision: Revision,
     /// The hash over everything up to it.
     pub hash: Digest,
@@ -35,7 +34,7 @@ impl Default for ChainHead {
 }
 
 impl ChainHead {
-    /// Where the chain stands after `record`.
+    /// The head after appending `record`.
     #[must_use]
     pub fn extended_by(self, record: &HistoryRecord) -> Self {
         let mut hasher = blake3::Hasher::new();
@@ -53,7 +52,7 @@ pub fn canonical_bytes(record: &HistoryRecord) -> Vec<u8> {
 /// A record with its place in the chain, as histories keep it.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ChainedRecord {
-    /// Where the chain stood before it.
+    /// The head before this record.
     pub previous: ChainHead,
     /// The record.
     pub record: HistoryRecord,
@@ -62,20 +61,20 @@ pub struct ChainedRecord {
 }
 
 impl ChainedRecord {
-    /// `record` behind `previous`.
+    /// Appends `record` to the chain at `previous`.
     #[must_use]
     pub fn new(previous: ChainHead, record: HistoryRecord) -> Self {
         let hash = previous.extended_by(&record).hash;
         Self { previous, record, hash }
     }
 
-    /// Where the chain stands after it, as it was written down.
+    /// The stored head after this record.
     #[must_use]
     pub fn head(&self) -> ChainHead {
         ChainHead { revision: self.record.revision, hash: self.hash }
     }
 
-    /// Whether the hash is that of the record: neither of them was changed.
+    /// Whether the stored hash matches the record.
     #[must_use]
     pub fn is_sound(&self) -> bool {
         self.previous.extended_by(&self.record) == self.head()
@@ -83,13 +82,13 @@ impl ChainedRecord {
 }
 
 impl State {
-    /// Where the audit chain stands.
+    /// The head of the audit chain.
     #[must_use]
     pub fn audit_head(&self) -> ChainHead {
         self.audit
     }
 
-    /// Adds what an entry did to the chain.
+    /// Appends an entry's record to the chain.
     pub(crate) fn chain(&mut self, record: &HistoryRecord) {
         if !record.events.is_empty() {
             self.audit = self.audit.extended_by(record);
@@ -113,7 +112,7 @@ mod tests {
         }
     }
 
-    /// The hash of format version 1, for ever: chains that were begun must go on.
+    /// The hash of format 1 must never change, because existing chains continue.
     #[test]
     fn golden_hash_of_version_1() {
         let head = ChainHead::default().extended_by(&record(299, "why"));
@@ -122,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_changed_changes_the_hash() {
+    fn any_change_alters_the_hash() {
         let first = ChainedRecord::new(ChainHead::default(), record(1, "a"));
         let second = ChainedRecord::new(first.head(), record(2, "b"));
         assert!(first.is_sound() && second.is_sound());

@@ -1,11 +1,11 @@
-//! The linter of the state: whatever breaks an invariant of `docs/internals/invariants.md` is named. It runs after every entry in
-//! tests and debug builds, and on demand.
+//! The linter checks the state against `docs/internals/invariants.md`. It runs after every entry in debug builds, and
+//! for `doctor`.
 
 use std::fmt;
 
 use rollcall_ident::RolloutId;
 
-use crate::apply::Standing;
+use crate::apply::MemberSets;
 use crate::gate::Candidate;
 use crate::queue::Rank;
 use crate::quorum::hosts;
@@ -26,7 +26,7 @@ impl fmt::Display for Violation {
     }
 }
 
-/// All violations in `state`; none in a sound one.
+/// All violations in `state`.
 #[must_use]
 pub fn check(state: &State) -> Vec<Violation> {
     let mut found = Findings(Vec::new());
@@ -78,7 +78,9 @@ fn check_rollouts(state: &State, found: &mut Findings) {
         found.require("I-10", (rollout.status == RolloutStatus::Paused) == has_causes, || {
             format!("{id} is {} with {} causes", rollout.status, rollout.pause_causes.len())
         });
-        found.require("I-10", rollout.is_active() == rollout.ended.is_none(), || format!("{id} has ended and hasn't"));
+        found.require("I-10", rollout.is_active() == rollout.ended.is_none(), || {
+            format!("{id} has a status that contradicts its end record")
+        });
         for step in rollout.steps.values() {
             let is_proved = step.phase != Phase::Succeeded || step.is_soaked;
             found.require("I-05", is_proved, || format!("{id} {} succeeded without its soak", step.node));
@@ -101,9 +103,9 @@ fn check_rollouts(state: &State, found: &mut Findings) {
         found.require("I-11", !claims_all || is_complete, || format!("{id} is {} with open steps", rollout.status));
         let goes_back = rollout.going_back.is_some();
         found.require("I-11", rollout.status != RolloutStatus::RollingBack || goes_back, || {
-            format!("{id} goes back, and nobody said so")
+            format!("{id} is rolling back without a recorded reason")
         });
-        check_kept(state, rollout, found);
+        check_rollout_indexes(state, rollout, found);
         check_step_index(state, rollout, found);
     }
 }
@@ -118,8 +120,8 @@ fn check_step_index(state: &State, rollout: &Rollout, found: &mut Findings) {
     }
 }
 
-/// What is kept of the steps as a whole is what counting them would give.
-fn check_kept(state: &State, rollout: &Rollout, found: &mut Findings) {
+/// Compares a rollout's indexes and counts with its steps.
+fn check_rollout_indexes(state: &State, rollout: &Rollout, found: &mut Findings) {
     let id = rollout.id;
     let mut counted = Tally::default();
     let (mut queued, mut in_flight, mut failed, mut unfetched) = (0, 0, 0, 0);
@@ -155,7 +157,7 @@ fn check_kept(state: &State, rollout: &Rollout, found: &mut Findings) {
 fn check_members(state: &State, found: &mut Findings) {
     for group in state.groups.values() {
         for (node, service) in state.members(group) {
-            let (kept, is) = (Standing::kept(group, node.id), Standing::of(state, group, node.id));
+            let (kept, is) = (MemberSets::indexed(group, node.id), MemberSets::of(state, group, node.id));
             found.require("I-06", kept == is, || {
                 format!("{} in {}: health {}, kept {kept:?} instead of {is:?}", node.name, group.name, service.health)
             });
@@ -214,7 +216,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             AlarmKey::ResumeRollout(id) | AlarmKey::PauseRollout(id) => is_active(id),
             AlarmKey::ReleaseNode(node) => state.nodes.get(node).is_some_and(|node| node.hold.is_some()),
         };
-        found.require("I-14", subject_exists, || format!("{key:?} at {at:?} is about nothing"));
+        found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));
     }
     for (at, key) in state.deadlines.iter() {
         let subject_exists = match *key {
@@ -230,7 +232,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
                 state.tokens.get(&node).is_some_and(|token| token.rollout == rollout)
             }
         };
-        found.require("I-14", subject_exists, || format!("{key:?} at {at:?} is about nothing"));
+        found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));
     }
     for node in state.nodes.values().filter(|node| node.session().is_none() && !node.is_departed()) {
         let is_armed = state.deadlines.get(&DeadlineKey::LostAfter(node.id)).is_some();

@@ -15,7 +15,7 @@ use crate::{KillAction, Window};
 pub enum Command {
     /// The first entry of a cluster.
     InitCluster {
-        /// Its id, made by whoever initialises it.
+        /// The new cluster's id.
         cluster_id: ClusterId,
     },
     /// Gives a new peer its id: the revision of this entry (peer 1 is the one that initialised the cluster).
@@ -25,20 +25,20 @@ pub enum Command {
     },
     /// Takes a peer out of the registry; its id is never used again.
     RemovePeer {
-        /// Which one.
+        /// The peer.
         peer: PeerId,
     },
-    /// Nothing but time has come: deadlines that are due fire with every entry.
+    /// Advances cluster time, so that due deadlines fire.
     AdvanceClock,
 
     /// Declares a group or changes what the patch names.
     ApplyGroup {
-        /// What was named. Boxed: it is much larger than all other commands, and each is part of a dozen futures on its way.
+        /// The keys to set. Boxed, because it would make every command, and every future that holds one, much larger.
         patch: Box<GroupPatch>,
     },
     /// Takes a group out of the registry.
     DeleteGroup {
-        /// Which one.
+        /// The group.
         group: GroupName,
     },
 
@@ -47,14 +47,14 @@ pub enum Command {
         /// Its name.
         channel: ChannelName,
     },
-    /// Takes a channel away that no group follows.
+    /// Deletes a channel that no group follows.
     DeleteChannel {
         /// Its name.
         channel: ChannelName,
     },
     /// Puts releases into a channel, all or none.
     Promote {
-        /// The releases, each with what its digest must be.
+        /// The releases, each with its expected digest.
         releases: Vec<(ReleaseIdent, Option<Digest>)>,
         /// The channel.
         channel: ChannelName,
@@ -66,42 +66,42 @@ pub enum Command {
         /// The channel.
         channel: ChannelName,
     },
-    /// Keeps a release from being started again.
+    /// Quarantines a release.
     AddQuarantine {
         /// The release.
         release: ReleaseIdent,
     },
-    /// Lets it be started again.
+    /// Ends a release's quarantine.
     RemoveQuarantine {
         /// The release.
         release: ReleaseIdent,
     },
-    /// Gives a group one more maintenance window.
+    /// Adds a maintenance window to a group.
     AddWindow {
         /// The group.
         group: GroupName,
         /// The window.
         window: Window,
     },
-    /// Takes a maintenance window from a group.
+    /// Removes a maintenance window from a group.
     RemoveWindow {
         /// The group.
         group: GroupName,
-        /// Which one.
+        /// The window.
         window: WindowId,
     },
     /// Forbids changes for a while; its id is the revision of this entry.
     CreateFreeze {
-        /// Of which groups; none named: of all.
+        /// The frozen groups. Empty means all.
         groups: Vec<GroupName>,
-        /// From when on; none: from now on.
+        /// The start. `None` means now.
         from: Option<WallTime>,
-        /// Until when; none: until it is lifted.
+        /// The end. `None` means until it is lifted.
         until: Option<WallTime>,
     },
     /// Ends a freeze, begun or not.
     LiftFreeze {
-        /// Which one.
+        /// The freeze.
         freeze: FreezeId,
     },
 
@@ -109,32 +109,32 @@ pub enum Command {
     StartRollout {
         /// The group.
         group: GroupName,
-        /// Where it goes.
+        /// The target release.
         target: ReleaseIdent,
-        /// What the target's digest must be.
+        /// The expected digest.
         digest: Option<Digest>,
-        /// What for.
+        /// Update, rollback or catch-up.
         kind: RolloutKind,
     },
     /// Starts a rollout to an earlier release of the group.
     UndoRollout {
         /// The group.
         group: GroupName,
-        /// To the target of this one; none: to where the group was before.
+        /// The rollout whose target to return to. `None` means the last other target that was reached.
         to: Option<RolloutId>,
     },
-    /// What an operator says to a rollout.
+    /// An operator's command for a rollout.
     Steer {
-        /// Which one.
+        /// The rollout.
         rollout: RolloutId,
-        /// What.
+        /// The command.
         verb: RolloutVerb,
     },
-    /// The planner's choice of who goes next; the fence is the revision of this entry.
+    /// Grants the token to the node that the planner chose. The fence is the revision of this entry.
     GrantToken {
         /// The rollout.
         rollout: RolloutId,
-        /// Who.
+        /// The node.
         node: NodeId,
         /// The revision that the choice was made at.
         based_on: Revision,
@@ -144,108 +144,108 @@ pub enum Command {
     OpenSession {
         /// The peer that hosts the session.
         host: PeerId,
-        /// What the node said of itself.
+        /// The node's description of itself.
         hello: Hello,
     },
     /// A session has ended, or fell silent.
     CloseSession {
-        /// Whose.
+        /// The node.
         node: NodeId,
-        /// Which; a later one is left alone.
+        /// The session. A later session is not affected.
         epoch: SessionEpoch,
         /// How long the host had not heard from it.
         silent_for: Millis,
     },
-    /// The sessions of a peer that died or was restarted.
+    /// Closes the sessions of a peer that died or restarted.
     OrphanSessions {
         /// The peer.
         host: PeerId,
         /// How long the leader had not heard from it.
         silent_for: Millis,
-        /// Only sessions opened up to here: what opened since is alive.
+        /// The last epoch to close. Later sessions are alive.
         up_to: SessionEpoch,
     },
-    /// What nodes of one peer reported, in the order of their arrival.
+    /// Reports from the nodes of one peer, in order of arrival.
     Reports {
-        /// The reports. BOUND: the server cuts batches.
+        /// BOUND: the server limits the size of a batch.
         reports: Vec<NodeReport>,
     },
-    /// Takes a node out of the registry for good.
+    /// Removes a node permanently.
     RemoveNode {
-        /// Which one.
+        /// The node.
         node: NodeId,
         /// Even while it holds a token past its commit point.
         force: bool,
     },
     /// Keeps a node from being updated, from its next step on.
     HoldNode {
-        /// Which one.
+        /// The node.
         node: NodeId,
-        /// Until when; none: until it is released.
+        /// When the hold expires. `None` holds the node until it is released.
         until: Option<WallTime>,
     },
-    /// Lets it be updated again.
+    /// Ends a node's hold.
     ReleaseNode {
-        /// Which one.
+        /// The node.
         node: NodeId,
     },
-    /// An operator's word on the health of a node's services.
+    /// Overrides the health of a node's services.
     SetHealth {
-        /// Which one.
+        /// The node.
         node: NodeId,
-        /// What counts; none: what the checks say.
+        /// The override. `None` removes it.
         is_healthy: Option<bool>,
     },
     /// Takes the token from a node, whatever it is doing.
     RevokeToken {
-        /// Which one.
+        /// The node.
         node: NodeId,
-        /// Said with open eyes: where the node is away, nobody knows what it does.
+        /// Confirms that the operator accepts the risk: the node's state may be unknown.
         force: bool,
     },
-    /// A new machine takes the place of one that is gone for good.
+    /// Replaces a permanently lost node with a new one.
     ReplaceNode {
-        /// The one that is gone.
+        /// The lost node.
         old: NodeId,
         /// The identity of the new one, registered already or not.
         new: NodeId,
         /// Even while the old one holds a token past its commit point.
         force: bool,
     },
-    /// What a peer says of itself, whenever that has changed.
+    /// Updates a peer's description of itself.
     DescribePeer {
-        /// Which one.
+        /// The peer.
         peer: PeerId,
-        /// What it says.
+        /// The facts.
         facts: PeerFacts,
     },
-    /// The leader says that it leads, and how the voters do; whenever either has changed.
+    /// Records the leader and the condition of each voter. The leader proposes it when either changes.
     NotePeers {
-        /// Who leads.
+        /// The leader.
         leader: PeerId,
-        /// How each voter does.
+        /// The condition of each voter.
         standings: Vec<(PeerId, PeerStanding)>,
     },
-    /// A peer is reached elsewhere from now on.
+    /// Changes a peer's address.
     MovePeer {
-        /// Which one.
+        /// The peer.
         peer: PeerId,
         /// `host:port` of its gRPC.
         address: String,
     },
-    /// All behave by another feature level from this entry on.
+    /// Raises the feature level for all peers, from this entry on.
     RaiseFeatureLevel {
-        /// The next one.
+        /// The current level plus one.
         level: u32,
     },
-    /// Declares a group as [`Command::ApplyGroup`] does, with keys that format 1 has no room for. Since feature level 2.
+    /// [`Command::ApplyGroup`] with keys that format 1 lacks. Since feature level 2.
     ApplyGroupWith {
-        /// What was named.
+        /// The keys of format 1.
         patch: Box<GroupPatch>,
         /// What a killed service does to a rollout.
         kill_action: KillAction,
     },
-    /// Nothing but an event: stands for what a later level may bring. INVARIANT: the last one, as releases count without it.
+    /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::NewLevel),
 }
@@ -260,53 +260,53 @@ impl Command {
     }
 }
 
-/// What an operator can say to a rollout.
+/// An operator's command for a rollout.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum RolloutVerb {
-    /// The second person's yes.
+    /// Approves the rollout as the second person.
     Approve,
-    /// The second person's no; ends it.
+    /// Denies the approval, which ends the rollout.
     Deny,
-    /// No new step begins; one past its commit point runs to its end.
+    /// Adds [`crate::PauseCause::Operator`]. No step begins, and steps past commit point B run to their end.
     Pause {
-        /// Goes on by itself then.
+        /// When to resume automatically.
         until: Option<WallTime>,
     },
-    /// Goes on.
+    /// Removes all pause causes, if they are resolved.
     Resume {
-        /// Pauses by itself again then.
+        /// When to pause again automatically.
         until: Option<WallTime>,
     },
     /// Lets the next batch begin.
     Promote {
-        /// And all later ones.
+        /// Also promotes all later batches.
         full: bool,
     },
     /// With `mode = "manual"`: lets one step begin.
     Next,
     /// Ends here; nodes stay as they are.
     Stop,
-    /// Returns the updated nodes to where they were, and ends.
+    /// Rolls the updated nodes back, then ends.
     Abort,
-    /// A new attempt of failed steps: of one node, or of all.
+    /// Retries failed steps.
     Retry {
-        /// The node; none: all that failed.
+        /// The node. `None` means all that failed.
         node: Option<NodeId>,
     },
-    /// Leaves a node out.
+    /// Skips a node's step.
     Skip {
-        /// Which one.
+        /// The node.
         node: NodeId,
     },
-    /// A new attempt as by [`RolloutVerb::Retry`], past what holds the step up. Since feature level 2.
+    /// [`RolloutVerb::Retry`] that also bypasses what blocks the step. Since feature level 2.
     #[strum(serialize = "retry")]
     RetryPast {
-        /// The node; none: all of them.
+        /// The node. `None` means all.
         node: Option<NodeId>,
-        /// Goes on without `ready-to-update` and `drain`.
+        /// Skips `ready-to-update` and `drain`.
         skips_hooks: bool,
-        /// Kills the process whose end an agent waits for.
+        /// Kills the stopping process.
         kills: bool,
     },
 }

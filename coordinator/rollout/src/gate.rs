@@ -1,7 +1,7 @@
-//! The gates: small named checks that stand between a node and its being down.
+//! The gates: the checks that must pass before a node may go down.
 //!
-//! `apply` refuses by them, `plan` chooses by them, `explain` gives their reasons. They are the same code, so what is
-//! explained is what is done. None of them looks at all members: what they ask for is kept in the group and the rollout.
+//! `apply` enforces them, `plan` chooses with them and `explain` reports their reasons, so the three always agree.
+//! Gates read indexes and never scan all members.
 
 use rollcall_ident::{NodeId, NodeName};
 
@@ -12,7 +12,7 @@ use crate::quorum;
 use crate::state::{Group, Node, Rollout, RolloutStatus, Service, Step, StepSet, Way};
 use crate::{Closed, DeadlineKey, Mode, NameList, State, WaitingOn};
 
-/// One member's step with all that the gates look at.
+/// A step with everything that the gates read.
 #[derive(Clone, Copy)]
 pub(crate) struct Candidate<'a> {
     pub state: &'a State,
@@ -29,7 +29,7 @@ impl<'a> Candidate<'a> {
         Self::with_step(state, rollout, rollout.steps.get(&node)?)
     }
 
-    /// The same for a step that isn't in its place yet.
+    /// Like `new`, for a step that the caller already has.
     pub fn with_step(state: &'a State, rollout: &'a Rollout, step: &'a Step) -> Option<Self> {
         let group = state.groups.get(&rollout.group)?;
         let node = state.nodes.get(&step.node)?;
@@ -42,18 +42,18 @@ impl<'a> Candidate<'a> {
         rollout.queue.first().and_then(|(_, node)| Self::new(state, rollout, *node))
     }
 
-    /// Whether it is there and broken: a good release may always overtake a broken one, and a retry mends what failed.
+    /// Whether the node is connected and its service is unhealthy. Such a step goes first and costs no budget.
     pub fn is_repair(&self) -> bool {
         self.node.is_broken(&self.group.name, self.group.policy.on_warning)
     }
 
-    /// The way back is the reverse order, whatever the roles are by then.
+    /// Whether the step must wait for the replicas. A rollback ignores roles and runs in reverse order.
     pub fn is_held_back_as_primary(&self) -> bool {
         let is_primary = self.group.policy.primary_last && self.service.primary;
         (is_primary || machine::takes_another_primary(self)) && self.step.way == Way::Forward && !self.is_repair()
     }
 
-    /// Whether the node has said that it has the release its step leads to.
+    /// Whether the node has fetched the step's release.
     pub fn is_fetched(&self) -> bool {
         let target = self.rollout.target_of(self.step);
         self.service.prefetch.as_ref().is_some_and(|fetched| fetched.release == *target && fetched.outcome.is_ok())
@@ -73,15 +73,15 @@ pub(crate) fn may_be_granted(candidate: &Candidate<'_>) -> Result<(), WaitingOn>
     is_present(candidate)?;
     holds_no_token(candidate)?;
     is_prefetched(candidate)?;
-    is_let_in(candidate)?;
+    batch_admits(candidate)?;
     is_within_parallel(candidate)?;
     primaries_go_last(candidate)?;
     is_within_budget(candidate)?;
     machine::can_be_spared(candidate)?;
-    quorum::can_do_without(candidate.state, candidate.node)
+    quorum::survives_without(candidate.state, candidate.node)
 }
 
-/// Whether a step may pass a commit point now: what may have changed since the grant is checked again.
+/// Whether a step may pass a commit point. Repeats the checks whose result can change after the grant.
 pub(crate) fn may_commit(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     if is_planted(Planted::NoCommitPoint) {
         return Ok(());
@@ -91,7 +91,7 @@ pub(crate) fn may_commit(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     primaries_go_last(candidate)?;
     is_within_budget(candidate)?;
     machine::can_be_spared(candidate)?;
-    quorum::can_do_without(candidate.state, candidate.node)
+    quorum::survives_without(candidate.state, candidate.node)
 }
 
 /// Whether the rollout as a whole lets steps begin.
@@ -112,7 +112,7 @@ pub(crate) fn rollout_moves(state: &State, rollout: &Rollout) -> Result<(), Wait
     }
 }
 
-/// Windows and freezes, as `apply` saw them last.
+/// Checks windows and freezes, as `apply` last evaluated them.
 fn group_is_open(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     match candidate.group.closed.clone() {
         None => Ok(()),
@@ -160,7 +160,7 @@ fn holds_no_token(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     }
 }
 
-/// Before the first stop every present member must have the release; afterwards the one whose turn it is.
+/// Before the first grant, every connected member must have the release. After that, only the candidate must.
 fn is_prefetched(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let is_missing = |other: &Candidate<'_>| other.node.session().is_some() && !other.is_fetched();
     let waits_for_all = !candidate.rollout.begun && candidate.step.way == Way::Forward;
@@ -191,8 +191,8 @@ fn is_prefetched(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     }
 }
 
-/// Batches, the pause between them, and steps that are taken by hand.
-fn is_let_in(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+/// Checks the batch size, the delay between batches and the permits of manual mode.
+fn batch_admits(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let rollout = candidate.rollout;
     if candidate.state.deadlines.get(&DeadlineKey::Delay(rollout.id)).is_some() {
         return Err(WaitingOn::Delay);
@@ -217,7 +217,7 @@ fn is_within_parallel(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     Err(WaitingOn::StepsInFlight { nodes: NameList::of(others, total), max_parallel })
 }
 
-/// Roles move: this is asked again before every step and at every commit point.
+/// Blocks a primary while replicas are queued. Roles change, so every grant and commit point checks this.
 pub(crate) fn primaries_go_last(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     if !candidate.is_held_back_as_primary() {
         return Ok(());
@@ -243,13 +243,13 @@ fn is_within_budget(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     has_room_for(candidate.state, candidate.group, candidate.node, candidate.service)
 }
 
-/// INVARIANT I-03: nobody is taken down who would make more members not known healthy than `max_unavailable`, whatever
-/// the cause of the others. A node that is broken already, or never ran the service, takes nothing more.
+/// INVARIANT I-03: no step raises the number of unavailable members above `max_unavailable`, whatever made the others
+/// unavailable. A node that is already unhealthy or never ran the service costs no budget.
 pub(crate) fn has_room_for(state: &State, group: &Group, node: &Node, service: &Service) -> Result<(), WaitingOn> {
     if is_planted(Planted::NoBudget) {
         return Ok(());
     }
-    // A held one is well: it takes as much as any other.
+    // A held node is still healthy, so taking it down does cost budget.
     if service.release.is_none() || node.is_broken(&group.name, group.policy.on_warning) {
         return Ok(());
     }
@@ -261,7 +261,7 @@ pub(crate) fn has_room_for(state: &State, group: &Group, node: &Node, service: &
     Err(WaitingOn::BudgetExhausted { nodes: NameList::of(others, total), max_unavailable })
 }
 
-/// Who is in `set` besides `node`, looked up only if asked for, and how many they are.
+/// The names (lazily) and the number of the members of `set` other than `node`.
 fn others<'a>(
     state: &'a State,
     node: &Node,

@@ -1,9 +1,8 @@
-//! Feature levels: behaviour changes by agreement, not by binary.
+//! Feature levels let all peers change their behaviour at the same log entry.
 //!
-//! A build knows the levels up to [`known_level`]. The level of the cluster stands in the state. The leader has it raised by one
-//! ([`next_level`]) once every registered peer has said that it knows the next one, and from that entry on all behave by it.
-//! So releases of Rollcall can be mixed while they are rolled, and an older one that comes back later is refused: it stops
-//! at the entry, or the snapshot, that it doesn't know, and skips nothing.
+//! The state holds the cluster's level, and a build knows the levels up to [`known_level`]. The leader raises the level
+//! by one ([`next_level`]) once every peer knows the next. Versions can therefore be mixed during an upgrade. An older
+//! peer that starts after the raise stops at the first entry or snapshot that it doesn't know, and never skips one.
 //!
 //! | level | since | what it brings |
 //! | --- | --- | --- |
@@ -26,7 +25,7 @@ pub fn known_level() -> u32 {
     LEVEL
 }
 
-/// Why this build has nothing to do in a cluster any more.
+/// This build is too old for the cluster's feature level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the cluster is at feature level {found}, and this binary ({version}) knows levels up to {known}: its peers were \
@@ -40,7 +39,7 @@ pub struct TooOld {
     pub found: u32,
 }
 
-/// Whether this build can behave as a cluster at `level` has agreed to.
+/// Checks that this build knows `level`.
 ///
 /// # Errors
 /// [`TooOld`]
@@ -61,11 +60,11 @@ impl LogEntry {
     }
 }
 
-/// The level to raise the cluster to: the next one, where this build and every peer know it.
+/// The next level, if this build and every peer know it.
 #[must_use]
 pub fn next_level(state: &State) -> Option<u32> {
     let next = state.feature_level + 1;
-    let is_known = next <= known_level() && !state.peers.is_empty() && who_lags(state, next).is_none();
+    let is_known = next <= known_level() && !state.peers.is_empty() && first_peer_below(state, next).is_none();
     (state.cluster_id.is_some() && is_known).then_some(next)
 }
 
@@ -80,8 +79,8 @@ pub fn first_of_level(level: u32) -> Option<Command> {
     None
 }
 
-/// The first peer that doesn't know `level`, and the level that it knows; none where it hasn't said.
-pub(crate) fn who_lags(state: &State, level: u32) -> Option<(rollcall_ident::PeerId, Option<u32>)> {
+/// The first peer that doesn't know `level`, and the level that it has reported, if any.
+pub(crate) fn first_peer_below(state: &State, level: u32) -> Option<(rollcall_ident::PeerId, Option<u32>)> {
     let known = |peer: &crate::Peer| peer.facts.as_ref().map(|facts| facts.feature_level);
     state.peers.values().map(|peer| (peer.id, known(peer))).find(|(_, known)| known.is_none_or(|known| known < level))
 }
@@ -104,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn it_rises_one_by_one_and_only_where_every_peer_knows_it() {
+    fn level_rises_by_one_when_every_peer_knows_it() {
         let mut state = State::default();
         assert_eq!(next_level(&state), None, "there is no cluster");
         apply(&mut state, Command::InitCluster { cluster_id: ClusterId([1; 16]) }).unwrap();
@@ -132,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn what_raises_the_level_too_far_is_known_before_it_is_applied() {
+    fn unknown_level_is_detected_before_apply() {
         let raise = |level| Proposal::internal(Command::RaiseFeatureLevel { level });
         let entry = |level| LogEntry::new(State::default().now(), raise(level));
         assert_eq!(entry(LEVEL).check_level(), Ok(()));

@@ -1,11 +1,11 @@
-//! The pure heart of Rollcall: the replicated state machine, the planner, and what both agree on.
+//! Rollcall's replicated state machine and planner, as pure functions.
 //!
 //! - [`State::apply`] takes one log entry at a time and checks every safety rule; it refuses with a [`Rejection`].
 //! - [`plan()`] chooses what the leader proposes next. It can be slow or wrong, never unsafe.
-//! - [`orders_for`] says what a node should be doing now. Nothing is fired; orders are derived.
-//! - [`ChainHead`] is where the hash chain over all that happened stands.
+//! - [`orders_for`] derives what a node should be doing now.
+//! - [`ChainHead`] is the head of the audit trail's hash chain.
 //! - [`explain()`] says why something doesn't move, with the checks that `apply` itself uses.
-//! - [`diagnose()`] goes over everything and names what somebody should look at, and what to do.
+//! - [`diagnose()`] lists the problems in the state, with advice.
 //! - [`check()`] is the linter of the state: it names whatever breaks an invariant of `docs/internals/invariants.md`.
 //!
 //! # Invariants

@@ -1,4 +1,4 @@
-//! What stands in the log: a decision, who made it, and when.
+//! Log entries: a command, its author and its time.
 
 use std::sync::Arc;
 
@@ -10,9 +10,9 @@ use crate::Command;
 /// The two times of an entry, given by the leader that proposed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Encode, Decode)]
 pub struct Stamp {
-    /// What deadlines are measured in. Stands still while there is no leader.
+    /// The clock for deadlines. It stops while there is no leader.
     pub cluster_time: ClusterTime,
-    /// The leader's wall clock, for people.
+    /// The leader's wall clock, for display, alarms and the age of request ids.
     pub wall_time: WallTime,
 }
 
@@ -30,7 +30,7 @@ impl Actor {
     }
 }
 
-/// What a client, a session or the planner wants in the log.
+/// A command that a client, a session or the planner submits to the log.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Proposal {
     /// Who asks.
@@ -39,7 +39,7 @@ pub struct Proposal {
     pub reason: Option<String>,
     /// A retry with the same id is answered with the first outcome.
     pub request_id: Option<RequestId>,
-    /// Refused where what it changes was changed after this revision.
+    /// Rejects the command if its object changed after this revision.
     pub expected_revision: Option<Revision>,
     /// The decision.
     pub command: Command,
@@ -64,7 +64,7 @@ impl Proposal {
 pub struct LogEntry {
     /// When it was proposed.
     pub stamp: Stamp,
-    /// What was proposed. Shared: on its way it passes through a dozen hands, and all of them only look at it.
+    /// The proposal. It is shared because many stages read it and none changes it.
     pub proposal: Arc<Proposal>,
 }
 

@@ -1,7 +1,8 @@
-//! Steps that reboot their machine. They take down the services of every group there, so each of these groups is asked.
+//! Gates for steps that reboot their machine. A reboot stops every service there, so each of those groups must allow
+//! it.
 //!
-//! Whether a release reboots is known once it has announced it (`reboots = true`), or one `install` hook of it has asked for it.
-//! Nobody waits for a machine while they hold a token: two groups never wait for each other.
+//! A release is known to reboot once it announces that (`reboots = true`) or its `install` hook asks for a reboot. No
+//! step waits for a machine while it holds a token, so two groups can't deadlock.
 
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
@@ -17,13 +18,13 @@ pub(crate) fn reboots(state: &State, rollout: &Rollout, step: &Step) -> bool {
     !known.is_empty() && known.contains_key(&rollout.target_of(step).bare())
 }
 
-/// The same for the step of `node` in this rollout.
+/// Whether the step of `node` in `rollout` is known to reboot.
 pub(crate) fn reboots_by(state: &State, rollout: RolloutId, node: NodeId) -> bool {
     let rollout = state.rollouts.get(&rollout);
     rollout.is_some_and(|rollout| rollout.steps.get(&node).is_some_and(|step| reboots(state, rollout, step)))
 }
 
-/// Whether the step that `node` takes in another group than `name` reboots the machine: its service of `name` goes down, too.
+/// Whether a step of another group reboots `node`, and so stops its service of group `name`.
 pub(crate) fn goes_down_for_another(state: &State, node: NodeId, name: &GroupName) -> bool {
     let token = state.tokens.get(&node).filter(|token| token.group != *name);
     !is_planted(Planted::RebootUnasked) && token.is_some_and(|token| reboots_by(state, token.rollout, node))
@@ -46,7 +47,7 @@ pub(crate) fn takes_another_primary(candidate: &Candidate<'_>) -> bool {
             .any(|(group, service)| group.policy.primary_last && service.primary)
 }
 
-/// Whether every other group on the machine can do without it, where the step reboots it.
+/// Checks that every other group on the machine allows the step's reboot, if it has one.
 ///
 /// INVARIANT I-24: a machine is rebooted only while each group on it is open and has room in its `max_unavailable`.
 pub(crate) fn can_be_spared(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
@@ -63,7 +64,7 @@ pub(crate) fn can_be_spared(candidate: &Candidate<'_>) -> Result<(), WaitingOn> 
     Ok(())
 }
 
-/// Whether a step that is under way may reboot its machine: its `install` hook asks for it.
+/// Checks an `install` hook's request to reboot.
 pub(crate) fn may_reboot(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     if takes_another_primary(candidate) {
         primaries_go_last(candidate)?;

@@ -1,4 +1,4 @@
-//! The ordered map of the state: persistent, so that a copy for a snapshot or a reader costs nothing.
+//! The state's ordered map. It is persistent, so a copy for a snapshot or a reader is cheap.
 
 use std::ops::{Index, RangeBounds};
 use std::sync::Arc;
@@ -35,7 +35,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         self.0.get(key).map(|value| &**value)
     }
 
-    /// The value at `key`, to change it; what shares it keeps the old one.
+    /// The value at `key`, copied first if a clone of the map shares it.
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.0.get_mut(key).map(Arc::make_mut)
     }
@@ -45,12 +45,12 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         self.0.contains_key(key)
     }
 
-    /// Puts `value` at `key`, whatever was there.
+    /// Inserts or replaces the value at `key`.
     pub fn insert(&mut self, key: K, value: V) {
         self.0.insert(key, Arc::new(value));
     }
 
-    /// Puts `value` at `key`, or takes `key` out; nothing is written where it stands so already.
+    /// Sets or removes `key`. Writes nothing if the value is unchanged.
     pub fn put(&mut self, key: K, value: Option<V>)
     where
         V: PartialEq,
@@ -64,28 +64,28 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         }
     }
 
-    /// Takes `key` out; nothing is written where it isn't in it.
+    /// Removes `key`. Writes nothing if it is absent.
     pub fn remove(&mut self, key: &K) -> Option<V> {
-        // The map would copy its path to where the key isn't.
+        // `OrdMap::remove` copies the search path even for an absent key.
         self.contains_key(key).then(|| self.0.remove(key))?.map(Arc::unwrap_or_clone)
     }
 
-    /// How many there are.
+    /// The number of entries.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there is none.
+    /// Whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The first in the order of the keys; cheaper than an iterator's.
+    /// The entry with the lowest key. Cheaper than starting an iterator.
     pub fn first(&self) -> Option<(&K, &V)> {
         self.0.get_min().map(|(key, value)| (key, &**value))
     }
 
-    /// All of it, in the order of the keys.
+    /// All entries, in key order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> {
         self.0.iter().inspect(|_| count_read()).map(|(key, value)| (key, &**value))
     }
@@ -100,7 +100,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         self.iter().map(|(_, value)| value)
     }
 
-    /// The keys whose values differ in `newer`, with both values; what the two share isn't looked at.
+    /// The keys whose values differ in `newer`, with both values. Shared subtrees are skipped.
     pub(crate) fn changes<'a>(
         &'a self,
         newer: &'a Self,
@@ -115,13 +115,13 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         })
     }
 
-    /// What lies in `range`, in the order of the keys.
+    /// The entries in `range`, in key order.
     pub fn range(&self, range: impl RangeBounds<K>) -> impl DoubleEndedIterator<Item = (&K, &V)> {
         self.0.range(range).inspect(|_| count_read()).map(|(key, value)| (key, &**value))
     }
 }
 
-/// The value at a key that is in it.
+/// Panics if the key is absent.
 impl<K: Ord + Clone, V: Clone> Index<&K> for Map<K, V> {
     type Output = V;
 
@@ -164,7 +164,7 @@ impl<'de, C, K: Ord + Clone + BorrowDecode<'de, C>, V: Clone + BorrowDecode<'de,
 }
 
 impl<K: Ord + Clone, V: Clone> Map<K, V> {
-    /// No allocation by the length: a damaged one runs into the end of the bytes.
+    /// Does not preallocate, so a corrupt length fails at the end of the input.
     fn from_decoded(len: u64, mut next: impl FnMut() -> Result<(K, V), DecodeError>) -> Result<Self, DecodeError> {
         let mut map = Self::default();
         for _ in 0..len {

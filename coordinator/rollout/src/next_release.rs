@@ -1,5 +1,4 @@
-//! The next release of Rollcall, as a test of upgrades needs one: these sources, with one feature level more. A debug build plays
-//! it once it is told to; a release has nothing of this.
+//! Lets a debug build act as the next release, with one more feature level, for upgrade tests.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -9,7 +8,7 @@ use bincode::{Decode, Encode};
 
 static IS_PLAYED: AtomicBool = AtomicBool::new(false);
 
-/// This process is of the next release from here on.
+/// Makes this process act as the next release.
 pub fn play_next_release() {
     IS_PLAYED.store(true, Ordering::SeqCst);
 }
@@ -18,7 +17,7 @@ pub(crate) fn is_played() -> bool {
     IS_PLAYED.load(Ordering::Relaxed)
 }
 
-/// A level that only the next release knows. As in a build that has no word for it, what names it can't be decoded by others.
+/// A level that only the next release knows. Other processes fail to decode it, as a real older build would.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode)]
 pub struct NewLevel(pub u32);
 

@@ -1,16 +1,16 @@
-//! Faults that are planted on purpose, so that each check can be seen to find what it is there for. A debug
-//! build has room for one at a time, a release has none.
+//! Deliberate faults that show that the checkers can fail. A debug build can enable one at a time; a release build has
+//! none.
 
 /// A fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter, strum::EnumString, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 #[repr(u8)]
 pub enum Planted {
-    /// Nobody counts who is down.
+    /// The budget is not checked.
     NoBudget = 1,
-    /// What was true at the grant is taken to be true at the commit points.
+    /// Commit points don't repeat the checks of the grant.
     NoCommitPoint,
-    /// Anybody may report under any fence.
+    /// Reports are accepted with any fence.
     NoFence,
     /// A node that departs gives its token back.
     DepartedLosesToken,
@@ -18,9 +18,9 @@ pub enum Planted {
     SoakGoesOn,
     /// A pause is forgotten with the next report of a node.
     PauseForgotten,
-    /// A held node is updated all the same.
+    /// A held node is updated anyway.
     HoldIgnored,
-    /// A member of which nothing is known counts as healthy.
+    /// Unknown health counts as healthy.
     UnknownIsHealthy,
     /// What the planner chooses isn't checked.
     GrantUnchecked,
@@ -30,13 +30,13 @@ pub enum Planted {
     EpochReused,
     /// A peer's log answers before it has synced.
     AckBeforeSync,
-    /// What a peer finds in its log at its start counts, synced or not.
+    /// A starting peer uses the tail of its log without syncing it.
     TailNotSynced,
-    /// A peer reads what it has, and asks nobody whether there is more.
+    /// A peer serves reads without confirming that it is up to date.
     StaleRead,
     /// No bad sample for `min_healthy_time` proves health, though no sample came at all.
     SilenceCounts,
-    /// A machine is rebooted without a look at the other groups on it.
+    /// A reboot ignores the other groups on the machine.
     RebootUnasked,
 }
 
@@ -56,7 +56,7 @@ pub fn is_planted(fault: Planted) -> bool {
     PLANTED.load(std::sync::atomic::Ordering::Relaxed) == fault as u8
 }
 
-/// It isn't.
+/// Always false in a release build.
 #[cfg(not(debug_assertions))]
 #[must_use]
 pub const fn is_planted(_: Planted) -> bool {

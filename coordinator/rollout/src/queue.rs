@@ -1,4 +1,4 @@
-//! The order of turns: where a queued step stands, kept as an ordered index in its rollout.
+//! The sort key of a rollout's queue.
 
 use std::sync::Arc;
 
@@ -10,18 +10,18 @@ use crate::gate::Candidate;
 use crate::quorum::hosts_leader;
 use crate::state::Way;
 
-/// A step's place in the queue; the lowest goes first. The fields decide in their order.
+/// A step's place in the queue. The lowest goes first, and the fields compare in their order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Rank {
-    /// An operator holds the node: the others go on.
+    /// Held nodes go last, so that they don't block the others.
     is_held: bool,
-    /// It hasn't been let in by a batch; those that were and failed are tried again first.
+    /// The step has no batch yet. Retries of failed steps go first.
     is_new: bool,
-    /// It isn't broken: a good release overtakes a broken one.
+    /// The service is not broken. Broken ones are updated first.
     is_sound: bool,
     /// It is the primary.
     is_primary: bool,
-    /// The peer that leads runs on its machine.
+    /// The leader runs on its machine.
     hosts_leader: bool,
     /// The policy's order.
     place: u64,
@@ -29,12 +29,12 @@ pub struct Rank {
     label: Arc<str>,
     name: NodeName,
     node: NodeId,
-    /// It has departed. That decides nothing, behind the id; each entry asks it of the first in the queue.
+    /// The node has departed. This does not affect the order; it is cached here because every entry reads it.
     pub(crate) is_departed: bool,
 }
 
 impl Rank {
-    /// Where the step stands now.
+    /// The current rank of a step.
     pub(crate) fn of(candidate: &Candidate<'_>) -> Self {
         let (place, mut label) = place(candidate);
         if candidate.state.has_natural_order(candidate.rollout.id) {
@@ -83,7 +83,7 @@ impl Rank {
 
 fn place(candidate: &Candidate<'_>) -> (u64, String) {
     if candidate.step.way == Way::Back {
-        // In the reverse order of the grants that led forward; what has failed goes first.
+        // A rollback reverses the order of the grants, so the failed step goes first.
         return (u64::MAX - candidate.step.fence.map_or(0, |fence| fence.0), String::new());
     }
     match &candidate.group.policy.order {

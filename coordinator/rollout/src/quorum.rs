@@ -1,7 +1,7 @@
-//! The quorum guard: which nodes are machines of peers, and what is left of the peers while one of those is down.
+//! The quorum guard, which keeps steps from taking down a majority of the peers.
 //!
-//! A machine is a peer's by its machine id, or because the agent's config says so (`hosts_peer`), which goes before. Cloned
-//! machines share an id: peers with one id and several addresses are told apart by those.
+//! A node hosts a peer if its config says so (`hosts_peer`), or else if their machine ids match. Cloned machines share
+//! an id and are told apart by IP address.
 
 use std::net::IpAddr;
 
@@ -28,20 +28,20 @@ fn machine_of(peer: &Peer) -> &str {
     peer.facts.as_ref().map_or("", |facts| &facts.machine_id)
 }
 
-/// The peers that have the machine id of this one, at another IP address: their machines are clones.
+/// The peers with the same machine id at another IP address. Their machines are clones.
 pub(crate) fn clones_of<'a>(state: &'a State, peer: &'a Peer) -> impl Iterator<Item = &'a Peer> {
     let has_its_id = |other: &&Peer| is_same_machine(machine_of(other), machine_of(peer));
     state.peers.values().filter(has_its_id).filter(|other| are_apart(&other.address, &peer.address))
 }
 
-/// Whether both are IP addresses, and different ones. Of names that can't be told.
+/// Whether these are two different IP addresses. Host names can't be compared.
 fn are_apart(one: &str, other: &str) -> bool {
     let ip = |address: &str| address.rsplit_once(':')?.0.trim_matches(['[', ']']).parse::<IpAddr>().ok();
     ip(one).zip(ip(other)).is_some_and(|(one, other)| one.to_canonical() != other.to_canonical())
 }
 
-/// The peers that go down with `node`. Where all of them are on one machine there is nothing to guard: it is somebody's
-/// own machine, and whatever happens to it happens to all of them.
+/// The peers that go down with `node`. Empty if all peers share its machine, as on a laptop, because nothing can be
+/// guarded then.
 pub(crate) fn hosted(state: &State, node: &Node) -> Vec<PeerId> {
     if state.hosts.is_empty() {
         return Vec::new();
@@ -58,16 +58,16 @@ pub(crate) fn nodes_of(state: &State, peer: PeerId) -> impl Iterator<Item = Node
     state.hosts.range(all).map(|((_, node), ())| *node)
 }
 
-/// Whether a step that is under way may take the peer down, besides that of `but`.
+/// Whether a step in flight on a node other than `but` may take the peer down.
 fn is_at_risk(state: &State, peer: PeerId, but: NodeId) -> bool {
     nodes_of(state, peer).any(|node| node != but && state.tokens.contains_key(&node))
 }
 
-/// Whether the cluster can do without the machine of `node`, and is led from elsewhere.
+/// Checks that the machine of `node` is not needed for the quorum and does not host the leader.
 ///
 /// INVARIANT I-20: a machine of a peer goes down only while the other live, caught-up voters, on machines that stay up,
 /// are a majority, and the leader isn't on it.
-pub(crate) fn can_do_without(state: &State, node: &Node) -> Result<(), WaitingOn> {
+pub(crate) fn survives_without(state: &State, node: &Node) -> Result<(), WaitingOn> {
     let hosted = hosted(state, node);
     if hosted.is_empty() {
         return Ok(());
@@ -96,13 +96,13 @@ pub(crate) fn can_do_without(state: &State, node: &Node) -> Result<(), WaitingOn
     }
 }
 
-/// Whether the peer that leads goes down with `node`: its turn comes last, so that leadership moves once.
+/// Whether the leader goes down with `node`. That node goes last, so leadership moves only once.
 pub(crate) fn hosts_leader(state: &State, node: &Node) -> bool {
     state.leader.is_some_and(|leader| hosted(state, node).contains(&leader))
 }
 
-/// Whom leadership may be handed to, the best first: live and caught up, on machines that stay up for now, and rather on
-/// one whose own step isn't still to come.
+/// The peers that can take over leadership: caught-up voters whose machines stay up. Those without a queued step come
+/// first.
 pub(crate) fn successors(state: &State, leaves: NodeId) -> Vec<PeerId> {
     let Some(node) = state.nodes.get(&leaves) else { return Vec::new() };
     let hosted = hosted(state, node);
@@ -114,7 +114,7 @@ pub(crate) fn successors(state: &State, leaves: NodeId) -> Vec<PeerId> {
     fit
 }
 
-/// Whether the node has a step that is still to come.
+/// Whether the node has a queued step.
 fn is_queued(state: &State, id: NodeId) -> bool {
     let Some(node) = state.nodes.get(&id) else { return false };
     let mut rollouts = node.services.keys().filter_map(|group| state.active_rollout(group));

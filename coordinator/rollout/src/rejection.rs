@@ -1,4 +1,4 @@
-//! The two answers of `apply`: what was done, or why nothing was.
+//! The outcome of a command: a reply or a rejection.
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
@@ -9,20 +9,20 @@ use rollcall_ident::{
 use crate::state::{PauseCause, Phase, RolloutStatus};
 use crate::{NameList, WaitingOn};
 
-/// What an entry brought about.
+/// The result of an accepted command.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum Reply {
-    /// Done; there is nothing more to say.
+    /// The command has no result value.
     Done,
-    /// A peer has its id.
+    /// The id of the new peer.
     PeerAdded(PeerId),
     /// A rollout has begun.
     RolloutStarted(RolloutId),
-    /// A promotion started these.
+    /// The rollouts that a promotion started.
     Promoted(Vec<RolloutId>),
-    /// A demotion stopped these.
+    /// The rollouts that a demotion stopped or rolled back.
     Demoted(Vec<RolloutId>),
-    /// A group has one more window.
+    /// The id of the new window.
     WindowAdded(WindowId),
     /// A freeze was made.
     FreezeCreated(FreezeId),
@@ -34,9 +34,13 @@ pub enum Reply {
     Reported(Vec<Result<(), Rejection>>),
 }
 
-/// A valid command that had no effect, and why: a replicated answer, the same on every peer.
+/// Why a well-formed command had no effect. Every peer computes the same rejection.
 ///
-/// The text says what to do next. The name (snake_case) is a contract: `google.rpc.ErrorInfo` carries it.
+/// The message says what to do next. The snake_case name is part of the API: `google.rpc.ErrorInfo` carries it.
+///
+/// FORMAT: [`crate::Event::RolloutNotStarted`] stores the message of a rejected start. Don't reword `UnknownGroup`,
+/// `OtherPackage`, `UnknownConfig`, `Quarantined`, `DigestDiffers`, `InventoryMismatch`, `LabelMissing`,
+/// `RevisionMoved`, `AlreadyGoingThere` or `NotSettled`.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, thiserror::Error)]
 #[strum(serialize_all = "snake_case")]
 pub enum Rejection {
@@ -46,14 +50,14 @@ pub enum Rejection {
     /// No such peer.
     #[error("there is no peer {0}; `rollcall cluster status` lists them")]
     UnknownPeer(PeerId),
-    /// A peer with this address is there.
+    /// Another peer has this address.
     #[error(
-        "{address} is peer {peer} already; remove that one first where its disk is lost: `rollcall cluster remove-peer {peer}`"
+        "{address} is peer {peer} already; if its disk is lost, remove it first: `rollcall cluster remove-peer {peer}`"
     )]
     PeerAddressTaken {
         /// The address.
         address: String,
-        /// Whose it is.
+        /// The peer.
         peer: PeerId,
     },
     /// No such group.
@@ -69,7 +73,7 @@ pub enum Rejection {
         /// What is wrong with it and what would be right.
         problem: String,
     },
-    /// The group's rollout isn't at its end.
+    /// The group has an active rollout.
     #[error("group {group} is in rollout {rollout}; stop it first: `rollcall rollout stop {rollout}`")]
     GroupBusy {
         /// The group.
@@ -82,18 +86,18 @@ pub enum Rejection {
     GroupHasMembers {
         /// The group.
         group: GroupName,
-        /// How many.
+        /// The number of members.
         count: u64,
     },
     /// No such channel.
     #[error("there is no channel {0}; `rollcall channel create {0}` makes it")]
     UnknownChannel(ChannelName),
     /// A group follows the channel.
-    #[error("group {group} follows channel {channel}; point it elsewhere first")]
+    #[error("group {group} follows channel {channel}; change the group's channel first")]
     ChannelInUse {
         /// The channel.
         channel: ChannelName,
-        /// Who follows it.
+        /// The group.
         group: GroupName,
     },
     /// The release isn't in the channel.
@@ -124,12 +128,12 @@ pub enum Rejection {
         /// What was asked for.
         target: ReleaseIdent,
     },
-    /// The release has failed, or somebody put it aside.
+    /// The release is quarantined.
     #[error("{release} is in quarantine: {reason}; `rollcall quarantine remove {release}` lets it be started again")]
     Quarantined {
         /// The release.
         release: ReleaseIdent,
-        /// Why.
+        /// The reason.
         reason: String,
     },
     /// The release isn't in quarantine.
@@ -140,7 +144,7 @@ pub enum Rejection {
     InventoryMismatch {
         /// The group.
         group: GroupName,
-        /// Who is unknown, who is missing.
+        /// The unknown or missing names.
         problem: String,
     },
     /// Members lack the label that the order goes by.
@@ -152,10 +156,10 @@ pub enum Rejection {
         group: GroupName,
         /// The label.
         key: String,
-        /// Who lacks it.
+        /// The nodes.
         nodes: NameList,
     },
-    /// There is nothing to go back to.
+    /// The group has no earlier target.
     #[error(
         "group {group} has no earlier release on record: {problem}; `rollcall rollout history {group}` shows what there is"
     )]
@@ -165,7 +169,7 @@ pub enum Rejection {
         /// What is missing.
         problem: String,
     },
-    /// The updated nodes can't go back.
+    /// The release forbids a rollback.
     #[error(
         "nodes that run {release} can't go back (`rollback = false` in its rollcall.toml); `rollcall rollout stop {rollout}`, or go on to a good release"
     )]
@@ -175,18 +179,18 @@ pub enum Rejection {
         /// The rollout.
         rollout: RolloutId,
     },
-    /// Who has started it can't approve it.
+    /// The operator who started a rollout can't approve it.
     #[error(
-        "{rollout} was started by {actor}, so somebody else must approve it; who you are says `--actor`, or your certificate"
+        "{rollout} was started by {actor}, so somebody else must approve it; `--actor` or your certificate identifies you"
     )]
     ApprovalBySamePerson {
         /// The rollout.
         rollout: RolloutId,
-        /// Who.
+        /// The actor.
         actor: String,
     },
-    /// The group isn't updated step by step by hand.
-    #[error("group {group} has mode = \"auto\": its steps begin by themselves")]
+    /// The group is not in manual mode.
+    #[error("group {group} has mode = \"auto\": its steps begin automatically")]
     NotManual {
         /// The group.
         group: GroupName,
@@ -202,60 +206,60 @@ pub enum Rejection {
     /// No such freeze.
     #[error("there is no freeze {0}; `rollcall freeze list` shows them")]
     UnknownFreeze(FreezeId),
-    /// A moment that can't be meant.
+    /// A time is in the past, or a period ends before it starts.
     #[error("{field}: {problem}")]
     InvalidTime {
-        /// Which one.
+        /// The field.
         field: String,
         /// What is wrong with it.
         problem: String,
     },
-    /// It already is as it was asked to be.
+    /// The command would change nothing.
     #[error("already so: {0}")]
     AlreadySo(String),
-    /// A rollout goes there already.
+    /// The active rollout already has this target.
     #[error(
         "{group} is already going to {target} in {rollout} ({status}); see `rollcall rollout status {rollout}`, and `resume` or `retry` where it is paused"
     )]
     AlreadyGoingThere {
         /// The group.
         group: GroupName,
-        /// Where to.
+        /// The target release.
         target: ReleaseIdent,
-        /// Which rollout.
+        /// The rollout.
         rollout: RolloutId,
-        /// How it stands.
+        /// The status.
         status: RolloutStatus,
     },
     /// No such rollout.
     #[error("there is no rollout {0}; `rollcall rollout list` lists them")]
     UnknownRollout(RolloutId),
-    /// The rollout is at its end.
+    /// The rollout has ended.
     #[error("rollout {rollout} has ended: {status}; start a new one with `rollcall rollout start`")]
     RolloutEnded {
-        /// Which one.
+        /// The rollout.
         rollout: RolloutId,
         /// How it ended.
         status: RolloutStatus,
     },
-    /// The verb makes no sense in this state.
-    #[error("rollout {rollout} is {status}: {verb} makes no sense there; {instead}")]
+    /// The rollout's status does not allow the command.
+    #[error("rollout {rollout} is {status}: {verb} is not possible in this state; {instead}")]
     NotInThisState {
-        /// Which one.
+        /// The rollout.
         rollout: RolloutId,
-        /// How it stands.
+        /// The status.
         status: RolloutStatus,
-        /// What was asked.
+        /// The command.
         verb: String,
-        /// What would make sense.
+        /// What to do instead.
         instead: String,
     },
-    /// What paused the rollout is still so.
+    /// A pause cause is unresolved.
     #[error("rollout {rollout} stays paused: {cause} still holds; {instead}")]
     CauseHolds {
-        /// Which one.
+        /// The rollout.
         rollout: RolloutId,
-        /// What holds.
+        /// The unresolved cause.
         cause: PauseCause,
         /// What would help.
         instead: String,
@@ -276,7 +280,7 @@ pub enum Rejection {
     NodePresent(NodeName),
     /// The node may be down in the middle of its step.
     #[error(
-        "node {node} holds the token with fence {fence} past its commit point; it may come back and go on. `--force` if it never will"
+        "node {node} holds the token with fence {fence} past its commit point; it may return and continue its step. Use `--force` if it is permanently lost"
     )]
     TokenPastCommitPoint {
         /// The node.
@@ -287,26 +291,26 @@ pub enum Rejection {
     /// The node holds no token.
     #[error("node {0} holds no token; `rollcall token list` shows who does")]
     NoToken(NodeName),
-    /// A token is taken away only with open eyes.
+    /// Revoking a token needs `--force`.
     #[error(
-        "node {node} is {phase} under fence {fence}: once its token is revoked, another node may go down while nobody knows how this one is. `--force` if you do"
+        "node {node} is {phase} under fence {fence}: once its token is revoked, another node may go down while this node's state is unknown. Check it, then use `--force`"
     )]
     RevokeNeedsForce {
         /// The node.
         node: NodeName,
-        /// Where its step stands.
+        /// The step's phase.
         phase: Phase,
         /// Its fence.
         fence: Fence,
     },
-    /// The step can't be left out now.
+    /// The step can't be skipped in this phase.
     #[error(
-        "the step of node {node} is {phase}: it can be left out before it begins, once it has failed, or when its node is away"
+        "the step of node {node} is {phase}: it can be skipped before it begins, once it has failed, or when its node is away"
     )]
     StepNotSkippable {
         /// The node.
         node: NodeName,
-        /// Where its step stands.
+        /// The step's phase.
         phase: Phase,
     },
     /// A check forbids the grant.
@@ -319,23 +323,23 @@ pub enum Rejection {
     IdentityInUse {
         /// The identity.
         node: NodeId,
-        /// Who has it.
+        /// The name of the registered node.
         name: NodeName,
         /// Where that one connected from.
         address: String,
-        /// Who came with it.
+        /// The name of the copy.
         other_name: NodeName,
         /// Where that one connected from.
         other_address: String,
     },
     /// Another node has the name.
     #[error(
-        "the name {name} belongs to node {node}, and this is node {claimant}; choose another name, or `rollcall node replace {name} {claimant}` where this machine takes the place of one that is gone for good"
+        "the name {name} belongs to node {node}, and this is node {claimant}; choose another name, or `rollcall node replace {name} {claimant}` if this machine replaces a permanently lost one"
     )]
     NameTaken {
         /// The name.
         name: NodeName,
-        /// Whose it is.
+        /// The node.
         node: NodeId,
         /// Who asked for it.
         claimant: NodeId,
@@ -347,16 +351,16 @@ pub enum Rejection {
     UnknownConfig {
         /// The group.
         group: GroupName,
-        /// Which one.
+        /// The configuration.
         config: ConfigId,
     },
-    /// Its last rollout was ended half-way: a change of its configuration moves nobody.
+    /// The last rollout ended early, so a new configuration starts no rollout.
     #[error(
         "{0} isn't where its last rollout went; the next one brings the new configuration: `rollcall rollout start {0}`"
     )]
     NotSettled(GroupName),
     /// A node can't take its own place.
-    #[error("node {0} can't take its own place; say the new machine's id, which its agent logs when it is refused")]
+    #[error("node {0} can't take its own place; give the new machine's id, which its agent logs when it is refused")]
     ReplacedByItself(NodeId),
     /// The node was removed.
     #[error("node {0} was removed from the registry; empty its data folder to let it join as a new node")]
@@ -372,7 +376,7 @@ pub enum Rejection {
         current: SessionEpoch,
     },
     /// The report carries a fence that isn't the step's.
-    #[error("fence {given} isn't the one of the step: the log says {current}")]
+    #[error("fence {given} is stale: the step's fence is {current}")]
     StaleFence {
         /// What was reported.
         given: Fence,
@@ -380,7 +384,7 @@ pub enum Rejection {
         current: Fence,
     },
     /// The report doesn't fit the phase that the log has.
-    #[error("{event} doesn't follow from phase {phase}, which the log has for the step")]
+    #[error("{event} doesn't follow from phase {phase}, the step's current phase")]
     NotInThisPhase {
         /// What was reported.
         event: String,
@@ -411,15 +415,15 @@ pub enum Rejection {
         /// When it was changed.
         actual: Revision,
     },
-    /// A retry with the same id, but of something else.
+    /// The id was used for a different command.
     #[error("request id {0} was used for another request")]
     RequestIdReused(String),
     /// A feature level can't be raised before all peers know it.
     #[error("peer {peer} knows feature levels up to {known}; upgrade it before the cluster goes to level {level}")]
     PeerLacksLevel {
-        /// Who.
+        /// The peer.
         peer: PeerId,
-        /// The highest level that it knows; 0: it hasn't said.
+        /// The highest level that it knows, or 0 if it has not reported one.
         known: u32,
         /// The level that was asked for.
         level: u32,

@@ -1,4 +1,4 @@
-//! What nodes say: who they are, how their services stand, what happened to their step.
+//! Messages from agents: hellos, service status, fetch results and step progress.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,14 @@ use rollcall_ident::{
 
 use crate::state::{Health, Instance, Phase, StepTimings};
 
-/// Who a node is and how things stand on it, at the start of a session.
+/// A node's identity and status at the start of a session.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Hello {
     /// The identity on its disk.
     pub node: NodeId,
-    /// Its name, for people.
+    /// Its display name.
     pub name: NodeName,
-    /// Where the identity lies: a copy of it has another locus.
+    /// Identifies the data folder. A copy of the folder has another locus.
     pub identity_locus: String,
     /// The machine.
     pub machine_id: String,
@@ -36,18 +36,18 @@ pub struct Hello {
     pub highest_fence: Fence,
 }
 
-/// How one service of a node stands.
+/// The status of one service on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ServiceStatus {
     /// The group it belongs to.
     pub group: GroupName,
-    /// What runs or would be started; none: never provisioned.
+    /// The current release, or `None` if the service never ran.
     pub release: Option<ReleaseIdent>,
     /// The process that runs.
     pub instance: Option<Instance>,
     /// Its health, thresholds applied.
     pub health: Health,
-    /// The health check's words.
+    /// The health check's message.
     pub health_detail: String,
     /// Whether the service calls itself primary.
     pub primary: bool,
@@ -55,14 +55,14 @@ pub struct ServiceStatus {
     pub priority: Option<u64>,
 }
 
-/// One report of one node, with the session it came by.
+/// A report with its node and session.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct NodeReport {
-    /// Whose session it came by.
+    /// The reporting node.
     pub node: NodeId,
-    /// Which session.
+    /// The session that delivered the report.
     pub epoch: SessionEpoch,
-    /// What it says.
+    /// The report.
     pub report: Report,
 }
 
@@ -75,7 +75,7 @@ pub enum Report {
     Step(StepReport),
     /// A release was fetched and verified, or couldn't be.
     Prefetch(PrefetchReport),
-    /// A service changed, or was checked when it was asked for. Since feature level 2.
+    /// A service changed, or a requested health check has ended. Since feature level 2.
     Checked(CheckedStatus),
     /// A release was fetched that reboots the machine while it is installed. Since feature level 2.
     FetchedToReboot(PrefetchReport),
@@ -83,14 +83,15 @@ pub enum Report {
     LeftBehind(Vec<GroupName>),
 }
 
-/// How a service stands, and what else its agent knows of the step that it takes.
+/// A service's status with details of its step.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CheckedStatus {
-    /// How it stands.
+    /// The status.
     pub status: ServiceStatus,
-    /// The latest request for a health check that a good one has answered; 0: none yet. None: this agent answers none.
+    /// The latest health check request that had a good result, or 0. `None` if the agent does not support such
+    /// requests.
     pub confirmed: Option<Revision>,
-    /// The last line of a hook that asked to be called again; empty: none waits.
+    /// The last line of a waiting hook. Empty if no hook waits.
     pub hook_says: String,
 }
 
@@ -101,9 +102,9 @@ pub struct PrefetchReport {
     pub group: GroupName,
     /// What was to be fetched.
     pub release: ReleaseIdent,
-    /// Its digest, or what was wrong and the detail.
+    /// Its digest, or the reason and detail of the failure.
     pub outcome: Result<Digest, (String, String)>,
-    /// Whether nodes that run it may go back to an earlier release.
+    /// Whether the release allows a rollback.
     pub rollback: bool,
 }
 
@@ -149,7 +150,7 @@ pub enum StepEvent {
     },
     /// The new process runs.
     Started {
-        /// Which one.
+        /// The process.
         instance: Instance,
     },
     /// The soak was complete and `undrain` has run.
@@ -157,17 +158,17 @@ pub enum StepEvent {
         /// What the node measured.
         timings: StepTimings,
     },
-    /// What was ordered back is undone.
+    /// The agent has undone its work, as ordered.
     TurnedBack,
     /// A phase failed.
     Failed {
-        /// Which one.
+        /// The step's phase.
         phase: Phase,
         /// The reason's name.
         reason: String,
-        /// For people.
+        /// A description for operators.
         detail: String,
-        /// The last of what the hook printed.
+        /// The end of the hook's output.
         output: String,
     },
     /// The `install` hook wants the machine rebooted; the agent waits for the answer. Since feature level 2.

@@ -1,4 +1,4 @@
-//! Why a rollout or a node doesn't move: an enum, never free text alone.
+//! The reasons why a rollout or a step waits.
 
 use std::fmt;
 
@@ -9,31 +9,31 @@ use crate::Stamp;
 use crate::schedule::in_words;
 use crate::state::{PauseCause, Phase};
 
-/// The reason why something doesn't move now.
+/// What a rollout or a step is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, strum::VariantNames)]
 #[strum(serialize_all = "snake_case")]
 pub enum WaitingOn {
     /// The rollout is paused.
     Paused {
-        /// All that keep it so.
+        /// The pause causes.
         causes: Vec<PauseCause>,
     },
-    /// The rollout is at its end.
+    /// The rollout has ended.
     Ended,
-    /// A second person's word.
+    /// A second person must approve the rollout.
     Approval,
-    /// A person's word that the next batch may begin.
+    /// An operator must promote the next batch.
     Promotion {
-        /// Which batch.
+        /// The batch.
         batch: u32,
     },
-    /// A person's `next`: the group's steps are taken by hand.
+    /// The group is in manual mode and needs `rollout next`.
     Next,
-    /// The pause between batches.
+    /// The delay between batches.
     Delay,
-    /// The batch under way.
+    /// The current batch must finish.
     BatchRuns {
-        /// Which one.
+        /// The batch.
         batch: u32,
     },
     /// None of the group's windows is open.
@@ -43,11 +43,11 @@ pub enum WaitingOn {
     },
     /// A change freeze holds.
     Frozen {
-        /// Which one.
+        /// The freeze.
         freeze: FreezeId,
-        /// Until when.
+        /// The end, if it has one.
         until: Option<WallTime>,
-        /// Why.
+        /// The reason.
         reason: Option<String>,
     },
     /// The target was put into quarantine.
@@ -57,127 +57,127 @@ pub enum WaitingOn {
     },
     /// An operator holds the node.
     NodeHeld {
-        /// Which one.
+        /// The node.
         node: NodeName,
         /// Who holds it.
         by: String,
-        /// Why.
+        /// The reason.
         reason: Option<String>,
     },
     /// Nodes are fetching the target.
     Prefetching {
-        /// Which ones.
+        /// The nodes.
         nodes: NameList,
     },
     /// Nodes can't get the target.
     PrefetchFailed {
-        /// Which ones.
+        /// The nodes.
         nodes: NameList,
         /// What the first of them reports.
         why: String,
     },
-    /// As many members as allowed aren't known to be healthy.
+    /// The group has reached `max_unavailable`.
     BudgetExhausted {
         /// Those that use the budget.
         nodes: NameList,
         /// The budget.
         max_unavailable: u32,
     },
-    /// As many steps as allowed are under way.
+    /// The group has reached `max_parallel`.
     StepsInFlight {
-        /// Whose.
+        /// The nodes.
         nodes: NameList,
-        /// How many may be.
+        /// The limit.
         max_parallel: u32,
     },
     /// Another node is before it in the order.
     OrderTurn {
-        /// Who is.
+        /// The first node in the queue.
         before: NodeName,
     },
     /// It is the primary, and replicas are still to come.
     PrimaryLast {
-        /// Who comes first.
+        /// The queued replicas.
         before: NameList,
     },
-    /// A peer runs on its machine, and those that would be left are no majority.
+    /// The node hosts a peer that the quorum needs.
     QuorumGuard {
-        /// Which node.
+        /// The node.
         node: NodeName,
         /// The peers on its machine.
         hosted: Vec<PeerId>,
-        /// Voters elsewhere that can't be counted on: silent, far behind, or on a machine that is being updated.
+        /// Other voters that are silent, lagging or on a machine that is being updated.
         missing: Vec<PeerId>,
-        /// Voters elsewhere that can.
+        /// The number of other voters that are available.
         remaining: u32,
         /// All voters.
         voters: u32,
         /// A majority of them.
         needed: u32,
     },
-    /// The peer that leads runs on its machine, and hands its leadership over first.
+    /// The node hosts the leader, which must transfer leadership first.
     LeaderMoves {
-        /// Which node.
+        /// The node.
         node: NodeName,
         /// The peer.
         leader: PeerId,
     },
     /// The node isn't connected.
     NodeAway {
-        /// Which one.
+        /// The node.
         node: NodeName,
         /// Whether it has been away for so long that it counts as departed.
         departed: bool,
     },
     /// The node holds the token of another group or rollout.
     TokenElsewhere {
-        /// Which node.
+        /// The node.
         node: NodeName,
-        /// Of which group.
+        /// The group.
         group: GroupName,
-        /// Of which rollout.
+        /// The rollout.
         rollout: RolloutId,
     },
     /// The step runs.
     StepRuns {
-        /// Which node's.
+        /// The node.
         node: NodeName,
-        /// Where it stands.
+        /// The step's phase.
         phase: Phase,
     },
     /// The step is being turned back.
     TurningBack {
-        /// Which node's.
+        /// The node.
         node: NodeName,
     },
     /// The new process isn't healthy yet.
     HealthNotGood {
-        /// Which node's.
+        /// The node.
         node: NodeName,
         /// What the health check says.
         detail: String,
     },
     /// Healthy, but not for long enough.
     Soak {
-        /// Which node's.
+        /// The node.
         node: NodeName,
     },
     /// The step has failed.
     StepFailed {
-        /// Which node's.
+        /// The node.
         node: NodeName,
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// The planner's next look: nothing forbids it.
+    /// Nothing blocks the step. The planner grants it next.
     Nothing,
     /// The step reboots its machine, and another group needs its service there.
     MachineNeeded {
-        /// Which node's.
+        /// The node.
         node: NodeName,
-        /// Which group.
+        /// The group.
         group: GroupName,
-        /// Why that can't do without it now.
+        /// Why that group can't allow the reboot.
         on: Box<WaitingOn>,
     },
 }
@@ -187,13 +187,13 @@ impl WaitingOn {
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
-            // What is waited for is the service's yes.
+            // The step waits for `ready-to-update`.
             Self::StepRuns { phase: Phase::Preparing, .. } => "not_ready",
             _ => self.into(),
         }
     }
 
-    /// The nodes it is about, as far as they are named.
+    /// The nodes that the reason names.
     #[must_use]
     pub fn nodes(&self) -> Vec<NodeName> {
         match self {
@@ -260,7 +260,7 @@ impl fmt::Display for WaitingOn {
                 reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
             }
             Self::Prefetching { nodes } => write!(f, "{nodes} fetching the release"),
-            Self::PrefetchFailed { nodes, why } => write!(f, "the release can't be had by {nodes} ({why})"),
+            Self::PrefetchFailed { nodes, why } => write!(f, "the release can't be fetched by {nodes} ({why})"),
             Self::BudgetExhausted { nodes, max_unavailable } => {
                 write!(f, "{nodes} not known healthy; max_unavailable is {max_unavailable}")
             }
@@ -270,7 +270,7 @@ impl fmt::Display for WaitingOn {
             Self::OrderTurn { before } => write!(f, "{before}, which is before it in the order"),
             Self::PrimaryLast { before } => write!(f, "{before}: the primary goes last"),
             Self::QuorumGuard { node, hosted, voters: 0, .. } => {
-                write!(f, "the leader's word on how the peers do: {} on the machine of {node}", peers(hosted))
+                write!(f, "the leader's report on the peers: {} on the machine of {node}", peers(hosted))
             }
             Self::QuorumGuard { node, hosted, missing, remaining, voters, needed } => {
                 let (hosted, missing) = (peers(hosted), peers(missing));
@@ -310,7 +310,7 @@ fn peers(ids: &[PeerId]) -> String {
     }
 }
 
-/// Names of nodes: all of a few, the first of many.
+/// The first few of a list of node names.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct NameList {
     named: Vec<NodeName>,
@@ -318,7 +318,7 @@ pub struct NameList {
 }
 
 impl NameList {
-    /// BOUND: nobody reads more, and a reason is written with every change of it.
+    /// BOUND: the list is rewritten in the state whenever a reason changes.
     pub(crate) const MAX_NAMED: usize = 8;
 
     /// The first of `names`, which has `total` of them.
@@ -334,7 +334,7 @@ impl NameList {
         &self.named
     }
 
-    /// How many there are besides.
+    /// The number of omitted names.
     #[must_use]
     pub fn more(&self) -> u32 {
         self.more
@@ -352,11 +352,11 @@ impl fmt::Display for NameList {
     }
 }
 
-/// A reason, and since when it is the reason.
+/// A reason for waiting, and when the wait began.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Waiting {
     /// The reason.
     pub on: WaitingOn,
-    /// Since when.
+    /// When this state began.
     pub since: Stamp,
 }

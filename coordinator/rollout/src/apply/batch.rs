@@ -1,4 +1,4 @@
-//! Batches: the canary, those of the policy, the pause between them, and a person's word.
+//! Batches: the canary, the policy's batches, the delay between them and their promotion.
 
 use rollcall_ident::RolloutId;
 
@@ -9,18 +9,18 @@ use crate::policy::{Mode, Policy};
 use crate::state::{Batch, DeadlineKey, RolloutStatus};
 
 impl Batch {
-    /// Where a rollout over `members` begins.
+    /// The first batch of a rollout over `members` members.
     pub(super) fn first(policy: &Policy, members: u32) -> Self {
         Self { number: 0, room: size(policy, members, 0), awaits_promotion: false, is_promoted_in_full: false }
     }
 
-    /// Whether it has an end, so that a next one follows.
+    /// Whether the batch has a size limit, so that another may follow.
     pub(super) fn is_limited(self) -> bool {
         self.room < u32::MAX
     }
 }
 
-/// How many steps batch `number` has: the canary first, then the policy's, of which the last repeats.
+/// The size of batch `number`. The canary comes first, then the policy's batches; the last size repeats.
 fn size(policy: &Policy, members: u32, number: u32) -> u32 {
     let number = match (policy.canary, number) {
         (0, number) => number,
@@ -32,7 +32,7 @@ fn size(policy: &Policy, members: u32, number: u32) -> u32 {
 }
 
 impl Transition<'_> {
-    /// All steps of the batch are done: the next one begins, or asks whether it may.
+    /// If the current batch is done, begins the next one or waits for its promotion.
     pub(super) fn begin_next_batch(&mut self, id: RolloutId) {
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
         let is_done = rollout.status == RolloutStatus::Running
@@ -58,7 +58,7 @@ impl Transition<'_> {
         self.begin_delay(id);
     }
 
-    /// Nothing begins for a while.
+    /// Starts the policy's `delay`, during which no step is granted.
     pub(super) fn begin_delay(&mut self, id: RolloutId) {
         let delay = self.policy_of(id).delay;
         // A step may outlive its rollout.
@@ -68,8 +68,8 @@ impl Transition<'_> {
         }
     }
 
-    /// A step was granted: it takes its place in the batch, and a person's leave.
-    pub(super) fn take_room(&mut self, id: RolloutId, is_new: bool) {
+    /// Counts a granted step against its batch, and against the permits of manual mode.
+    pub(super) fn take_batch_slot(&mut self, id: RolloutId, is_new: bool) {
         let is_manual = self.policy_of(id).mode == Mode::Manual;
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         if is_new && rollout.batch.is_limited() {
@@ -80,11 +80,11 @@ impl Transition<'_> {
         }
     }
 
-    /// A step was given back undone: so is what it took.
-    pub(super) fn give_room_back(&mut self, id: RolloutId, was_let_in: bool) {
+    /// Returns the batch slot and the permit of a step that was queued again without failing.
+    pub(super) fn return_batch_slot(&mut self, id: RolloutId, had_batch_slot: bool) {
         let is_manual = self.policy_of(id).mode == Mode::Manual;
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
-        if was_let_in && rollout.batch.is_limited() {
+        if had_batch_slot && rollout.batch.is_limited() {
             rollout.batch.room += 1;
         }
         if is_manual {

@@ -1,4 +1,4 @@
-//! Channels: promotion and demotion, and what groups that follow make of it.
+//! Channel commands, and their effect on the groups that follow the channel.
 
 use rollcall_ident::{ChannelName, Digest, GroupName, ReleaseIdent, RolloutId};
 
@@ -18,7 +18,7 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// Makes the channel where it isn't there: a group that follows it declares it.
+    /// Creates the channel if it is missing. A group that follows a channel declares it.
     pub(super) fn ensure_channel(&mut self, channel: &ChannelName) {
         if !self.state.channels.contains_key(channel) {
             self.state.channels.insert(channel.clone(), Channel::new(channel.clone(), self.revision));
@@ -37,7 +37,7 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// The channel is there, and as the caller saw it.
+    /// Checks that the channel exists and has not changed since the expected revision.
     fn expect_channel(&self, channel: &ChannelName) -> Result<(), Rejection> {
         let found = self.state.channels.get(channel).ok_or_else(|| Rejection::UnknownChannel(channel.clone()))?;
         self.expect_unchanged_since(found.modified_revision)
@@ -80,11 +80,11 @@ impl Transition<'_> {
         }
         let mut ended = Vec::new();
         for group in followers(self.state, channel, releases) {
-            // The target's own membership counts, not the head alone.
+            // Demoting the target affects its rollout even if the target is not the channel's head.
             match self.state.active_rollout(&group) {
                 Some(rollout) if releases.contains(&rollout.target.bare()) && rollout.going_back.is_none() => {
                     let (id, target) = (rollout.id, rollout.target.clone());
-                    self.heed_demotion(id, format!("{target} was demoted out of {channel}"));
+                    self.apply_on_demote(id, format!("{target} was demoted out of {channel}"));
                     ended.push(id);
                 }
                 Some(_) => {}
@@ -96,13 +96,13 @@ impl Transition<'_> {
         Ok(Reply::Demoted(ended))
     }
 
-    /// What the demotion of its target does to a rollout, as the policy says.
-    fn heed_demotion(&mut self, id: RolloutId, why: String) {
+    /// Applies the policy's `on_demote`.
+    fn apply_on_demote(&mut self, id: RolloutId, why: String) {
         let has_begun = self.state.rollouts.get(&id).is_some_and(|it| it.status != RolloutStatus::AwaitingApproval);
         match self.policy_of(id).on_demote {
             OnDemote::Rollback if has_begun => {
-                if self.go_back(id, why.clone()).is_err() {
-                    // Nodes that run it can't go back: they stay as they are.
+                if self.begin_rollback(id, why.clone()).is_err() {
+                    // The release forbids a rollback, so the nodes stay as they are.
                     self.end_rollout(id, RolloutStatus::Stopped, why);
                 }
             }
@@ -110,9 +110,8 @@ impl Transition<'_> {
         }
     }
 
-    /// Starts the rollout that the group's channel asks for now, if any. A target whose rollout was stopped isn't
-    /// started again by itself, only where it has just been `promoted` anew. A start that is refused is told, and
-    /// changes nothing for whoever moved the channel.
+    /// Starts a rollout to the release that the group's channel offers, if any. A rejected start becomes an event and
+    /// does not fail the command that changed the channel.
     pub(super) fn follow_channel(&mut self, group: &GroupName, promoted: &[ReleaseIdent]) -> Option<RolloutId> {
         let found = self.state.groups.get(group)?;
         let channel = found.channel.clone()?;
@@ -131,7 +130,7 @@ impl Transition<'_> {
         }
     }
 
-    /// What would have started by itself and was refused is told.
+    /// Emits the event for an automatic start that was rejected.
     pub(super) fn emit_not_started(&mut self, group: &GroupName, target: ReleaseIdent, refusal: &Rejection) {
         let (reason, detail) = (refusal.name().to_owned(), refusal.to_string());
         self.emit(Event::RolloutNotStarted { group: group.clone(), target, reason, detail });

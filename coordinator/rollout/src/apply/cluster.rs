@@ -1,13 +1,13 @@
-//! The cluster itself and the registry of its peers.
+//! Cluster initialisation, feature levels and the registry of peers.
 
 use rollcall_ident::{ChannelName, ClusterId, PeerId};
 
 use super::Transition;
-use crate::level::who_lags;
+use crate::level::first_peer_below;
 use crate::state::{Channel, Peer};
 use crate::{Event, Rejection, Reply};
 
-/// The channel that every cluster has from its beginning.
+/// The channel that every new cluster has.
 const FIRST_CHANNEL: &str = "stable";
 
 impl Transition<'_> {
@@ -23,7 +23,7 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// All behave by the next level from here on, and nobody who doesn't know it takes part any more.
+    /// Raises the feature level by one. Peers that don't know the new level can no longer take part.
     pub(super) fn raise_feature_level(&mut self, level: u32) -> Result<Reply, Rejection> {
         let current = self.state.feature_level;
         if level != current + 1 {
@@ -31,13 +31,13 @@ impl Transition<'_> {
                 "the cluster is at feature level {current}; it rises one by one"
             )));
         }
-        if let Some((peer, known)) = who_lags(self.state, level) {
+        if let Some((peer, known)) = first_peer_below(self.state, level) {
             return Err(Rejection::PeerLacksLevel { peer, known: known.unwrap_or_default(), level });
         }
         self.state.feature_level = level;
         self.emit(Event::FeatureLevelRaised { level });
         if level == 2 {
-            // From now on machine ids are compared in another way.
+            // Level 2 compares machine ids differently.
             self.find_hosts();
         }
         if level == 3 {
@@ -56,12 +56,12 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// The peer's id is this revision: never given before, and never again.
+    /// Registers a peer. Its id is this entry's revision, so no id is used twice.
     pub(super) fn add_peer(&mut self, address: &str) -> Result<Reply, Rejection> {
         if let Some(peer) = self.state.peers.values().find(|peer| peer.address == address) {
             return Err(Rejection::PeerAddressTaken { address: address.to_owned(), peer: peer.id });
         }
-        // The first peer has made the cluster before there was a log: its id is 1, as its registration comes first.
+        // The first peer needed its id before there was a log. That id is always 1.
         let id = if self.state.peers.is_empty() { PeerId(1) } else { PeerId(self.revision.0) };
         self.state.peers.insert(id, Peer::new(id, address.to_owned()));
         self.emit(Event::PeerAdded { peer: id, address: address.to_owned() });

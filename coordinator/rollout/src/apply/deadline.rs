@@ -1,5 +1,5 @@
-//! What happens by itself when cluster time has come. With every entry all that is due fires first, so no command ever
-//! sees a state that should have ended before it.
+//! Deadlines (cluster time) and alarms (wall time). Everything due fires before an entry's command runs, so no command
+//! sees an expired state.
 
 use rollcall_ident::{NodeId, RolloutId};
 
@@ -15,16 +15,18 @@ impl Transition<'_> {
             self.fire(key);
         }
         while let Some(key) = self.state.alarms.pop_due(self.now.wall_time) {
-            self.ring(key);
+            self.fire_alarm(key);
         }
     }
 
-    /// What people have set for a day and an hour.
-    fn ring(&mut self, key: AlarmKey) {
+    /// Handles an alarm that is due by the wall clock.
+    fn fire_alarm(&mut self, key: AlarmKey) {
         match key {
-            AlarmKey::Openness(group) => self.look_at_openness(&group),
-            AlarmKey::ResumeRollout(rollout) => self.go_on(rollout, |cause| cause == PauseCause::Operator),
-            AlarmKey::PauseRollout(rollout) => self.pause_rollout(rollout, PauseCause::Operator),
+            AlarmKey::Openness(group) => self.update_openness(&group),
+            AlarmKey::ResumeRollout(rollout) => {
+                self.remove_pause_causes(rollout, |cause| cause == PauseCause::Operator)
+            }
+            AlarmKey::PauseRollout(rollout) => self.add_pause_cause(rollout, PauseCause::Operator),
             AlarmKey::ReleaseNode(node) => self.end_hold(node),
         }
     }
@@ -56,8 +58,8 @@ impl Transition<'_> {
                 let detail = "the drain took too long; it was not stopped".to_owned();
                 self.turn(rollout, node, Turn::Fail { reason: key.name().to_owned(), detail });
             }
-            DeadlineKey::RebootTimeout(rollout, _) => self.pause_rollout(rollout, PauseCause::NodeAway),
-            DeadlineKey::ProgressDeadline(rollout) => self.pause_rollout(rollout, PauseCause::ProgressDeadline),
+            DeadlineKey::RebootTimeout(rollout, _) => self.add_pause_cause(rollout, PauseCause::NodeAway),
+            DeadlineKey::ProgressDeadline(rollout) => self.add_pause_cause(rollout, PauseCause::ProgressDeadline),
             DeadlineKey::Delay(rollout) => {
                 let now = self.now;
                 let Some(rollout) = self.state.rollouts.get_mut(&rollout) else { return };
@@ -72,7 +74,7 @@ impl Transition<'_> {
         action(&self.policy_of(rollout)) == TimeoutAction::Force
     }
 
-    /// The step goes on without the hook's word; what the commit point asks for is still asked.
+    /// Advances a step whose hook has timed out. The checks of the commit point still apply.
     fn force(&mut self, id: RolloutId, node: NodeId, key: DeadlineKey, next: Phase) {
         let step = self.step(id, node);
         if step.turn.is_some() {
@@ -103,7 +105,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Departed is a state, not an absence: it keeps its place, its token and its budget.
+    /// Marks a node as departed. It keeps its place in the queue and its token, and still counts against the budget.
     fn note_departed(&mut self, id: NodeId) {
         let Some(node) = self.state.nodes.get_mut(&id) else { return };
         let Presence::Away { since } = node.presence else { return };
@@ -116,7 +118,7 @@ impl Transition<'_> {
             return;
         }
         if let Some(rollout) = holder.filter(|rollout| self.is_before_b(*rollout, id)) {
-            self.pause_rollout(rollout, PauseCause::NodeAway);
+            self.add_pause_cause(rollout, PauseCause::NodeAway);
         }
         for group in groups {
             self.touch_member(&group, id);

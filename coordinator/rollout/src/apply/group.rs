@@ -1,4 +1,4 @@
-//! Groups: declared, changed, deleted.
+//! Commands that create, change and delete groups.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use super::Transition;
 use crate::state::{Deletable, Group, GroupPatch, RolloutKind, Source};
 use crate::{Event, KillAction, Map, Rejection, Reply, UpdateCondition};
 
-/// BOUND: configurations of a group that are kept. A node that goes back to an older one still has it on its disk.
+/// BOUND: configurations kept for each group. A node that rolls back to an older one has it on disk.
 const MAX_CONFIGS: usize = 32;
 
 fn set_config(group: &mut Group, text: Option<String>, id: ConfigId) {
@@ -32,7 +32,7 @@ impl Transition<'_> {
             field: field.to_owned(),
             problem,
         };
-        // Groups from before feature level 2 go on after a kill, as they always did.
+        // Groups created below feature level 2 keep `kill_action = "continue"`.
         let is_new = self.has_level_2() && !self.state.groups.contains_key(&patch.name);
         let kill_action = kill_action.or(is_new.then_some(KillAction::Pause));
         let mut group = match self.state.groups.get(&patch.name) {
@@ -77,7 +77,7 @@ impl Transition<'_> {
         }
         self.touch(&patch.name);
         self.touch_all_members(&patch.name);
-        self.look_at_openness(&patch.name);
+        self.update_openness(&patch.name);
         self.follow_channel(&patch.name, &[]);
         if is_new_config {
             self.roll_config(&patch.name);
@@ -85,9 +85,8 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// Brings the members to the new configuration of the release that they run, or are going to: a rollout as any other.
-    /// Where the last one was ended half-way, nobody is moved on by a change of the configuration; the next rollout brings
-    /// it.
+    /// Starts a rollout to the current target with the new configuration. If the last rollout ended early, nothing
+    /// starts and the next rollout delivers the configuration.
     fn roll_config(&mut self, name: &GroupName) {
         let Some(group) = self.state.groups.get(name).filter(|group| group.policy.auto_start) else { return };
         let active = self.state.active_rollout(name);
@@ -106,7 +105,7 @@ impl Transition<'_> {
         }
     }
 
-    /// A group with all nodes that have declared it before it was there.
+    /// Creates a group. Nodes that have already declared it become its members.
     fn new_group(&self, patch: &GroupPatch) -> Result<Group, Rejection> {
         let package = patch.package.clone().ok_or_else(|| Rejection::InvalidGroup {
             group: patch.name.clone(),

@@ -1,6 +1,5 @@
-//! What is kept about members so that nobody has to look at all of them: who uses the budget, who is astray, and where
-//! each queued step stands. One function brings one member's entries up to date; it is called after every change of
-//! what they are made of.
+//! Indexes that spare `apply` from scanning a group: which members use the budget, which are off target, and the order
+//! of the queue. Call `touch_member` after every change to a member.
 
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
@@ -12,19 +11,19 @@ use crate::queue::Rank;
 use crate::state::{Group, Health, Phase};
 use crate::{Map, State};
 
-/// The sets of a group that a member stands in, or doesn't.
+/// Which of a group's index sets contain a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Standing {
+pub(crate) struct MemberSets {
     pub is_unavailable: bool,
     pub is_updater: bool,
     pub is_disrupted: bool,
     pub is_astray: bool,
 }
 
-impl Standing {
-    /// Where `id` stands in `group` by what is known of it.
+impl MemberSets {
+    /// Computes the sets that `id` belongs in.
     pub fn of(state: &State, group: &Group, id: NodeId) -> Self {
-        // Who declares the group is its member.
+        // A node is a member of each group that its agent declares.
         let node = state.nodes.get(&id).and_then(|node| Some((node, node.services.get(&group.name)?)));
         let Some((node, service)) = node else { return Self::default() };
         let is_taken_for_healthy =
@@ -43,8 +42,8 @@ impl Standing {
         }
     }
 
-    /// Where it stands by what is kept.
-    pub fn kept(group: &Group, id: NodeId) -> Self {
+    /// Reads the sets that currently contain `id`.
+    pub fn indexed(group: &Group, id: NodeId) -> Self {
         Self {
             is_unavailable: group.unavailable.contains_key(&id),
             is_updater: group.updaters.contains_key(&id),
@@ -55,17 +54,19 @@ impl Standing {
 }
 
 impl Transition<'_> {
-    /// INVARIANT I-06: the sets of a group are exactly what its members make of them.
+    /// Updates a member's indexes and marks it for reconciliation.
+    ///
+    /// INVARIANT I-06: a group's index sets match its members exactly.
     pub(super) fn touch_member(&mut self, name: &GroupName, id: NodeId) {
-        self.restate(name, id);
+        self.update_member_sets(name, id);
         self.touch_step(name, id);
     }
 
-    /// Puts it into the sets that it stands in now.
-    fn restate(&mut self, name: &GroupName, id: NodeId) {
+    /// Updates the group's index sets for one member.
+    fn update_member_sets(&mut self, name: &GroupName, id: NodeId) {
         let Some(group) = self.state.groups.get(name) else { return };
-        let now = Standing::of(self.state, group, id);
-        if now != Standing::kept(group, id)
+        let now = MemberSets::of(self.state, group, id);
+        if now != MemberSets::indexed(group, id)
             && let Some(group) = self.state.groups.get_mut(name)
         {
             let mark = |set: &mut Map<NodeId, ()>, is_in: bool| set.put(id, is_in.then_some(()));
@@ -76,7 +77,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Its step alone has changed: no set of the group asks for that.
+    /// Like `touch_member`, for a change to the step alone. The group's sets don't depend on steps.
     pub(super) fn touch_step(&mut self, name: &GroupName, id: NodeId) {
         self.touch(name);
         self.touched_members.insert((name.clone(), id));
@@ -87,7 +88,7 @@ impl Transition<'_> {
         self.rank_steps_that_reboot(name, id);
     }
 
-    /// The same for all members: their policy, their target or their windows have changed.
+    /// Touches every member, after a change to the group's policy, target or windows.
     pub(super) fn touch_all_members(&mut self, name: &GroupName) {
         let members: Vec<NodeId> =
             self.state.groups.get(name).into_iter().flat_map(|group| group.members.keys()).copied().collect();
@@ -96,10 +97,10 @@ impl Transition<'_> {
         }
     }
 
-    /// Brings a queued step's place in the queue up to date, and whether its node has the release.
+    /// Updates a queued step's place in the queue, and whether its node has the release.
     pub(super) fn rank_step(&mut self, id: RolloutId, node: NodeId) {
-        // It left the queue when it got its token.
-        if self.is_under_way(id, node) {
+        // The step left the queue when it was granted.
+        if self.is_in_flight(id, node) {
             return;
         }
         let Some(rollout) = self.state.rollouts.get(&id) else { return };

@@ -1,4 +1,4 @@
-//! What applies from feature level 2 on. Below it, entries are applied as version 0.1.0 applied them.
+//! The rules of feature level 2. Below that level, entries are applied as in version 0.1.0.
 
 use rollcall_ident::{BootId, GroupName, NodeId, RolloutId};
 
@@ -21,14 +21,14 @@ impl Transition<'_> {
         self.state.added().steps.get(&(id, node)).cloned().unwrap_or_default()
     }
 
-    /// Changes what is known of a step besides its own fields.
+    /// Changes the notes of a step.
     pub(super) fn note(&mut self, id: RolloutId, node: NodeId, change: impl FnOnce(&mut StepNotes)) {
         let mut notes = self.notes(id, node);
         change(&mut notes);
         self.state.added.0.steps.put((id, node), Some(notes));
     }
 
-    /// A new attempt begins. What an operator said of the step beforehand still holds.
+    /// Resets a step's notes for a new attempt. An operator's `--skip-drain` stays in effect.
     pub(super) fn forget_attempt(&mut self, id: RolloutId, node: NodeId) {
         if self.has_level_2() {
             let skips_hooks = self.notes(id, node).skips_hooks;
@@ -36,7 +36,7 @@ impl Transition<'_> {
         }
     }
 
-    /// The rollout isn't kept any more.
+    /// Removes the notes of a rollout that is dropped from the state.
     pub(super) fn forget_notes(&mut self, id: RolloutId) {
         let range = (id, NodeId([0; 16]))..=(id, NodeId([u8::MAX; 16]));
         let nodes: Vec<NodeId> = self.state.added().steps.range(range).map(|((_, node), _)| *node).collect();
@@ -47,8 +47,8 @@ impl Transition<'_> {
         self.state.added.0.needs_machine.remove(&id);
     }
 
-    /// The time of the soak is over. Its last good sample may be from long before, so an agent that can is asked for another
-    /// one: the soak is complete once a check that ends from now on was good.
+    /// Handles the end of `min_healthy_time`. The last good sample may be old, so the agent is asked for another health
+    /// check if it supports that. A good result completes the soak.
     pub(super) fn end_soak(&mut self, id: RolloutId, node: NodeId) {
         let confirms = self.notes(id, node).confirms_health;
         if self.has_level_2() {
@@ -69,14 +69,14 @@ impl Transition<'_> {
         }
     }
 
-    /// A bad sample came, or another process runs: the soak begins again.
+    /// Discards the confirmation when the soak restarts after a bad sample or with a new process.
     pub(super) fn forget_confirmation(&mut self, id: RolloutId, node: NodeId) {
         if self.state.added().steps.contains_key(&(id, node)) {
             self.note(id, node, |notes| (notes.confirmation_asked, notes.is_confirmed) = (None, false));
         }
     }
 
-    pub(super) fn take_checked_status(&mut self, node: NodeId, report: &CheckedStatus) -> Result<(), Rejection> {
+    pub(super) fn apply_checked_status(&mut self, node: NodeId, report: &CheckedStatus) -> Result<(), Rejection> {
         self.update_service(node, &report.status)?;
         let group = &report.status.group;
         let Some(id) = self.state.tokens.get(&node).filter(|token| token.group == *group).map(|token| token.rollout)
@@ -87,7 +87,7 @@ impl Transition<'_> {
         let is_soaked = self.step(id, node).is_soaked;
         let is_confirmed = before.confirmation_asked.is_some() && before.confirmation_asked == report.confirmed;
         let after = StepNotes {
-            // Once the soak is over it is too late to ask.
+            // This can't change once the soak is complete.
             confirms_health: if is_soaked { before.confirms_health } else { report.confirmed.is_some() },
             confirmation_asked: before.confirmation_asked.filter(|_| !is_confirmed),
             is_confirmed: before.is_confirmed || is_confirmed,
@@ -104,7 +104,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// The service had to be killed: data that it was still writing may be lost.
+    /// Records that the service was killed, which may have lost data.
     pub(super) fn note_killed(&mut self, id: RolloutId, node: NodeId) {
         if !self.has_level_2() || self.notes(id, node).was_killed {
             return;
@@ -115,12 +115,12 @@ impl Transition<'_> {
         self.emit(Event::ServiceKilled { rollout: id, group, node, name });
     }
 
-    /// The next node would lose as much, so a person decides.
-    pub(super) fn heed_kill(&mut self, id: RolloutId, node: NodeId) {
+    /// Applies `kill_action` after a step. The next node would probably be killed too.
+    pub(super) fn apply_kill_action(&mut self, id: RolloutId, node: NodeId) {
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else { return };
         let pauses = self.state.kill_action(&rollout.group) == KillAction::Pause;
         if pauses && !rollout.queue.is_empty() && self.notes(id, node).was_killed {
-            self.pause_rollout(id, PauseCause::ServiceKilled);
+            self.add_pause_cause(id, PauseCause::ServiceKilled);
         }
     }
 
@@ -132,7 +132,7 @@ impl Transition<'_> {
         }
     }
 
-    /// The node has left the registry.
+    /// Removes the notes of a node that has left the registry.
     pub(super) fn forget_node(&mut self, node: NodeId) {
         let added = &mut self.state.added.0;
         added.former_boots.remove(&node);
@@ -140,13 +140,13 @@ impl Transition<'_> {
         added.left_behind.remove(&node);
     }
 
-    /// Whether a failure says something of the release: it was started, and didn't become healthy.
+    /// Whether a failure counts against the release: it was started and did not become healthy.
     pub(super) fn blames_release(&self, failure: Option<&StepFailure>) -> bool {
         let was_started = |failure: &StepFailure| matches!(failure.phase, Phase::Starting | Phase::Verifying);
         failure.is_some_and(|failure| !self.has_level_2() || was_started(failure))
     }
 
-    /// Remembers who was left out before a rollout began.
+    /// Saves the members that were skipped before this rollout began.
     pub(super) fn keep_left_out(&mut self, id: RolloutId, left_out: &Map<NodeId, ()>) {
         if self.has_level_2() && !left_out.is_empty() {
             self.state.added.0.left_out.insert(id, left_out.keys().copied().collect());
@@ -164,7 +164,7 @@ impl Transition<'_> {
         }
     }
 
-    /// The group is where it was before the rollout, and so are those who were left out then.
+    /// Restores the skipped members after a rollout was rolled back or denied.
     pub(super) fn restore_left_out(&mut self, id: RolloutId, name: &GroupName) {
         let Some(nodes) = self.state.added.0.left_out.remove(&id) else { return };
         if let Some(group) = self.state.groups.get_mut(name) {
@@ -175,13 +175,13 @@ impl Transition<'_> {
         }
     }
 
-    /// An operator goes past `ready-to-update` and `drain` of a step, now and in its next attempt.
+    /// Makes a step skip `ready-to-update` and `drain`, in this and later attempts.
     pub(super) fn skip_hooks_of(&mut self, id: RolloutId, node: NodeId) {
         self.note(id, node, |notes| notes.skips_hooks = true);
         self.go_past_hooks(id, node);
     }
 
-    /// What the commit points ask for is still asked.
+    /// Advances a step past the hooks that it skips. The checks of the commit points still apply.
     pub(super) fn go_past_hooks(&mut self, id: RolloutId, node: NodeId) {
         if !self.notes(id, node).skips_hooks {
             return;
@@ -200,7 +200,7 @@ impl Transition<'_> {
         }
     }
 
-    /// The agents of these steps kill the process whose end they wait for.
+    /// Orders the agents of stopping steps to kill the service. Returns the number of steps.
     pub(super) fn ask_for_kill(&mut self, id: RolloutId, node: Option<NodeId>) -> usize {
         let waiting: Vec<NodeId> = self
             .in_flight(id)

@@ -1,4 +1,5 @@
-//! Steps that reboot their machine: what the log makes of them. What the other groups there are asked is in [`crate::machine`].
+//! State changes for steps that reboot their machine. The checks for other groups on the machine are in
+//! [`crate::machine`].
 
 use rollcall_ident::{BootId, GroupName, NodeId, ReleaseIdent, RolloutId};
 
@@ -8,11 +9,11 @@ use crate::machine::{may_reboot, openness_of, reboots};
 use crate::state::{AlarmKey, Phase, RebootAnswer, Rollout, Turn};
 use crate::{Event, WaitingOn};
 
-/// How an agent says that it brought the former release back because the machine can't be rebooted now.
+/// The failure reason of an agent that restored the earlier release because its reboot was refused.
 pub(super) const REBOOT_REFUSED: &str = "reboot_refused";
 
 impl Transition<'_> {
-    /// The installation of this release reboots the machine. From now on every group there is asked before a step begins.
+    /// Records that installing this release reboots the machine. Later grants check every group on the machine.
     pub(super) fn note_reboots(&mut self, release: &ReleaseIdent) {
         let release = release.bare();
         if !self.has_level_2() || self.state.added().reboots.contains_key(&release) {
@@ -26,7 +27,7 @@ impl Transition<'_> {
         groups.iter().for_each(|group| self.touch_all_members(group));
     }
 
-    /// No rollout that is kept leads there any more.
+    /// Drops that record once no stored rollout targets the release.
     pub(super) fn forget_reboots(&mut self, release: &ReleaseIdent) {
         let is_target = |rollout: &Rollout| rollout.target.bare() == release.bare();
         if !self.state.added().reboots.is_empty() && !self.state.rollouts.values().any(is_target) {
@@ -34,7 +35,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Commit point B is passed: a reboot that was announced needs no other leave.
+    /// Grants an announced reboot at commit point B, where the other groups have just been checked.
     pub(super) fn grant_announced_reboot(&mut self, id: RolloutId, node: NodeId) {
         let rollout = self.state.rollouts.get(&id);
         let reboots = |rollout: &Rollout| rollout.steps.get(&node).is_some_and(|it| reboots(self.state, rollout, it));
@@ -43,7 +44,7 @@ impl Transition<'_> {
         }
     }
 
-    /// The machine goes down for the release that this step leads to.
+    /// Records that the target of this step reboots the machine.
     pub(super) fn note_target_reboots(&mut self, id: RolloutId, node: NodeId) {
         let target = |rollout: &Rollout| Some(rollout.target_of(rollout.steps.get(&node)?).clone());
         if let Some(target) = self.state.rollouts.get(&id).and_then(target) {
@@ -51,8 +52,8 @@ impl Transition<'_> {
         }
     }
 
-    /// The `install` hook wants the machine rebooted. Gives whether it may be, or has been already.
-    pub(super) fn answer_reboot(&mut self, id: RolloutId, node: NodeId, boot_id: BootId) -> bool {
+    /// Decides an `install` hook's request to reboot. Returns true if the machine may reboot or already has.
+    pub(super) fn decide_reboot(&mut self, id: RolloutId, node: NodeId, boot_id: BootId) -> bool {
         self.note_target_reboots(id, node);
         if let Some(answer) = self.notes(id, node).reboot {
             return answer == RebootAnswer::Granted;
@@ -70,17 +71,17 @@ impl Transition<'_> {
         is_spared
     }
 
-    /// The release that ran before runs again. The step waits in the queue until the machine can be spared.
+    /// Queues a step again after its reboot was refused and the earlier release was restarted. Returns whether it did.
     pub(super) fn requeue_refused_reboot(&mut self, id: RolloutId, node: NodeId, reason: &str) -> bool {
         let is_refused = reason == REBOOT_REFUSED && self.notes(id, node).reboot == Some(RebootAnswer::Refused);
-        if is_refused && self.step(id, node).phase == Phase::Installing && !self.is_unwanted(id, node) {
+        if is_refused && self.step(id, node).phase == Phase::Installing && !self.is_obsolete(id, node) {
             self.enter(id, node, Phase::Queued);
             return true;
         }
         false
     }
 
-    /// The services of all groups on this machine are restated: a step there begins or ends, or is found to reboot it.
+    /// Touches the node in all its groups. Called when its step begins, ends or turns out to reboot.
     pub(super) fn touch_machine(&mut self, node: NodeId) {
         let services = self.state.nodes.get(&node).map(|node| &node.services).filter(|services| services.len() > 1);
         let groups = services.filter(|_| self.has_level_2()).into_iter().flat_map(|services| services.keys());
@@ -89,7 +90,7 @@ impl Transition<'_> {
         }
     }
 
-    /// A service on this machine has changed: steps of other groups that reboot it may have another place in their queue.
+    /// Re-ranks the node's steps in other groups. The rank of a rebooting step depends on every service on the machine.
     pub(super) fn rank_steps_that_reboot(&mut self, name: &GroupName, node: NodeId) {
         if self.state.added().reboots.is_empty() {
             return;
@@ -102,16 +103,16 @@ impl Transition<'_> {
         }
     }
 
-    /// Rollouts that wait for a machine are told what the groups there say now.
-    pub(super) fn note_needed_machines(&mut self, settled: &[GroupName]) {
+    /// Refreshes the waiting reason of rollouts whose reboot is blocked by one of these groups.
+    pub(super) fn note_needed_machines(&mut self, reconciled: &[GroupName]) {
         let waiting = self.state.added().needs_machine.iter();
-        let waiting = waiting.filter(|(_, group)| settled.contains(group)).map(|(id, _)| *id);
+        let waiting = waiting.filter(|(_, group)| reconciled.contains(group)).map(|(id, _)| *id);
         for id in waiting.collect::<Vec<RolloutId>>() {
             self.note_waiting(id);
         }
     }
 
-    /// Notes which group the rollout waits for, and looks again when that group opens.
+    /// Records which group blocks the rollout's reboot, and sets an alarm for when that group opens.
     pub(super) fn note_needed_machine(&mut self, id: RolloutId, on: Option<&WaitingOn>) {
         let needed = match on {
             Some(WaitingOn::MachineNeeded { group, .. }) => Some(group.clone()),
@@ -124,7 +125,7 @@ impl Transition<'_> {
         before.iter().chain(&needed).for_each(|group| self.watch_openness(group));
     }
 
-    /// A group without a rollout has no alarm of its own.
+    /// Sets the openness alarm of a group without a rollout, while it blocks another group's reboot.
     fn watch_openness(&mut self, name: &GroupName) {
         let Some(group) = self.state.groups.get(name).filter(|group| group.active_rollout.is_none()) else { return };
         let is_needed = self.state.added().needs_machine.values().any(|needed| needed == name);

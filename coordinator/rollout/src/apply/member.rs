@@ -1,4 +1,4 @@
-//! Members: how a node's service stands in its group.
+//! Group membership, and the status of each member's service.
 
 use rollcall_ident::{GroupName, NodeId};
 
@@ -24,7 +24,7 @@ impl Transition<'_> {
         self.emit(Event::MemberJoined { node: id, name, group: group.clone() });
     }
 
-    /// Takes the node out of the group, with its queued step.
+    /// Removes the node from the group. Reconciliation then skips its step.
     pub(super) fn remove_member(&mut self, id: NodeId, group: &GroupName) {
         let Some(node) = self.state.nodes.get_mut(&id) else { return };
         if node.services.remove(group).is_none() {
@@ -39,7 +39,7 @@ impl Transition<'_> {
         self.emit(Event::MemberLeft { node: id, name, group: group.clone() });
     }
 
-    /// Takes over what a node says of one of its services.
+    /// Stores a status report for one service of a node.
     pub(super) fn update_service(&mut self, id: NodeId, status: &ServiceStatus) -> Result<(), Rejection> {
         let now = self.now;
         let not_a_member = || Rejection::NotAMember { node: id, group: status.group.clone() };
@@ -49,7 +49,7 @@ impl Transition<'_> {
         let before = service.clone();
         let health = match (&status.release, status.health) {
             (None, _) => Health::Unprovisioned,
-            // It has run, so it isn't unprovisioned whatever the agent says; and unknown is not absent.
+            // A service that has a release counts against the budget, whatever the agent reports.
             (Some(_), Health::Unprovisioned) => Health::Unknown,
             (Some(_), health) => health,
         };
@@ -74,11 +74,11 @@ impl Transition<'_> {
         if before.primary != status.primary {
             self.emit(Event::RoleChanged { node: id, name, group: group(), primary: status.primary });
         }
-        self.after_health(id, &status.group);
+        self.on_service_changed(id, &status.group);
         Ok(())
     }
 
-    /// Nobody has heard of the node for too long: what it said last isn't known any more.
+    /// Sets the health of a node's services to unknown after `stale_after`.
     pub(super) fn forget_health(&mut self, id: NodeId) {
         let now = self.now;
         let Some(node) = self.state.nodes.get(&id) else { return };
@@ -96,13 +96,13 @@ impl Transition<'_> {
             service.health_since = now;
             service.health_detail.clone_from(&detail);
             self.emit(Event::HealthChanged { node: id, name, group: group.clone(), from, to: Health::Unknown, detail });
-            self.after_health(id, &group);
+            self.on_service_changed(id, &group);
         }
     }
 
-    /// What follows from a change of what a node's service is, or of what is thought of it.
-    pub(super) fn after_health(&mut self, id: NodeId, group: &GroupName) {
-        self.note_arrival(id, group);
+    /// Updates the indexes and the soak after a service's status, hold or health override has changed.
+    pub(super) fn on_service_changed(&mut self, id: NodeId, group: &GroupName) {
+        self.clear_left_out_if_on_target(id, group);
         self.touch_member(group, id);
         if let Some(token) = self.state.tokens.get(&id).filter(|token| token.group == *group) {
             let rollout = token.rollout;
@@ -110,8 +110,8 @@ impl Transition<'_> {
         }
     }
 
-    /// A member that was left out and runs the target all the same is left out no more.
-    fn note_arrival(&mut self, id: NodeId, name: &GroupName) {
+    /// Removes a skipped member from `left_out` once it runs the target anyway.
+    fn clear_left_out_if_on_target(&mut self, id: NodeId, name: &GroupName) {
         let Some(group) = self.state.groups.get(name).filter(|group| group.left_out.contains_key(&id)) else { return };
         let service = self.state.nodes.get(&id).and_then(|node| node.services.get(name));
         if service.and_then(|service| service.release.as_ref()) == group.target.as_ref()

@@ -1,16 +1,17 @@
-//! `apply`: one entry in, one outcome out. Every safety rule is checked here, whoever proposed the entry.
+//! Applies one log entry to the state. Every safety rule is checked here, whoever proposed the entry.
 //!
-//! A [`Transition`] is one entry at work. Each family of commands has a file of its own; all of them go through the
-//! verbs in `step.rs` to move a step, so the rules of a step stand in one place.
+//! A [`Transition`] fires the due deadlines, runs the command, and reconciles the rollouts that were touched. Each
+//! family of commands has its own file. All of them change steps through `step.rs`.
 //!
 //! # Invariants
-//! - A rejected command changes nothing but the clock and what was due by it.
+//! - A rejected command changes nothing. Its entry still advances the clock, fires deadlines and records the request's
+//!   outcome.
+//! - Strings that go into the state, an event or an outcome are stored bytes. Rewording one needs a feature level.
 //! - After every entry the state passes the linter ([`crate::check()`]); debug builds assert it.
 //!
 //! # Deliberately absent
-//! Choices. Who goes next is the planner's; `apply` never calls it.
+//! Choosing the next node. The planner does that, and `apply` never calls it.
 
-mod back;
 mod batch;
 mod channel;
 mod cluster;
@@ -23,21 +24,22 @@ mod machine;
 mod member;
 mod operator;
 mod peers;
-mod proof;
+mod preview;
+mod reconcile;
 mod recovery;
 mod replace;
 mod request;
+mod rollback;
 mod rollout;
+mod rollout_commands;
 mod session;
-mod settle;
 mod start_checks;
 mod step;
 mod step_report;
-mod suppose;
-mod verbs;
+mod verification;
 mod window;
 
-pub(crate) use index::Standing;
+pub(crate) use index::MemberSets;
 pub use recovery::{Recovered, Recovery, recovered_revision};
 
 use std::collections::BTreeSet;
@@ -47,18 +49,18 @@ use rollcall_ident::{ClusterTime, GroupName, NodeId, Revision};
 
 use crate::{Actor, Command, Event, HistoryRecord, LogEntry, Rejection, Reply, Stamp, State};
 
-/// What an entry brought about.
+/// The result of applying an entry.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Applied {
-    /// The index of the entry; of the first one where a retry was answered.
+    /// The entry's index. For a retry, the index of the first attempt.
     pub revision: Revision,
-    /// The answer.
+    /// The reply or the rejection.
     pub outcome: Result<Reply, Rejection>,
-    /// What has happened, for the history.
+    /// The entry's events, for the history.
     pub record: HistoryRecord,
 }
 
-/// One entry at work.
+/// The context in which one entry is applied.
 pub(crate) struct Transition<'a> {
     state: &'a mut State,
     revision: Revision,
@@ -67,9 +69,9 @@ pub(crate) struct Transition<'a> {
     reason: Option<&'a str>,
     expected_revision: Option<Revision>,
     events: Vec<Event>,
-    /// Groups whose rollouts must be looked at before the entry is done.
+    /// Groups to reconcile at the end of the entry.
     touched: BTreeSet<GroupName>,
-    /// Members whose steps must be.
+    /// Members whose steps to reconcile.
     touched_members: BTreeSet<(GroupName, NodeId)>,
 }
 
@@ -77,7 +79,7 @@ impl State {
     /// Applies the entry at `revision`.
     ///
     /// # Panics
-    /// In debug builds, if the new state breaks an invariant: a defect of this crate.
+    /// In debug builds, if the new state breaks an invariant. That is a bug in this crate.
     pub fn apply(&mut self, revision: Revision, entry: &LogEntry) -> Applied {
         let applied = self.apply_without_lint(revision, entry);
         let violations = if crate::planted::is_linter_on() { crate::check(self) } else { Vec::new() };
@@ -92,7 +94,7 @@ impl State {
     /// Applies an entry without the debug build's linter, which reads the whole state.
     pub(crate) fn apply_without_lint(&mut self, revision: Revision, entry: &LogEntry) -> Applied {
         debug_assert!(revision > self.revision, "revision {revision} after {}", self.revision);
-        // DETERMINISM: a leader whose clock lags behind what was applied can't turn time back.
+        // DETERMINISM: cluster time never goes back, even if a leader's clock lags.
         let now = Stamp {
             cluster_time: self.now.cluster_time.max(entry.stamp.cluster_time),
             wall_time: entry.stamp.wall_time,
@@ -103,12 +105,12 @@ impl State {
         let (actor, reason) = (&proposal.actor, proposal.reason.as_deref());
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
         transition.fire_deadlines();
-        let (answered_at, outcome) = transition.run_once(proposal);
+        let (decided_at, outcome) = transition.run_once(proposal);
         transition.fire_deadlines();
-        transition.settle();
+        transition.reconcile();
         let record = transition.into_record();
         self.chain(&record);
-        Applied { revision: answered_at, outcome, record }
+        Applied { revision: decided_at, outcome, record }
     }
 }
 
@@ -125,7 +127,7 @@ impl<'a> Transition<'a> {
         Self { state, revision, now, actor, reason, expected_revision, events, touched, touched_members }
     }
 
-    /// What has happened.
+    /// The history record of this entry.
     fn into_record(self) -> HistoryRecord {
         HistoryRecord {
             revision: self.revision,
@@ -149,9 +151,9 @@ impl Transition<'_> {
             self.touched = touched;
             self.touched_members = touched_members;
         }
-        // INVARIANT I-23: who is told that something was done finds it in the history.
-        let is_told = outcome.is_err() || self.events.len() > event_count || may_be_no_news(command);
-        debug_assert!(is_told, "{command:?} was accepted and has no event");
+        // INVARIANT I-23: every accepted operator command has an event in the history.
+        let is_reported = outcome.is_err() || self.events.len() > event_count || may_emit_no_event(command);
+        debug_assert!(is_reported, "{command:?} was accepted and has no event");
         outcome
     }
 
@@ -184,7 +186,7 @@ impl Transition<'_> {
             Command::OpenSession { host, hello } => self.open_session(*host, hello),
             Command::CloseSession { node, epoch, silent_for } => self.close_session(*node, *epoch, *silent_for),
             Command::OrphanSessions { host, silent_for, up_to } => self.orphan_sessions(*host, *silent_for, *up_to),
-            Command::Reports { reports } => Ok(self.take_reports(reports)),
+            Command::Reports { reports } => Ok(self.apply_reports(reports)),
             Command::RemoveNode { node, force } => self.remove_node(*node, *force),
             Command::HoldNode { node, until } => self.hold_node(*node, *until),
             Command::ReleaseNode { node } => self.release_node(*node),
@@ -212,8 +214,8 @@ impl Transition<'_> {
     }
 }
 
-/// Whether a command may be accepted without anything happening: what the cluster tells itself, it may know.
-fn may_be_no_news(command: &Command) -> bool {
+/// Whether the command is an internal one that may produce no event.
+fn may_emit_no_event(command: &Command) -> bool {
     matches!(
         command,
         Command::AdvanceClock

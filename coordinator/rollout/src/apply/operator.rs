@@ -1,4 +1,4 @@
-//! What operators say of nodes, tokens and releases.
+//! Operator commands for nodes, tokens and quarantine.
 
 use rollcall_ident::{NodeId, ReleaseIdent, RolloutId, WallTime};
 
@@ -11,7 +11,7 @@ use crate::state::{
 use crate::{Actor, Event, Rejection, Reply};
 
 impl Transition<'_> {
-    /// From its next step on; a step that has begun goes on.
+    /// Blocks new steps on a node. A step in flight continues.
     pub(super) fn hold_node(&mut self, id: NodeId, until: Option<WallTime>) -> Result<Reply, Rejection> {
         self.expect_future("until", until)?;
         self.expect_node_unchanged(id)?;
@@ -74,7 +74,7 @@ impl Transition<'_> {
         let groups: Vec<_> =
             self.state.nodes.get(&id).into_iter().flat_map(|node| node.services.keys()).cloned().collect();
         for group in groups {
-            self.after_health(id, &group);
+            self.on_service_changed(id, &group);
         }
     }
 
@@ -85,13 +85,12 @@ impl Transition<'_> {
         }
     }
 
-    /// What an operator's word changes.
     fn node_mut(&mut self, id: NodeId) -> Result<&mut Node, Rejection> {
         self.state.nodes.get_mut(&id).ok_or_else(|| Rejection::UnknownNode(id.to_string()))
     }
 
-    /// The fence goes up with the revision: whatever the node still says under the old one is refused. The rollout stops
-    /// and asks, so that nobody gets the next token by this.
+    /// Takes a node's token away. Later reports with the old fence are rejected. The rollout pauses, so the revocation
+    /// does not take the next node down.
     pub(super) fn revoke_token(&mut self, id: NodeId, force: bool) -> Result<Reply, Rejection> {
         let name = self.node_mut(id)?.name.clone();
         let token = self.state.tokens.get(&id).ok_or_else(|| Rejection::NoToken(name.clone()))?;
@@ -109,19 +108,19 @@ impl Transition<'_> {
         match phase {
             Phase::Granted | Phase::Preparing => {
                 self.enter(rollout, id, Phase::Queued);
-                self.pause_rollout(rollout, PauseCause::Operator);
+                self.add_pause_cause(rollout, PauseCause::Operator);
             }
             Phase::Draining if !is_away => {
                 self.turn(rollout, id, Turn::Fail { reason: REVOKED.to_owned(), detail });
-                self.pause_rollout(rollout, PauseCause::Operator);
+                self.add_pause_cause(rollout, PauseCause::Operator);
             }
             phase => {
                 let failure = StepFailure { phase, reason: REVOKED.to_owned(), detail, output: String::new() };
                 self.fail_step(rollout, id, failure);
-                // Whatever a failure does otherwise: nobody knows how this node is, and a person has to look.
+                // Pause regardless of `failure_action`: the node's state is unknown, and an operator must check it.
                 let goes_on = |it: &Rollout| it.is_active() && it.status != RolloutStatus::Paused;
                 if self.state.rollouts.get(&rollout).is_some_and(goes_on) {
-                    self.pause_rollout(rollout, PauseCause::Operator);
+                    self.add_pause_cause(rollout, PauseCause::Operator);
                 }
             }
         }
@@ -156,7 +155,7 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// The release has failed: it isn't started again by itself, nor by mistake.
+    /// Quarantines a failed release, so that no rollout to it starts.
     pub(super) fn quarantine(&mut self, release: &ReleaseIdent, why: String) {
         if !self.state.quarantine.contains_key(release) {
             self.put_in_quarantine(release, why, Actor::coordinator());

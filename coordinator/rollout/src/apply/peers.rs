@@ -1,4 +1,4 @@
-//! What peers say of themselves and the leader says of them, and which nodes are their machines.
+//! Facts about peers, and the index of the nodes whose machines host them.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// A leader says that it leads, and how each voter does; who isn't named doesn't vote.
+    /// Records the leader and the standing of each voter. A peer that is not listed is a learner.
     pub(super) fn note_peers(
         &mut self,
         leader: PeerId,
@@ -53,7 +53,7 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// Which peers run on the machine of `id`, brought up to date after the node or its registration has changed.
+    /// Updates which peers run on the machine of `id`, after the node has changed.
     pub(super) fn find_hosted(&mut self, id: NodeId) {
         let node = self.state.nodes.get(&id);
         let found: Vec<(PeerId, bool)> = self
@@ -68,7 +68,7 @@ impl Transition<'_> {
         }
     }
 
-    /// The same for all nodes: a peer came, went, or has said where it runs.
+    /// Updates the hosts of all peers, after a peer was added, removed, moved or described.
     pub(super) fn find_hosts(&mut self) {
         let before = self.all_hosts();
         let gone: Vec<_> =
@@ -78,7 +78,7 @@ impl Transition<'_> {
         }
         let nodes: Vec<NodeId> = self.state.nodes.keys().copied().collect();
         nodes.into_iter().for_each(|node| self.find_hosted(node));
-        // Also those that are none any more: their turn may come earlier now.
+        // Former hosts are touched too, because they may move up in the queue.
         for node in before.into_iter().chain(self.all_hosts()).collect::<BTreeSet<_>>() {
             for group in self.groups_of(node) {
                 self.touch_member(&group, node);
@@ -86,7 +86,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Groups whose turn may be held by the quorum guard are looked at again.
+    /// Marks the groups that the quorum guard may block for reconciliation.
     pub(super) fn touch_hosts(&mut self) {
         let state = &*self.state;
         // Every node is a host if all share one machine id, so search the smaller set.
@@ -100,7 +100,7 @@ impl Transition<'_> {
         self.touched.extend(state.groups.values().filter(has_host).map(|group| group.name.clone()));
     }
 
-    /// The same, where `node` is a peer's machine: its step begins or ends.
+    /// Calls `touch_hosts` if `node` hosts a peer. Used when the node's step begins or ends.
     pub(super) fn touch_other_hosts(&mut self, node: NodeId) {
         if is_host(self.state, node) {
             self.touch_hosts();

@@ -1,15 +1,13 @@
-//! A majority of the peers is lost for good: the cluster goes on as a new one, from what one peer or a snapshot has.
+//! Disaster recovery: creates a new cluster from one peer's state or a snapshot, after a majority was lost.
 //!
-//! This is no command: it isn't agreed on by anybody, since nobody is left to agree. It is done offline, to a state that
-//! becomes the first snapshot of the new cluster, and stands in the history like any change.
+//! Recovery is not a log command, because no quorum is left. It runs offline, is recorded in the history, and produces
+//! the first snapshot of the new cluster.
 //!
 //! # Invariants
-//! - INVARIANT I-04: nothing that the lost majority may have handed out comes again. Fences, the ids of peers, rollouts and
-//!   freezes, session epochs and the cursors of watches are all revisions; the new cluster begins so far above the last
-//!   one that is known that no lost entry can have got there.
-//! - Nothing begins by itself: all groups are frozen until somebody has looked and lifts the freeze, because what the lost
-//!   entries did to the machines isn't in this state. A member that they moved on would else be taken for a drifted one
-//!   and be moved back.
+//! - INVARIANT I-04: no number that the lost majority may have issued is issued again. Fences, ids, session epochs and
+//!   watch cursors are all revisions, and the new cluster starts far above the last known one.
+//! - All groups are frozen until an operator lifts the freeze. Lost entries may have updated members, which would
+//!   otherwise count as drifted and be moved back.
 
 use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, WallTime};
 
@@ -17,41 +15,40 @@ use super::Transition;
 use crate::state::Peer;
 use crate::{Actor, Event, HistoryRecord, Stamp, State};
 
-/// Recovered clusters begin at multiples of this: at 1,000 entries a second a cluster needs 31 years to get so far, so it
-/// is more than any majority can have been ahead of what is left of it; and people can read off an id like
-/// `r2000000000042` that it was given after the second recovery.
+/// A recovered cluster starts at a multiple of this. It is 31 years at 1,000 entries per second, so no lost majority
+/// can be that far ahead. An id such as `r2000000000042` also shows that there were two recoveries.
 const RECOVERY_STEP: u64 = 1_000_000_000_000;
 
-/// The least that is left out, also shortly below a multiple: three years at 1,000 entries a second.
+/// The minimum gap to the last known revision: three years at 1,000 entries per second.
 const LEAST_GAP: u64 = RECOVERY_STEP / 10;
 
-/// Who the new cluster is.
+/// The identity of the new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recovery {
-    /// Its id, new.
+    /// The new cluster id.
     pub cluster_id: ClusterId,
-    /// Its only peer; none: one that gets a new id.
+    /// The only peer. `None` assigns a new id.
     pub peer: Option<PeerId>,
-    /// `host:port` of that peer's gRPC, or empty where that isn't known yet.
+    /// That peer's gRPC `host:port`, or empty if it is not known yet.
     pub address: String,
 }
 
-/// What a recovery brought about.
+/// The result of a recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recovered {
-    /// Where the new cluster begins.
+    /// The first revision of the new cluster.
     pub revision: Revision,
     /// Its only peer.
     pub peer: PeerId,
-    /// The peers that were given up.
+    /// The peers that were removed.
     pub given_up: Vec<PeerId>,
-    /// What keeps every group as it is until it is lifted.
+    /// The freeze of all groups.
     pub freeze: FreezeId,
-    /// What stands in the history.
+    /// The history record of the recovery.
     pub record: HistoryRecord,
 }
 
-/// Where a cluster begins that is recovered from one that got to `last`.
+/// The first revision of a cluster recovered from one that had reached `last`.
 ///
 /// # Panics
 /// After more than ten million recoveries.
@@ -62,7 +59,7 @@ pub fn recovered_revision(last: Revision) -> Revision {
 }
 
 impl State {
-    /// Makes this the state of a new cluster. `last` is the last entry of the old one that is in it.
+    /// Turns this into the state of a new cluster. `last` is the last entry of the old cluster that it includes.
     pub fn recover(
         &mut self,
         last: Revision,
@@ -72,7 +69,7 @@ impl State {
         recovery: &Recovery,
     ) -> Recovered {
         let revision = recovered_revision(last.max(self.revision));
-        // Cluster time goes on where it stood, as after any time without a leader.
+        // Cluster time continues from its last value, as after any period without a leader.
         let now = Stamp { cluster_time: self.now.cluster_time, wall_time };
         let former = self.cluster_id;
         self.former_clusters.extend(former);
@@ -96,10 +93,10 @@ impl State {
             peer,
         });
         transition.find_hosts();
-        // From the beginning of all time: the next leader's clock may be behind this machine's.
+        // The freeze starts at time 0, because the next leader's clock may be behind this machine's.
         let frozen = transition.create_freeze(&[], Some(WallTime(0)), None);
         assert!(frozen.is_ok(), "a freeze of all groups without an end is never refused: {frozen:?}");
-        transition.settle();
+        transition.reconcile();
         let record = transition.into_record();
         self.chain(&record);
         let violations = if cfg!(debug_assertions) { crate::check(self) } else { Vec::new() };
@@ -113,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_recovered_cluster_begins_above_whatever_was_lost() {
+    fn recovered_cluster_starts_above_all_lost_revisions() {
         assert_eq!(recovered_revision(Revision(0)), Revision(RECOVERY_STEP));
         assert_eq!(recovered_revision(Revision(5_000)), Revision(RECOVERY_STEP));
         assert_eq!(recovered_revision(Revision(RECOVERY_STEP)), Revision(2 * RECOVERY_STEP));

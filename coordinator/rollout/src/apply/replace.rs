@@ -1,4 +1,4 @@
-//! A machine in the place of another.
+//! `node replace`: a new machine takes the place of a lost one.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use super::Transition;
 use crate::{Event, Rejection, Reply};
 
 impl Transition<'_> {
-    /// The old one leaves as it does by `remove`. Its name is free for the new one, which may join under it from now on;
-    /// one that has joined under another name keeps that, and takes over the old one's place in the inventories.
+    /// Removes the old node, which frees its name. If the new node has joined under another name, it keeps that name
+    /// and takes the old node's place in inventories.
     pub(super) fn replace_node(&mut self, old: NodeId, new: NodeId, force: bool) -> Result<Reply, Rejection> {
         if old == new {
             return Err(Rejection::ReplacedByItself(new));
@@ -22,14 +22,14 @@ impl Transition<'_> {
         self.remove_node(old, force)?;
         let new_name = self.state.nodes.get(&new).map(|node| node.name.clone());
         for group in new_name.iter().flat_map(|new_name| groups.iter().map(move |group| (group, new_name))) {
-            self.hand_place_on(group.0, &name, group.1);
+            self.replace_in_inventory(group.0, &name, group.1);
         }
         self.emit(Event::NodeReplaced { node: old, name, new, new_name });
         Ok(Reply::Done)
     }
 
-    /// Where the inventory names the old one and not the new one, it names the new one in its place.
-    fn hand_place_on(&mut self, group: &GroupName, old: &NodeName, new: &NodeName) {
+    /// Replaces the old name in the group's inventory, unless the new name is already listed.
+    fn replace_in_inventory(&mut self, group: &GroupName, old: &NodeName, new: &NodeName) {
         let revision = self.revision;
         let Some(found) = self.state.groups.get_mut(group) else { return };
         let inventory = &found.policy.inventory;

@@ -3,7 +3,7 @@
 use rollcall_ident::{RequestId, Revision};
 
 use super::Transition;
-use crate::state::{Answered, Deletable};
+use crate::state::{Deletable, StoredRequest};
 use crate::{Command, Proposal, Rejection, Reply};
 
 /// An outcome and the revision of the entry that produced it.
@@ -27,7 +27,7 @@ impl Transition<'_> {
         if self.has_level_3() {
             self.state.level_3.0.outcomes.insert(id, command, &outcome, revision, now);
         } else {
-            let answered = Answered { revision, command: command.clone(), outcome: outcome.clone() };
+            let answered = StoredRequest { revision, command: command.clone(), outcome: outcome.clone() };
             self.state.requests.remember(id.clone(), answered);
         }
         (revision, outcome)

@@ -1,4 +1,4 @@
-//! Rollouts: how they start and how they end. What operators say to one is in `verbs.rs`.
+//! Starts and ends rollouts. Operator commands for an active rollout are in `rollout_commands.rs`.
 
 use rollcall_ident::{Digest, GroupName, NodeId, ReleaseIdent, RolloutId};
 
@@ -20,7 +20,7 @@ impl Transition<'_> {
     ) -> Result<Reply, Rejection> {
         let source = if kind == RolloutKind::CatchUp { Source::CatchUp } else { Source::Operator };
         let current = self.state.groups.get(group).and_then(|group| group.target.as_ref());
-        // Who names a release means it with the group's configuration; a catch-up goes where the group has gone.
+        // A release without a configuration gets the group's current one. A catch-up uses its target unchanged.
         let config = self.state.groups.get(group).and_then(|group| group.config);
         let target = &match (target.config(), kind) {
             (None, RolloutKind::Update | RolloutKind::Rollback) => target.with_config(config),
@@ -37,13 +37,14 @@ impl Transition<'_> {
         let is_asked_for = source == Source::Operator;
         let id = self.start_rollout(group, target, digest, kind, source)?;
         if is_asked_for {
-            self.pass_over_head(group, target);
+            self.decline_channel_head(group, target);
         }
         Ok(Reply::RolloutStarted(id))
     }
 
-    /// Who names a release has passed over what the group's channel has: that isn't started again by itself.
-    fn pass_over_head(&mut self, name: &GroupName, target: &ReleaseIdent) {
+    /// Declines the channel's head when an operator starts another release, so that the head does not start
+    /// automatically.
+    fn decline_channel_head(&mut self, name: &GroupName, target: &ReleaseIdent) {
         let head = self.state.groups.get(name).and_then(|group| channel_head(self.state, group));
         if let Some(head) = head.filter(|head| *head != target.bare())
             && let Some(group) = self.state.groups.get_mut(name)
@@ -62,7 +63,7 @@ impl Transition<'_> {
     ) -> Result<RolloutId, Rejection> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         let digest = self.state.check_start(group, target, digest)?;
-        // `plan` prints the revision of the state, so what is expected is that nothing of the group moved since.
+        // `rollout plan` prints the state's revision. Neither the group nor its latest rollout may have changed since.
         let modified = match self.state.latest_rollout(name) {
             Some(latest) => latest.modified_revision.max(group.modified_revision),
             None => group.modified_revision,
@@ -79,7 +80,7 @@ impl Transition<'_> {
                 });
             }
             if !active.begun {
-                // Nothing has moved since: the group is where it was before that one.
+                // The superseded rollout moved no node, so the new one inherits its starting point.
                 (previous, was_settled) = (active.previous.clone(), active.was_settled);
             }
             let active = active.id;
@@ -87,7 +88,7 @@ impl Transition<'_> {
         }
         let id = self.free_id();
         let group = self.state.groups.get(name).expect("looked up above");
-        // Joiners and drifters are brought to where the group has been allowed to go.
+        // A catch-up needs no approval, because its target was already approved.
         let needs_approval = group.policy.approval_required && kind != RolloutKind::CatchUp;
         let status = if needs_approval { RolloutStatus::AwaitingApproval } else { RolloutStatus::Running };
         let batch = Batch::first(&group.policy, member_count(group));
@@ -129,12 +130,12 @@ impl Transition<'_> {
         self.state.rollouts.insert(id, rollout);
         self.create_step_index(id);
         let group = self.state.groups.get_mut(name).expect("looked up above");
-        // Another configuration of the same release says nothing of another release.
+        // A change of configuration alone keeps the declined release.
         if group.target.as_ref().map(ReleaseIdent::bare) != Some(target.bare()) {
             group.declined = None;
         }
         group.target = Some(target.clone());
-        // Who goes back to an earlier configuration means it.
+        // The target's configuration becomes the group's, even if it is an earlier one.
         group.config = target.config();
         let left_out = std::mem::take(&mut group.left_out);
         group.settled = false;
@@ -146,12 +147,11 @@ impl Transition<'_> {
         if kind == RolloutKind::CatchUp {
             self.skip_left_out(id, &left_out);
         }
-        self.look_at_openness(name);
+        self.update_openness(name);
         Ok(id)
     }
 
-    /// The revision; the second and later rollouts that one entry starts (a channel that several groups follow) count on
-    /// above 2^40, where no revision ever is.
+    /// The id for a new rollout: the entry's revision. Further rollouts of the same entry add multiples of 2^40.
     fn free_id(&self) -> RolloutId {
         let mut id = RolloutId(self.revision.0);
         while self.state.rollouts.contains_key(&id) {
@@ -160,8 +160,8 @@ impl Transition<'_> {
         id
     }
 
-    /// A queued step for each member that isn't at the target, or is down there, or is still in the step of an earlier
-    /// rollout.
+    /// Returns the steps of a new rollout and the members that need none. A member needs a step if it runs another
+    /// release, is down, or holds a token.
     fn steps_towards(&self, name: &GroupName, target: &ReleaseIdent) -> (Vec<Step>, Map<NodeId, ()>) {
         let group = self.state.groups.get(name).expect("the caller looked it up");
         let (mut steps, mut unchanged) = (Vec::new(), Map::default());
@@ -176,7 +176,7 @@ impl Transition<'_> {
         (steps, unchanged)
     }
 
-    /// A rollout to an earlier target of the group.
+    /// Starts a rollout to an earlier target of the group.
     pub(super) fn undo_rollout(&mut self, name: &GroupName, to: Option<RolloutId>) -> Result<Reply, Rejection> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         let nothing = |problem: String| Rejection::NothingToUndo { group: name.clone(), problem };
@@ -202,14 +202,14 @@ impl Transition<'_> {
         }
         let undone = group.target.clone();
         let id = self.start_rollout(name, &target, None, RolloutKind::Rollback, Source::Operator)?;
-        // What was undone isn't started again by itself, though its channel still has it.
+        // The undone release must not start again automatically, although it is still in the channel.
         if let Some(group) = self.state.groups.get_mut(name) {
             group.declined = undone;
         }
         Ok(Reply::RolloutStarted(id))
     }
 
-    /// Ends it for good. Steps that haven't passed B go back; one that has, runs to its end under its own token.
+    /// Ends a rollout. Steps before commit point B turn back. Later ones keep their token until they end.
     pub(super) fn end_rollout(&mut self, id: RolloutId, status: RolloutStatus, why: String) {
         let (now, revision) = (self.now, self.revision);
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
@@ -247,13 +247,13 @@ impl Transition<'_> {
         self.turn_back_uncommitted(id);
         if status == RolloutStatus::Superseded {
             for node in self.in_flight(id) {
-                self.end_unwanted(id, node);
+                self.end_obsolete_step(id, node);
             }
         }
         self.forget_rollouts(&name, kept);
     }
 
-    /// What was set for a rollout as a whole.
+    /// Clears the deadlines and alarms of the rollout itself, but not those of its steps.
     pub(super) fn clear_rollout_timers(&mut self, id: RolloutId) {
         self.state.deadlines.clear(&DeadlineKey::ProgressDeadline(id));
         self.state.deadlines.clear(&DeadlineKey::Delay(id));
@@ -266,7 +266,7 @@ impl Transition<'_> {
         self.state.rollouts.get(&id).map(|rollout| rollout.in_flight.values().copied().collect()).unwrap_or_default()
     }
 
-    /// What hasn't passed B goes back: at once before A, by the agent's `undrain` between A and B.
+    /// Turns back all steps before commit point B: at once before A, and through the agent's `undrain` after A.
     pub(super) fn turn_back_uncommitted(&mut self, id: RolloutId) {
         for node in self.in_flight(id) {
             let phase = self.step(id, node).phase;
@@ -278,7 +278,7 @@ impl Transition<'_> {
         }
     }
 
-    /// BOUND: only the last `kept` ended rollouts of a group stay, and those whose steps are still in flight.
+    /// BOUND: keeps the group's last `kept` ended rollouts, and any with a step in flight.
     pub(super) fn forget_rollouts(&mut self, group: &GroupName, kept: usize) {
         let ended: Vec<RolloutId> = self
             .state

@@ -1,6 +1,6 @@
-//! Sessions: nodes come, fall silent, come back, are removed.
+//! Sessions: nodes connect, disconnect and are removed.
 //!
-//! Only transitions are here; heartbeats stay in the memory of the peer that hosts the session.
+//! Only transitions enter the log. Heartbeats stay in the memory of the peer that hosts the session.
 
 use rollcall_ident::{GroupName, Millis, NodeId, PeerId, SessionEpoch};
 
@@ -10,11 +10,11 @@ use crate::report::Hello;
 use crate::state::{AlarmKey, DeadlineKey, Node, Phase, Presence, Session, SkipCause, StepFailure};
 use crate::{Event, Policy, Rejection, Reply};
 
-/// BOUND: identities of removed nodes that are remembered.
+/// BOUND: how many ids of removed nodes are kept.
 const MAX_REMOVED_NODES: usize = 10_000;
 
 impl Transition<'_> {
-    /// INVARIANT I-22: a session has a number that no session had before: the revision of its entry.
+    /// INVARIANT I-22: a session's epoch is the revision of its entry, so it is unique.
     pub(super) fn open_session(&mut self, host: PeerId, hello: &Hello) -> Result<Reply, Rejection> {
         self.check_identity(hello)?;
         if let Some(node) = self.state.nodes.get(&hello.node) {
@@ -69,14 +69,14 @@ impl Transition<'_> {
             self.note_former_boot(id, former);
             self.note_reboot_in_step(id);
         }
-        // The agent says it anew, if it still holds.
+        // The agent reports these services again if they still exist.
         self.state.added.0.left_behind.remove(&id);
         self.update_memberships(hello, before.as_ref())?;
-        self.note_back_in_step(id);
+        self.restart_step_deadlines(id);
         Ok(Reply::SessionOpened(epoch))
     }
 
-    /// One identity is one disk, and one name is one node.
+    /// Rejects a removed node, a name that another node has, and a copy of a live node's identity.
     fn check_identity(&self, hello: &Hello) -> Result<(), Rejection> {
         if self.state.removed_nodes.contains_key(&hello.node) {
             return Err(Rejection::NodeRemoved(hello.node));
@@ -84,16 +84,16 @@ impl Transition<'_> {
         if let Some(owner) = self.state.node_names.get(&hello.name).filter(|owner| **owner != hello.node) {
             return Err(Rejection::NameTaken { name: hello.name.clone(), node: *owner, claimant: hello.node });
         }
-        // Whose agent is just being started again is there all the same: a copy that asks all the time doesn't get in between.
+        // A node counts as live until `stale_after`, so a copy can't take over while the original's agent restarts.
         let is_there = |node: &Node| {
             node.session().is_some() || self.state.deadlines.get(&DeadlineKey::StaleAfter(node.id)).is_some()
         };
-        // Cloned disks have the same locus, but each machine has boots of its own.
+        // Cloned disks have the same locus, but each machine has its own boot id.
         let is_clone =
             self.state.added().former_boots.get(&hello.node).is_some_and(|boots| boots.contains(&hello.boot_id))
                 && self.state.nodes.get(&hello.node).is_some_and(|node| node.boot_id != hello.boot_id);
         match self.state.nodes.get(&hello.node) {
-            // The same disk: its lock lets only one agent at a time work on it, so the other session is a dead one.
+            // A hello from the same disk is accepted: the disk's lock admits one agent, so the older session is dead.
             Some(node) if is_there(node) && (node.identity_locus != hello.identity_locus || is_clone) => {
                 Err(Rejection::IdentityInUse {
                     node: node.id,
@@ -113,7 +113,7 @@ impl Transition<'_> {
         let left: Vec<GroupName> = before
             .iter()
             .flat_map(|before| before.services.keys())
-            // Whatever its config says now: in the middle of a step it is a member.
+            // A node stays a member during its step, even if its config no longer names the group.
             .filter(|group| token_group.as_ref() != Some(group))
             .filter(|group| hello.services.iter().all(|service| service.group != **group))
             .cloned()
@@ -145,9 +145,9 @@ impl Transition<'_> {
         let Some(group) = self.state.rollouts.get(&rollout).map(|rollout| rollout.group.clone()) else { return };
         let name = self.state.name_of(id);
         self.emit(Event::StepRebooted { rollout, group, node: id, name, reboots });
-        // The agent ends such a step itself, and brings the release back up that ran before.
-        let is_agents_to_end = self.has_level_2() && matches!(phase, Phase::Installing | Phase::Rebooting);
-        if reboots > max_reboots && !is_agents_to_end {
+        // In these phases the agent fails the step itself and restarts the earlier release.
+        let is_left_to_agent = self.has_level_2() && matches!(phase, Phase::Installing | Phase::Rebooting);
+        if reboots > max_reboots && !is_left_to_agent {
             let failure = StepFailure {
                 phase,
                 reason: "max_reboots".to_owned(),
@@ -160,8 +160,8 @@ impl Transition<'_> {
         }
     }
 
-    /// The node is heard of again: what was suspended while it was away begins anew.
-    fn note_back_in_step(&mut self, id: NodeId) {
+    /// Restarts the step deadlines that were suspended while the node was away.
+    fn restart_step_deadlines(&mut self, id: NodeId) {
         let Some(token) = self.state.tokens.get(&id) else { return };
         let rollout = token.rollout;
         self.state.deadlines.clear(&DeadlineKey::RebootTimeout(rollout, id));
@@ -177,8 +177,8 @@ impl Transition<'_> {
             let at = self.clock() + self.policy_of(rollout).healthy_deadline;
             self.state.deadlines.set(DeadlineKey::HealthyDeadline(rollout, id), at);
         }
-        if self.is_unwanted(rollout, id) {
-            self.end_unwanted(rollout, id);
+        if self.is_obsolete(rollout, id) {
+            self.end_obsolete_step(rollout, id);
         }
     }
 
@@ -212,7 +212,7 @@ impl Transition<'_> {
         self.state.deadlines.set(DeadlineKey::LostAfter(id), since.cluster_time + lost_after);
         self.emit(Event::SessionClosed { node: id, name, epoch });
         if let Some(rollout) = self.state.tokens.get(&id).map(|token| token.rollout) {
-            // INVARIANT I-07: it keeps its token. Its deadline pauses the rollout and hands nothing on.
+            // INVARIANT I-07: the node keeps its token. The timeout only pauses the rollout.
             let timeout = self.policy_of(rollout).reboot_timeout;
             self.state.deadlines.set(DeadlineKey::RebootTimeout(rollout, id), since.cluster_time + timeout);
             self.state.deadlines.clear(&DeadlineKey::HealthyDeadline(rollout, id));

@@ -33,7 +33,7 @@ impl State {
         Ok(digest)
     }
 
-    /// An order that names members, or a label of theirs, must fit those that are there.
+    /// Checks that the inventory lists exactly the members, or that every member has the order's label.
     fn order_fits_members(&self, group: &Group) -> Result<(), Rejection> {
         let members = || self.members(group).map(|(node, _)| node);
         match &group.policy.order {
@@ -66,7 +66,7 @@ impl State {
         }
     }
 
-    /// The digest that the release must have: the given one, or what a channel has on record. They must agree.
+    /// The digest that the release must have: the given one, or the one recorded in a channel. Rejects a mismatch.
     pub(super) fn agreed_digest(
         &self,
         release: &ReleaseIdent,

@@ -1,5 +1,4 @@
-//! The verbs that move a step. All commands go through them, so that what belongs to a phase (token, deadlines, events)
-//! is done in one place.
+//! Step transitions. Every command changes steps through these functions, which maintain tokens, deadlines and events.
 
 use std::sync::Arc;
 
@@ -11,10 +10,10 @@ use crate::planted::{Planted, is_planted};
 use crate::state::{DeadlineKey, Instance, PauseCause, Phase, Step, StepFailure, Token, Turn, Way};
 use crate::{Event, Policy, Rejection, Reply, Stamp};
 
-/// Why a step failed whose token was taken away.
+/// The failure reason of a step whose token was revoked.
 pub(super) const REVOKED: &str = "revoked";
 
-/// BOUND: of a step's phases; a step that was tried five times has some forty.
+/// BOUND: phase records kept for each step. Five attempts produce about forty.
 const MAX_HISTORY: usize = 64;
 
 impl Transition<'_> {
@@ -30,14 +29,14 @@ impl Transition<'_> {
             gate::may_be_granted(&candidate).map_err(Rejection::NotGrantable)?;
         }
         let (group, from) = (rollout.group.clone(), candidate.service.release.clone());
-        // The way back has no batches.
+        // A rollback has no batches.
         let is_forward = step.way == Way::Forward;
         let (batch, is_new) = (is_forward.then_some(rollout.batch.number), is_forward && step.batch.is_none());
         let (now, fence) = (self.now, Fence(self.revision.0));
         self.state.tokens.insert(node, Token { group: group.clone(), rollout: id, fence, granted_at: now });
         self.touch_member(&group, node);
         self.touch_other_hosts(node);
-        self.take_room(id, is_new);
+        self.take_batch_slot(id, is_new);
         let step = self.step_mut(id, node);
         step.attempt += 1;
         step.fence = Some(fence);
@@ -64,20 +63,20 @@ impl Transition<'_> {
         Ok(Reply::Granted(fence))
     }
 
-    /// Moves a step to its next phase with all that goes with it.
+    /// Moves a step to `phase`, and updates its token, deadlines and indexes.
     ///
     /// # Panics
-    /// If the table of phases doesn't allow it: callers check first.
+    /// If [`Phase::may_become`] forbids the transition. Callers check first.
     pub(super) fn enter(&mut self, id: RolloutId, node: NodeId, phase: Phase) {
         let (now, revision) = (self.now, self.revision);
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
-        let (left, is_given_back, was_let_in, granted_at) = rollout.change_step(node, |step| {
+        let (left, is_given_back, had_batch_slot, granted_at) = rollout.change_step(node, |step| {
             assert!(step.phase.may_become(phase), "{id} {node}: {} can't become {phase}", step.phase);
             let left = std::mem::replace(&mut step.phase, phase);
             let is_given_back = phase == Phase::Queued && left != Phase::Failed;
-            let was_let_in = is_given_back && step.batch.take().is_some();
+            let had_batch_slot = is_given_back && step.batch.take().is_some();
             step.phase_since = now;
-            // An agent that was told to turn at its next boundary may say first what it has ended.
+            // An agent that must turn back at the next phase boundary may first report the phase that it completed.
             let is_on_its_way = matches!(phase, Phase::Installing | Phase::Rebooting);
             step.turn = step.turn.take().filter(|turn| is_on_its_way && matches!(turn, Turn::Fail { .. }));
             step.rank = None;
@@ -87,7 +86,7 @@ impl Transition<'_> {
                 step.history.remove(0);
             }
             let grant = step.history.iter().rev().find(|(phase, ..)| *phase == Phase::Granted);
-            (left, is_given_back, was_let_in, grant.map(|(.., at)| *at))
+            (left, is_given_back, had_batch_slot, grant.map(|(.., at)| *at))
         });
         rollout.unfetched.remove(&node);
         rollout.progress_at = now;
@@ -101,10 +100,10 @@ impl Transition<'_> {
             self.end_token(id, node);
         }
         if is_given_back {
-            self.give_room_back(id, was_let_in);
+            self.return_batch_slot(id, had_batch_slot);
         }
         if phase == Phase::Succeeded {
-            self.note_typical(&group, granted_at);
+            self.update_typical_step(&group, granted_at);
             if !is_in_batches {
                 self.begin_delay(id);
             }
@@ -112,8 +111,8 @@ impl Transition<'_> {
         self.touch_step(&group, node);
     }
 
-    /// How long steps take here: each success moves it an eighth of the way.
-    fn note_typical(&mut self, group: &GroupName, granted_at: Option<Stamp>) {
+    /// Updates the moving average of the group's step duration. A new step has a weight of 1/8.
+    fn update_typical_step(&mut self, group: &GroupName, granted_at: Option<Stamp>) {
         let Some(took) = granted_at.map(|at| self.clock().since(at.cluster_time)) else { return };
         let Some(group) = self.state.groups.get_mut(group) else { return };
         group.typical_step = Some(group.typical_step.map_or(took, |typical| Millis((typical.0 * 7 + took.0) / 8)));
@@ -158,10 +157,10 @@ impl Transition<'_> {
         self.emit(Event::TokenEnded { rollout: id, group: token.group, node, name, fence: token.fence });
     }
 
-    /// Orders a begun step back; its agent undoes what it did and reports it.
+    /// Orders a step to turn back. The agent undoes its work and reports that.
     pub(super) fn turn(&mut self, id: RolloutId, node: NodeId, turn: Turn) {
         let step = self.step_mut(id, node);
-        // A step on its way to failed doesn't become one that is given back; the other way round it does.
+        // A skip or a failure overrides a give-back. Nothing else replaces an earlier turn.
         if step.turn.as_ref().is_some_and(|earlier| *earlier != Turn::GiveBack || turn == Turn::GiveBack) {
             return;
         }
@@ -173,16 +172,15 @@ impl Transition<'_> {
         self.emit(Event::StepTurned { rollout: id, group, node, name, turn });
     }
 
-    /// Ends the attempt as failed. Where attempts are left it queues again; else the policy says what becomes of the
-    /// rollout.
+    /// Fails the current attempt. Queues the step again if attempts remain, and otherwise applies `failure_action`.
     pub(super) fn fail_step(&mut self, id: RolloutId, node: NodeId, failure: StepFailure) {
         let max_attempts = self.policy_of(id).max_attempts;
-        let is_unwanted = self.is_unwanted(id, node);
+        let is_obsolete = self.is_obsolete(id, node);
         let is_revoked = failure.reason == REVOKED;
         let why = format!("the step of {} failed: {}", self.state.name_of(node), failure.reason);
         let step = self.step_mut(id, node);
         step.failures += 1;
-        let may_try_again = step.failures < max_attempts && !is_unwanted && !is_revoked;
+        let may_try_again = step.failures < max_attempts && !is_obsolete && !is_revoked;
         step.turn = None;
         step.failure = Some(failure.clone());
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
@@ -190,19 +188,19 @@ impl Transition<'_> {
         let StepFailure { phase, reason, detail, output } = failure;
         self.emit(Event::StepFailed { rollout: id, group, node, name, phase, reason, detail, output });
         self.enter(id, node, Phase::Failed);
-        if !is_active || is_unwanted {
+        if !is_active || is_obsolete {
             return;
         }
         if may_try_again {
             self.enter(id, node, Phase::Queued);
         } else if is_revoked {
-            self.pause_rollout(id, PauseCause::StepFailed);
+            self.add_pause_cause(id, PauseCause::StepFailed);
         } else {
-            self.answer_failure(id, PauseCause::StepFailed, why);
+            self.apply_failure_action(id, PauseCause::StepFailed, why);
         }
     }
 
-    /// A commit point: what may have changed since the grant is checked again, in the log.
+    /// Checks the gates again at a commit point. The step enters `next` if they pass, and turns back otherwise.
     pub(super) fn pass_commit_point(&mut self, id: RolloutId, node: NodeId, next: Phase) {
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
         let Some(candidate) = Candidate::new(self.state, rollout, node) else { return };
@@ -218,9 +216,9 @@ impl Transition<'_> {
         }
     }
 
-    /// The new process runs; its health is what is still to be proved.
+    /// Records the new process and starts its verification.
     pub(super) fn note_started(&mut self, id: RolloutId, node: NodeId, instance: &Instance) {
-        let is_unwanted = self.is_unwanted(id, node);
+        let is_obsolete = self.is_obsolete(id, node);
         let step = self.step_mut(id, node);
         if step.phase == Phase::Starting {
             step.instance = Some(instance.clone());
@@ -229,42 +227,41 @@ impl Transition<'_> {
             step.instance = Some(instance.clone());
             self.observe_health(id, node);
         }
-        if is_unwanted {
-            self.end_unwanted(id, node);
+        if is_obsolete {
+            self.end_obsolete_step(id, node);
         } else {
             self.observe_health(id, node);
         }
     }
 
-    /// Whether the step holds its node's token. Tokens are few where steps are many: to ask for them first is cheap.
-    pub(super) fn is_under_way(&self, id: RolloutId, node: NodeId) -> bool {
+    /// Whether the step holds its node's token. This is cheaper than looking up the step.
+    pub(super) fn is_in_flight(&self, id: RolloutId, node: NodeId) -> bool {
         self.state.tokens.get(&node).is_some_and(|token| token.rollout == id)
     }
 
     /// # Panics
-    /// If there is no such step: callers looked it up.
+    /// If the step does not exist.
     pub(super) fn step(&self, id: RolloutId, node: NodeId) -> &Step {
         let rollout = self.state.rollouts.get(&id).expect("the caller looked the rollout up");
         rollout.steps.get(&node).expect("the caller looked the step up")
     }
 
-    /// To change what the rollout as a whole doesn't keep of it: for phase, fence and rank there is
-    /// [`crate::Rollout::change_step`].
+    /// Gives access to the fields that are not indexed. Use [`crate::Rollout::change_step`] for phase, fence and rank.
     ///
     /// # Panics
-    /// If there is no such step: callers looked it up.
+    /// If the step does not exist.
     pub(super) fn step_mut(&mut self, id: RolloutId, node: NodeId) -> &mut Step {
         let rollout = self.state.rollouts.get_mut(&id).expect("the caller looked the rollout up");
         rollout.steps.get_mut(&node).expect("the caller looked the step up")
     }
 
-    /// The policy of the rollout's group; the default one where there is no such group.
+    /// The policy of the rollout's group, or the default if the group does not exist.
     pub(super) fn policy_of(&self, id: RolloutId) -> Arc<Policy> {
         let group = self.state.rollouts.get(&id).and_then(|rollout| self.state.groups.get(&rollout.group));
         group.map(|group| Arc::clone(&group.policy)).unwrap_or_default()
     }
 
-    /// The moment `before` ago.
+    /// The current time minus `before`.
     pub(super) fn ago(&self, before: Millis) -> Stamp {
         Stamp {
             cluster_time: rollcall_ident::ClusterTime(self.now.cluster_time.0.saturating_sub(before.0)),

@@ -1,5 +1,5 @@
-//! What agents report of their steps. A report that the log has heard already is accepted without effect, so an agent
-//! may say everything again after a reconnect; one that doesn't fit is refused with what the log says.
+//! Applies agents' reports. A duplicate is accepted without effect, so an agent can resend everything after a
+//! reconnect. A report that contradicts the state is rejected.
 
 use std::cmp::Ordering;
 
@@ -12,12 +12,12 @@ use crate::state::{Phase, Prefetch, SkipCause, StepFailure, Turn};
 use crate::{Event, Rejection, Reply};
 
 impl Transition<'_> {
-    /// Each report has its own answer; a refused one leaves the others alone.
-    pub(super) fn take_reports(&mut self, reports: &[NodeReport]) -> Reply {
-        Reply::Reported(reports.iter().map(|report| self.take_report(report)).collect())
+    /// Applies a batch of reports. Each is accepted or rejected on its own.
+    pub(super) fn apply_reports(&mut self, reports: &[NodeReport]) -> Reply {
+        Reply::Reported(reports.iter().map(|report| self.apply_report(report)).collect())
     }
 
-    fn take_report(&mut self, report: &NodeReport) -> Result<(), Rejection> {
+    fn apply_report(&mut self, report: &NodeReport) -> Result<(), Rejection> {
         let node = self.state.nodes.get(&report.node).ok_or_else(|| Rejection::UnknownNode(report.node.to_string()))?;
         let highest = node.highest_fence;
         let current = node.session().map_or_else(Default::default, |session| session.epoch);
@@ -26,15 +26,15 @@ impl Transition<'_> {
         }
         if is_planted(Planted::PauseForgotten) {
             let paused: Vec<_> = self.state.rollouts.keys().copied().collect();
-            paused.into_iter().for_each(|id| self.go_on(id, |_| true));
+            paused.into_iter().for_each(|id| self.remove_pause_causes(id, |_| true));
         }
         match &report.report {
             Report::Status(status) => self.update_service(report.node, status),
-            Report::Step(step) => self.take_step_report(report.node, highest, step),
-            Report::Prefetch(prefetch) => self.take_prefetch_report(report.node, prefetch),
-            Report::Checked(checked) => self.take_checked_status(report.node, checked),
+            Report::Step(step) => self.apply_step_report(report.node, highest, step),
+            Report::Prefetch(prefetch) => self.apply_prefetch_report(report.node, prefetch),
+            Report::Checked(checked) => self.apply_checked_status(report.node, checked),
             Report::FetchedToReboot(prefetch) => {
-                self.take_prefetch_report(report.node, prefetch)?;
+                self.apply_prefetch_report(report.node, prefetch)?;
                 self.note_reboots(&prefetch.release);
                 Ok(())
             }
@@ -45,7 +45,7 @@ impl Transition<'_> {
         }
     }
 
-    fn take_prefetch_report(&mut self, id: NodeId, report: &PrefetchReport) -> Result<(), Rejection> {
+    fn apply_prefetch_report(&mut self, id: NodeId, report: &PrefetchReport) -> Result<(), Rejection> {
         let not_a_member = || Rejection::NotAMember { node: id, group: report.group.clone() };
         let node = self.state.nodes.get_mut(&id).ok_or_else(not_a_member)?;
         let name = node.name.clone();
@@ -74,7 +74,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// The release says that nodes that run it can't go back.
+    /// Records that the active rollout's release forbids a rollback.
     fn note_one_way(&mut self, group: &GroupName, release: &ReleaseIdent) {
         let Some(id) = self.state.groups.get(group).and_then(|group| group.active_rollout) else { return };
         if let Some(rollout) = self.state.rollouts.get_mut(&id).filter(|rollout| rollout.target == *release) {
@@ -82,8 +82,8 @@ impl Transition<'_> {
         }
     }
 
-    /// INVARIANT I-04: only the holder of the step's current fence moves it.
-    fn take_step_report(&mut self, node: NodeId, highest: Fence, report: &StepReport) -> Result<(), Rejection> {
+    /// INVARIANT I-04: only a report with the step's current fence changes the step.
+    fn apply_step_report(&mut self, node: NodeId, highest: Fence, report: &StepReport) -> Result<(), Rejection> {
         let id = report.rollout;
         let rollout = self.state.rollouts.get(&id).ok_or(Rejection::UnknownRollout(id))?;
         let step = rollout.steps.get(&node).ok_or(Rejection::NoSuchStep { node, rollout: id })?;
@@ -92,7 +92,7 @@ impl Transition<'_> {
             return Err(Rejection::StaleFence { given: report.fence, current: step.fence.unwrap_or_default() });
         }
         if !step.phase.holds_token() {
-            // The step has ended. What led there, said again, is nothing new.
+            // The step has ended. Accept only duplicates of the reports that led there.
             let is_repeated = match report.event {
                 StepEvent::Failed { .. } => step.phase == Phase::Failed,
                 StepEvent::TurnedBack => step.phase != Phase::Succeeded,
@@ -153,14 +153,14 @@ impl Transition<'_> {
                     self.enter(id, node, Phase::Installing);
                 }
                 let phase = if phase == Phase::Rebooting { Phase::Installing } else { phase };
-                // One that turns goes no further; it says so next.
+                // A step that turns back does not start the service. The agent reports `TurnedBack` next.
                 if turn.is_some() && phase == Phase::Installing {
                     return Ok(());
                 }
                 self.advance(id, node, phase, Phase::Installing, Phase::Starting)
             }
             StepEvent::RebootWanted { boot_id } if phase.is_past_b() => {
-                if self.answer_reboot(id, node, *boot_id) && phase.may_become(Phase::Rebooting) {
+                if self.decide_reboot(id, node, *boot_id) && phase.may_become(Phase::Rebooting) {
                     self.enter(id, node, Phase::Rebooting);
                 }
                 Ok(())
@@ -178,7 +178,7 @@ impl Transition<'_> {
                 if let Some(target) = target.filter(|target| *target != instance.release) {
                     return Err(Rejection::NotTheTarget { given: instance.release.clone(), target });
                 }
-                // The turn came too late: the agent was starting already.
+                // The agent had begun the start before the order to turn back reached it.
                 if turn.is_some() && phase == Phase::Installing {
                     self.enter(id, node, Phase::Starting);
                 } else if !matches!(phase, Phase::Starting | Phase::Verifying) {
@@ -193,9 +193,9 @@ impl Transition<'_> {
                     return Err(refused());
                 }
                 step.timings = Some(*timings);
-                self.succeed_if_proved(id, node);
-                if self.is_unwanted(id, node) {
-                    self.end_unwanted(id, node);
+                self.succeed_if_verified(id, node);
+                if self.is_obsolete(id, node) {
+                    self.end_obsolete_step(id, node);
                 }
                 Ok(())
             }
@@ -210,7 +210,7 @@ impl Transition<'_> {
         }
     }
 
-    /// From `at` to `next`; nothing new where the step is further already, refused where it isn't there yet.
+    /// Moves a step from `at` to `next`. Does nothing if the step is past `at`, and rejects the report if it is before.
     fn advance(&mut self, id: RolloutId, node: NodeId, phase: Phase, at: Phase, next: Phase) -> Result<(), Rejection> {
         match phase.cmp(&at) {
             Ordering::Less => Err(Rejection::NotInThisPhase { event: next.to_string(), phase }),

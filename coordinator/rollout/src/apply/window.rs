@@ -16,7 +16,7 @@ impl Transition<'_> {
             return Err(Rejection::AlreadySo(format!("window {id} of {name} is {window}")));
         }
         let id = self.put_window(name, window.clone());
-        self.look_at_openness(name);
+        self.update_openness(name);
         Ok(Reply::WindowAdded(id))
     }
 
@@ -27,11 +27,11 @@ impl Transition<'_> {
             return Err(Rejection::UnknownWindow { group: name.clone(), window: id });
         }
         self.drop_window(name, id);
-        self.look_at_openness(name);
+        self.update_openness(name);
         Ok(Reply::Done)
     }
 
-    /// The group file names all windows: what is new is added, what it doesn't name goes, the others keep their ids.
+    /// Replaces the group's windows with those of the group file. Unchanged windows keep their ids.
     pub(super) fn replace_windows(&mut self, name: &GroupName, windows: &[Window]) -> Result<(), Rejection> {
         for (i, window) in windows.iter().enumerate() {
             window.validate().map_err(|(field, problem)| invalid(name, field, problem))?;
@@ -91,7 +91,7 @@ impl Transition<'_> {
             Freeze { id, groups: groups.iter().cloned().collect(), from, until, by, reason, made_at: self.now };
         self.state.freezes.insert(id, freeze.clone());
         self.emit(Event::FreezeCreated { freeze: id });
-        self.look_at_covered(&freeze);
+        self.update_frozen_groups(&freeze);
         Ok(Reply::FreezeCreated(id))
     }
 
@@ -100,11 +100,11 @@ impl Transition<'_> {
         self.expect_unchanged_since(Revision(id.0))?;
         let freeze = self.state.freezes.remove(&id).ok_or(Rejection::UnknownFreeze(id))?;
         self.emit(Event::FreezeLifted { freeze: id });
-        self.look_at_covered(&freeze);
+        self.update_frozen_groups(&freeze);
         Ok(Reply::Done)
     }
 
-    /// Those that are over.
+    /// Removes the freezes that have ended.
     fn forget_freezes(&mut self) {
         let now = self.now.wall_time;
         let over: Vec<FreezeId> = self
@@ -119,16 +119,16 @@ impl Transition<'_> {
         }
     }
 
-    fn look_at_covered(&mut self, freeze: &Freeze) {
+    fn update_frozen_groups(&mut self, freeze: &Freeze) {
         let groups: Vec<GroupName> = self.state.groups.keys().filter(|group| freeze.covers(group)).cloned().collect();
         for group in groups {
-            self.look_at_openness(&group);
+            self.update_openness(&group);
         }
     }
 
-    /// Whether a group with an active rollout may be disturbed now, and when to look again. A step that hasn't passed
-    /// its commit point when a window closes, goes back.
-    pub(super) fn look_at_openness(&mut self, name: &GroupName) {
+    /// Evaluates the windows and freezes of a group with an active rollout, and sets an alarm for the next change. When
+    /// the group closes, steps before commit point B turn back.
+    pub(super) fn update_openness(&mut self, name: &GroupName) {
         let now = self.now;
         // Rollouts of other groups may wait for this one to open.
         self.touch(name);

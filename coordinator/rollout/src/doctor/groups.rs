@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Findings, Severity, Ward, because, few, of_group, of_node, where_it_hinders};
+use super::{Context, Findings, Severity, because, error_if_blocking, few, of_group, of_node};
 use crate::explain::removal;
 use crate::gate::member_count;
 use crate::{Closed, Node, Order, PauseCause, Rollout, RolloutStatus, WaitingOn, openness};
 
-pub(super) fn budget_used_by_departed(ward: &Ward<'_>, found: &mut Findings) {
-    for (group, rollout) in ward.groups() {
-        let unavailable = group.unavailable.keys().filter_map(|id| ward.state.nodes.get(id));
+pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups() {
+        let unavailable = group.unavailable.keys().filter_map(|id| context.state.nodes.get(id));
         let departed: Vec<&Node> = unavailable.filter(|node| node.is_departed()).collect();
         let budget = group.policy.max_unavailable.of(member_count(group));
         let is_used_up = departed.len() >= budget as usize;
@@ -20,58 +20,58 @@ pub(super) fn budget_used_by_departed(ward: &Ward<'_>, found: &mut Findings) {
         };
         let text =
             format!("max_unavailable is {budget}, and departed members use it up: {names}; nobody else may go down");
-        let advice = format!("bring them back; where one never will: {}", removal(ward.state, first));
-        found.tell(where_it_hinders(rollout), of_group(group), text, advice);
+        let advice = format!("bring them back; if one is permanently lost: {}", removal(context.state, first));
+        found.add(error_if_blocking(rollout), of_group(group), text, advice);
     }
 }
 
-/// Connected members whose service is unwell without being moved just now. Those that aren't connected are told of
-/// once they have departed.
-pub(super) fn member_unhealthy(ward: &Ward<'_>, found: &mut Findings) {
-    for (group, rollout) in ward.groups() {
+/// Finds connected, unhealthy members without a step in flight. Disconnected members are reported once they have
+/// departed.
+pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups() {
         let waits = rollout.filter(|rollout| {
             let on = rollout.waiting.as_ref().map(|waiting| &waiting.on);
             matches!(on, Some(WaitingOn::BudgetExhausted { .. }))
                 || rollout.pause_causes.contains(&PauseCause::MemberUnhealthy)
         });
-        let is_moved = |node: &Node| ward.state.tokens.get(&node.id).is_some_and(|token| token.group == group.name);
+        let is_moved = |node: &Node| context.state.tokens.get(&node.id).is_some_and(|token| token.group == group.name);
         let is_paused = |rollout: &&Rollout| rollout.status == RolloutStatus::Paused;
-        // What its failed step asks for stands with the pause.
-        let is_told = |node: &Node| rollout.filter(is_paused).is_some_and(|it| it.failed.contains_key(&node.id));
-        for node in group.unavailable.keys().filter_map(|id| ward.state.nodes.get(id)) {
-            if is_moved(node) || is_told(node) || !node.is_broken(&group.name, group.policy.on_warning) {
+        // `rollout_paused` already reports a failed step.
+        let is_reported = |node: &Node| rollout.filter(is_paused).is_some_and(|it| it.failed.contains_key(&node.id));
+        for node in group.unavailable.keys().filter_map(|id| context.state.nodes.get(id)) {
+            if is_moved(node) || is_reported(node) || !node.is_broken(&group.name, group.policy.on_warning) {
                 continue;
             }
             let Some(service) = node.services.get(&group.name) else { continue };
-            let (name, health, lasts) = (&node.name, node.health_of(service), ward.lasts(service.health_since));
+            let (name, health, lasts) = (&node.name, node.health_of(service), context.lasts(service.health_since));
             let detail = because(Some(service.health_detail.as_str()).filter(|detail| !detail.is_empty()));
             let hinders = waits.map_or_else(String::new, |rollout| format!("; {} waits for it", rollout.id));
             let text = format!("{} is {health} for {lasts}{detail}{hinders}", group.name);
             let advice = match node.health_override {
                 Some(_) => format!("`rollcall node set-health {name} auto` lets its checks count again"),
                 None => format!(
-                    "mend it on its machine; if its check is wrong: `rollcall node set-health {name} healthy --reason WHY`"
+                    "repair it on its machine; if its check is wrong: `rollcall node set-health {name} healthy --reason WHY`"
                 ),
             };
-            found.tell(where_it_hinders(waits), of_node(node), text, advice);
+            found.add(error_if_blocking(waits), of_node(node), text, advice);
         }
     }
 }
 
-pub(super) fn every_member_held(ward: &Ward<'_>, found: &mut Findings) {
-    for (group, rollout) in ward.groups() {
-        let mut members = ward.state.members(group).map(|(node, _)| node).peekable();
+pub(super) fn every_member_held(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups() {
+        let mut members = context.state.members(group).map(|(node, _)| node).peekable();
         let Some(first) = members.peek().map(|node| node.name.clone()) else { continue };
         if members.all(|node| node.hold.is_some()) {
             let advice = format!("`rollcall node release {first}`, and the others");
-            found.tell(where_it_hinders(rollout), of_group(group), "every member of it is held".to_owned(), advice);
+            found.add(error_if_blocking(rollout), of_group(group), "every member of it is held".to_owned(), advice);
         }
     }
 }
 
-pub(super) fn order_does_not_fit(ward: &Ward<'_>, found: &mut Findings) {
-    for (group, _) in ward.groups().filter(|(group, _)| !group.members.is_empty()) {
-        let members: Vec<&Node> = ward.state.members(group).map(|(node, _)| node).collect();
+pub(super) fn order_does_not_fit(context: &Context<'_>, found: &mut Findings) {
+    for (group, _) in context.groups().filter(|(group, _)| !group.members.is_empty()) {
+        let members: Vec<&Node> = context.state.members(group).map(|(node, _)| node).collect();
         let problem = match &group.policy.order {
             Order::Name | Order::Priority => None,
             Order::Inventory => misfit_of_inventory(&group.policy.inventory, &members),
@@ -82,7 +82,7 @@ pub(super) fn order_does_not_fit(ward: &Ward<'_>, found: &mut Findings) {
         let text = format!("order = {order:?} doesn't fit its members: {problem}; a rollout is refused");
         let advice =
             "change the group file and `rollcall group apply -f FILE`, or the agents' configuration".to_owned();
-        found.tell(Severity::Error, of_group(group), text, advice);
+        found.add(Severity::Error, of_group(group), text, advice);
     }
 }
 
@@ -106,46 +106,46 @@ fn misfit_of_label(key: &str, members: &[&Node]) -> Option<String> {
     few(without).map(|without| format!("{without} have no label {key:?}"))
 }
 
-pub(super) fn window_never_opens(ward: &Ward<'_>, found: &mut Findings) {
-    for (group, rollout) in ward.groups().filter(|(group, _)| !group.windows.is_empty()) {
-        let by_windows = openness(group.windows.values(), [], ward.now.wall_time);
+pub(super) fn window_never_opens(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups().filter(|(group, _)| !group.windows.is_empty()) {
+        let by_windows = openness(group.windows.values(), [], context.now.wall_time);
         if by_windows.closed == Some(Closed::OutsideWindow { opens_at: None }) {
             let advice =
                 format!("`rollcall window list {0}`, and `rollcall window remove {0} ID` what is wrong", group.name);
             let text = "none of its windows opens within the next week".to_owned();
-            found.tell(where_it_hinders(rollout), of_group(group), text, advice);
+            found.add(error_if_blocking(rollout), of_group(group), text, advice);
         }
     }
 }
 
-pub(super) fn endless_freeze(ward: &Ward<'_>, found: &mut Findings) {
-    for freeze in ward.state.freezes.values() {
-        if freeze.until.is_some() || freeze.from > ward.now.wall_time {
+pub(super) fn endless_freeze(context: &Context<'_>, found: &mut Findings) {
+    for freeze in context.state.freezes.values() {
+        if freeze.until.is_some() || freeze.from > context.now.wall_time {
             continue;
         }
         let groups: Vec<String> = freeze.groups.iter().map(ToString::to_string).collect();
         let whom = if groups.is_empty() { "every group".to_owned() } else { groups.join(", ") };
         let text = format!("{} froze {whom} without an end{}", freeze.by.0, because(freeze.reason.as_deref()));
         let advice = format!("`rollcall freeze lift {}` once it has served its purpose", freeze.id);
-        found.tell(Severity::Warning, format!("freeze {}", freeze.id), text, advice);
+        found.add(Severity::Warning, format!("freeze {}", freeze.id), text, advice);
     }
 }
 
-pub(super) fn group_without_members(ward: &Ward<'_>, found: &mut Findings) {
-    for (group, rollout) in ward.groups().filter(|(group, _)| group.members.is_empty()) {
+pub(super) fn group_without_members(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups().filter(|(group, _)| group.members.is_empty()) {
         let advice = format!(
             "start an agent with `group = \"{0}\"` in its configuration, or `rollcall group delete {0}`",
             group.name
         );
-        found.tell(where_it_hinders(rollout), of_group(group), "no node declares it".to_owned(), advice);
+        found.add(error_if_blocking(rollout), of_group(group), "no node declares it".to_owned(), advice);
     }
 }
 
 /// Finds groups that agents are configured for but that do not exist. Such a service waits forever.
-pub(super) fn unknown_group(ward: &Ward<'_>, found: &mut Findings) {
+pub(super) fn unknown_group(context: &Context<'_>, found: &mut Findings) {
     let mut unknown = BTreeMap::<_, Vec<&str>>::new();
-    for node in ward.state.nodes_by_name(None) {
-        for group in node.services.keys().filter(|group| !ward.state.groups.contains_key(group)) {
+    for node in context.state.nodes_by_name(None) {
+        for group in node.services.keys().filter(|group| !context.state.groups.contains_key(group)) {
             unknown.entry(group).or_default().push(node.name.as_str());
         }
     }
@@ -156,6 +156,6 @@ pub(super) fn unknown_group(ward: &Ward<'_>, found: &mut Findings) {
         );
         let advice = "correct `group` in the agent's config (`rollcall group list` shows the names) and restart the agent, or \
                       declare the group with `rollcall group apply -f FILE`";
-        found.tell(Severity::Warning, format!("group {group}"), text, advice.to_owned());
+        found.add(Severity::Warning, format!("group {group}"), text, advice.to_owned());
     }
 }

@@ -1,10 +1,10 @@
-//! The doctor: looks at the whole state for what keeps the cluster from doing its work, and says what to do.
+//! The checks of `rollcall doctor` that need only the replicated state.
 //!
-//! Where [`explain()`](crate::explain()) follows one subject down to its causes, this goes over everything once and names
-//! only what somebody should look at. It is asked for by a person, so it may count.
+//! [`explain()`](crate::explain()) follows one subject to its causes. These checks cover everything and report only
+//! problems. They run on request, so they may scan the whole state.
 //!
 //! # Deliberately absent
-//! Peers, disks, clocks: the server knows those, and adds what it finds.
+//! Checks of live peers, disks and clocks. The server adds those.
 
 mod groups;
 mod nodes;
@@ -15,41 +15,41 @@ use rollcall_ident::Millis;
 
 use crate::{Group, Node, Rollout, Stamp, State, check};
 
-/// BOUND: findings of one check; nobody reads more, and the last one says how many there are besides.
+/// BOUND: findings per check. The last one says how many were omitted.
 const MAX_OF_ONE_CHECK: usize = 20;
 
 /// BOUND: names in one finding.
 const MAX_NAMED: usize = 5;
 
-/// How bad it is.
+/// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum Severity {
-    /// Something doesn't work, and won't by itself.
+    /// Something is broken and needs an operator.
     Error,
-    /// It works, and somebody should know.
+    /// Something works but needs attention.
     Warning,
 }
 
-/// What somebody should look at.
+/// A problem, with advice.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// How bad it is.
+    /// The severity.
     pub severity: Severity,
     /// The check's name, in snake_case.
     pub check: &'static str,
     /// `group redis.default`, `node redis-1`, `rollout r42`, `state`.
     pub subject: String,
-    /// What is so.
+    /// The problem.
     pub text: String,
-    /// What to do; a command where there is one.
+    /// What to do, with a command if there is one.
     pub advice: String,
 }
 
-/// Looks for one thing.
-type Check = fn(&Ward<'_>, &mut Findings);
+/// One check.
+type Check = fn(&Context<'_>, &mut Findings);
 
-/// Each check under its name, in the order in which their findings are told.
+/// The checks by name, in the order of their findings.
 const CHECKS: [(&str, Check); 25] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
@@ -81,33 +81,32 @@ const CHECKS: [(&str, Check); 25] = [
 /// How many checks [`diagnose`] makes.
 pub const STATE_CHECKS: usize = CHECKS.len();
 
-/// Everything in `state` that somebody should look at, the worst first. `now` is the present: an idle cluster writes
-/// nothing, so the state's own time may be long past.
+/// All findings in `state`, most severe first. The caller passes `now` because an idle cluster's state has an old time.
 #[must_use]
 pub fn diagnose(state: &State, now: Stamp) -> Vec<Finding> {
-    let ward = Ward { state, now };
+    let context = Context { state, now };
     let mut found = Vec::new();
     for (check, examine) in CHECKS {
         let mut findings = Findings { check, found: Vec::new(), more: 0 };
-        examine(&ward, &mut findings);
-        found.extend(findings.summed_up());
+        examine(&context, &mut findings);
+        found.extend(findings.finish());
     }
     found.sort_by_key(|finding| finding.severity);
     found
 }
 
-/// What is examined, and when.
-struct Ward<'a> {
+/// The input of a check.
+struct Context<'a> {
     state: &'a State,
     now: Stamp,
 }
 
-impl<'a> Ward<'a> {
+impl<'a> Context<'a> {
     fn since(&self, at: Stamp) -> Millis {
         self.now.cluster_time.since(at.cluster_time)
     }
 
-    /// The same for people: nobody reads milliseconds behind seconds.
+    /// The time since `since`, rounded for display.
     fn lasts(&self, since: Stamp) -> Millis {
         whole_seconds(self.since(since))
     }
@@ -134,7 +133,7 @@ struct Findings {
 }
 
 impl Findings {
-    fn tell(&mut self, severity: Severity, subject: String, text: String, advice: String) {
+    fn add(&mut self, severity: Severity, subject: String, text: String, advice: String) {
         if self.found.len() == MAX_OF_ONE_CHECK {
             self.more += 1;
         } else {
@@ -142,7 +141,7 @@ impl Findings {
         }
     }
 
-    fn summed_up(mut self) -> Vec<Finding> {
+    fn finish(mut self) -> Vec<Finding> {
         if let Some(last) = self.found.last_mut().filter(|_| self.more > 0) {
             last.text.push_str(&format!("; and {} more like this", self.more));
         }
@@ -158,12 +157,12 @@ fn of_node(node: &Node) -> String {
     format!("node {}", node.name)
 }
 
-/// Worse where a rollout waits for it.
-fn where_it_hinders(rollout: Option<&Rollout>) -> Severity {
+/// An error if the problem blocks a rollout, and otherwise a warning.
+fn error_if_blocking(rollout: Option<&Rollout>) -> Severity {
     if rollout.is_some() { Severity::Error } else { Severity::Warning }
 }
 
-/// The first of many names; none of none.
+/// Lists the first few names, or returns `None` if there are none.
 fn few<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let names: Vec<&str> = names.into_iter().collect();
     let (named, more) = names.split_at(names.len().min(MAX_NAMED));
@@ -178,11 +177,11 @@ fn because(reason: Option<&str>) -> String {
     reason.map_or_else(String::new, |reason| format!(": {reason}"))
 }
 
-fn state_unsound(ward: &Ward<'_>, found: &mut Findings) {
-    for violation in check(ward.state) {
-        let advice = "this is a defect of Rollcall, and no restart mends it: pause the rollouts, keep the folder of one \
+fn state_unsound(context: &Context<'_>, found: &mut Findings) {
+    for violation in check(context.state) {
+        let advice = "this is a defect of Rollcall, and a restart won't fix it: pause the rollouts, keep the folder of one \
                       peer, and report it";
-        found.tell(Severity::Error, "state".to_owned(), violation.to_string(), advice.to_owned());
+        found.add(Severity::Error, "state".to_owned(), violation.to_string(), advice.to_owned());
     }
 }
 

@@ -1,4 +1,4 @@
-//! What no command brings about.
+//! Tests for states that no command can produce. The others are in `tests/rollout/doctor.rs`.
 
 use rollcall_ident::{NodeId, Revision, WallTime};
 
@@ -12,18 +12,17 @@ fn names(state: &State) -> Vec<&'static str> {
         .collect()
 }
 
-/// What no command brings about: the rest is tested from outside, in `tests/doctor.rs`.
 #[test]
-fn a_state_that_breaks_an_invariant_comes_first() {
+fn broken_invariant_is_reported() {
     let mut state = State::default();
     assert_eq!(names(&state), Vec::<&str>::new());
     state.node_names.insert("ghost".parse().unwrap(), NodeId([1; 16]));
     assert_eq!(names(&state), ["state_unsound"]);
 }
 
-/// A later version may know the zone no more.
+/// A later time zone database may drop a zone.
 #[test]
-fn a_window_in_a_zone_that_is_gone_never_opens() {
+fn window_in_an_unknown_zone_never_opens() {
     let mut state = State::default();
     let name: rollcall_ident::GroupName = "redis.default".parse().unwrap();
     let patch = GroupPatch {

@@ -1,4 +1,4 @@
-//! Events: what has happened, in the past tense. The log is the audit trail; this is how it reads.
+//! Events, which form the history and the audit trail.
 
 mod about;
 mod words;
@@ -12,18 +12,18 @@ use rollcall_ident::{
 use crate::state::{Health, PauseCause, PeerStanding, Phase, RolloutKind, RolloutStatus, SkipCause, Turn};
 use crate::{Actor, Stamp};
 
-/// All events of one revision, with what is the same for each: when, who, why.
+/// The events of one entry, with its time, actor and reason.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct HistoryRecord {
     /// The index of the entry.
     pub revision: Revision,
     /// When: the entry's stamp, clamped so that cluster time never goes back.
     pub stamp: Stamp,
-    /// Who.
+    /// The actor.
     pub actor: Actor,
-    /// Why.
+    /// The reason.
     pub reason: Option<String>,
-    /// What, in the order in which it happened.
+    /// The events, in order.
     pub events: Vec<Event>,
 }
 
@@ -358,7 +358,7 @@ pub enum Event {
         node: NodeId,
         name: NodeName,
     },
-    /// INVARIANT: the last one, as releases count without it.
+    /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
         level: crate::NewLevel,
@@ -366,7 +366,7 @@ pub enum Event {
 }
 
 impl HistoryRecord {
-    /// The last revision before this one that there was, where a recovery left out the numbers between the two.
+    /// For the record of a recovery: the last revision before the gap that it created.
     #[must_use]
     pub fn recovered_from(&self) -> Option<Revision> {
         self.events.iter().find_map(|event| match event {

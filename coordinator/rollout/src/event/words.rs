@@ -1,11 +1,10 @@
-//! How an event reads: one line for people.
+//! The one-line text of each event.
 
 use std::fmt;
 
 use super::Event;
 use crate::PeerStanding;
 
-/// How a peer does, for people.
 fn in_words(standing: PeerStanding) -> &'static str {
     match standing {
         PeerStanding::Learner => "no voter",
@@ -15,7 +14,6 @@ fn in_words(standing: PeerStanding) -> &'static str {
     }
 }
 
-/// One line for people.
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -71,7 +69,9 @@ impl fmt::Display for Event {
             Self::ReleaseQuarantined { release, why } => write!(f, "{release} quarantined: {why}"),
             Self::QuarantineLifted { release } => write!(f, "{release} is out of quarantine"),
             Self::StepSkipped { rollout, name, cause, .. } => write!(f, "{name} left out of {rollout}: {cause}"),
-            Self::StepForced { name, timeout, .. } => write!(f, "{name} goes on without the hook's word: {timeout}"),
+            Self::StepForced { name, timeout, .. } => {
+                write!(f, "{name} continues without waiting for the hook: {timeout}")
+            }
             Self::TokenRevoked { name, fence, .. } => write!(f, "the token of {name} with fence {fence} was revoked"),
             Self::NodeHeld { name, .. } => write!(f, "{name} held"),
             Self::NodeReleased { name, .. } => write!(f, "{name} released"),
@@ -84,13 +84,15 @@ impl fmt::Display for Event {
             Self::StepEntered { name, phase, .. } => write!(f, "{name} {phase}"),
             Self::StepTurned { name, turn, .. } => write!(f, "{name} turned: {turn}"),
             Self::StepSoaked { name, .. } => write!(f, "{name} stayed healthy for min_healthy_time"),
-            Self::FeatureLevelRaised { level } => write!(f, "the cluster behaves by feature level {level} from now on"),
+            Self::FeatureLevelRaised { level } => write!(f, "the cluster uses feature level {level} from now on"),
             #[cfg(debug_assertions)]
             Self::LevelTried { level } => write!(f, "feature level {} was tried", level.0),
             Self::ServiceKilled { name, .. } => {
                 write!(f, "the service on {name} didn't end within its stop_timeout and was killed")
             }
-            Self::StepSoakLost { name, detail, .. } => write!(f, "{name} has to prove its health once more: {detail}"),
+            Self::StepSoakLost { name, detail, .. } => {
+                write!(f, "{name} must repeat its health verification: {detail}")
+            }
             Self::StepFailed { name, phase, reason, detail, .. } => {
                 write!(f, "{name} failed while {phase}: {reason}: {detail}")
             }

@@ -6,7 +6,7 @@ use super::bad_members;
 use crate::gate::Candidate;
 use crate::{Node, PauseCause, Phase, Rollout, State, Step, WaitingOn};
 
-/// How a node that never comes back is taken out: in the middle of its step only by force.
+/// The command that removes a lost node. It needs `--force` past commit point B.
 pub(crate) fn removal(state: &State, node: &Node) -> String {
     let token = state.tokens.get(&node.id);
     let step = token.and_then(|token| state.rollouts.get(&token.rollout)?.steps.get(&node.id));
@@ -14,15 +14,15 @@ pub(crate) fn removal(state: &State, node: &Node) -> String {
     format!("`rollcall node remove {}{force}`", node.name)
 }
 
-/// Who keeps a rollout paused by being away: its steps under way, and the first in the queue.
+/// The disconnected nodes that keep a rollout paused: those in flight and the first in the queue.
 pub(super) fn away_members(state: &State, rollout: &Rollout) -> Vec<NodeId> {
     let first = Candidate::first(state, rollout).map(|first| first.node.id);
     let away = |node: &NodeId| state.nodes.get(node).is_some_and(|node| node.session().is_none());
     rollout.in_flight.values().copied().chain(first).filter(away).collect()
 }
 
-/// Where a step failed at a hook of the release that runs, another try ends there, too.
-fn past_hooks(rollout: &Rollout) -> &'static str {
+/// Suggests `--skip-drain` if a hook of the running release failed, because a plain retry would run it again.
+fn skip_drain_hint(rollout: &Rollout) -> &'static str {
     let is_at_hook = |step: &Step| {
         step.failure.as_ref().is_some_and(|failure| matches!(failure.phase, Phase::Preparing | Phase::Draining))
     };
@@ -30,11 +30,11 @@ fn past_hooks(rollout: &Rollout) -> &'static str {
     if has_failed { " (with `--skip-drain` past a hook that always fails)" } else { "" }
 }
 
-/// What would release a reason.
+/// What ends the wait for `on`.
 pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> String {
     let id = rollout.id;
-    // Where nodes can't go back, nobody is told to try.
-    let past = past_hooks(rollout);
+    // `abort` is not offered if the release forbids a rollback.
+    let past = skip_drain_hint(rollout);
     let abort = if rollout.is_one_way { String::new() } else { format!(" or `rollcall rollout abort {id}`,") };
     match on {
         WaitingOn::Paused { causes } => causes.first().map_or_else(
@@ -54,7 +54,7 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
                 ),
                 PauseCause::NodeAway => match away_members(state, rollout).first().and_then(|node| state.nodes.get(node)) {
                     Some(node) => format!(
-                        "the return of {0} and `rollcall rollout resume {id}`; if it never will: `rollcall rollout skip {id} --node {0}`, or {1} and the resume; offline_policy = \"skip\" or \"wait\" avoids this pause for queued nodes",
+                        "the return of {0} and `rollcall rollout resume {id}`; if it is permanently lost: `rollcall rollout skip {id} --node {0}`, or {1} and the resume; offline_policy = \"skip\" or \"wait\" avoids this pause for queued nodes",
                         node.name,
                         removal(state, node)
                     ),
@@ -66,7 +66,7 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
                 PauseCause::Operator | PauseCause::ProgressDeadline => format!("`rollcall rollout resume {id}`"),
             },
         ),
-        WaitingOn::Approval => format!("`rollcall rollout approve {id}` by somebody else than {}", rollout.started_by.0),
+        WaitingOn::Approval => format!("`rollcall rollout approve {id}` by someone other than {}", rollout.started_by.0),
         WaitingOn::Promotion { .. } => format!("`rollcall rollout promote {id}`, or `rollcall rollout abort {id}`"),
         WaitingOn::Next => format!("`rollcall rollout next {id}`"),
         WaitingOn::Delay => "the end of the delay".to_owned(),
@@ -81,9 +81,9 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
         WaitingOn::PrefetchFailed { .. } => {
             "the release in the nodes' source, whole and with its digest; they try again by themselves".to_owned()
         }
-        WaitingOn::BudgetExhausted { .. } => "these members' health; it goes on by itself then".to_owned(),
+        WaitingOn::BudgetExhausted { .. } => "these members' recovery; the rollout then continues automatically".to_owned(),
         WaitingOn::StepRuns { phase: Phase::Preparing, .. } => format!(
-            "its `ready-to-update` hook's yes; ready_timeout ends the wait, `rollcall rollout retry {id} --skip-drain` goes on without it"
+            "its `ready-to-update` hook's success; ready_timeout ends the wait, `rollcall rollout retry {id} --skip-drain` goes on without it"
         ),
         WaitingOn::StepRuns { phase: Phase::Draining, .. } => format!(
             "the end of its `drain` hook; drain_timeout ends the wait, `rollcall rollout retry {id} --skip-drain` goes on without it"
@@ -100,18 +100,18 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
             "peers on more machines; `rollcall cluster status` shows them".to_owned()
         }
         WaitingOn::QuorumGuard { .. } => "these peers' return; `rollcall cluster status` shows them".to_owned(),
-        WaitingOn::LeaderMoves { .. } => "the hand-over, by itself; `rollcall cluster transfer-leader` does it too".to_owned(),
+        WaitingOn::LeaderMoves { .. } => "the automatic leadership transfer; `rollcall cluster transfer-leader` does it too".to_owned(),
         WaitingOn::NodeAway { node, .. } => {
             let remove = state.node_named(node).map_or_else(String::new, |node| format!(", or {}", removal(state, node)));
-            format!("its agent's return; if it never will: `rollcall rollout skip {id} --node {node}`{remove}")
+            format!("its agent's return; if it is permanently lost: `rollcall rollout skip {id} --node {node}`{remove}")
         }
         WaitingOn::TokenElsewhere { rollout, .. } => format!("the end of its step in {rollout}"),
         WaitingOn::HealthNotGood { .. } => "its health check's success; healthy_deadline fails the step".to_owned(),
         WaitingOn::Soak { .. } => "min_healthy_time without one bad sample".to_owned(),
         WaitingOn::StepFailed { .. } => {
-            format!("`rollcall rollout retry {id}`{}, or a rollout to a good release", past_hooks(rollout))
+            format!("`rollcall rollout retry {id}`{}, or a rollout to a good release", skip_drain_hint(rollout))
         }
-        WaitingOn::Nothing => "the leader's next look, at once".to_owned(),
+        WaitingOn::Nothing => "the planner, immediately".to_owned(),
         WaitingOn::MachineNeeded { on, .. } => released_by(state, on, rollout),
     }
 }

@@ -1,4 +1,5 @@
-//! Why something doesn't move: the reasons of the very checks that hold it, from the subject down to the causes.
+//! Explains why a group, rollout or node is waiting, as a chain from the subject to the causes. The reasons come from
+//! the gates.
 
 mod advice;
 
@@ -11,10 +12,10 @@ use crate::schedule::in_words;
 use crate::state::{AlarmKey, Node, PauseCause, Phase, Presence, Rollout, RolloutStatus, Step, StepSet};
 use crate::{Group, Map, NameList, Stamp, State, WaitingOn};
 
-/// BOUND: steps and members that are told of, of each kind; nobody reads more.
+/// BOUND: steps or members listed for each kind of cause.
 const MAX_STEPS: usize = 8;
 
-/// What is asked about.
+/// What to explain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
     /// A group.
@@ -32,17 +33,17 @@ pub struct Explanation {
     pub subject: String,
     /// The reason's name, in snake_case.
     pub reason: &'static str,
-    /// The reason, for people.
+    /// The reason as a sentence.
     pub text: String,
-    /// Since when.
+    /// When this state began.
     pub since: Stamp,
-    /// What would release it; a command where there is one.
+    /// What ends the wait, with a command if there is one.
     pub released_by: String,
     /// How deep in the chain; 0 is the subject asked for.
     pub depth: u32,
 }
 
-/// The chain of reasons for `subject`, never empty; none where there is no such thing.
+/// The non-empty chain of reasons for `subject`, or `None` if the subject does not exist.
 #[must_use]
 pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
     let mut chain = Chain { state, links: Vec::new() };
@@ -55,7 +56,7 @@ pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
     Some(chain.links)
 }
 
-/// Why a rollout as a whole doesn't move now.
+/// What a rollout is waiting for.
 pub(crate) fn waiting_on(state: &State, rollout: &Rollout) -> WaitingOn {
     if let Err(on) = gate::rollout_moves(state, rollout)
         && (rollout.in_flight.is_empty() || !rollout.status.is_moving())
@@ -67,7 +68,7 @@ pub(crate) fn waiting_on(state: &State, rollout: &Rollout) -> WaitingOn {
     in_flight.or_else(first).map_or(WaitingOn::Nothing, |candidate| step_waiting_on(&candidate))
 }
 
-/// Why one step doesn't move now.
+/// What a step is waiting for.
 pub(crate) fn step_waiting_on(candidate: &Candidate<'_>) -> WaitingOn {
     let (step, node) = (candidate.step, candidate.node.name.clone());
     match step.phase {
@@ -95,8 +96,7 @@ pub(crate) fn step_waiting_on(candidate: &Candidate<'_>) -> WaitingOn {
     }
 }
 
-/// The steps of a rollout in the order of their turns, each with what it waits on: begun ones by their grant, queued
-/// ones as they would be granted now, then those that were left out.
+/// A rollout's steps, each with what it waits for: granted ones by fence, then the queue, then the skipped ones.
 #[must_use]
 pub fn turns<'a>(state: &'a State, rollout: &'a Rollout) -> Vec<(&'a Step, WaitingOn)> {
     let (mut begun, rest): (Vec<&Step>, Vec<&Step>) =
@@ -124,7 +124,7 @@ fn was_killed(state: &State, rollout: &Rollout, step: &Step) -> bool {
     state.added().steps.get(&(rollout.id, step.node)).is_some_and(|notes| notes.was_killed)
 }
 
-/// The chain while it is made.
+/// Builds the chain.
 struct Chain<'a> {
     state: &'a State,
     links: Vec<Explanation>,
@@ -161,7 +161,9 @@ impl Chain<'_> {
                 let left_out: Vec<&NodeId> = group.left_out.keys().collect();
                 let text = match self.names(&left_out) {
                     None => format!("it is where it should be: {target}"),
-                    Some(names) => format!("it is where it should be: {target}, but for what was left out: {names}"),
+                    Some(names) => {
+                        format!("it is where it should be: {target}, except for the members left out: {names}")
+                    }
                 };
                 let since = self.last_end(&group.name).unwrap_or(now);
                 self.link(0, subject, "settled", text, since, "a new release".to_owned());
@@ -188,13 +190,13 @@ impl Chain<'_> {
         }
     }
 
-    /// None of none.
+    /// The names of the nodes, or `None` if there are none.
     fn names(&self, nodes: &[&NodeId]) -> Option<NameList> {
         let names: Vec<_> = nodes.iter().filter_map(|id| self.state.nodes.get(*id)).map(|node| &node.name).collect();
         (!names.is_empty()).then(|| NameList::of(names.iter().copied(), names.len()))
     }
 
-    /// Whether `rollout undo` has somewhere to go.
+    /// Whether `rollout undo` has an earlier target.
     fn has_reached_another(&self, group: &Group) -> bool {
         self.state.rollouts.values().any(|rollout| {
             rollout.group == group.name
@@ -231,7 +233,7 @@ impl Chain<'_> {
                     "the return of every updated member".to_owned(),
                 );
             }
-            self.pauser(rollout, depth + 1);
+            self.paused_by(rollout, depth + 1);
             self.causes(&on, rollout, depth + 1);
         }
         let failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node)).take(MAX_STEPS);
@@ -254,11 +256,11 @@ impl Chain<'_> {
         self.link(depth, subject, "service_killed", text, step.phase_since, by);
     }
 
-    /// The person who paused it.
-    fn pauser(&mut self, rollout: &Rollout, depth: u32) {
-        let Some(said) = &rollout.paused_by else { return };
-        let mut text = format!("{} paused it", said.by.0);
-        if let Some(reason) = &said.reason {
+    /// Adds the operator who paused the rollout.
+    fn paused_by(&mut self, rollout: &Rollout, depth: u32) {
+        let Some(paused) = &rollout.paused_by else { return };
+        let mut text = format!("{} paused it", paused.by.0);
+        if let Some(reason) = &paused.reason {
             text.push_str(": ");
             text.push_str(reason);
         }
@@ -266,10 +268,10 @@ impl Chain<'_> {
             Some(until) => format!("{}, or `rollcall rollout resume {}`", in_words(until), rollout.id),
             None => format!("`rollcall rollout resume {}`", rollout.id),
         };
-        self.link(depth, format!("rollout {}", rollout.id), "operator", text, said.at, by);
+        self.link(depth, format!("rollout {}", rollout.id), "operator", text, paused.at, by);
     }
 
-    /// The health of the members that a reason names.
+    /// Adds the health of the members that `on` refers to.
     fn causes(&mut self, on: &WaitingOn, rollout: &Rollout, depth: u32) {
         let named: Vec<NodeId> = match on {
             WaitingOn::Paused { causes } if causes.contains(&PauseCause::MemberUnhealthy) => {
@@ -316,11 +318,11 @@ impl Chain<'_> {
         match &node.presence {
             Presence::Present(session) => {
                 let text = format!("it is connected to peer {}", session.host);
-                self.link(depth, subject, "present", text, session.opened_at, "nothing has to".to_owned());
+                self.link(depth, subject, "present", text, session.opened_at, "no action needed".to_owned());
             }
             Presence::Away { since } | Presence::Departed { since } => {
                 let reason = if node.is_departed() { "departed" } else { "away" };
-                let by = format!("its agent's return; {} if it never will", removal(self.state, node));
+                let by = format!("its agent's return; {} if it is permanently lost", removal(self.state, node));
                 self.link(depth, subject, reason, "its agent isn't connected".to_owned(), *since, by);
             }
         }
@@ -370,12 +372,13 @@ impl Chain<'_> {
         let Some(service) = node.services.get(group) else { return };
         self.hold_of(node, depth);
         if node.session().is_none() && service.release.is_some() {
-            let text = format!("its agent isn't connected, so nobody knows how {group} is; it was {}", service.health);
+            let text =
+                format!("its agent isn't connected, so the health of {group} is unknown; it was {}", service.health);
             let since = match node.presence {
                 Presence::Away { since } | Presence::Departed { since } => since,
                 Presence::Present(session) => session.opened_at,
             };
-            let by = format!("its agent's return; {} if it never will", removal(self.state, node));
+            let by = format!("its agent's return; {} if it is permanently lost", removal(self.state, node));
             return self.link(depth, format!("node {}", node.name), "away", text, since, by);
         }
         let health = node.health_of(service);
@@ -391,10 +394,10 @@ impl Chain<'_> {
             crate::Health::Healthy | crate::Health::Critical if node.health_override.is_some() => {
                 format!("`rollcall node set-health {} auto`", node.name)
             }
-            crate::Health::Healthy => "nothing has to".to_owned(),
+            crate::Health::Healthy => "no action needed".to_owned(),
             crate::Health::Unprovisioned => "its first rollout".to_owned(),
             crate::Health::Warning | crate::Health::Critical => "its health check's success".to_owned(),
-            crate::Health::Unknown => "word from its agent".to_owned(),
+            crate::Health::Unknown => "a report from its agent".to_owned(),
         };
         let reason: &'static str = match health {
             crate::Health::Healthy => "healthy",

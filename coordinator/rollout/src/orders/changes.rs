@@ -1,4 +1,4 @@
-//! Whose orders an entry may have changed: a peer with thousands of sessions looks at those alone.
+//! Finds the nodes whose orders may have changed, so that a peer does not recompute them for every session.
 
 use std::collections::BTreeSet;
 
@@ -7,20 +7,19 @@ use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 use crate::State;
 use crate::state::{Group, Rollout};
 
-/// The nodes whose orders in `after` may not be those in `before`, an earlier state: all others' are the same. It costs
-/// what has changed, not what there is; where a whole group is ordered anew, its members.
+/// The nodes whose orders may differ between `before` and `after`. The cost is proportional to the change.
 #[must_use]
 pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
     let mut nodes: BTreeSet<NodeId> = before.nodes.changes(&after.nodes).map(|(node, ..)| *node).collect();
     nodes.extend(before.tokens.changes(&after.tokens).map(|(node, ..)| *node));
     for (_, was, is) in before.groups.changes(&after.groups) {
-        if !was.zip(is).is_some_and(|(was, is)| asks_the_same_of_all(was, is)) {
+        if !was.zip(is).is_some_and(|(was, is)| group_orders_are_equal(was, is)) {
             nodes.extend(was.into_iter().chain(is).flat_map(|group| group.members.keys()));
         }
     }
     for (_, was, is) in before.rollouts.changes(&after.rollouts) {
         match was.zip(is) {
-            Some((was, is)) if leads_where_it_led(was, is) => {
+            Some((was, is)) if rollout_orders_are_equal(was, is) => {
                 nodes.extend(was.steps.changes(&is.steps).map(|(node, ..)| *node));
             }
             _ => nodes.extend(was.into_iter().chain(is).flat_map(|rollout| rollout.steps.keys())),
@@ -28,7 +27,7 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
     }
     nodes.extend(before.added().steps.changes(&after.added().steps).map(|((_, node), ..)| *node));
     if before.channels.changes(&after.channels).next().is_some() {
-        // The digests of what is gone back to are those on record.
+        // Rollback steps take their digests from the channels.
         let ordered = after.tokens.values().map(|token| token.rollout);
         let rollouts: BTreeSet<_> = after.groups.values().filter_map(|it| it.active_rollout).chain(ordered).collect();
         let rollouts = rollouts.iter().filter_map(|id| after.rollouts.get(id));
@@ -47,15 +46,15 @@ pub fn sessions_opened<'a>(
     opened.filter(move |((at, _), _)| *at == host).map(|((_, epoch), node)| (epoch, node))
 }
 
-/// Whether what a group has its members do, beside their steps, is as it was.
-fn asks_the_same_of_all(was: &Group, is: &Group) -> bool {
+/// Whether the fields of a group that go into orders are unchanged.
+fn group_orders_are_equal(was: &Group, is: &Group) -> bool {
     was.package == is.package
         && was.policy == is.policy
         && was.active_rollout == is.active_rollout
         && was.configs == is.configs
 }
 
-/// Whether steps that are as they were lead where they led.
-fn leads_where_it_led(was: &Rollout, is: &Rollout) -> bool {
+/// Whether the fields of a rollout that go into orders are unchanged.
+fn rollout_orders_are_equal(was: &Rollout, is: &Rollout) -> bool {
     was.target == is.target && was.digest == is.digest && was.kind == is.kind && was.group == is.group
 }

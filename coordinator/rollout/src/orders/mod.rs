@@ -1,5 +1,5 @@
-//! Orders: what a node should be doing now, derived from the state. Nothing is fired, so a new leader or another host
-//! has nothing to recover.
+//! Orders say what a node should be doing now. They are derived from the state, so a new leader or session host has
+//! nothing to recover.
 
 mod changes;
 
@@ -19,7 +19,7 @@ pub struct Orders {
     pub revision: Revision,
     /// One for each group that it declares.
     pub groups: Box<[GroupOrders]>,
-    /// The highest fence that it is known to have stored: one that knows of less has lost it.
+    /// The highest fence that the node has reported. An agent that has a lower one has lost data.
     pub highest_fence: Fence,
 }
 
@@ -28,7 +28,7 @@ pub struct Orders {
 pub struct GroupOrders {
     /// The group.
     pub group: GroupName,
-    /// Its package; none: the group isn't declared yet.
+    /// Its package, or `None` if the group does not exist.
     pub package: Option<PackageName>,
     /// What to fetch and verify, without disturbing anything.
     pub prefetch: Option<PrefetchOrder>,
@@ -47,9 +47,9 @@ pub struct GroupOrders {
 pub struct PrefetchOrder {
     /// The release.
     pub release: ReleaseIdent,
-    /// What it must be.
+    /// The expected digest.
     pub digest: Option<Digest>,
-    /// The group's configuration that goes with it, as TOML; none: none goes with it, or it isn't kept any more.
+    /// The release's group configuration as TOML, if it has one that is still kept.
     pub config: Option<String>,
 }
 
@@ -58,7 +58,7 @@ pub struct PrefetchOrder {
 pub struct StepOrder {
     /// The rollout.
     pub rollout: RolloutId,
-    /// What for.
+    /// Update, rollback or catch-up.
     pub kind: RolloutKind,
     /// The grant.
     pub fence: Fence,
@@ -66,25 +66,25 @@ pub struct StepOrder {
     pub attempt: u32,
     /// What it ran before.
     pub from: Option<ReleaseIdent>,
-    /// What it shall run.
+    /// The release to install.
     pub to: ReleaseIdent,
-    /// What that must be.
+    /// The expected digest.
     pub digest: Option<Digest>,
-    /// The group's configuration that goes with it, as TOML; none: none goes with it, or it isn't kept any more.
+    /// The release's group configuration as TOML, if it has one that is still kept.
     pub config: Option<String>,
     /// How far it may go.
     pub go: Go,
-    /// Where it is turned back: a `drain` that still runs isn't waited for.
+    /// When turning back, end a running `drain` without waiting for it.
     pub cut_drain: bool,
-    /// Where the log has the step.
+    /// The step's phase in the replicated state.
     pub phase: Phase,
     /// How often it may reboot.
     pub max_reboots: u32,
-    /// How often it did.
+    /// How often it has rebooted.
     pub reboots: u32,
-    /// Asks for a health check under this number; none: no question is open.
+    /// Requests a health check. The agent's report quotes this revision.
     pub confirm: Option<Revision>,
-    /// The process whose end the agent waits for is to be killed.
+    /// Kill the stopping process.
     pub kill: bool,
     /// Whether it may reboot the machine.
     pub reboot: RebootLeave,
@@ -93,13 +93,13 @@ pub struct StepOrder {
 /// Whether a step may reboot its machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RebootLeave {
-    /// It needs no leave: the cluster is below feature level 2, or was when the step came to it.
+    /// No permission is needed: the cluster is below feature level 2, or was when the reboot began.
     NotNeeded,
     /// It has to ask first.
     ToBeAsked,
-    /// It may.
+    /// The reboot is allowed.
     Granted,
-    /// It may not: the release that ran before is started again.
+    /// The reboot is refused. The agent restarts the earlier release.
     Refused,
 }
 
@@ -110,7 +110,7 @@ pub enum Go {
     Prepare,
     /// Up to commit point B: drain.
     Drain,
-    /// All the way up to the soak; nobody's leave is needed any more.
+    /// Stop, install, start and verify, without asking again.
     Replace,
     /// The soak is complete: undrain and finish.
     Finish,
@@ -118,7 +118,7 @@ pub enum Go {
     TurnBack,
 }
 
-/// What `node` should be doing now; none where it isn't registered.
+/// The orders for `node`, or `None` if it is not registered.
 #[must_use]
 pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
     let node = state.nodes.get(&node)?;
@@ -129,7 +129,7 @@ pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
 fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
     let group = state.groups.get(name);
     let policy = group.map(|group| Arc::clone(&group.policy)).unwrap_or_default();
-    // The token's rollout, not the active one: a step past B runs to its end whatever became of its rollout.
+    // Use the token's rollout: a step past commit point B continues even if its rollout has ended.
     let token = state.tokens.get(&node).filter(|token| token.group == *name);
     let step = token
         .and_then(|token| state.rollouts.get(&token.rollout))
@@ -151,7 +151,7 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
     }
 }
 
-/// What the release that a step leads to must be: as it was started with, or as a channel has it on record.
+/// The expected digest of the step's release: the rollout's, or for a rollback the one recorded in a channel.
 fn digest_of(state: &State, rollout: &Rollout, step: &Step) -> Option<Digest> {
     match step.way {
         Way::Forward => rollout.digest,
@@ -164,7 +164,7 @@ fn config_of(state: &State, group: &GroupName, release: &ReleaseIdent) -> Option
     state.groups.get(group)?.configs.get(&release.config()?).cloned()
 }
 
-/// What the step is for the node. The rollout may lead most of them forward and this one back, or the other way round.
+/// Whether the step is an update or a rollback for this node. That can differ from the kind of the rollout.
 fn kind_of(rollout: &Rollout, step: &Step) -> RolloutKind {
     let is_downgrade = |from: &ReleaseIdent| match from.bare().cmp_by_version(&rollout.target.bare()) {
         // Only the configuration changes. Removing it is an update too.

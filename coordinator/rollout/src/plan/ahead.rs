@@ -1,32 +1,31 @@
-//! Several choices at once: what the planner would choose if each was applied before the next.
+//! Plans several grants at once, as if each were applied before the next.
 
 use crate::{Command, State};
 
 use super::plan;
 use super::preview::propose;
 
-/// BOUND: choices on their way together. A commit takes some milliseconds, so that this is thousands of steps a second;
-/// what the cluster hears meanwhile may make the last of them wrong, and they are refused.
+/// BOUND: commands proposed together. At a few milliseconds per commit, that allows thousands of steps per second.
+/// `apply` rejects any that reports have made stale meanwhile.
 const AHEAD: usize = 64;
 
-/// What to propose now, in this order: each was chosen on a copy of the state in which those before it are applied.
-/// Empty where [`plan`] chooses nothing.
+/// The commands to propose, in order. Each is planned on a copy of the state that includes the earlier ones.
 #[must_use]
 pub fn plan_ahead(state: &State) -> Vec<Command> {
     let (mut ahead, mut chosen) = (state.clone(), Vec::new());
     loop {
         let wanted = plan(&ahead);
-        // A rollout that starts is known by the revision that it will have in the log.
+        // Planning stops after a rollout starts, because its id is a revision that is not known yet.
         let is_last = !wanted.iter().all(|command| matches!(command, Command::GrantToken { .. })) || wanted.is_empty();
         for command in wanted {
             let is_refused = propose(&mut ahead, command.clone()).is_err();
-            // What one group gets can be what another one has to wait for.
+            // A grant for one group can block a grant for another.
             if chosen.len() == AHEAD || (is_refused && !chosen.is_empty()) {
                 return chosen;
             }
             chosen.push(as_of(state, command));
             if is_refused {
-                // A defect: it is for the log to say so.
+                // This is a planner bug. The command is proposed anyway, so that its rejection is visible.
                 return chosen;
             }
         }

@@ -1,5 +1,5 @@
-//! The planner: what the leader should propose now. It runs on the leader only, looks at the state only, and chooses;
-//! `apply` checks what it chose. Planning again once its proposals are applied changes nothing.
+//! The planner chooses what the leader proposes next. It only reads the state, and `apply` checks its choices. Once
+//! they are applied, planning again changes nothing.
 
 mod ahead;
 mod preview;
@@ -15,15 +15,14 @@ use crate::gate::{Candidate, may_be_granted};
 use crate::state::{Group, RolloutKind};
 use crate::{Command, State, WaitingOn, machine, quorum};
 
-/// What to propose now, at most one thing for each group and one token for each node: the next one is planned on what
-/// came of it.
+/// The commands to propose now: at most one for each group, and one grant for each node.
 #[must_use]
 pub fn plan(state: &State) -> Vec<Command> {
     let mut chosen = BTreeSet::new();
     let mut has_reboot = false;
     let mut is_free = |command: &Command| match command {
         Command::GrantToken { rollout, node, .. } => {
-            // Other groups lose a member by a reboot: it is the only choice, and the next look sees what is left of their budgets.
+            // A reboot uses other groups' budgets, so it is the only grant of this round.
             let reboots = machine::reboots_by(state, *rollout, *node);
             let is_alone = chosen.is_empty() || !(reboots || has_reboot);
             has_reboot |= reboots && is_alone;
@@ -35,8 +34,8 @@ pub fn plan(state: &State) -> Vec<Command> {
     wanted.filter(|command| is_free(command)).collect()
 }
 
-/// Whom the leader should hand its leadership to, the best first: the next step is on its own machine, and nothing else
-/// holds it. None: it may stay.
+/// The peers to transfer leadership to, best first. Empty unless the leader's presence on a machine is all that blocks
+/// a step.
 #[must_use]
 pub fn next_leaders(state: &State) -> Vec<PeerId> {
     let moving = state.groups.keys().filter_map(|name| state.active_rollout(name)).filter(|it| it.status.is_moving());
@@ -45,7 +44,7 @@ pub fn next_leaders(state: &State) -> Vec<PeerId> {
     held.map(|first| quorum::successors(state, first.node.id)).unwrap_or_default()
 }
 
-/// The token for the first in the order, if every gate is open.
+/// The grant for the first step in the queue, if all gates pass.
 fn next_grant(state: &State, group: &Group) -> Option<Command> {
     let rollout = state.active_rollout(&group.name).filter(|rollout| rollout.status.is_moving())?;
     let first = Candidate::first(state, rollout)?;
@@ -53,7 +52,7 @@ fn next_grant(state: &State, group: &Group) -> Option<Command> {
     Some(Command::GrantToken { rollout: rollout.id, node: first.node.id, based_on: state.revision })
 }
 
-/// A rollout of its own kind for joiners and drifters of a group that is at rest.
+/// The catch-up for an idle group that has members off target.
 fn catch_up(state: &State, group: &Group) -> Option<Command> {
     let is_at_rest = group.active_rollout.is_none() && group.settled && group.policy.catch_up;
     let target = group.target.as_ref().filter(|_| is_at_rest && !group.astray.is_empty())?;

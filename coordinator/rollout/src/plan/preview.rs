@@ -1,4 +1,4 @@
-//! What a rollout would do: the same planner and the same checks on a copy of the state, with steps that succeed.
+//! Previews a rollout by running the planner and the gates on a copy of the state, with steps that succeed.
 
 use std::collections::BTreeSet;
 
@@ -17,11 +17,11 @@ pub struct Preview {
     pub rounds: Vec<PlannedRound>,
     /// Members that run the target already.
     pub unchanged: Vec<NodeName>,
-    /// What would hold it up now; the rounds suppose that it is lifted.
+    /// What would block it now. The rounds assume that these blockers are gone.
     pub blockers: Vec<WaitingOn>,
-    /// How long it takes, by what steps of this group took so far; none: nobody knows yet.
+    /// The estimated duration, from the group's earlier steps. `None` if there were none.
     pub takes: Option<Millis>,
-    /// The window that it falls into; none: the group has no window.
+    /// The window that it would run in. `None` without windows and freezes.
     pub window: Option<WindowFit>,
 }
 
@@ -39,29 +39,29 @@ pub struct PlannedRound {
 /// One step that would be taken.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedStep {
-    /// Whose.
+    /// The node.
     pub node: NodeName,
     /// What it runs now.
     pub from: Option<ReleaseIdent>,
-    /// Why it stands where it stands.
+    /// The rule that determines its position.
     pub placed_by: &'static str,
 }
 
 /// The window that a rollout would fall into.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WindowFit {
-    /// From when on it is open; now, or later.
+    /// When the window opens, or now if it is open.
     pub opens_at: WallTime,
-    /// Until when; none: nothing closes it.
+    /// When it closes, if ever.
     pub closes_at: Option<WallTime>,
-    /// Whether the rollout is over by then; none: nobody knows how long it takes.
+    /// Whether the rollout ends before that. `None` without an estimate.
     pub fits: Option<bool>,
 }
 
-/// Plays a rollout of `group` to `target` through on a copy of `state`.
+/// Simulates a rollout of `group` to `target`.
 ///
 /// # Errors
-/// What starting it would be refused with.
+/// The rejection that starting the rollout would get.
 pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Result<Preview, Rejection> {
     let mut state = state.clone();
     let start =
@@ -71,19 +71,19 @@ pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Resul
     let unchanged =
         started.unchanged.keys().filter_map(|id| state.nodes.get(id)).map(|node| node.name.clone()).collect();
     let mut preview = Preview { rounds: Vec::new(), unchanged, blockers: Vec::new(), takes: None, window: None };
-    let mut play = Play { id: started.id, state, group: group.clone() };
-    play.state.suppose(|suppose| suppose.suppose_fetched(play.id));
+    let mut simulation = Simulation { id: started.id, state, group: group.clone() };
+    simulation.state.assume(|transition| transition.assume_fetched(simulation.id));
     let (mut awaits_promotion, mut listed) = (false, BTreeSet::new());
-    // BOUND: each turn settles at least one step or lifts what blocks, so it ends after three for each member.
-    for _ in 0..=3 * play.member_count() {
-        let round = play.grant_round(std::mem::take(&mut awaits_promotion));
+    // BOUND: each iteration completes a step or removes a blocker, so three per member are enough.
+    for _ in 0..=3 * simulation.member_count() {
+        let round = simulation.grant_round(std::mem::take(&mut awaits_promotion));
         if let Some(round) = round {
-            play.succeed_in_flight();
+            simulation.succeed_in_flight();
             preview.rounds.push(round);
-        } else if let Some(blocker) = play.blocker() {
-            play.state.suppose(|suppose| suppose.suppose_lifted(play.id, &blocker));
+        } else if let Some(blocker) = simulation.blocker() {
+            simulation.state.assume(|transition| transition.assume_unblocked(simulation.id, &blocker));
             match blocker {
-                // These belong to the rollout's own course.
+                // These waits are a normal part of a rollout and are not listed as blockers.
                 WaitingOn::Promotion { .. } => awaits_promotion = true,
                 WaitingOn::Delay | WaitingOn::Next | WaitingOn::LeaderMoves { .. } => {}
                 blocker if !listed.insert(format!("{blocker:?}")) => {}
@@ -93,9 +93,9 @@ pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Resul
             break;
         }
     }
-    if let Some(found) = play.state.groups.get(group) {
+    if let Some(found) = simulation.state.groups.get(group) {
         preview.takes = takes(found, &preview.rounds);
-        preview.window = window(&play.state, found, preview.takes);
+        preview.window = window(&simulation.state, found, preview.takes);
     }
     Ok(preview)
 }
@@ -107,7 +107,7 @@ pub(super) fn propose(state: &mut State, command: Command) -> Result<(), Rejecti
     state.apply_without_lint(revision, &LogEntry::new(state.now, proposal)).outcome.map(|_| ())
 }
 
-/// How long the rounds take one after the other, by what a step of the group took so far.
+/// Estimates the duration of the rounds from the group's typical step.
 fn takes(group: &Group, rounds: &[PlannedRound]) -> Option<Millis> {
     let step = group.typical_step?;
     let policy = &group.policy;
@@ -132,14 +132,14 @@ fn window(state: &State, group: &Group, takes: Option<Millis>) -> Option<WindowF
     Some(WindowFit { opens_at, closes_at, fits })
 }
 
-/// A copy of the state in which everything goes well.
-struct Play {
+/// A copy of the state in which every step succeeds.
+struct Simulation {
     state: State,
     group: GroupName,
     id: RolloutId,
 }
 
-impl Play {
+impl Simulation {
     /// Grants as the planner would until it has nothing more to grant.
     fn grant_round(&mut self, awaits_promotion: bool) -> Option<PlannedRound> {
         let mut steps = Vec::new();
@@ -169,7 +169,7 @@ impl Play {
     }
 
     fn member_count(&self) -> usize {
-        // Some more, for what holds the rollout as a whole.
+        // The extra iterations are for blockers of the whole rollout.
         self.state.groups.get(&self.group).map_or(0, |group| group.members.len()) + 8
     }
 
@@ -179,7 +179,7 @@ impl Play {
         may_be_granted(&Candidate::first(&self.state, rollout)?).err()
     }
 
-    /// The steps under way are done: their nodes run the target and are healthy.
+    /// Completes the steps in flight.
     fn succeed_in_flight(&mut self) {
         let nodes: Vec<NodeId> = self
             .state
@@ -188,6 +188,6 @@ impl Play {
             .map(|rollout| rollout.in_flight.values().copied().collect())
             .unwrap_or_default();
         let id = self.id;
-        self.state.suppose(|suppose| nodes.into_iter().for_each(|node| suppose.suppose_succeeded(id, node)));
+        self.state.assume(|transition| nodes.into_iter().for_each(|node| transition.assume_succeeded(id, node)));
     }
 }

@@ -1,4 +1,4 @@
-//! How many: counts, shares, ratios.
+//! Counts, percentages and ratios.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,9 +8,9 @@ use bincode::{Decode, Encode};
 /// A count of members, or a share of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub enum Amount {
-    /// So many.
+    /// An absolute number.
     Count(u32),
-    /// So many of a hundred, 1 to 100.
+    /// A percentage from 1 to 100.
     Percent(u32),
 }
 
@@ -51,12 +51,12 @@ impl FromStr for Amount {
     }
 }
 
-/// A share from 0.0 to 1.0, in thousandths: floating point isn't the same everywhere.
+/// A share from 0.0 to 1.0. It is stored in thousandths, because the state holds no floats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Ratio(u32);
 
 impl Ratio {
-    /// Nothing of it.
+    /// Zero.
     pub const NONE: Self = Self(0);
     const WHOLE: u32 = 1_000;
 
@@ -66,7 +66,7 @@ impl Ratio {
         part as u128 * u128::from(Self::WHOLE) > whole as u128 * u128::from(self.0)
     }
 
-    /// So many thousandths, of 1,000 at most.
+    /// A ratio from thousandths, or `None` above 1,000.
     #[must_use]
     pub fn from_permille(thousandths: u32) -> Option<Self> {
         (thousandths <= Self::WHOLE).then_some(Self(thousandths))

@@ -1,4 +1,4 @@
-//! The choices of a policy, each under the word of the group file.
+//! The enumerated values of a policy, named as in the group file.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,7 +12,7 @@ pub enum Order {
     Name,
     /// As `inventory` lists them.
     Inventory,
-    /// One value of this label after the other, by name within one.
+    /// By the value of this label, then by name.
     Label(String),
     /// What the suitability hook reports, lowest first.
     Priority,
@@ -49,9 +49,9 @@ impl FromStr for Order {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum UpdateCondition {
-    /// One that is higher than where the group is.
+    /// Only a release that is newer than the group's target.
     Latest,
-    /// Any other, also a lower one after a demotion.
+    /// Any change of the head, including a downgrade after a demotion.
     TrackChannel,
 }
 
@@ -59,13 +59,13 @@ pub enum UpdateCondition {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum WarningPolicy {
-    /// It doesn't.
+    /// A warning counts as unhealthy.
     Fail,
-    /// It does.
+    /// A warning counts as healthy.
     Pass,
 }
 
-/// Who says when the next step begins.
+/// Who starts the next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Mode {
@@ -75,25 +75,25 @@ pub enum Mode {
     Manual,
 }
 
-/// What happens where a service isn't ready, or isn't drained, in time.
+/// What happens if a service is not ready or drained in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum TimeoutAction {
-    /// The step fails; the service goes on undisturbed.
+    /// The step fails, and the service keeps running.
     Fail,
-    /// The step goes on without the hook's word.
+    /// The step continues without waiting for the hook.
     Force,
 }
 
-/// What becomes of a rollout whose next member has departed.
+/// What a rollout does when its next member has departed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum OfflinePolicy {
-    /// It pauses and asks.
+    /// It pauses.
     Pause,
-    /// It waits for the node, in its turn.
+    /// It waits for the node.
     Wait,
-    /// It leaves the node out, on record; the node is caught up when it is back.
+    /// It skips the node, which is caught up when it returns.
     Skip,
 }
 
@@ -101,11 +101,11 @@ pub enum OfflinePolicy {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum FailureAction {
-    /// It pauses and asks.
+    /// It pauses.
     Pause,
-    /// The updated members go back; a release that can't go back pauses it instead.
+    /// It rolls back, or pauses if the release forbids that.
     Rollback,
-    /// It goes on, within `max_failure_ratio`.
+    /// It continues within `max_failure_ratio`.
     Continue,
 }
 
@@ -115,16 +115,16 @@ pub enum FailureAction {
 pub enum OnDemote {
     /// It ends; nodes stay as they are.
     Stop,
-    /// The updated members go back.
+    /// It rolls back.
     Rollback,
 }
 
-/// What becomes of a rollout in which a service had to be killed, since it didn't end within its `stop_timeout`.
+/// What a rollout does after a service exceeded its `stop_timeout` and was killed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum KillAction {
-    /// It pauses after that step, since the next node would lose as much.
+    /// It pauses after that step, because the next node could lose data too.
     Pause,
-    /// It goes on.
+    /// It continues.
     Continue,
 }

@@ -1,4 +1,4 @@
-//! The policy of a group: what a person declares about how it may be updated. Defaults are those of the group file.
+//! A group's update policy. Its fields and defaults are in [`rollcall_ident::policy_fields`].
 
 mod amount;
 mod choice;
@@ -37,7 +37,7 @@ macro_rules! policy {
         }
 
         impl Policy {
-            /// This policy with what `patch` names.
+            /// This policy with the fields that `patch` sets.
             #[must_use]
             pub fn patched(&self, patch: &PolicyPatch) -> Self {
                 Self { $($field: patch.$field.clone().unwrap_or_else(|| self.$field.clone()),)+ }

@@ -1,14 +1,14 @@
-//! What can't be, and what doesn't fit together.
+//! Validates a policy's values and their combinations.
 
 use rollcall_ident::Millis;
 
 use super::{Amount, FailureAction, Order, Policy, Ratio};
 
 impl Policy {
-    /// What is wrong with it: the field, and the problem with what would be right.
+    /// Checks the policy.
     ///
     /// # Errors
-    /// The first field, in the order of the group file, that can't be or doesn't fit the others.
+    /// The first invalid field, and a description of the problem.
     pub fn validate(&self) -> Result<(), (&'static str, String)> {
         let positive = [
             ("success_threshold", self.success_threshold),

@@ -1,7 +1,7 @@
 //! What feature level 2 adds to the state.
 //!
-//! Format 1 has no room for it, so a snapshot stores it in a section of its own behind the state. A build that knows level 1
-//! alone can still read the state, and tells the operator that it is too old.
+//! Format 1 can't be extended, so a snapshot stores this in its own section after the state. A level 1 build can still
+//! read the state and report that it is too old.
 
 use bincode::de::Decoder;
 use bincode::enc::Encoder;
@@ -14,51 +14,51 @@ use crate::{KillAction, Map};
 /// What level 2 adds. Empty below that level.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Added {
-    /// Of each group that was declared at this level, or has set it since.
+    /// The `kill_action` of each group that was created at this level or has set it.
     pub kill_actions: Map<GroupName, KillAction>,
-    /// By rollout and node: what is known of a step beyond [`crate::Step`].
+    /// Additional fields of each [`crate::Step`].
     pub steps: Map<(RolloutId, NodeId), StepNotes>,
-    /// The members that an operator had left out before a rollout began, for when it goes back.
+    /// The members that were skipped before a rollout began. A rollback restores them.
     pub left_out: Map<RolloutId, Vec<NodeId>>,
-    /// Nodes whose agent doesn't confirm health at the end of a soak: it is older than this level.
+    /// Nodes whose agent is too old to confirm health at the end of a soak.
     pub unconfirmed: Map<NodeId, ()>,
     /// Services that were taken out of an agent's config, but not retired.
     pub left_behind: Map<NodeId, Vec<GroupName>>,
     /// The earlier boot ids of each node, newest first. Only a cloned machine can connect with one of them.
     pub former_boots: Map<NodeId, Vec<BootId>>,
-    /// Releases, without configurations, whose installation reboots the machine: they announce it, or one has done it.
+    /// Releases, without configuration, that announce a reboot or have asked for one.
     pub reboots: Map<ReleaseIdent, ()>,
-    /// Rollouts whose next step reboots a machine that this group needs.
+    /// Rollouts whose next reboot is blocked, and the group that blocks it.
     pub needs_machine: Map<RolloutId, GroupName>,
 }
 
-/// What is known of one attempt of a step beyond [`crate::Step`].
+/// Additional fields of a [`crate::Step`], for its current attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct StepNotes {
     /// The service didn't end within its `stop_timeout` and was killed.
     pub was_killed: bool,
-    /// The agent answers when it is asked for another health check.
+    /// The agent supports a health check on request.
     pub confirms_health: bool,
-    /// The soak was over at this revision; a good health check that ends later completes it.
+    /// The revision at which `min_healthy_time` ended. A good health check that ends later completes the soak.
     pub confirmation_asked: Option<Revision>,
-    /// That check has come.
+    /// That health check has arrived.
     pub is_confirmed: bool,
-    /// An operator said to go on without `ready-to-update` and `drain`.
+    /// An operator ordered the step to skip `ready-to-update` and `drain`.
     pub skips_hooks: bool,
-    /// An operator said to kill the process that the agent waits for.
+    /// An operator ordered the agent to kill the stopping process.
     pub kill_asked: bool,
     /// The last line of a hook that asked to be called again.
     pub hook_says: String,
-    /// Whether it may reboot its machine, once that was asked.
+    /// The decision on the step's request to reboot.
     pub reboot: Option<RebootAnswer>,
 }
 
-/// The answer to a step that has to reboot its machine.
+/// The decision on a request to reboot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub enum RebootAnswer {
-    /// Every group on the machine can do without it.
+    /// Every group on the machine allows the reboot.
     Granted,
-    /// One can't: the release that ran before is started again, and the step waits in the queue.
+    /// A group forbids it. The agent restarts the earlier release, and the step is queued again.
     Refused,
 }
 

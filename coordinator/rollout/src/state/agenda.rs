@@ -1,10 +1,10 @@
-//! What is due when: by time, to fire it, and by key, to move it.
+//! A schedule of keys, indexed both by time and by key.
 
 use bincode::{Decode, Encode};
 
 use crate::Map;
 
-/// Things that are due, each under a key of its own.
+/// Keys with the time at which each is due.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Agenda<T: Ord + Copy, K: Ord + Clone> {
     by_time: Map<(T, K), ()>,
@@ -18,14 +18,14 @@ impl<T: Ord + Copy, K: Ord + Clone> Default for Agenda<T, K> {
 }
 
 impl<T: Ord + Copy, K: Ord + Clone> Agenda<T, K> {
-    /// Sets or moves it.
+    /// Sets or changes the time of `key`.
     pub fn set(&mut self, key: K, at: T) {
         self.clear(&key);
         self.by_key.insert(key.clone(), at);
         self.by_time.insert((at, key), ());
     }
 
-    /// Sets, moves or takes it away; nothing is written where it stands so already.
+    /// Sets or clears the time of `key`. Writes nothing if it is unchanged.
     pub fn put(&mut self, key: K, at: Option<T>) {
         match at {
             at if self.get(&key) == at => {}
@@ -34,14 +34,14 @@ impl<T: Ord + Copy, K: Ord + Clone> Agenda<T, K> {
         }
     }
 
-    /// Takes it away, if it is set.
+    /// Removes `key`.
     pub fn clear(&mut self, key: &K) {
         if let Some(at) = self.by_key.remove(key) {
             self.by_time.remove(&(at, key.clone()));
         }
     }
 
-    /// When it is due.
+    /// The time of `key`.
     pub fn get(&self, key: &K) -> Option<T> {
         self.by_key.get(key).copied()
     }
@@ -51,12 +51,12 @@ impl<T: Ord + Copy, K: Ord + Clone> Agenda<T, K> {
         self.by_key.len()
     }
 
-    /// The next one.
+    /// The earliest entry.
     pub fn next(&self) -> Option<&(T, K)> {
         self.by_time.first().map(|(key, ())| key)
     }
 
-    /// Takes the next one that is due at `now`.
+    /// Removes and returns the earliest key that is due at `now`.
     pub fn pop_due(&mut self, now: T) -> Option<K> {
         let (at, key) = self.next()?.clone();
         (at <= now).then(|| {
@@ -65,17 +65,17 @@ impl<T: Ord + Copy, K: Ord + Clone> Agenda<T, K> {
         })
     }
 
-    /// The first one whose key lies in `range`.
+    /// The first key in `range`.
     pub fn first_in(&self, range: impl std::ops::RangeBounds<K>) -> Option<&K> {
         self.by_key.range(range).next().map(|(key, _)| key)
     }
 
-    /// All of them, for the linter.
+    /// All entries, earliest first.
     pub fn iter(&self) -> impl Iterator<Item = &(T, K)> {
         self.by_time.keys()
     }
 
-    /// Whether both views say the same.
+    /// Whether both indexes agree.
     pub fn is_consistent(&self) -> bool {
         self.by_time.len() == self.by_key.len() && self.by_time.keys().all(|(at, key)| self.by_key.get(key) == Some(at))
     }

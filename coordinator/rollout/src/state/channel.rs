@@ -10,7 +10,7 @@ use crate::{Map, Stamp};
 pub struct Channel {
     /// Its name.
     pub name: ChannelName,
-    /// What was promoted into it.
+    /// The promoted releases.
     pub releases: Map<ReleaseIdent, ChannelRelease>,
     /// The revision that changed it last.
     pub modified_revision: Revision,
@@ -19,7 +19,7 @@ pub struct Channel {
 /// A release in a channel.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ChannelRelease {
-    /// What the release's digest must be.
+    /// The expected digest.
     pub digest: Option<Digest>,
     /// When it was promoted.
     pub promoted_at: Stamp,

@@ -1,9 +1,9 @@
-//! What happens by itself when its time has come: deadlines in cluster time, alarms by the wall clock.
+//! The keys of deadlines, which use cluster time, and of alarms, which use wall time.
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
-/// What is due in cluster time.
+/// A deadline in cluster time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum DeadlineKey {
@@ -17,13 +17,13 @@ pub enum DeadlineKey {
     DrainTimeout(RolloutId, NodeId),
     /// The new process wasn't healthy by then.
     HealthyDeadline(RolloutId, NodeId),
-    /// The soak is complete.
+    /// The process has been healthy for `min_healthy_time`.
     MinHealthyTime(RolloutId, NodeId),
     /// The node was away in its step for too long.
     RebootTimeout(RolloutId, NodeId),
-    /// Nothing has moved.
+    /// The rollout has made no progress.
     ProgressDeadline(RolloutId),
-    /// The pause between two batches is over.
+    /// The delay between two batches ends.
     Delay(RolloutId),
 }
 
@@ -35,14 +35,14 @@ impl DeadlineKey {
     }
 }
 
-/// What is due by the wall clock: what people have set for a day and an hour.
+/// An alarm at a date and time that an operator chose.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum AlarmKey {
     /// A window or a freeze of the group begins or ends.
     Openness(GroupName),
     /// An operator's pause ends.
     ResumeRollout(RolloutId),
-    /// An operator's leave ends.
+    /// The time given by `resume --until` has come.
     PauseRollout(RolloutId),
     /// A hold ends.
     ReleaseNode(NodeId),

@@ -14,50 +14,49 @@ use crate::{Closed, Map, Policy, PolicyPatch, UpdateCondition, Window};
 pub struct Group {
     /// `service.group`
     pub name: GroupName,
-    /// What it runs.
+    /// The package that its members run.
     pub package: PackageName,
-    /// Where its target comes from by itself.
+    /// The channel that it follows.
     pub channel: Option<ChannelName>,
     /// Which head of the channel starts a rollout.
     pub update_condition: UpdateCondition,
-    /// How it may be updated. Shared, so that a change of the group doesn't copy it.
+    /// The update policy. It is shared, so changing the group does not copy it.
     pub policy: Arc<Policy>,
-    /// The policy's inventory: each name's place.
+    /// The position of each name in the policy's inventory.
     pub(crate) places: Map<String, u64>,
-    /// When it may be updated; none: always.
+    /// The maintenance windows. A group without any is always open.
     pub windows: Map<WindowId, Window>,
-    /// How many windows it ever had: the next one's number.
+    /// The number of windows ever added, used for window ids.
     pub(crate) windows_made: u64,
-    /// Why it may not be updated now. Kept while a rollout is active.
+    /// The window or freeze that blocks updates now. Maintained only while a rollout is active.
     pub closed: Option<Closed>,
-    /// The configuration that its releases get from now on.
+    /// The configuration for new rollouts.
     pub config: Option<ConfigId>,
-    /// The configurations that it has had, as TOML. BOUND: the newest ones are kept.
+    /// Its configurations as TOML. BOUND: only the newest are kept.
     pub configs: Map<ConfigId, String>,
     /// The nodes that declare it.
     pub members: Map<NodeId, ()>,
-    /// Members that use the budget by themselves: provisioned, and not known to be healthy now, or held.
+    /// Provisioned members that are held or not known to be healthy.
     pub unavailable: Map<NodeId, ()>,
     /// Members that hold a token of this group.
     pub updaters: Map<NodeId, ()>,
-    /// Members that use the budget for whatever cause: unavailable, or provisioned and about to be down.
+    /// Members that count against the budget: the unavailable ones, and provisioned ones that a step takes down.
     pub disrupted: Map<NodeId, ()>,
-    /// Connected members that don't run the target, and weren't left out of it.
+    /// Connected members that don't run the target and were not skipped.
     pub astray: Map<NodeId, ()>,
-    /// Members that an operator left out of the way to the present target.
+    /// Members that an operator skipped for the current target.
     pub left_out: Map<NodeId, ()>,
-    /// Where it is going, or has gone.
+    /// The release that the group is moving to or has reached.
     pub target: Option<ReleaseIdent>,
-    /// What people said no to: it was denied, its rollout went back, or another release was named in its place. It isn't
-    /// started again by itself.
+    /// A release that was denied, rolled back or passed over by an operator. It does not start automatically.
     pub declined: Option<ReleaseIdent>,
-    /// Whether the last rollout reached its target: only then joiners and drifters are caught up.
+    /// Whether the last rollout reached its target. Catch-ups start only if it did.
     pub settled: bool,
-    /// The rollout that isn't at its end.
+    /// The rollout that has not ended.
     pub active_rollout: Option<RolloutId>,
     /// The active rollout, or else the one that ended last.
     pub latest_rollout: Option<RolloutId>,
-    /// How long a step takes here, from its grant to its success, as the last ones did.
+    /// The moving average of the time from a grant to the step's success.
     pub typical_step: Option<Millis>,
     /// When the declaration changed last.
     pub modified_revision: Revision,
@@ -71,7 +70,7 @@ impl Group {
     }
 }
 
-/// What a group file names; the rest keeps its value or gets its default.
+/// The keys that a group file sets. Other keys keep their value or get their default.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct GroupPatch {
     /// The group.
@@ -84,8 +83,8 @@ pub struct GroupPatch {
     pub update_condition: Option<UpdateCondition>,
     /// The policy's fields.
     pub policy: PolicyPatch,
-    /// What its hooks are given, as TOML; `Some(None)`: nothing any more.
+    /// The configuration for hooks, as TOML. `Some(None)` removes it.
     pub config: Option<Option<String>>,
-    /// All its windows, where the file names any.
+    /// The complete list of windows, if the file has one.
     pub windows: Option<Vec<Window>>,
 }

@@ -30,7 +30,7 @@ pub(crate) use outcomes::Outcomes;
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
 pub use quarantine::Quarantine;
-pub(crate) use request::{Answered, Requests};
+pub(crate) use request::{Requests, StoredRequest};
 pub use rollout::{Batch, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source};
 pub use step::{SkipCause, Step, StepFailure, StepTimings, Token, Turn, Way};
 pub use tally::Tally;
@@ -45,7 +45,7 @@ use rollcall_ident::{
 
 use crate::{ChainHead, Freeze, KillAction, Map, Stamp};
 
-/// All of it. A clone shares everything and costs nothing.
+/// The replicated state. A clone is cheap because it shares all maps.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct State {
     pub(crate) revision: Revision,
@@ -54,13 +54,13 @@ pub struct State {
     pub(crate) cluster_id: Option<ClusterId>,
     pub(crate) audit: ChainHead,
     pub(crate) peers: Map<PeerId, Peer>,
-    /// Who leads, as the last leader said.
+    /// The last peer that announced itself as leader.
     pub(crate) leader: Option<PeerId>,
-    /// On which nodes' machines peers run.
+    /// The nodes whose machines host each peer.
     pub(crate) hosts: Map<(PeerId, NodeId), ()>,
     pub(crate) nodes: Map<NodeId, Node>,
     pub(crate) node_names: Map<NodeName, NodeId>,
-    /// Nodes that were removed: they don't come back under the same identity.
+    /// Removed nodes. They can't rejoin with the same identity.
     pub(crate) removed_nodes: Map<NodeId, Stamp>,
     pub(crate) groups: Map<GroupName, Group>,
     pub(crate) channels: Map<ChannelName, Channel>,
@@ -72,7 +72,7 @@ pub struct State {
     pub(crate) deadlines: Agenda<ClusterTime, DeadlineKey>,
     pub(crate) alarms: Agenda<WallTime, AlarmKey>,
     pub(crate) requests: Requests,
-    /// The clusters that this one was recovered from, the oldest first: their agents are its own.
+    /// The clusters that this one was recovered from, oldest first.
     pub(crate) former_clusters: Vec<ClusterId>,
     /// What feature level 2 adds.
     pub(crate) added: StoredApart<Added>,
@@ -99,7 +99,7 @@ impl State {
         self.now
     }
 
-    /// Which behaviour the cluster has agreed on.
+    /// The feature level of the cluster.
     #[must_use]
     pub fn feature_level(&self) -> u32 {
         self.feature_level
@@ -111,19 +111,19 @@ impl State {
         &self.added.0
     }
 
-    /// This state with what was stored apart from it.
+    /// Restores the section of level 2.
     #[must_use]
     pub fn with_added(self, added: Added) -> Self {
         Self { added: StoredApart(added), ..self }
     }
 
-    /// What a killed service does to the group's rollout. Groups from before feature level 2 go on unless they say otherwise.
+    /// The group's `kill_action`. It defaults to `continue` for groups created below feature level 2.
     #[must_use]
     pub fn kill_action(&self, group: &GroupName) -> KillAction {
         self.added().kill_actions.get(group).copied().unwrap_or(KillAction::Continue)
     }
 
-    /// This state at a later feature level, as tests begin with it. Peers get there by an entry of the log.
+    /// Sets the feature level directly, for tests. Peers raise it through the log.
     #[cfg(debug_assertions)]
     #[must_use]
     pub fn at_level(self, feature_level: u32) -> Self {
@@ -136,7 +136,7 @@ impl State {
         self.cluster_id
     }
 
-    /// The clusters that this one was recovered from, the oldest first. Whoever belonged to one belongs here.
+    /// The clusters that this one was recovered from, oldest first. Their agents are accepted here.
     #[must_use]
     pub fn former_clusters(&self) -> &[ClusterId] {
         &self.former_clusters
@@ -148,7 +148,7 @@ impl State {
         &self.peers
     }
 
-    /// The peer that said last that it leads. Consensus may know of a newer one.
+    /// The last peer that announced itself as leader. Raft may know a newer one.
     #[must_use]
     pub fn leader(&self) -> Option<PeerId> {
         self.leader
@@ -172,7 +172,7 @@ impl State {
         self.node_names.get(name).and_then(|id| self.nodes.get(id))
     }
 
-    /// The nodes in the order of their names, from behind `after` on.
+    /// The nodes in the byte order of their names, starting after `after`.
     pub fn nodes_by_name(&self, after: Option<&NodeName>) -> impl Iterator<Item = &Node> {
         let begin = after.map_or(Bound::Unbounded, |name| Bound::Excluded(name.clone()));
         self.node_names.range((begin, Bound::Unbounded)).filter_map(|(_, id)| self.nodes.get(id))
@@ -190,13 +190,13 @@ impl State {
         &self.channels
     }
 
-    /// The rollouts, the ended ones as far as they are kept.
+    /// The active rollouts and the retained ended ones.
     #[must_use]
     pub fn rollouts(&self) -> &Map<RolloutId, Rollout> {
         &self.rollouts
     }
 
-    /// Who may be down: the current updaters.
+    /// The tokens, by the node that holds each.
     #[must_use]
     pub fn tokens(&self) -> &Map<NodeId, Token> {
         &self.tokens
@@ -229,13 +229,13 @@ impl State {
         }
     }
 
-    /// When the next deadline is due, in cluster time; none: nothing would change by waiting.
+    /// The cluster time of the next deadline.
     #[must_use]
     pub fn next_deadline(&self) -> Option<ClusterTime> {
         self.deadlines.next().map(|(at, _)| *at)
     }
 
-    /// What is due in cluster time, the next one first.
+    /// All deadlines, earliest first.
     pub fn deadlines_in_order(&self) -> impl Iterator<Item = &DeadlineKey> {
         self.deadlines.iter().map(|(_, key)| key)
     }
@@ -252,7 +252,7 @@ impl State {
         self.alarms.get(key)
     }
 
-    /// The releases that aren't started again.
+    /// The quarantined releases.
     #[must_use]
     pub fn quarantine(&self) -> &Map<ReleaseIdent, Quarantine> {
         &self.quarantine
@@ -270,7 +270,7 @@ impl State {
         self.deadlines.get(key)
     }
 
-    /// The rollout of `group` that isn't at its end.
+    /// The rollout of `group` that has not ended.
     #[must_use]
     pub fn active_rollout(&self, group: &GroupName) -> Option<&Rollout> {
         self.groups.get(group).and_then(|group| group.active_rollout).and_then(|id| self.rollouts.get(&id))
@@ -290,20 +290,20 @@ impl State {
         })
     }
 
-    /// Why a release isn't started: it was put aside as such, or with the configuration that it would go with.
+    /// The quarantine entry for a release, with or without its configuration.
     #[must_use]
     pub fn quarantined(&self, release: &ReleaseIdent) -> Option<&Quarantine> {
         self.quarantine.get(release).or_else(|| self.quarantine.get(&release.bare()))
     }
 
-    /// What a release's digest is, as far as a channel has it on record.
+    /// The digest that a channel has recorded for a release.
     #[must_use]
     pub fn recorded_digest(&self, release: &ReleaseIdent) -> Option<Digest> {
         let release = release.bare();
         self.channels.values().find_map(|channel| channel.releases.get(&release).and_then(|found| found.digest))
     }
 
-    /// A node's name, or its id where it has been removed.
+    /// A node's name, or its id if it has been removed.
     pub(crate) fn name_of(&self, node: NodeId) -> NodeName {
         match self.nodes.get(&node) {
             Some(node) => node.name.clone(),

@@ -1,4 +1,4 @@
-//! Nodes: machines that run the agent, and how their services stand.
+//! Nodes, which are machines that run the agent, and the status of their services.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ use crate::{Actor, Map, Stamp, WarningPolicy};
 pub struct Node {
     /// The identity on its disk.
     pub id: NodeId,
-    /// Its name, for people; unique.
+    /// Its unique display name.
     pub name: NodeName,
-    /// Where its identity lies.
+    /// Identifies the data folder. A copy of the folder has another locus.
     pub identity_locus: String,
-    /// The machine.
+    /// The machine id.
     pub machine_id: String,
-    /// The peer on this machine, by id or address, where its config names one: machine ids don't count then.
+    /// The id or address of the peer on this machine, if the config names one. It overrides matching by machine id.
     pub hosts_peer: Option<String>,
     /// Its current or last boot.
     pub boot_id: BootId,
@@ -30,59 +30,59 @@ pub struct Node {
     pub address: String,
     /// Free labels.
     pub labels: BTreeMap<String, String>,
-    /// Whether it is there.
+    /// Whether it is connected.
     pub presence: Presence,
-    /// The highest fence it has said to have stored.
+    /// The highest fence that it has reported as stored.
     pub highest_fence: Fence,
-    /// The revision that changed it last: its sessions, and what operators say of it.
+    /// The revision of its last new session, hold or health override.
     pub modified_revision: Revision,
-    /// Set where an operator keeps it from being updated.
+    /// An operator's hold.
     pub hold: Option<Hold>,
-    /// Set where an operator knows better than its health checks.
+    /// An operator's override of its health checks.
     pub health_override: Option<HealthOverride>,
     /// Its services by group.
     pub services: Map<GroupName, Service>,
 }
 
-/// An operator's word that a node isn't updated.
+/// An operator's order not to update a node.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Hold {
-    /// Who said so.
+    /// The operator.
     pub by: Actor,
-    /// When.
+    /// When it happened.
     pub at: Stamp,
-    /// Why.
+    /// The reason.
     pub reason: Option<String>,
-    /// Until when; none: until it is released.
+    /// When the hold expires. `None` holds the node until it is released.
     pub until: Option<WallTime>,
 }
 
-/// An operator's word on the health of a node's services.
+/// An operator's override of the health of a node's services.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct HealthOverride {
-    /// What counts, whatever the checks say.
+    /// The health to use in place of the checks' result.
     pub is_healthy: bool,
-    /// Who said so.
+    /// The operator.
     pub by: Actor,
-    /// When.
+    /// When it happened.
     pub at: Stamp,
-    /// Why.
+    /// The reason.
     pub reason: Option<String>,
 }
 
-/// Whether a node is there. Departed is a state, not an absence.
+/// Whether a node is connected. A departed node stays registered.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum Presence {
     /// It has a session.
     Present(Session),
-    /// It had one, not long ago.
+    /// Its session ended less than `lost_after` ago.
     Away {
-        /// When it was heard of last.
+        /// The last contact with the node.
         since: Stamp,
     },
     /// It has been away for longer than `lost_after`.
     Departed {
-        /// When it was heard of last.
+        /// The last contact with the node.
         since: Stamp,
     },
 }
@@ -108,7 +108,7 @@ impl Node {
         }
     }
 
-    /// The health that counts: an operator's word, or else what was reported.
+    /// The effective health: the override if there is one, or else the reported health.
     #[must_use]
     pub fn health_of(&self, service: &Service) -> Health {
         match (&self.health_override, service.health) {
@@ -118,7 +118,7 @@ impl Node {
         }
     }
 
-    /// Whether its service of `group` is known not to be well: it is there, it ran once, and says so.
+    /// Whether the node is connected and its provisioned service of `group` is unhealthy.
     #[must_use]
     pub fn is_broken(&self, group: &GroupName, on_warning: WarningPolicy) -> bool {
         self.session().is_some()
@@ -139,51 +139,50 @@ impl Node {
             })
     }
 
-    /// Whether its service of `group` uses the budget: it ran once and isn't known to be healthy, or an operator holds
-    /// it. Unknown is not absent, and what a node said before its session broke isn't known any more when it comes to
-    /// taking the next one down, however short the while.
+    /// Whether its provisioned service of `group` is held or not known to be healthy. A node without a session counts
+    /// as unavailable at once, whatever it last reported.
     #[must_use]
     pub fn is_unavailable(&self, group: &GroupName, on_warning: WarningPolicy) -> bool {
         self.services.get(group).is_some_and(|service| service.release.is_some())
             && (self.session().is_none() || self.hold.is_some() || self.is_broken(group, on_warning))
     }
 
-    /// Whether it has been away for so long that it counts as departed.
+    /// Whether it has been away for longer than `lost_after`.
     #[must_use]
     pub fn is_departed(&self) -> bool {
         matches!(self.presence, Presence::Departed { .. })
     }
 }
 
-/// How one service of a node stands.
+/// The status of one service on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Service {
-    /// What runs or would be started; none: the node never ran it and costs no budget.
+    /// The current release. `None` means that the service never ran and does not count against the budget.
     pub release: Option<ReleaseIdent>,
     /// The process that runs.
     pub instance: Option<Instance>,
     /// Its health.
     pub health: Health,
-    /// The health check's words.
+    /// The health check's message.
     pub health_detail: String,
-    /// Since when.
+    /// When the health last changed.
     pub health_since: Stamp,
     /// Whether it calls itself primary.
     pub primary: bool,
     /// What its suitability hook says.
     pub priority: Option<u64>,
-    /// The last release that it was told to fetch, and what came of it.
+    /// The result of the last order to fetch a release.
     pub prefetch: Option<Prefetch>,
 }
 
-/// What came of fetching a release.
+/// The result of fetching a release.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Prefetch {
     /// The release.
     pub release: ReleaseIdent,
     /// What was wrong, if anything.
     pub outcome: Result<(), String>,
-    /// Whether a node that runs it may go back to an earlier one.
+    /// Whether the release allows a rollback.
     pub rollback: bool,
 }
 
@@ -203,16 +202,16 @@ impl Service {
     }
 }
 
-/// One running process: no two are ever equal.
+/// The unique identity of a process.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Instance {
     /// Process id.
     pub pid: u32,
     /// Clock ticks after boot.
     pub start_time: u64,
-    /// Of which boot.
+    /// The boot in which it started.
     pub boot_id: BootId,
-    /// What it was started from.
+    /// The release that it runs.
     pub release: ReleaseIdent,
 }
 
@@ -220,13 +219,13 @@ pub struct Instance {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum Health {
-    /// All is well.
+    /// The health check passes.
     Healthy,
-    /// It works, and something is amiss.
+    /// The health check reports a warning.
     Warning,
-    /// It doesn't work.
+    /// The service does not work.
     Critical,
-    /// Nobody knows.
+    /// There is no current result.
     Unknown,
     /// The node never ran it.
     Unprovisioned,

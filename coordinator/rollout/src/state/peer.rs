@@ -1,4 +1,4 @@
-//! Peers: the permanent coordinators, as the product knows them.
+//! The registry entries of peers.
 
 use bincode::{Decode, Encode};
 use rollcall_ident::PeerId;
@@ -10,23 +10,23 @@ pub struct Peer {
     pub id: PeerId,
     /// `host:port` of its gRPC.
     pub address: String,
-    /// What it says of itself; none: it hasn't said yet.
+    /// What it has reported about itself, if anything.
     pub facts: Option<PeerFacts>,
-    /// How it does, as the leader saw it last.
+    /// Its condition, as the leader last reported it.
     pub standing: PeerStanding,
 }
 
 impl Peer {
-    /// One that was just registered.
+    /// A newly registered peer.
     pub(crate) fn new(id: PeerId, address: String) -> Self {
         Self { id, address, facts: None, standing: PeerStanding::Learner }
     }
 }
 
-/// What a peer says of itself.
+/// What a peer reports about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct PeerFacts {
-    /// The machine that it runs on; empty where that has no id.
+    /// Its machine id; empty if the machine has none.
     pub machine_id: String,
     /// Version of its binary.
     pub version: String,
@@ -34,8 +34,7 @@ pub struct PeerFacts {
     pub feature_level: u32,
 }
 
-/// How a peer does in its cluster. It is kept in the log because a majority of those who are well is what a step on a
-/// peer's machine must leave.
+/// The condition of a peer. It is replicated because the quorum guard needs it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum PeerStanding {

@@ -1,4 +1,4 @@
-//! The phases of a step and which may follow which.
+//! The phases of a step and the transitions between them.
 //!
 //! ```text
 //! queued ─grant→ granted → preparing ─A→ draining ─B→ stopping → installing ⇄ rebooting → starting → verifying → succeeded
@@ -7,7 +7,7 @@
 
 use bincode::{Decode, Encode};
 
-/// Where a step stands.
+/// The phase of a step.
 #[derive(
     Debug,
     Clone,
@@ -25,7 +25,7 @@ use bincode::{Decode, Encode};
 )]
 #[strum(serialize_all = "snake_case")]
 pub enum Phase {
-    /// Its turn hasn't come.
+    /// It waits for the token.
     Queued,
     /// It has the token; the agent hasn't answered yet.
     Granted,
@@ -43,11 +43,11 @@ pub enum Phase {
     Starting,
     /// The new instance must become and stay healthy.
     Verifying,
-    /// It runs the target and has proved to be healthy.
+    /// The node runs the target and has passed verification.
     Succeeded,
-    /// It has failed; a person or a new target must come.
+    /// It has failed, and waits for an operator or a new target.
     Failed,
-    /// It was left out, on record.
+    /// It was skipped.
     Skipped,
 }
 
@@ -74,13 +74,13 @@ impl Phase {
         matches!(self, Self::Granted | Self::Preparing)
     }
 
-    /// Whether commit point B is passed: the service may be down, and is brought back without anybody's leave.
+    /// Whether commit point B is passed. The service may be down, and the agent restarts it without asking the cluster.
     #[must_use]
     pub fn is_past_b(self) -> bool {
         matches!(self, Self::Stopping | Self::Installing | Self::Rebooting | Self::Starting | Self::Verifying)
     }
 
-    /// Whether nothing more comes of it in this rollout by itself.
+    /// Whether the step has succeeded or was skipped.
     #[must_use]
     pub fn is_settled(self) -> bool {
         matches!(self, Self::Succeeded | Self::Skipped)
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_picture_at_the_head_is_the_table() {
+    fn transitions_match_the_diagram() {
         let chain = [
             Phase::Queued,
             Phase::Granted,
@@ -129,7 +129,7 @@ mod tests {
         assert!(chain.windows(2).all(|pair| pair[0].may_become(pair[1])));
         for phase in Phase::iter() {
             assert_eq!(phase.may_become(Phase::Failed), phase.holds_token(), "{phase} → failed");
-            // Installing: the machine would have to reboot, and can't be spared.
+            // From installing, a step is queued again if its reboot is refused.
             let is_given_back = phase.is_before_a() || matches!(phase, Phase::Draining | Phase::Installing);
             assert_eq!(phase.may_become(Phase::Queued), is_given_back || phase == Phase::Failed, "{phase} → queued");
             assert!(!phase.may_become(phase), "{phase} → itself");

@@ -1,18 +1,18 @@
-//! Releases that aren't started again.
+//! Quarantined releases, to which no rollout starts.
 
 use bincode::{Decode, Encode};
 use rollcall_ident::Revision;
 
 use crate::{Actor, Stamp};
 
-/// Why a release isn't started again.
+/// Why a release is quarantined.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Quarantine {
-    /// Since when.
+    /// When it happened.
     pub at: Stamp,
-    /// Who said so; the coordinator, where the release has failed.
+    /// The operator, or the coordinator if the release failed.
     pub by: Actor,
-    /// Why.
+    /// The reason.
     pub reason: String,
     /// The revision that put it there.
     pub modified_revision: Revision,

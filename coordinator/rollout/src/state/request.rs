@@ -1,4 +1,4 @@
-//! Which requests were answered with what, so that a retry gets the first answer.
+//! The outcomes of requests with an id, below feature level 3. `outcomes.rs` replaces this table from that level on.
 
 use bincode::enc::Encoder;
 use bincode::error::EncodeError;
@@ -8,51 +8,50 @@ use rollcall_ident::{RequestId, Revision};
 use crate::planted::{Planted, is_planted};
 use crate::{Command, Map, Rejection, Reply};
 
-/// BOUND: a client retries for minutes, not for days; at 100 requests a second that carry an id this remembers for the
-/// last hundred seconds, and an operator's for months.
+/// BOUND: outcomes kept. The number is part of the behaviour of levels 1 and 2.
 const MAX_REQUESTS: usize = 10_000;
 
 /// The outcomes of requests that carried an id, the oldest forgotten first.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Decode)]
 pub(crate) struct Requests {
-    by_id: Map<RequestId, Answered>,
+    by_id: Map<RequestId, StoredRequest>,
     by_revision: Map<Revision, RequestId>,
 }
 
 impl Encode for Requests {
     fn encode<E: Encoder>(&self, to: &mut E) -> Result<(), EncodeError> {
         if is_planted(Planted::RequestsForgotten) {
-            return (Map::<RequestId, Answered>::default(), Map::<Revision, RequestId>::default()).encode(to);
+            return (Map::<RequestId, StoredRequest>::default(), Map::<Revision, RequestId>::default()).encode(to);
         }
         let Self { by_id, by_revision } = self;
         (by_id, by_revision).encode(to)
     }
 }
 
-/// What was asked and how it was answered.
+/// A request and its outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub(crate) struct Answered {
-    /// When.
+pub(crate) struct StoredRequest {
+    /// The entry that applied it.
     pub revision: Revision,
-    /// What was asked.
+    /// The command.
     pub command: Command,
-    /// The answer.
+    /// The outcome.
     pub outcome: Result<Reply, Rejection>,
 }
 
 impl Requests {
-    /// How a request was answered.
-    pub fn get(&self, id: &RequestId) -> Option<&Answered> {
+    /// Looks up a request.
+    pub fn get(&self, id: &RequestId) -> Option<&StoredRequest> {
         self.by_id.get(id)
     }
 
     /// All requests, by id.
-    pub fn iter(&self) -> impl Iterator<Item = (&RequestId, &Answered)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&RequestId, &StoredRequest)> {
         self.by_id.iter()
     }
 
-    /// Remembers the answer.
-    pub fn remember(&mut self, id: RequestId, answered: Answered) {
+    /// Stores an outcome, and drops the oldest if the table is full.
+    pub fn remember(&mut self, id: RequestId, answered: StoredRequest) {
         self.by_revision.insert(answered.revision, id.clone());
         self.by_id.insert(id, answered);
         while self.by_id.len() > MAX_REQUESTS {
@@ -63,8 +62,8 @@ impl Requests {
         }
     }
 
-    /// Whether both views say the same. Requests come and go at the two ends alone, so whoever looks after each entry sees every
-    /// one of them as the newest and as the oldest, however many there are.
+    /// Whether both maps agree. Requests are added and removed only at the two ends, so checking those after each entry
+    /// covers all.
     pub fn is_consistent(&self) -> bool {
         let is_known =
             |(at, id): (&Revision, &RequestId)| self.by_id.get(id).is_some_and(|known| known.revision == *at);

@@ -1,4 +1,4 @@
-//! Rollouts: one movement of a group to one target.
+//! Rollouts, each of which moves one group to one target.
 
 use std::collections::BTreeSet;
 
@@ -9,56 +9,56 @@ use crate::queue::Rank;
 use crate::state::{Phase, Step, Tally, Way};
 use crate::{Actor, Map, Stamp, Waiting};
 
-/// One movement of a group to one target release. Target and id never change; ends are final.
+/// Moves a group to one release. Its target and id never change, and an ended rollout never restarts.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Rollout {
     /// The revision that started it.
     pub id: RolloutId,
     /// The group that it moves.
     pub group: GroupName,
-    /// Where to.
+    /// The target release.
     pub target: ReleaseIdent,
-    /// What the target's digest must be.
+    /// The expected digest.
     pub digest: Option<Digest>,
-    /// What for.
+    /// Update, rollback or catch-up.
     pub kind: RolloutKind,
     /// What started it.
     pub source: Source,
     /// Who started it.
     pub started_by: Actor,
-    /// Why.
+    /// The reason.
     pub reason: Option<String>,
-    /// Where the group was, or was going, before: where it is again once this one has gone back.
+    /// The group's target before this rollout. A rollback restores it.
     pub previous: Option<ReleaseIdent>,
-    /// Whether it had got there.
+    /// Whether the group had reached that target.
     pub was_settled: bool,
-    /// The second person.
+    /// Who approved it.
     pub approved_by: Option<Actor>,
-    /// How it stands.
+    /// The status.
     pub status: RolloutStatus,
-    /// Set where it goes back.
+    /// Set once a rollback has begun.
     pub going_back: Option<GoingBack>,
-    /// What keeps it paused; empty unless it is.
+    /// Why it is paused. Empty unless the status is `Paused`.
     pub pause_causes: BTreeSet<PauseCause>,
-    /// Who paused it, where a person did.
+    /// The operator behind [`PauseCause::Operator`].
     pub paused_by: Option<PausedBy>,
-    /// One step for each member that wasn't there yet.
+    /// One step for each member that needs an update.
     pub steps: Map<NodeId, Step>,
-    /// The queued steps in the order of their turns.
+    /// The queued steps, in the order in which they will be granted.
     pub queue: Map<Rank, NodeId>,
-    /// The steps whose nodes hold a token, by their grant.
+    /// The steps that hold a token, by fence.
     pub in_flight: Map<Fence, NodeId>,
     /// The steps that have failed.
     pub failed: Map<NodeId, ()>,
-    /// How many steps stand in each phase.
+    /// The number of steps in each phase.
     pub tally: Tally,
-    /// Nodes of queued steps that haven't said that they have their release.
+    /// Nodes of queued steps that have not fetched their release yet.
     pub unfetched: Map<NodeId, ()>,
-    /// Where it stands in its batches.
+    /// The current batch.
     pub batch: Batch,
-    /// With `mode = "manual"`: how many steps a person has allowed to begin.
+    /// With `mode = "manual"`: how many steps `rollout next` has permitted.
     pub permits: u32,
-    /// Nodes that run the target can't go back: its release says so.
+    /// The target release forbids a rollback.
     pub is_one_way: bool,
     /// Members that ran the target when it started.
     pub unchanged: Map<NodeId, ()>,
@@ -70,34 +70,34 @@ pub struct Rollout {
     pub ended: Option<EndedBy>,
     /// When it made progress last.
     pub progress_at: Stamp,
-    /// Why it doesn't move.
+    /// What it is waiting for.
     pub waiting: Option<Waiting>,
     /// The revision that changed it last.
     pub modified_revision: Revision,
 }
 
-/// How a rollout came to its end.
+/// When and why a rollout ended.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct EndedBy {
-    /// When.
+    /// When it happened.
     pub at: Stamp,
-    /// In words.
+    /// The reason, as text.
     pub why: String,
 }
 
 impl Rollout {
-    /// Whether it isn't at its end.
+    /// Whether it has not ended.
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.status.is_active()
     }
 
-    /// The steps whose nodes hold a token, by their grant.
+    /// The steps that hold a token, in the order of their grants.
     pub fn steps_in_flight(&self) -> impl Iterator<Item = &Step> {
         self.in_flight.values().filter_map(|node| self.steps.get(node))
     }
 
-    /// Where a step of it leads.
+    /// The release that `step` installs.
     #[must_use]
     pub fn target_of<'a>(&'a self, step: &'a Step) -> &'a ReleaseIdent {
         match (step.way, &step.origin) {
@@ -106,7 +106,7 @@ impl Rollout {
         }
     }
 
-    /// What it is when nothing pauses it.
+    /// The status that it has without pause causes.
     #[must_use]
     pub fn unpaused(&self) -> RolloutStatus {
         if self.going_back.is_some() {
@@ -118,38 +118,38 @@ impl Rollout {
         }
     }
 
-    /// Puts a step in its place, with all that is kept of the steps as a whole.
+    /// Inserts or replaces a step, and updates the indexes.
     pub(crate) fn put_step(&mut self, step: Step) {
         let node = step.node;
-        let before = self.steps.get(&node).map(Kept::of);
-        self.keep(node, before, Some(Kept::of(&step)));
+        let before = self.steps.get(&node).map(Indexed::of);
+        self.update_indexes(node, before, Some(Indexed::of(&step)));
         self.steps.insert(node, step);
     }
 
-    /// Takes a step out, with all that is kept of it.
+    /// Removes a step, and updates the indexes.
     pub(crate) fn take_step(&mut self, node: NodeId) -> Option<Step> {
         let step = self.steps.remove(&node)?;
-        self.keep(node, Some(Kept::of(&step)), None);
+        self.update_indexes(node, Some(Indexed::of(&step)), None);
         Some(step)
     }
 
-    /// Changes a step in its place, with all that is kept of it. Phase, fence and rank are changed by this alone.
+    /// Changes a step and updates the indexes. This is the only way to change a phase, fence or rank.
     ///
     /// # Panics
-    /// If there is no such step: callers looked it up.
+    /// If the step does not exist.
     pub(crate) fn change_step<T>(&mut self, node: NodeId, change: impl FnOnce(&mut Step) -> T) -> T {
         let step = self.steps.get_mut(&node).expect("the caller looked the step up");
-        let before = Kept::of(step);
+        let before = Indexed::of(step);
         let out = change(step);
-        let after = Kept::of(step);
+        let after = Indexed::of(step);
         if before != after {
-            self.keep(node, Some(before), Some(after));
+            self.update_indexes(node, Some(before), Some(after));
         }
         out
     }
 
-    fn keep(&mut self, node: NodeId, before: Option<Kept>, after: Option<Kept>) {
-        if let Some(Kept { phase, rank, fence }) = before {
+    fn update_indexes(&mut self, node: NodeId, before: Option<Indexed>, after: Option<Indexed>) {
+        if let Some(Indexed { phase, rank, fence }) = before {
             self.tally.remove(phase);
             if let Some(rank) = rank {
                 self.queue.remove(&rank);
@@ -161,7 +161,7 @@ impl Rollout {
                 self.failed.remove(&node);
             }
         }
-        if let Some(Kept { phase, rank, fence }) = after {
+        if let Some(Indexed { phase, rank, fence }) = after {
             self.tally.add(phase);
             rank.into_iter().for_each(|rank| self.queue.insert(rank, node));
             fence.into_iter().for_each(|fence| self.in_flight.insert(fence, node));
@@ -171,7 +171,7 @@ impl Rollout {
         }
     }
 
-    /// Whether nothing is left to be done, or to be tried again.
+    /// Whether every step has succeeded or was skipped.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.tally.of(Phase::Succeeded) + self.tally.of(Phase::Skipped) == self.steps.len()
@@ -181,48 +181,48 @@ impl Rollout {
 /// Who paused a rollout.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct PausedBy {
-    /// Who.
+    /// The operator.
     pub by: Actor,
-    /// When.
+    /// When it happened.
     pub at: Stamp,
-    /// Why.
+    /// The reason.
     pub reason: Option<String>,
 }
 
-/// What the rollout as a whole keeps of one step.
+/// The fields of a step that the rollout indexes.
 #[derive(PartialEq)]
-struct Kept {
+struct Indexed {
     phase: Phase,
     rank: Option<Rank>,
     /// While it holds a token.
     fence: Option<Fence>,
 }
 
-impl Kept {
+impl Indexed {
     fn of(step: &Step) -> Self {
         Self { phase: step.phase, rank: step.rank.clone(), fence: step.fence.filter(|_| step.phase.holds_token()) }
     }
 }
 
-/// Why a rollout goes back.
+/// When and why a rollback began.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct GoingBack {
-    /// Since when.
+    /// When it happened.
     pub at: Stamp,
-    /// In words.
+    /// The reason, as text.
     pub why: String,
 }
 
-/// Where a rollout stands in its batches: the canary first, then those of the policy.
+/// The current batch of a rollout. The canary comes before the policy's batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct Batch {
-    /// Which one, from 0 on; the canary is 0 where there is one.
+    /// The number, from 0. The canary, if any, is batch 0.
     pub number: u32,
     /// How many more of its steps may begin.
     pub room: u32,
-    /// Whether a person must say that it may begin.
+    /// Whether it waits for `rollout promote`.
     pub awaits_promotion: bool,
-    /// Whether no later batch needs that.
+    /// Whether all later batches are promoted too.
     pub is_promoted_in_full: bool,
 }
 
@@ -234,7 +234,7 @@ pub enum RolloutKind {
     Update,
     /// To an earlier one.
     Rollback,
-    /// Joiners and drifters to the group's release.
+    /// Moves new and drifted members to the group's target.
     CatchUp,
 }
 
@@ -245,38 +245,38 @@ pub enum Source {
     Operator,
     /// A channel that the group follows.
     Channel(ChannelName),
-    /// The coordinator: members that aren't where the group is.
+    /// The coordinator, for members that are off target.
     CatchUp,
 }
 
-/// How a rollout stands.
+/// The status of a rollout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumIter)]
 #[strum(serialize_all = "snake_case")]
 pub enum RolloutStatus {
-    /// A second person must say that it may begin.
+    /// It waits for a second person's approval.
     AwaitingApproval,
-    /// It goes on.
+    /// Steps may begin.
     Running,
-    /// A batch is done; a person must say that the next one may begin.
+    /// A batch is done, and the next one waits for `rollout promote`.
     AwaitingPromotion,
-    /// It stands still until its causes are gone.
+    /// It has at least one pause cause.
     Paused,
-    /// The updated members go back to where they were.
+    /// The updated members are returning to their earlier release.
     RollingBack,
-    /// Every member runs the target, or was left out on record.
+    /// Every member runs the target or was skipped.
     Succeeded,
     /// Ended by an operator or a demotion; nodes stay as they are.
     Stopped,
-    /// The updated members are back where they were.
+    /// The updated members run their earlier release again.
     RolledBack,
     /// A rollout to another target took its place.
     Superseded,
-    /// The second person said no.
+    /// The approval was denied.
     Denied,
 }
 
 impl RolloutStatus {
-    /// Whether it isn't an end.
+    /// Whether the rollout has not ended.
     #[must_use]
     pub fn is_active(self) -> bool {
         match self {
@@ -292,11 +292,11 @@ impl RolloutStatus {
     }
 }
 
-/// What keeps a rollout paused.
+/// Why a rollout is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display, strum::VariantNames)]
 #[strum(serialize_all = "snake_case")]
 pub enum PauseCause {
-    /// An operator said so.
+    /// An operator paused it or revoked a token.
     Operator,
     /// A step has failed.
     StepFailed,
@@ -308,7 +308,7 @@ pub enum PauseCause {
     ProgressDeadline,
     /// More steps have failed than `max_failure_ratio` allows.
     FailureRatio,
-    /// A step of the way back has failed.
+    /// A step of the rollback has failed.
     RollbackFailed,
     /// A service didn't end within its `stop_timeout` and was killed. Since feature level 2.
     ServiceKilled,

@@ -10,11 +10,11 @@ use crate::state::{Instance, Phase};
 /// One node's part of a rollout.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Step {
-    /// Whose.
+    /// The node.
     pub node: NodeId,
-    /// Where it stands.
+    /// The step's phase.
     pub phase: Phase,
-    /// Since when.
+    /// When the phase began.
     pub phase_since: Stamp,
     /// How often it was granted.
     pub attempt: u32,
@@ -24,41 +24,41 @@ pub struct Step {
     pub fence: Option<Fence>,
     /// What the node ran at its latest grant, or runs while it is queued.
     pub from: Option<ReleaseIdent>,
-    /// Which way it leads.
+    /// Whether it updates or rolls back.
     pub way: Way,
-    /// Where the way back leads: what the node ran when this rollout came to it first.
+    /// The rollback target: the release that the node ran before this rollout changed it.
     pub origin: Option<ReleaseIdent>,
-    /// Whether an attempt has passed commit point B, so that the node isn't as it was.
+    /// Whether any attempt has passed commit point B.
     pub is_disturbed: bool,
     /// The batch that it was granted in.
     pub batch: Option<u32>,
-    /// Why it was left out.
+    /// Why it was skipped.
     pub skipped: Option<SkipCause>,
-    /// Set where a begun step is turned back; its agent undoes what it did and says so.
+    /// Set while the agent is ordered to turn back: to undo its work and report that.
     pub turn: Option<Turn>,
     /// The new process.
     pub instance: Option<Instance>,
     /// Since when the new process has been healthy without one bad sample.
     pub healthy_since: Option<Stamp>,
-    /// The new process has been healthy for long enough, and still is.
+    /// The soak is complete, and the process is still healthy.
     pub is_soaked: bool,
-    /// Its soak was complete once in this attempt: the agent was told to finish. What it starts from then on, after a crash
-    /// in its last hook, is known by its status alone.
+    /// The soak has completed once in this attempt, so the agent was told to finish. Later restarts of the process show
+    /// only in status reports.
     pub is_finishing: bool,
     /// How often the machine came back with another boot id in this attempt.
     pub reboots: u32,
     /// Why it failed last.
     pub failure: Option<StepFailure>,
-    /// Each phase with its attempt and the moment of its beginning. BOUND: cut from the front at 64 records.
+    /// Each phase with its attempt and start time. BOUND: the last 64 records.
     pub history: Vec<(Phase, u32, Stamp)>,
-    /// What the node measured, from the end of its last hook on.
+    /// The agent's measurements. Set when its last hook has ended.
     pub timings: Option<StepTimings>,
-    /// Its place in the queue, as [`crate::Rollout::queue`] has it.
+    /// Its key in [`crate::Rollout::queue`].
     pub(crate) rank: Option<Rank>,
 }
 
 impl Step {
-    /// A step whose turn hasn't come.
+    /// A new queued step.
     pub(crate) fn queued(node: NodeId, from: Option<ReleaseIdent>, at: Stamp) -> Self {
         Self {
             node,
@@ -87,7 +87,7 @@ impl Step {
     }
 }
 
-/// Which way a step leads.
+/// The direction of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum Way {
@@ -97,23 +97,23 @@ pub enum Way {
     Back,
 }
 
-/// Why a step was left out.
+/// Why a step was skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum SkipCause {
-    /// An operator said so; the node isn't caught up until the group has another target.
+    /// An operator skipped it. The node is not caught up until the group has another target.
     Operator,
-    /// The node had departed, and `offline_policy` says so.
+    /// The node had departed, and `offline_policy` is `skip`.
     Offline,
-    /// The node is no member any more.
+    /// The node has left the group.
     Left,
-    /// The rollout goes back, and this node had not begun.
+    /// The rollback began before this step did.
     NotBegun,
-    /// The rollout goes back, and the node ran nothing before.
+    /// The node has no earlier release to roll back to.
     NothingBefore,
 }
 
-/// Where a begun step goes instead.
+/// The phase that a step enters after it has turned back.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum Turn {
@@ -125,7 +125,7 @@ pub enum Turn {
     Fail {
         /// The reason's name.
         reason: String,
-        /// For people.
+        /// A description for operators.
         detail: String,
     },
 }
@@ -133,13 +133,13 @@ pub enum Turn {
 /// Why a step failed.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct StepFailure {
-    /// In which phase.
+    /// The step's phase.
     pub phase: Phase,
     /// The reason's name.
     pub reason: String,
-    /// For people.
+    /// A description for operators.
     pub detail: String,
-    /// The last of what the hook printed.
+    /// The end of the hook's output.
     pub output: String,
 }
 
@@ -165,6 +165,6 @@ pub struct Token {
     pub rollout: RolloutId,
     /// The grant.
     pub fence: Fence,
-    /// When.
+    /// The time of the grant.
     pub granted_at: Stamp,
 }

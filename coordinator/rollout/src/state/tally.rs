@@ -1,22 +1,22 @@
-//! How many steps stand in each phase.
+//! Counts of steps by phase.
 
 use bincode::{Decode, Encode};
 use strum::{EnumCount as _, IntoEnumIterator as _};
 
 use crate::state::Phase;
 
-/// How many steps of a rollout stand in each phase, kept so that nobody has to count them.
+/// The number of a rollout's steps in each phase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Tally([u32; Phase::COUNT]);
 
 impl Tally {
-    /// How many stand in `phase`.
+    /// The number of steps in `phase`.
     #[must_use]
     pub fn of(&self, phase: Phase) -> usize {
         self.0[phase as usize] as usize
     }
 
-    /// How many stand in any of `phases`.
+    /// The number of steps in any of `phases`.
     #[must_use]
     pub fn of_any(&self, phases: &[Phase]) -> usize {
         phases.iter().map(|phase| self.of(*phase)).sum()

@@ -1,5 +1,4 @@
-//! Outcomes that aren't answers, as gRPC says them: a code, a message for people, and `google.rpc.ErrorInfo` whose
-//! reason is a contract.
+//! Converts errors and rejections to gRPC statuses. The reason in `google.rpc.ErrorInfo` is part of the API.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -15,7 +14,7 @@ use crate::storage::HistoryError;
 /// The domain of every reason.
 const DOMAIN: &str = "rollcall";
 
-/// An election takes about half a second; most of what says `UNAVAILABLE` is over then.
+/// The suggested delay before a retry. Most causes of `UNAVAILABLE` end with the next election.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// A status with its reason.
@@ -24,14 +23,14 @@ pub fn problem(code: Code, reason: &str, message: impl Into<String>) -> Status {
     Status::with_error_details(code, message, details)
 }
 
-/// Something that is over soon: whoever asked may try again.
+/// A temporary failure that the client may retry.
 pub fn retry_later(reason: &str, message: impl Into<String>) -> Status {
     let mut details = ErrorDetails::with_error_info(reason, DOMAIN, HashMap::new());
     details.set_retry_info(Some(RETRY_AFTER));
     Status::with_error_details(Code::Unavailable, message, details)
 }
 
-/// There is no such thing.
+/// The object does not exist.
 pub fn not_found(reason: &str, message: impl Into<String>) -> Status {
     problem(Code::NotFound, reason, message)
 }
@@ -54,7 +53,7 @@ impl From<FieldError> for Status {
     }
 }
 
-/// The state machine refused.
+/// The status for a rejection by the state machine.
 pub fn refused(rejection: &Rejection) -> Status {
     let code = match rejection {
         Rejection::UnknownPeer(_)
@@ -125,12 +124,12 @@ pub fn refused(rejection: &Rejection) -> Status {
     Status::with_error_details(code, rejection.to_string(), details)
 }
 
-/// Whether a write took effect can't be said or shown. No client repeats it by itself.
+/// The write may or may not have taken effect. Clients don't retry it automatically.
 pub fn unknown_outcome(message: String) -> Status {
     problem(Code::Unknown, "unknown", message)
 }
 
-/// A write without an outcome.
+/// The status for a write that got no outcome.
 pub fn not_proposed(error: &ProposeError) -> Status {
     let message = error.to_string();
     match error {
@@ -148,7 +147,7 @@ pub fn not_proposed(error: &ProposeError) -> Status {
     }
 }
 
-/// A read without an answer.
+/// The status for a failed read.
 pub fn not_read(error: &ReadError) -> Status {
     let reason = match error {
         ReadError::NoLeader => "no_leader",
@@ -160,7 +159,7 @@ pub fn not_read(error: &ReadError) -> Status {
     retry_later(reason, error.to_string())
 }
 
-/// There is no snapshot.
+/// The status for a failed snapshot export.
 pub fn not_exported(error: &ExportError) -> Status {
     match error {
         ExportError::Busy => retry_later("busy", error.to_string()),
@@ -169,7 +168,7 @@ pub fn not_exported(error: &ExportError) -> Status {
     }
 }
 
-/// The peers weren't changed.
+/// The status for a failed membership change.
 pub fn not_changed(error: &MembershipError) -> Status {
     let message = error.to_string();
     let (code, reason) = match error {
@@ -194,7 +193,7 @@ pub fn not_changed(error: &MembershipError) -> Status {
     problem(code, reason, message)
 }
 
-/// The events that were asked for aren't there.
+/// The status for events that are compacted or unavailable.
 pub fn compacted(error: &HistoryError) -> Status {
     match error {
         HistoryError::Compacted { floor } => {

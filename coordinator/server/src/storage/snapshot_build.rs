@@ -1,4 +1,4 @@
-//! Building a snapshot: from a copy of the state, beside the path on which entries are applied.
+//! Builds a snapshot from a copy of the state, without blocking `apply`.
 
 use futures::executor::block_on;
 use rollcall_ident::Revision;
@@ -12,8 +12,7 @@ use super::snapshot_store::SnapshotStore;
 use super::state_machine::AppliedState;
 use super::types::Snapshot;
 
-/// BOUND: records of the history that are read at once: what is applied meanwhile is recorded behind them, and after a while
-/// waits for that.
+/// BOUND: history records read at once. Writes to the history queue behind the read and eventually block `apply`.
 const COPIED_AT_ONCE: usize = MAX_PAGE_RECORDS / 8;
 
 /// A view of the state at one moment, to be written as a snapshot.
@@ -25,7 +24,7 @@ pub struct SnapshotBuilder {
 }
 
 impl SnapshotBuilder {
-    /// Of `view`, whose events are in `history`.
+    /// A builder for `view`, whose events are in `history`.
     pub fn new(view: AppliedState, history: History, snapshots: SnapshotStore) -> Self {
         Self { view, history, snapshots }
     }
@@ -35,15 +34,16 @@ impl SnapshotBuilder {
         let (mut writer, path) = self.snapshots.create(head_of(&self.view), State::clone(&self.view.state))?;
         let Copied { floor, anchor } = self.copy_history(&mut writer)?;
         writer.finish(floor, anchor)?;
-        // CRASH: a start from this snapshot would have to fill a history anew whose files don't reach it.
+        // CRASH: the history's files must reach the snapshot, or a restart would have to rebuild them.
         block_on(self.history.flush());
         self.snapshots.publish(self.view.meta(), &path)
     }
 
-    /// Writes the snapshot into a file that is gone with its last handle, and leaves the current one alone. Blocks.
+    /// Writes the snapshot to a temporary file that is removed with its last handle. The current snapshot is unchanged.
+    /// Blocks.
     ///
     /// # Errors
-    /// What the system says.
+    /// An I/O error.
     pub fn export(&self) -> Result<SnapshotFile, StorageError> {
         let path = self.snapshots.export_path();
         let mut writer = SnapshotWriter::create(&path, head_of(&self.view), State::clone(&self.view.state))?;
@@ -53,7 +53,7 @@ impl SnapshotBuilder {
         unfinished.reopened()
     }
 
-    /// Writes into `to` the snapshot of what succeeds this view: `records` is what happened between the two. Blocks.
+    /// Writes a snapshot of a later state to `to`. `records` is the history between this view and that state. Blocks.
     pub(super) fn build_successor(
         &self,
         to: &SnapshotStore,
@@ -83,7 +83,7 @@ impl SnapshotBuilder {
                     next = page.next;
                     let records: Vec<_> =
                         page.records.into_iter().filter(|record| record.record.revision <= last).collect();
-                    // INVARIANT I-18: only what leads to the head in the state travels on.
+                    // INVARIANT I-18: only records that chain up to the state's audit head are copied.
                     for broken in records.iter().filter_map(|record| chain.take(record).err()) {
                         warn_of_broken_chain(broken);
                         floor = broken;
@@ -92,13 +92,13 @@ impl SnapshotBuilder {
                         writer.page(records)?;
                     }
                 }
-                // Trimmed while it is read: the copy is complete from here on only.
+                // The history was trimmed during the copy, which is now complete only from this revision on.
                 Err(HistoryError::Compacted { floor: trimmed }) => {
                     floor = trimmed;
                     chain = ChainWalk::default();
                     next = Revision(floor.0 + 1);
                 }
-                // A snapshot without history is a snapshot; its readers are told that there is none.
+                // A snapshot is valid without history. Its floor tells readers that there is none.
                 Err(HistoryError::Unavailable { .. }) => return Ok(nothing),
             }
         }
@@ -116,7 +116,7 @@ fn head_of(view: &AppliedState) -> HeadV1 {
     HeadV1 { last_log_id: view.last_applied.as_ref().map(Into::into), membership: (&view.membership).into() }
 }
 
-/// After which revision the copy of the history is complete, and where the audit chain stands before its first record.
+/// The revision after which the copied history is complete, and the audit head before its first record.
 struct Copied {
     floor: Revision,
     anchor: ChainHead,

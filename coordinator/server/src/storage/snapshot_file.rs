@@ -1,8 +1,8 @@
-//! One snapshot in one file, and how it is read and written.
+//! Reads and writes snapshot files.
 //!
-//! The file is a row of envelopes: a head, the state, the retained history in pages, an end that says how many there
-//! were. So neither side ever holds the history as a whole in memory, and a file that misses its tail is seen as such. What
-//! is large in it is compressed, as the log waits for the disk that it is written to.
+//! A file is a sequence of envelopes: a head, the state, one section for each later feature level, the history in
+//! pages, and an end with the page count. Paging keeps the history out of memory, and the end reveals a truncated file.
+//! Large sections are compressed because the log shares the disk.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Write};
@@ -20,7 +20,7 @@ use super::error::{IoContext as _, StorageError};
 use super::types::{LogId, SnapshotMeta};
 use crate::world::off_the_runtime;
 
-/// What a snapshot covers, in front of it.
+/// The first section, which says what the snapshot covers.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
 pub(super) struct HeadV1 {
     /// The last entry that is in the state.
@@ -36,28 +36,27 @@ enum SectionV1 {
     Head(HeadV1),
     State(State),
     History(Vec<ChainedRecord>),
-    /// What is retained of the history is trimmed while it is read, so only the end knows after which revision the
-    /// pages are complete.
+    /// The last section. It holds the floor because the history may be trimmed while the pages are written.
     End {
         pages: u32,
         history_floor: Revision,
-        /// The audit chain before the first record behind the floor.
+        /// The audit head before the first record after the floor.
         anchor: ChainHead,
     },
     /// The envelope of another section, compressed by zstd.
     Packed(Vec<u8>),
-    /// What feature level 2 adds to the state; behind it, from that level on.
+    /// What feature level 2 adds to the state. Written from that level on.
     Added(Added),
     /// What feature level 3 adds to the state. Written from that level on.
     Level3(Level3),
 }
 
-/// zstd's: a low one, as a snapshot is taken while the peer serves.
+/// The zstd level. It is low because the peer keeps serving during a snapshot.
 const LEVEL: i32 = 1;
 
 /// A snapshot on this peer's disk: to be streamed to others, or to be installed.
 ///
-/// It keeps its file open, so it can be read to its end even if newer snapshots push it out meanwhile.
+/// The file stays open, so it can still be read after a newer snapshot has replaced it.
 #[derive(Debug, Clone)]
 pub struct SnapshotFile {
     file: Arc<File>,
@@ -72,7 +71,7 @@ struct RemoveOnDrop(PathBuf);
 
 impl Drop for RemoveOnDrop {
     fn drop(&mut self) {
-        // Once installed it has another name; what can't be removed now is removed at the next start.
+        // An installed file has been renamed. Any leftover is removed at the next start.
         let _ = fs::remove_file(&self.0);
     }
 }
@@ -84,7 +83,7 @@ impl SnapshotFile {
         Ok(Self { file: Arc::new(file), path: path.to_owned(), bytes, _unfinished: None })
     }
 
-    /// A file that is removed unless it gets another name.
+    /// Opens a file that is removed on drop unless it has been renamed.
     pub(super) fn open_unfinished(path: &Path) -> Result<Self, StorageError> {
         Ok(Self { _unfinished: Some(Arc::new(RemoveOnDrop(path.to_owned()))), ..Self::open(path)? })
     }
@@ -94,12 +93,12 @@ impl SnapshotFile {
         Ok(Self { _unfinished: self._unfinished.clone(), ..Self::open(&self.path)? })
     }
 
-    /// Where it is.
+    /// The file's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// How large it is.
+    /// The file's size.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -107,7 +106,7 @@ impl SnapshotFile {
     /// Up to `max` bytes from `offset`, empty at the end. Doesn't block the runtime.
     ///
     /// # Errors
-    /// What the system says.
+    /// An I/O error.
     pub async fn read_chunk(&self, offset: u64, max: usize) -> io::Result<Bytes> {
         let file = self.file.clone();
         let size = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(max).min(max);
@@ -120,7 +119,7 @@ impl SnapshotFile {
         .map_err(io::Error::other)?
     }
 
-    /// Reads and checks all of it; the history goes to `page`, page by page.
+    /// Reads and verifies the whole file, and passes each history page to `page`.
     pub(super) fn load(
         &self,
         mut page: impl FnMut(Vec<ChainedRecord>) -> Result<(), StorageError>,
@@ -162,7 +161,7 @@ impl SnapshotFile {
     }
 }
 
-/// The contents of a snapshot but for its history.
+/// The contents of a snapshot without its history.
 #[derive(Debug)]
 pub(super) struct Loaded {
     pub head: HeadV1,
@@ -207,7 +206,7 @@ impl<R: Read> Sections<R> {
             return Err(StorageError::damaged(path, "it ends before its end section"));
         }
         self.from.read_exact(&mut envelope).at("read", path)?;
-        // An envelope without its body says how long it should be, once its other fields were found to be good.
+        // Decoding the header alone validates it and reports the full length.
         let need = match bincode::decode_envelope(Kind::SNAPSHOT, &envelope) {
             Ok(_) => HEADER_BYTES,
             Err(CodecError::Truncated { need, .. }) => need,
@@ -232,8 +231,7 @@ impl<R: Read> Sections<R> {
     }
 }
 
-/// BOUND: what is written of a snapshot and not synced. The log is on the same disk, and a sync of it waits for whatever the
-/// file system has to write before: all of the snapshot, if that were synced at its end alone.
+/// BOUND: unsynced bytes of a snapshot. A sync of the log on the same disk may have to wait for all of them.
 const SYNC_EVERY: usize = 1 << 20;
 
 /// Writes a snapshot's file, and syncs it as it grows.
@@ -328,7 +326,7 @@ mod tests {
         bincode::seal(Kind::SNAPSHOT, section).iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// The bytes of format version 1, for ever. The state's own are pinned in its crate.
+    /// These bytes must never change. `rollcall-rollout` pins the bytes of the state.
     #[test]
     fn golden_bytes_of_version_1() {
         let nodes = BTreeMap::from([(1, PeerNode { grpc_addr: "a:1".into() })]);
@@ -377,7 +375,7 @@ mod tests {
         let mut writer = SnapshotWriter::create(&packed, head.clone(), State::default()).unwrap();
         writer.page(Vec::new()).unwrap();
         writer.finish(Revision(7), ChainHead::default()).unwrap();
-        // As they were before.
+        // The same sections without compression.
         let end = SectionV1::End { pages: 1, history_floor: Revision(7), anchor: ChainHead::default() };
         let sections = [SectionV1::Head(head), SectionV1::State(State::default()), SectionV1::History(Vec::new()), end];
         fs::write(&plain, sections.map(|section| bincode::seal(Kind::SNAPSHOT, &section)).concat()).unwrap();

@@ -1,4 +1,4 @@
-//! What is in a snapshot's file, for people: read as a peer would read it, on any machine.
+//! Summarises a snapshot file for `snapshot inspect`. Needs no running peer.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use super::chain::ChainWalk;
 use super::error::StorageError;
 use super::snapshot_file::SnapshotFile;
 
-/// What a snapshot holds. That there is one says that the file is whole and its checksums are right.
+/// The summary of a snapshot whose checksums have been verified.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SnapshotContents {
     /// The file's size.
@@ -22,23 +22,23 @@ pub struct SnapshotContents {
     pub voters: Vec<PeerId>,
     /// The peers that only learn.
     pub learners: Vec<PeerId>,
-    /// The cluster it is of; none: it was taken before the first command.
+    /// The cluster id, or `None` for a snapshot taken before the first command.
     pub cluster_id: Option<ClusterId>,
     /// Both times of the last command.
     pub now: Stamp,
-    /// Which behaviour the cluster had agreed on.
+    /// The cluster's feature level.
     pub feature_level: u32,
-    /// How much of what is in the state.
+    /// The number of objects in the state.
     pub counts: StateCounts,
     /// The retained history.
     pub history: HistoryContents,
-    /// Where the audit chain stands in the state.
+    /// The state's audit head.
     pub audit_head: ChainHead,
-    /// Where the chain of the retained records begins, or the revision of the first one that isn't what was chained.
+    /// The start of the retained audit chain, or the revision of the first record that breaks it.
     pub audit_anchor: Result<ChainHead, Revision>,
 }
 
-/// How much of what is in a state.
+/// The number of objects in a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StateCounts {
     /// Registered peers.
@@ -49,18 +49,18 @@ pub struct StateCounts {
     pub nodes: usize,
     /// Channels.
     pub channels: usize,
-    /// Rollouts, the ended ones that are kept too.
+    /// Rollouts, including the retained ended ones.
     pub rollouts: usize,
-    /// Nodes that may be down.
+    /// Nodes that hold a token.
     pub tokens: usize,
 }
 
 /// The history in a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HistoryContents {
-    /// Everything that happened after this revision is there.
+    /// The history is complete after this revision.
     pub floor: Revision,
-    /// Its records: revisions in which something happened.
+    /// The number of entries with events.
     pub records: u64,
     /// The revision of the first and of the last of them.
     pub span: Option<(Revision, Revision)>,
@@ -72,7 +72,7 @@ pub struct HistoryContents {
 /// [`StorageError`] names the file and what is wrong with it.
 pub fn inspect_snapshot(path: &Path) -> Result<SnapshotContents, StorageError> {
     let file = SnapshotFile::open(path)?;
-    // The floor stands behind the records.
+    // The floor comes after the records in the file.
     let floor = file.load(|_| Ok(()))?.history_floor;
     let mut history = HistoryContents { floor, records: 0, span: None };
     let (mut chain, mut broken) = (ChainWalk::default(), None);

@@ -1,10 +1,10 @@
-//! The snapshots of a peer: files in one folder, of which the newest good one counts.
+//! A peer's folder of snapshots. The newest valid one is current.
 //!
 //! # Invariants
-//! - A file has its name only once it is whole and on disk: written and synced under a temporary name, renamed, the
-//!   folder synced.
-//! - A snapshot that was received counts only after all of it was read and its checksums were right.
-//! - Only the newest is kept: the log is purged up to it as soon as it is there, and no older one would reach what is left.
+//! - A file gets its final name only when it is durable: write and sync under a temporary name, rename, sync the
+//!   folder.
+//! - A received snapshot is used only after all its checksums have been verified.
+//! - Only the newest is kept. The log is purged up to it, so an older one would leave a gap.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -23,7 +23,7 @@ use crate::world;
 
 const EXTENSION: &str = "snap";
 
-/// Where damaged snapshots go, for whoever looks into it. They are never read again.
+/// The folder for damaged snapshots. They are kept for diagnosis and never read again.
 const DAMAGED_EXTENSION: &str = "damaged";
 
 /// The snapshots of a peer. A clone is a handle on the same folder. Its functions block: call them off the runtime.
@@ -43,7 +43,7 @@ impl SnapshotStore {
     /// Opens the folder, removes what interrupted writes left, and loads the newest snapshot that is whole.
     ///
     /// # Errors
-    /// What the system says; all snapshots being damaged is not one, but leaves none.
+    /// An I/O error. If all snapshots are damaged, the store opens without one.
     pub(super) fn open(dir: &Path) -> Result<(Self, Option<Loaded>), StorageError> {
         create_dir_durable(dir)?;
         remove_leftovers(dir)?;
@@ -82,7 +82,7 @@ impl SnapshotStore {
         Ok((writer, path))
     }
 
-    /// Where a snapshot is written that somebody asked for: removed at the next start if this process dies meanwhile.
+    /// The path for an exported snapshot. A leftover file is removed at the next start.
     pub(super) fn export_path(&self) -> PathBuf {
         let number = self.shared.received.fetch_add(1, Ordering::Relaxed);
         temp_path(&self.shared.dir.join(format!("export-{number}")))
@@ -99,7 +99,7 @@ impl SnapshotStore {
     /// Starts to receive a snapshot from another peer.
     ///
     /// # Errors
-    /// What the system says.
+    /// An I/O error.
     pub fn receive(&self) -> Result<SnapshotReceiver, StorageError> {
         let number = self.shared.received.fetch_add(1, Ordering::Relaxed);
         let path = temp_path(&self.shared.dir.join(format!("received-{number}")));
@@ -108,7 +108,7 @@ impl SnapshotStore {
         Ok(SnapshotReceiver { to, file: SnapshotFile::open_unfinished(&path)?, bytes: 0 })
     }
 
-    /// Makes a snapshot this peer's own and its current one. It is on disk, under its name, when this returns.
+    /// Makes a received snapshot the current one. It is durable under its final name when this returns.
     pub(super) fn install(
         &self,
         meta: &SnapshotMeta,
@@ -121,8 +121,8 @@ impl SnapshotStore {
         }
         let path = self.path_of(contents.head.last_log_id);
         if file.path() != path {
-            // CRASH: until the rename the old state, and the log behind it, count; from then on the new state does, and
-            // openraft cleans what the log holds below it.
+            // CRASH: before the rename, a restart uses the old snapshot and log. After it, a restart uses the new
+            // snapshot, and openraft purges the log below it.
             if file.path().parent() == Some(self.shared.dir.as_path()) {
                 rename_durable(file.path(), &path)?;
             } else {
@@ -143,7 +143,7 @@ impl SnapshotStore {
         if is_newer {
             *current = Some(snapshot);
         }
-        // CRASH: the newest has its name on disk by now; whatever is left of the others goes with the next.
+        // CRASH: the newest snapshot is durable by now. The next snapshot removes any older ones that remain.
         for path in snapshot_files(&self.shared.dir)?.iter().skip(1) {
             fs::remove_file(path).at("remove", path)?;
         }
@@ -152,12 +152,12 @@ impl SnapshotStore {
 
     fn path_of(&self, last: Option<LogIdV1>) -> PathBuf {
         let LogIdV1 { term, index } = last.unwrap_or(LogIdV1 { term: 0, index: 0 });
-        // Padded, so that the order of names is that of the log.
+        // The number is padded so that names sort in log order.
         self.shared.dir.join(format!("{index:020}-{term:020}.{EXTENSION}"))
     }
 
     fn lock_current(&self) -> std::sync::MutexGuard<'_, Option<Snapshot>> {
-        // What is stored under it is replaced as a whole.
+        // The value under the lock is always replaced as a whole.
         self.shared.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -176,7 +176,7 @@ fn snapshot_files(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
     Ok(found)
 }
 
-/// Takes a snapshot from another peer, chunk by chunk. Dropped before [`finish`](Self::finish) it leaves nothing.
+/// Receives a snapshot in chunks. Dropping it before [`finish`](Self::finish) removes the file.
 #[derive(Debug)]
 pub struct SnapshotReceiver {
     to: SyncedFile,
@@ -185,7 +185,7 @@ pub struct SnapshotReceiver {
 }
 
 impl SnapshotReceiver {
-    /// How many bytes have come: the offset of the next chunk.
+    /// The number of bytes received, which is the offset of the next chunk.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -193,7 +193,7 @@ impl SnapshotReceiver {
     /// Writes the next chunk.
     ///
     /// # Errors
-    /// What the system says.
+    /// An I/O error.
     pub fn write_chunk(&mut self, chunk: &[u8]) -> Result<(), StorageError> {
         self.to.write_all(chunk).at("write", self.file.path())?;
         self.bytes += chunk.len() as u64;
@@ -203,7 +203,7 @@ impl SnapshotReceiver {
     /// Syncs the file, reads all of it and checks it. What it returns can be installed.
     ///
     /// # Errors
-    /// [`StorageError::Damaged`] if it isn't what was sent: ask for it again.
+    /// [`StorageError::Damaged`] if the file is corrupt. The caller should request it again.
     pub fn finish(self) -> Result<Snapshot, StorageError> {
         let path = self.file.path();
         self.to.sync_all().at("sync", path)?;
@@ -213,7 +213,7 @@ impl SnapshotReceiver {
     }
 }
 
-/// What openraft calls from its tasks must not block them.
+/// Runs blocking work off the runtime, so that openraft's tasks don't block.
 pub(super) async fn off_the_runtime<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
 ) -> io::Result<T> {

@@ -1,5 +1,5 @@
-//! What a step has to prove before it succeeds: the new process reports the target, stays healthy for `min_healthy_time`, and
-//! still is when the agent has ended its last hook.
+//! Verification of a step. The new process must run the target, stay healthy for `min_healthy_time` (the soak), and
+//! still be healthy when the agent's last hook ends.
 
 use rollcall_ident::{NodeId, RolloutId};
 
@@ -9,23 +9,27 @@ use crate::planted::{Planted, is_planted};
 use crate::state::{DeadlineKey, Phase, StepFailure};
 use crate::{Event, Stamp};
 
-/// What is known of the process that a step has to prove.
-struct Verdict {
-    /// Another one runs in its place.
-    is_of_another: bool,
-    /// It runs the target, and is healthy.
+/// The condition of the process under verification.
+struct ProcessCondition {
+    /// A different process has replaced it.
+    is_replaced: bool,
+    /// It runs the target and is healthy.
     is_good: bool,
-    /// Since when.
+    /// When its soak began.
     healthy_since: Option<Stamp>,
 }
 
 impl Transition<'_> {
-    /// INVARIANT I-05: the soak counts only while the *new* process reports the target and is healthy; any bad sample
-    /// begins it again, until the step has succeeded.
+    /// Starts or cancels the soak according to the service's current health.
+    ///
+    /// INVARIANT I-05: the soak counts only while the *new* process runs the target and is healthy. Any bad sample
+    /// restarts it.
     pub(super) fn observe_health(&mut self, id: RolloutId, node: NodeId) {
-        let Some(Verdict { is_of_another, is_good, healthy_since }) = self.verdict(id, node) else { return };
-        if is_of_another {
-            self.prove_another(id, node);
+        let Some(ProcessCondition { is_replaced, is_good, healthy_since }) = self.process_condition(id, node) else {
+            return;
+        };
+        if is_replaced {
+            self.verify_restarted_process(id, node);
             return self.observe_health(id, node);
         }
         let key = DeadlineKey::MinHealthyTime(id, node);
@@ -47,26 +51,26 @@ impl Transition<'_> {
         }
     }
 
-    /// What the log knows of the process that is to be proved; none: nothing is to be proved.
-    fn verdict(&self, id: RolloutId, node: NodeId) -> Option<Verdict> {
+    /// The condition of the step's process, or `None` if the step is not verifying.
+    fn process_condition(&self, id: RolloutId, node: NodeId) -> Option<ProcessCondition> {
         let rollout = self.state.rollouts.get(&id)?;
         let Candidate { step, service, node, group, .. } = Candidate::new(self.state, rollout, node)?;
         if step.phase != Phase::Verifying {
             return None;
         }
         let runs_the_target = service.instance.is_some() && service.release.as_ref() == Some(rollout.target_of(step));
-        let is_the_one = service.instance == step.instance;
-        let is_well = node.health_of(service).is_good(group.policy.on_warning) && node.session().is_some();
-        Some(Verdict {
-            is_of_another: runs_the_target && !is_the_one && step.is_finishing,
-            is_good: runs_the_target && is_the_one && is_well,
+        let is_same_process = service.instance == step.instance;
+        let is_healthy = node.health_of(service).is_good(group.policy.on_warning) && node.session().is_some();
+        Some(ProcessCondition {
+            is_replaced: runs_the_target && !is_same_process && step.is_finishing,
+            is_good: runs_the_target && is_same_process && is_healthy,
             healthy_since: step.healthy_since,
         })
     }
 
-    /// The process of a step that finishes died, with its machine most often, and the agent has started the target once
-    /// more: it is that one that has to be proved now. No report of the step tells of it, the status does.
-    fn prove_another(&mut self, id: RolloutId, node: NodeId) {
+    /// Switches the verification to a new process. The agent restarts the target if it dies during the last hook, and
+    /// only a status report shows that.
+    fn verify_restarted_process(&mut self, id: RolloutId, node: NodeId) {
         let Some(group) = self.state.rollouts.get(&id).map(|rollout| &rollout.group) else { return };
         let service = self.state.nodes.get(&node).and_then(|node| node.services.get(group));
         let instance = service.and_then(|service| service.instance.clone());
@@ -79,7 +83,7 @@ impl Transition<'_> {
         }
     }
 
-    /// What was proved isn't so any more: it has `healthy_deadline` to be proved once more.
+    /// Revokes a completed soak. The step gets a new `healthy_deadline` to complete another.
     fn lose_soak(&mut self, id: RolloutId, node: NodeId, detail: String) {
         let step = self.step_mut(id, node);
         if !std::mem::replace(&mut step.is_soaked, false) {
@@ -90,17 +94,17 @@ impl Transition<'_> {
         let name = self.state.name_of(node);
         self.touch(&group);
         self.emit(Event::StepSoakLost { rollout: id, group, node, name, detail });
-        // INVARIANT I-07: a machine that is away keeps its token, and has its time once it is back.
+        // INVARIANT I-07: a node that is away keeps its token. Its deadline starts when it returns.
         if self.is_connected(node) {
             let at = self.clock() + self.policy_of(id).healthy_deadline;
             self.state.deadlines.set(DeadlineKey::HealthyDeadline(id, node), at);
-            if self.is_unwanted(id, node) {
-                self.end_unwanted(id, node);
+            if self.is_obsolete(id, node) {
+                self.end_obsolete_step(id, node);
             }
         }
     }
 
-    /// The soak is complete: the agent is told to finish, where it hasn't.
+    /// Marks the soak as complete, which orders the agent to finish.
     pub(super) fn note_soaked(&mut self, id: RolloutId, node: NodeId) {
         self.state.deadlines.clear(&DeadlineKey::HealthyDeadline(id, node));
         let step = self.step_mut(id, node);
@@ -111,28 +115,28 @@ impl Transition<'_> {
         let name = self.state.name_of(node);
         self.touch(&group);
         self.emit(Event::StepSoaked { rollout: id, group, node, name });
-        self.succeed_if_proved(id, node);
+        self.succeed_if_verified(id, node);
     }
 
-    /// The end of both: of the soak, and of what the agent does last.
-    pub(super) fn succeed_if_proved(&mut self, id: RolloutId, node: NodeId) {
-        // What an operator or a policy says of its health may have changed since it was last heard of.
+    /// Ends the step successfully once both the soak and the agent's last hook are complete.
+    pub(super) fn succeed_if_verified(&mut self, id: RolloutId, node: NodeId) {
+        // A health override or the policy may have changed since the last report.
         self.observe_health(id, node);
         let step = self.step(id, node);
         if step.timings.is_none() || !step.is_soaked {
             return;
         }
-        let is_good = self.verdict(id, node).is_some_and(|verdict| verdict.is_good);
+        let is_good = self.process_condition(id, node).is_some_and(|process_condition| process_condition.is_good);
         assert!(
             is_good || is_planted(Planted::SoakGoesOn),
-            "{id} {node}: its proof is of another process, or not so any more"
+            "{id} {node}: the verified process was replaced or is no longer healthy"
         );
         self.enter(id, node, Phase::Succeeded);
-        self.heed_kill(id, node);
+        self.apply_kill_action(id, node);
     }
 
-    /// Ends a verification that nobody waits for any more.
-    pub(super) fn end_unproved(&mut self, id: RolloutId, node: NodeId, reason: String, detail: String) {
+    /// Fails a verification whose result is no longer needed.
+    pub(super) fn fail_verification(&mut self, id: RolloutId, node: NodeId, reason: String, detail: String) {
         self.fail_step(id, node, StepFailure { phase: Phase::Verifying, reason, detail, output: String::new() });
     }
 }

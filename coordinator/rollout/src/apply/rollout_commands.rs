@@ -1,4 +1,8 @@
-//! What operators say to a rollout. [`allowed`] is the table of `docs/internals/state-machines.md`, which a test keeps true.
+//! Operator commands for a rollout. A test generates the tables in `docs/internals/state-machines.md` from these rules.
+//!
+//! A rollout is paused while it has at least one [`PauseCause`]. `rollout pause` arrives as [`RolloutVerb::Pause`], and
+//! `pause_by_operator` calls `add_pause_cause`, as every automatic pause does. `remove_pause_causes` resumes the
+//! rollout when it removes the last cause.
 
 use rollcall_ident::{NodeId, RolloutId, WallTime};
 
@@ -10,8 +14,8 @@ use crate::state::{
 };
 use crate::{Event, Rejection, Reply, RolloutVerb};
 
-/// What the rollout is already that the verb would make of it.
-fn already(verb: &RolloutVerb, rollout: &Rollout) -> Option<&'static str> {
+/// Describes the rollout's state if the command would not change it.
+fn already_done(verb: &RolloutVerb, rollout: &Rollout) -> Option<&'static str> {
     use RolloutStatus::{AwaitingPromotion, Denied, RolledBack, RollingBack, Running, Stopped};
     let (status, is_active) = (rollout.status, rollout.is_active());
     let (is_so, words) = match verb {
@@ -26,7 +30,7 @@ fn already(verb: &RolloutVerb, rollout: &Rollout) -> Option<&'static str> {
             (rollout.going_back.is_some(), "going back; `rollcall rollout stop` leaves nodes as they are")
         }
         RolloutVerb::Abort => (status == RolledBack, "back where it came from"),
-        // Those that may have an effect all the same look for themselves.
+        // These commands detect a no-op themselves.
         RolloutVerb::Pause { .. }
         | RolloutVerb::Resume { until: Some(_) }
         | RolloutVerb::Promote { .. }
@@ -38,8 +42,8 @@ fn already(verb: &RolloutVerb, rollout: &Rollout) -> Option<&'static str> {
     is_so.then_some(words)
 }
 
-/// Whether a verb makes sense in a state; if not, what would.
-fn allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), String> {
+/// Checks that the rollout's status allows the command. The error says what to do instead.
+fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), String> {
     use RolloutStatus::{AwaitingApproval, AwaitingPromotion, Paused, RollingBack, Running};
     let id = rollout.id;
     let is_allowed = match verb {
@@ -75,27 +79,27 @@ impl Transition<'_> {
         let rollout = self.state.rollouts.get(&id).ok_or(Rejection::UnknownRollout(id))?;
         self.expect_unchanged_since(rollout.modified_revision)?;
         let status = rollout.status;
-        if let Some(what) = already(verb, rollout) {
+        if let Some(what) = already_done(verb, rollout) {
             return Err(Rejection::AlreadySo(format!("rollout {id} is {what}")));
         }
         if !rollout.is_active() {
             return Err(Rejection::RolloutEnded { rollout: id, status });
         }
-        allowed(verb, rollout).map_err(|instead| self.makes_no_sense(id, verb, instead))?;
+        check_allowed(verb, rollout).map_err(|instead| self.not_in_this_state(id, verb, instead))?;
         self.note_end_request(id, verb);
         match verb {
             RolloutVerb::Approve => self.approve(id)?,
-            RolloutVerb::Deny => self.end_rollout(id, RolloutStatus::Denied, self.said("denied")),
-            RolloutVerb::Pause { until } => self.pause_by_request(id, *until)?,
+            RolloutVerb::Deny => self.end_rollout(id, RolloutStatus::Denied, self.with_reason("denied")),
+            RolloutVerb::Pause { until } => self.pause_by_operator(id, *until)?,
             RolloutVerb::Resume { until } => self.resume(id, *until)?,
             RolloutVerb::Promote { full } => self.promote_batch(id, *full),
             RolloutVerb::Next => self.allow_next(id)?,
             RolloutVerb::Retry { node } => self.retry_steps(id, *node)?,
-            RolloutVerb::Skip { node } => self.skip_by_request(id, *node)?,
+            RolloutVerb::Skip { node } => self.skip_by_operator(id, *node)?,
             RolloutVerb::RetryPast { node, skips_hooks, kills } => self.retry_past(id, *node, *skips_hooks, *kills)?,
-            RolloutVerb::Stop => self.end_rollout(id, RolloutStatus::Stopped, self.said("stopped")),
+            RolloutVerb::Stop => self.end_rollout(id, RolloutStatus::Stopped, self.with_reason("stopped")),
             RolloutVerb::Abort if status == RolloutStatus::AwaitingApproval => {
-                self.end_rollout(id, RolloutStatus::Denied, self.said("aborted"));
+                self.end_rollout(id, RolloutStatus::Denied, self.with_reason("aborted"));
             }
             RolloutVerb::Abort => self.abort(id)?,
         }
@@ -107,12 +111,12 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// What was done, and why.
-    fn said(&self, what: &str) -> String {
+    /// Appends the operator's reason to `what`.
+    fn with_reason(&self, what: &str) -> String {
         self.reason.map_or_else(|| what.to_owned(), |reason| format!("{what}: {reason}"))
     }
 
-    fn makes_no_sense(&self, id: RolloutId, verb: &RolloutVerb, instead: String) -> Rejection {
+    fn not_in_this_state(&self, id: RolloutId, verb: &RolloutVerb, instead: String) -> Rejection {
         let status = self.state.rollouts.get(&id).map_or(RolloutStatus::Stopped, |rollout| rollout.status);
         Rejection::NotInThisState { rollout: id, status, verb: verb.name().to_owned(), instead }
     }
@@ -131,7 +135,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    fn pause_by_request(&mut self, id: RolloutId, until: Option<WallTime>) -> Result<(), Rejection> {
+    fn pause_by_operator(&mut self, id: RolloutId, until: Option<WallTime>) -> Result<(), Rejection> {
         self.expect_future("until", until)?;
         let key = AlarmKey::ResumeRollout(id);
         let is_paused = self.state.rollouts.get(&id).is_some_and(|it| it.pause_causes.contains(&PauseCause::Operator));
@@ -140,13 +144,13 @@ impl Transition<'_> {
         }
         self.state.alarms.put(key, until);
         self.state.alarms.clear(&AlarmKey::PauseRollout(id));
-        let said = PausedBy { by: self.actor.clone(), at: self.now, reason: self.reason.map(str::to_owned) };
+        let paused_by = PausedBy { by: self.actor.clone(), at: self.now, reason: self.reason.map(str::to_owned) };
         if let Some(rollout) = self.state.rollouts.get_mut(&id) {
-            rollout.paused_by = Some(said);
-            // Until another time, it is said anew.
+            rollout.paused_by = Some(paused_by);
+            // A pause with a new end time gets a new event.
             rollout.pause_causes.remove(&PauseCause::Operator);
         }
-        self.pause_rollout(id, PauseCause::Operator);
+        self.add_pause_cause(id, PauseCause::Operator);
         Ok(())
     }
 
@@ -161,8 +165,10 @@ impl Transition<'_> {
         }
     }
 
-    /// INVARIANT I-08: from here on no step begins and none passes a commit point.
-    pub(super) fn pause_rollout(&mut self, id: RolloutId, cause: PauseCause) {
+    /// Pauses an active rollout for `cause`.
+    ///
+    /// INVARIANT I-08: from this entry on, no step begins or passes a commit point.
+    pub(super) fn add_pause_cause(&mut self, id: RolloutId, cause: PauseCause) {
         let revision = self.revision;
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         if !rollout.is_active() || !rollout.pause_causes.insert(cause) {
@@ -178,25 +184,26 @@ impl Transition<'_> {
 
     fn resume(&mut self, id: RolloutId, until: Option<WallTime>) -> Result<(), Rejection> {
         self.expect_future("until", until)?;
-        self.expect_mended(id)?;
+        self.expect_pause_causes_resolved(id)?;
         self.state.alarms.put(AlarmKey::PauseRollout(id), until);
-        self.go_on(id, |_| true);
+        self.remove_pause_causes(id, |_| true);
         Ok(())
     }
 
-    /// What has paused it must be gone.
-    fn expect_mended(&self, id: RolloutId) -> Result<(), Rejection> {
+    /// Rejects the command if a pause cause is still unresolved.
+    fn expect_pause_causes_resolved(&self, id: RolloutId) -> Result<(), Rejection> {
         let rollout = self.state.rollouts.get(&id).ok_or(Rejection::UnknownRollout(id))?;
         let mut causes = rollout.pause_causes.iter();
-        let holds = causes.find_map(|cause| self.still_holds(rollout, *cause).map(|instead| (*cause, instead)));
+        let holds =
+            causes.find_map(|cause| self.unresolved_pause_cause(rollout, *cause).map(|instead| (*cause, instead)));
         match holds {
             Some((cause, instead)) => Err(Rejection::CauseHolds { rollout: id, cause, instead }),
             None => Ok(()),
         }
     }
 
-    /// Whether what paused a rollout is still so, and what would help.
-    fn still_holds(&self, rollout: &Rollout, cause: PauseCause) -> Option<String> {
+    /// Returns advice if the pause cause is unresolved, and `None` if it is resolved.
+    fn unresolved_pause_cause(&self, rollout: &Rollout, cause: PauseCause) -> Option<String> {
         let id = rollout.id;
         match cause {
             PauseCause::Operator | PauseCause::ProgressDeadline | PauseCause::ServiceKilled => None,
@@ -218,7 +225,7 @@ impl Transition<'_> {
             }
             PauseCause::NodeAway => {
                 let first = crate::gate::Candidate::first(self.state, rollout).map(|first| first.node);
-                // One whose time is up pauses the rollout no second time.
+                // An expired `reboot_timeout` does not fire again, so the node must be dealt with now.
                 let is_overdue = |node: &&Node| {
                     let key = DeadlineKey::RebootTimeout(id, node.id);
                     node.session().is_none() && self.state.deadlines.get(&key).is_none()
@@ -233,8 +240,8 @@ impl Transition<'_> {
         }
     }
 
-    /// Takes the causes away for which `gone` is true; where none is left, the rollout goes on.
-    pub(super) fn go_on(&mut self, id: RolloutId, gone: impl Fn(PauseCause) -> bool) {
+    /// Removes the matching pause causes, and resumes the rollout if none remains.
+    pub(super) fn remove_pause_causes(&mut self, id: RolloutId, gone: impl Fn(PauseCause) -> bool) {
         let (now, revision) = (self.now, self.revision);
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         rollout.pause_causes.retain(|cause| !gone(*cause));
@@ -253,16 +260,16 @@ impl Transition<'_> {
         }
     }
 
-    /// Where an operator has dealt with what paused it, it goes on.
-    pub(super) fn go_on_where_mended(&mut self, id: RolloutId) {
+    /// Removes the pause causes that are resolved. An operator's pause stays.
+    pub(super) fn remove_resolved_pause_causes(&mut self, id: RolloutId) {
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
-        let mended: Vec<PauseCause> = rollout
+        let resolved: Vec<PauseCause> = rollout
             .pause_causes
             .iter()
             .copied()
-            .filter(|cause| *cause != PauseCause::Operator && self.still_holds(rollout, *cause).is_none())
+            .filter(|cause| *cause != PauseCause::Operator && self.unresolved_pause_cause(rollout, *cause).is_none())
             .collect();
-        self.go_on(id, |cause| mended.contains(&cause));
+        self.remove_pause_causes(id, |cause| resolved.contains(&cause));
     }
 
     fn promote_batch(&mut self, id: RolloutId, full: bool) {
@@ -276,7 +283,7 @@ impl Transition<'_> {
         self.emit(Event::BatchPromoted { rollout: id, group, batch });
     }
 
-    /// A person's word for one step is also one for the batch that it begins.
+    /// Permits one step in manual mode. Also promotes the batch if it awaits promotion.
     fn allow_next(&mut self, id: RolloutId) -> Result<(), Rejection> {
         let is_manual = self.policy_of(id).mode == Mode::Manual;
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return Err(Rejection::UnknownRollout(id)) };
@@ -304,24 +311,24 @@ impl Transition<'_> {
         let failed: Vec<NodeId> =
             rollout.failed.keys().copied().filter(|failed| node.is_none_or(|node| node == *failed)).collect();
         if failed.is_empty() {
-            // What it hasn't reached for another reason is tried by going on, unless a person has stopped that.
+            // Without a failed step, `retry` resumes the rollout, unless an operator paused it.
             let causes = &rollout.pause_causes;
-            let would_go_on = !causes.is_empty() && !causes.contains(&PauseCause::Operator);
+            let would_resume = !causes.is_empty() && !causes.contains(&PauseCause::Operator);
             let is_over = |node| rollout.steps.get(&node).is_some_and(|step| step.phase.is_settled());
-            if !would_go_on || node.is_some_and(is_over) {
+            if !would_resume || node.is_some_and(is_over) {
                 let instead = "there is no failed step to try again; `resume` goes on".to_owned();
-                return Err(self.makes_no_sense(id, &RolloutVerb::Retry { node }, instead));
+                return Err(self.not_in_this_state(id, &RolloutVerb::Retry { node }, instead));
             }
-            self.expect_mended(id)?;
+            self.expect_pause_causes_resolved(id)?;
         }
         for node in &failed {
             self.enter(id, *node, Phase::Queued);
         }
-        self.go_on_where_mended(id);
+        self.remove_resolved_pause_causes(id);
         Ok(())
     }
 
-    /// Steps that run are freed of what holds them up; failed ones begin a new attempt.
+    /// Handles `retry --skip-drain` and `retry --kill`: unblocks steps in flight and retries failed ones.
     fn retry_past(
         &mut self,
         id: RolloutId,
@@ -345,13 +352,13 @@ impl Transition<'_> {
             (true, _) => self.retry_steps(id, node),
             (false, 0) => {
                 let instead = "no step waits for a hook or for the end of a process".to_owned();
-                Err(self.makes_no_sense(id, &RolloutVerb::RetryPast { node, skips_hooks, kills }, instead))
+                Err(self.not_in_this_state(id, &RolloutVerb::RetryPast { node, skips_hooks, kills }, instead))
             }
             (false, _) => Ok(()),
         }
     }
 
-    fn skip_by_request(&mut self, id: RolloutId, node: NodeId) -> Result<(), Rejection> {
+    fn skip_by_operator(&mut self, id: RolloutId, node: NodeId) -> Result<(), Rejection> {
         let rollout = self.state.rollouts.get(&id).ok_or(Rejection::UnknownRollout(id))?;
         let step = rollout.steps.get(&node).ok_or(Rejection::NoSuchStep { node, rollout: id })?;
         let (phase, name) = (step.phase, self.state.name_of(node));
@@ -368,7 +375,7 @@ impl Transition<'_> {
             phase if phase.is_past_b() && !is_away => return Err(Rejection::StepNotSkippable { node: name, phase }),
             _ => self.skip_step(id, node, SkipCause::Operator),
         }
-        self.go_on_where_mended(id);
+        self.remove_resolved_pause_causes(id);
         Ok(())
     }
 
@@ -376,8 +383,8 @@ impl Transition<'_> {
         let Some(rollout) = self.state.rollouts.get(&id) else { return Err(Rejection::UnknownRollout(id)) };
         let (target, has_failed) =
             (rollout.target.clone(), rollout.steps.values().any(|step| self.blames_release(step.failure.as_ref())));
-        self.go_back(id, self.said("aborted"))?;
-        self.go_on(id, |_| true);
+        self.begin_rollback(id, self.with_reason("aborted"))?;
+        self.remove_pause_causes(id, |_| true);
         if has_failed {
             self.quarantine(&target, format!("a step of {id} failed, and it was aborted"));
         }

@@ -1,5 +1,5 @@
-//! The end of every entry: rollouts of the groups that it touched are looked at once, and what follows from the new
-//! state by itself is done.
+//! Reconciliation, the last stage of every entry. For each touched group it matches steps to members, advances batches,
+//! ends a complete rollout, and updates the waiting reason and the progress deadline.
 
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
@@ -10,22 +10,22 @@ use crate::state::{DeadlineKey, PauseCause, Phase, Rollout, RolloutStatus, SkipC
 use crate::{Event, Waiting, WaitingOn};
 
 impl Transition<'_> {
-    pub(super) fn settle(&mut self) {
-        let mut settled = Vec::new();
+    pub(super) fn reconcile(&mut self) {
+        let mut reconciled = Vec::new();
         while let Some(group) = self.touched.pop_first() {
-            settled.push(group.clone());
+            reconciled.push(group.clone());
             let members = self.take_touched_members(&group);
             let Some(id) = self.state.groups.get(&group).and_then(|group| group.active_rollout) else { continue };
             for node in members {
                 self.reconcile_step(id, &group, node);
             }
-            self.heed_departed(id);
+            self.apply_offline_policy(id);
             self.begin_next_batch(id);
             self.end_if_complete(id);
             self.note_waiting(id);
             self.rearm_progress_deadline(id);
         }
-        self.note_needed_machines(&settled);
+        self.note_needed_machines(&reconciled);
     }
 
     fn take_touched_members(&mut self, group: &GroupName) -> Vec<NodeId> {
@@ -38,12 +38,12 @@ impl Transition<'_> {
         members.into_iter().map(|(_, node)| node).collect()
     }
 
-    /// One step for each member that isn't at the target: joiners and drifters get one, leavers lose theirs. Members
-    /// that were updated stay watched.
+    /// Matches a member's step to its state. A member that joined or drifted gets a step, one that left is skipped, and
+    /// an updated one is checked for health.
     fn reconcile_step(&mut self, id: RolloutId, name: &GroupName, node: NodeId) {
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.is_active()) else { return };
-        // Where it leads is looked at once it has ended.
-        if self.is_under_way(id, node) {
+        // A step in flight is reconciled when it ends.
+        if self.is_in_flight(id, node) {
             return;
         }
         let step = rollout.steps.get(&node);
@@ -55,7 +55,7 @@ impl Transition<'_> {
             return;
         };
         if rollout.going_back.is_some() {
-            return self.reconcile_way_back(id, name, node);
+            return self.reconcile_rollback_step(id, name, node);
         }
         let is_there = service.release.as_ref() == Some(&rollout.target);
         let on_warning = self.policy_of(id).on_warning;
@@ -63,10 +63,9 @@ impl Transition<'_> {
             None if !is_there => self.queue_step(id, node, name),
             Some(step) if step.phase == Phase::Succeeded && !is_there => self.queue_step(id, node, name),
             Some(step) if step.phase == Phase::Succeeded && member.is_broken(name, on_warning) => {
-                self.heed_bad_member(id, node);
+                self.handle_unhealthy_member(id, node);
             }
-            // One that failed is tried again even where the target runs: it hasn't proved itself. And one that was
-            // stopped must be started.
+            // A member that already runs the target needs no step, unless an attempt has failed or its service is down.
             Some(step)
                 if step.phase == Phase::Queued
                     && is_there
@@ -89,7 +88,7 @@ impl Transition<'_> {
         let from = service.and_then(|service| service.release.clone());
         let earlier = self.state.rollouts.get(&id).and_then(|rollout| rollout.steps.get(&node));
         let fresh = Step::queued(node, from, self.now);
-        // Attempts count on: a node never sees the same rollout and attempt twice. And the way back stays the same.
+        // Keep the attempt count, so that a node never sees the same attempt twice, and keep the rollback target.
         let step = match earlier {
             Some(earlier) => Step {
                 attempt: earlier.attempt,
@@ -102,7 +101,7 @@ impl Transition<'_> {
         self.put_queued(id, step);
     }
 
-    /// Puts a queued step in its place; nobody has begun it.
+    /// Adds a queued step to the rollout.
     pub(super) fn put_queued(&mut self, id: RolloutId, step: Step) {
         let (now, node) = (self.now, step.node);
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
@@ -116,17 +115,17 @@ impl Transition<'_> {
         self.emit(Event::StepQueued { rollout: id, group, node, name });
     }
 
-    /// The next in the order has departed: the policy says what becomes of it.
-    fn heed_departed(&mut self, id: RolloutId) {
+    /// Applies `offline_policy` while the first node in the queue has departed.
+    fn apply_offline_policy(&mut self, id: RolloutId) {
         loop {
             let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else {
                 return;
             };
             let Some((_, &node)) = rollout.queue.first().filter(|(rank, _)| rank.is_departed) else { return };
             match self.policy_of(id).offline_policy {
-                // The nodes before it are done first: a pause would turn their steps back.
+                // Let the steps in flight finish first. A pause would turn them back.
                 OfflinePolicy::Pause if self.has_level_2() && !rollout.in_flight.is_empty() => return,
-                OfflinePolicy::Pause => return self.pause_rollout(id, PauseCause::NodeAway),
+                OfflinePolicy::Pause => return self.add_pause_cause(id, PauseCause::NodeAway),
                 OfflinePolicy::Wait => return,
                 OfflinePolicy::Skip => self.skip_step(id, node, SkipCause::Offline),
             }
@@ -143,14 +142,14 @@ impl Transition<'_> {
             };
             self.end_rollout(id, status, why);
         } else if failed > 0 && rollout.queue.is_empty() && rollout.in_flight.is_empty() {
-            // All that could go on has gone on.
+            // Only failed steps remain.
             let is_back = rollout.going_back.is_some();
-            self.pause_rollout(id, if is_back { PauseCause::RollbackFailed } else { PauseCause::StepFailed });
+            self.add_pause_cause(id, if is_back { PauseCause::RollbackFailed } else { PauseCause::StepFailed });
         }
     }
 
-    /// Armed only where nothing else limits the wait: not while paused, not while it waits for a person or a window, and
-    /// not while a step is in a phase with a deadline of its own. What was suspended begins anew.
+    /// Sets or clears the progress deadline. It does not run while the rollout is paused, waits for an operator or a
+    /// window, or has a step with its own deadline. After such a wait it starts from zero.
     fn rearm_progress_deadline(&mut self, id: RolloutId) {
         let key = DeadlineKey::ProgressDeadline(id);
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
@@ -166,7 +165,7 @@ impl Transition<'_> {
             let range = || key(id, NodeId([0; 16]))..=key(id, NodeId([u8::MAX; 16]));
             *may_be && self.state.deadlines.first_in(range()).is_some()
         };
-        let is_armed = rollout.status.is_moving() && !own.iter().any(is_set) && !self.waits_for_leave(rollout);
+        let is_armed = rollout.status.is_moving() && !own.iter().any(is_set) && !self.waits_without_deadline(rollout);
         if !is_armed {
             return self.state.deadlines.clear(&key);
         }
@@ -181,8 +180,8 @@ impl Transition<'_> {
         self.state.deadlines.put(key, Some(at));
     }
 
-    /// Whether it waits for what only people, the calendar or another group bring about.
-    fn waits_for_leave(&self, rollout: &Rollout) -> bool {
+    /// Whether the rollout waits for an operator, a point in time or another group.
+    fn waits_without_deadline(&self, rollout: &Rollout) -> bool {
         let Some(on) = rollout.waiting.as_ref().map(|waiting| &waiting.on) else { return false };
         let is_held = |name| self.state.node_named(name).is_some_and(|node| node.hold.is_some());
         match on {
@@ -216,7 +215,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Leaves a node out, on record.
+    /// Skips a step and records why.
     pub(super) fn skip_step(&mut self, id: RolloutId, node: NodeId, cause: SkipCause) {
         self.enter(id, node, Phase::Skipped);
         let step = self.step_mut(id, node);

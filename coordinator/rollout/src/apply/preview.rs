@@ -1,5 +1,5 @@
-//! What a preview supposes on its copy of the state: that all goes well, and that people say yes. It moves steps by the
-//! same verbs and keeps the same books as an entry of the log.
+//! State changes for `rollout plan`, made on a copy. They assume that steps succeed and operators agree, and they
+//! maintain the same indexes as a real entry.
 
 use std::collections::BTreeSet;
 
@@ -11,8 +11,8 @@ use crate::state::{DeadlineKey, Health, PeerStanding, Phase, Prefetch, Presence,
 use crate::{Actor, State, WaitingOn};
 
 impl State {
-    /// Changes this copy as an entry would, by what is supposed.
-    pub(crate) fn suppose(&mut self, what: impl FnOnce(&mut Transition<'_>)) {
+    /// Makes an assumed change to this copy of the state, then reconciles it.
+    pub(crate) fn assume(&mut self, what: impl FnOnce(&mut Transition<'_>)) {
         let actor = Actor::coordinator();
         let (revision, now) = (self.revision, self.now);
         let mut transition = Transition {
@@ -27,13 +27,13 @@ impl State {
             touched_members: BTreeSet::new(),
         };
         what(&mut transition);
-        transition.settle();
+        transition.reconcile();
     }
 }
 
 impl Transition<'_> {
-    /// Every node has the release that its step leads to.
-    pub(crate) fn suppose_fetched(&mut self, id: RolloutId) {
+    /// Assumes that every node has fetched its release.
+    pub(crate) fn assume_fetched(&mut self, id: RolloutId) {
         let Some(rollout) = self.state.rollouts.get(&id).cloned() else { return };
         for step in rollout.steps.values() {
             let release = rollout.target_of(step).clone();
@@ -44,8 +44,8 @@ impl Transition<'_> {
         }
     }
 
-    /// A step under way has ended well.
-    pub(crate) fn suppose_succeeded(&mut self, id: RolloutId, node: NodeId) {
+    /// Assumes that a step in flight has succeeded.
+    pub(crate) fn assume_succeeded(&mut self, id: RolloutId, node: NodeId) {
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         let Some(mut step) = rollout.take_step(node) else { return };
         let release = rollout.target_of(&step).clone();
@@ -62,8 +62,8 @@ impl Transition<'_> {
         self.touch_member(&group, node);
     }
 
-    /// What holds the rollout now is lifted: people say yes, a window opens, nodes are there and well.
-    pub(crate) fn suppose_lifted(&mut self, id: RolloutId, on: &WaitingOn) {
+    /// Assumes that the blocker `on` is gone: an operator agreed, a window opened, or nodes recovered.
+    pub(crate) fn assume_unblocked(&mut self, id: RolloutId, on: &WaitingOn) {
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         let (group, target) = (rollout.group.clone(), rollout.target.clone());
         let mut nodes: BTreeSet<NodeId> = BTreeSet::new();
@@ -103,12 +103,12 @@ impl Transition<'_> {
         }
         self.touch(&group);
         for node in nodes {
-            self.suppose_well(&group, node);
+            self.assume_available(&group, node);
         }
     }
 
-    /// A node is there, well, and free.
-    fn suppose_well(&mut self, group: &GroupName, id: NodeId) {
+    /// Assumes that a node is connected and healthy, with no hold or token.
+    fn assume_available(&mut self, group: &GroupName, id: NodeId) {
         let opened_at = self.now;
         self.state.tokens.remove(&id);
         let Some(node) = self.state.nodes.get_mut(&id) else { return };
@@ -125,7 +125,6 @@ impl Transition<'_> {
     }
 }
 
-/// The first in the queue.
 fn first_in_queue(state: &State, id: RolloutId) -> Option<NodeId> {
     state.rollouts.get(&id).and_then(|rollout| rollout.queue.values().next().copied())
 }
