@@ -48,6 +48,40 @@ need_postgres() {
     install_without_service postgresql
 }
 
+# grpcurl, for the manual's API examples. Debian 12 has no package, so it comes from conda-forge or is built with Go, into
+# target/grpcurl.
+need_grpcurl() {
+    command -v grpcurl >/dev/null && return
+    local folder module=github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.3
+    folder=$(realpath -m "${CARGO_TARGET_DIR:-target}/grpcurl")
+    if [ ! -x "$folder/bin/grpcurl" ]; then
+        echo "installing grpcurl into $folder"
+        if command -v micromamba >/dev/null; then
+            micromamba create -q -y -p "$folder" -c conda-forge grpcurl
+        elif command -v go >/dev/null; then
+            GOBIN=$folder/bin go install "$module"
+        else
+            false
+        fi || {
+            echo "grpcurl is missing. Install it with one of:" >&2
+            echo "  micromamba create -y -p $folder -c conda-forge grpcurl" >&2
+            echo "  GOBIN=$folder/bin go install $module" >&2
+            return 1
+        }
+    fi
+    PATH=$PATH:$folder/bin
+}
+
+# The other tools that the manual's examples use.
+need_manual() {
+    local tool
+    for tool in curl jq; do
+        command -v $tool >/dev/null && continue
+        echo "installing Debian's $tool"
+        install_without_service $tool
+    done
+}
+
 # apt-get with the package lists of Debian's trixie suite, in a folder of their own: apt_of_trixie FOLDER ARGUMENT…
 apt_of_trixie() {
     local folder=$1

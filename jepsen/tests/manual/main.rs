@@ -1,0 +1,15 @@
+//! Tests the manual: runs its commands against the real programs, and compares its tables with the code.
+//!
+//! `docs/internals/testing.md` describes the markup. Needs root, and the tools that `need_grpcurl`, `need_manual`,
+//! `need_machines` and `need_redis` in `scripts/needs.sh` install.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod commands;
+mod links;
+mod output;
+mod page;
+mod reference;
+mod runner;
+mod shell;
+mod tree;

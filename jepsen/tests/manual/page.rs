@@ -1,0 +1,136 @@
+//! Parses a Markdown page into the parts that the tests check.
+
+use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
+
+use crate::tree;
+
+#[derive(Default)]
+pub struct Page {
+    pub path: String,
+    /// What a reader of the page does, in order, each with its line number.
+    pub actions: Vec<(usize, Action)>,
+    pub inline_code: Vec<String>,
+    pub links: Vec<String>,
+    pub headings: Vec<String>,
+    /// The body rows of all tables, each with the heading above it.
+    rows: Vec<(String, Vec<String>)>,
+}
+
+pub enum Action {
+    /// A `$` line of a `console` block, with the output shown below it.
+    Command { text: String, output: String },
+    /// A code block after a paragraph that ends with the file's name and a colon.
+    File { path: String, text: String },
+    /// `<!-- test: SCRIPT -->`: creates the situation that the text describes, or checks its result.
+    Hidden(String),
+    /// `<!-- test continues PAGE -->`: runs that page first, up to its clean-up.
+    Continue(String),
+    /// `<!-- test clean-up -->`
+    CleanUp,
+    /// A block that is neither commands, nor a named file, nor `text`.
+    Untested,
+}
+
+impl Page {
+    pub fn load(path: &str) -> Self {
+        Self::parse(path, &tree::read(path))
+    }
+
+    /// The README and the pages directly in `docs`.
+    pub fn manual() -> Vec<Self> {
+        let pages = tree::files("docs").into_iter().filter(|path| path.ends_with(".md"));
+        let pages = pages.filter(|path| path.matches('/').count() == 1);
+        pages.chain(["README.md".to_owned()]).map(|path| Self::load(&path)).collect()
+    }
+
+    pub fn parse(path: &str, source: &str) -> Self {
+        let mut page = Self { path: path.to_owned(), ..Self::default() };
+        let (mut text, mut language, mut cells) = (String::new(), String::new(), Vec::new());
+        for (event, range) in Parser::new_ext(source, Options::ENABLE_TABLES).into_offset_iter() {
+            let before = &source[..range.start];
+            match event {
+                Event::Start(Tag::Heading { .. } | Tag::TableCell | Tag::HtmlBlock) => text.clear(),
+                Event::Start(Tag::CodeBlock(kind)) => {
+                    text.clear();
+                    language = if let CodeBlockKind::Fenced(name) = kind { name.to_string() } else { String::new() };
+                }
+                Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => {
+                    page.links.push(dest_url.to_string());
+                }
+                Event::Start(Tag::TableRow) => cells.clear(),
+                Event::Text(part) | Event::Html(part) => text.push_str(&part),
+                Event::Code(code) => {
+                    text.push_str(&code);
+                    page.inline_code.push(code.to_string());
+                }
+                Event::End(TagEnd::Heading(_)) => page.headings.push(text.clone()),
+                Event::End(TagEnd::TableCell) => cells.push(text.clone()),
+                Event::End(TagEnd::TableRow) => {
+                    page.rows.push((page.headings.last().cloned().unwrap_or_default(), cells.clone()));
+                }
+                Event::End(TagEnd::CodeBlock) => page.add_block(before, &language, &text),
+                Event::End(TagEnd::HtmlBlock) => page.add_comment(before, &text),
+                _ => {}
+            }
+        }
+        page
+    }
+
+    /// The table rows below `heading`.
+    pub fn rows(&self, heading: &str) -> Vec<&[String]> {
+        let rows: Vec<_> = self.rows.iter().filter(|(above, _)| above == heading).map(|(_, row)| &row[..]).collect();
+        assert!(!rows.is_empty(), "{} has no table below the heading {heading:?}", self.path);
+        rows
+    }
+
+    pub fn commands(&self) -> impl Iterator<Item = &str> {
+        self.actions.iter().filter_map(|(_, action)| match action {
+            Action::Command { text, .. } => Some(text.as_str()),
+            _ => None,
+        })
+    }
+
+    fn add_block(&mut self, before: &str, language: &str, text: &str) {
+        let name = before.trim_end().strip_suffix("`:").and_then(|start| start.rsplit('`').next());
+        let action = match (language, name) {
+            ("console", _) if text.starts_with("$ ") => return self.add_commands(line_after(before) + 1, text),
+            ("text", _) if !text.contains("$ ") => return,
+            ("toml" | "sh" | "ini" | "json", Some(path)) => {
+                Action::File { path: path.to_owned(), text: text.to_owned() }
+            }
+            _ => Action::Untested,
+        };
+        self.actions.push((line_after(before), action));
+    }
+
+    fn add_commands(&mut self, first_line: usize, block: &str) {
+        for (number, line) in (first_line..).zip(block.lines()) {
+            if let Some(text) = line.strip_prefix("$ ") {
+                self.actions.push((number, Action::Command { text: text.to_owned(), output: String::new() }));
+            } else if let Some((_, Action::Command { text, output })) = self.actions.last_mut() {
+                let part = if text.ends_with('\\') { text } else { output };
+                part.push('\n');
+                part.push_str(line);
+            }
+        }
+    }
+
+    fn add_comment(&mut self, before: &str, html: &str) {
+        let Some(comment) = html.trim().strip_prefix("<!-- test") else { return };
+        let comment = comment.trim_end_matches("-->").trim();
+        let action = if let Some(script) = comment.strip_prefix(':') {
+            Action::Hidden(script.trim().to_owned())
+        } else if let Some(page) = comment.strip_prefix("continues ") {
+            Action::Continue(format!("docs/{page}"))
+        } else if comment == "clean-up" {
+            Action::CleanUp
+        } else {
+            Action::Untested
+        };
+        self.actions.push((line_after(before), action));
+    }
+}
+
+fn line_after(text: &str) -> usize {
+    text.matches('\n').count() + 1
+}

@@ -1,0 +1,122 @@
+//! Follows a page from top to bottom, as a reader would.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+
+use crate::output;
+use crate::page::{Action, Page};
+use crate::shell::Shell;
+
+/// The commands that can't run inside a test, each with the check that replaces it.
+pub const NOT_RUN: [(&str, &str); 5] = [
+    // Takes minutes. Cargo parses the options, and the programs under test stand in target/release.
+    ("cargo build --release --locked", concat!(env!("CARGO"), " build --release --locked --help")),
+    // Starts this test.
+    ("scripts/test", "test -x scripts/test && bash -n scripts/test"),
+    // Starts a release build. scripts/test runs the demo itself.
+    ("scripts/demo", "test -x scripts/demo && bash -n scripts/demo"),
+    // The session has no systemd.
+    ("systemctl enable --now rollcall-coordinator", "start_unit rollcall-coordinator"),
+    ("systemctl enable --now rollcall-node", "start_unit rollcall-node"),
+];
+
+/// BOUND: how long the cluster may take to reach the state that a page shows.
+const STATE_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Runs a whole page. An error names the page and the line.
+pub fn run(shell: &mut Shell, page: &Page) -> Result<()> {
+    page.actions.iter().try_for_each(|action| perform(shell, page, action))
+}
+
+/// Runs a page up to its clean-up.
+pub fn set_up(shell: &mut Shell, page: &Page) -> Result<()> {
+    let mut actions = page.actions.iter().take_while(|(_, action)| !matches!(action, Action::CleanUp));
+    actions.try_for_each(|action| perform(shell, page, action))
+}
+
+/// A command without its trailing comment.
+pub fn without_comment(command: &str) -> &str {
+    command.split_once("  # ").map_or(command, |(command, _)| command).trim()
+}
+
+fn perform(shell: &mut Shell, page: &Page, (line, action): &(usize, Action)) -> Result<()> {
+    let place = format!("{}:{line}", page.path);
+    match action {
+        Action::Command { text, output } => {
+            run_command(shell, text, output).context(place)?;
+            print!("$ {text}\n{}", shell.output());
+        }
+        Action::Hidden(script) => {
+            let code = shell.run(script).context(place.clone())?;
+            ensure!(code == 0, "{place}: the hidden step failed:\n{}", shell.output());
+        }
+        Action::File { path, text } => shell.write(path, text),
+        Action::Continue(path) => set_up(shell, &Page::load(path))?,
+        Action::CleanUp => {}
+        Action::Untested => bail!("{place}: this block is not tested; docs/internals/testing.md lists the markup"),
+    }
+    Ok(())
+}
+
+fn run_command(shell: &mut Shell, text: &str, shown: &str) -> Result<()> {
+    let expected = text.split_once("  # exit code ").map_or(Ok(0), |(_, code)| code.parse())?;
+    let command = without_comment(text);
+    let script = NOT_RUN.iter().find(|(listed, _)| *listed == command).map_or(command, |(_, check)| check);
+    let in_background = command.ends_with('&');
+    let may_wait = !shown.is_empty() && (in_background || is_query(command));
+    let deadline = Instant::now() + STATE_TIMEOUT;
+    let mut code = shell.run(script)?;
+    while code != expected || !output::matches(shown, &shell.output()) {
+        ensure!(
+            may_wait && Instant::now() < deadline,
+            "$ {command}\n--- the page shows exit code {expected} and:{shown}\n--- got exit code {code} and:\n{}",
+            shell.output()
+        );
+        std::thread::sleep(POLL_INTERVAL);
+        if !in_background {
+            code = shell.run(script)?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether the command only looks at a state that changes with time, so that a reader would repeat it.
+fn is_query(command: &str) -> bool {
+    let words: Vec<&str> = command.split_whitespace().collect();
+    !words.contains(&"--watch")
+        && matches!(
+            words[..],
+            ["curl" | "tail", ..]
+                | ["rollcall", "doctor" | "explain" | "events", ..]
+                | ["rollcall", _, "status" | "list" | "get", ..]
+        )
+}
+
+#[test]
+fn broken_example_fails_with_its_line() {
+    let mut shell = Shell::start();
+    let mut run_block = |block| run(&mut shell, &Page::parse("page.md", &format!("```console\n{block}\n```\n")));
+    run_block("$ rollcall --version\nrollcall\n$ rollcall --no-such-option  # exit code 2").unwrap();
+    for block in [
+        "$ rollcall --no-such-option",
+        "$ rollcall node list --timeout 100ms",
+        "$ rollcall --version\nother output",
+        "$ rollcall --version  # exit code 1",
+        "$ rollcall --no-such-option | cat",
+        "$ for option in --no-such-option --version; do rollcall $option; done",
+        "$ echo 'no closing quote",
+    ] {
+        assert_eq!(run_block(block).expect_err(block).to_string(), "page.md:2");
+    }
+}
+
+#[test]
+fn commands_outside_console_blocks_are_rejected() {
+    let mut shell = Shell::start();
+    for source in ["```sh\ntrue\n```", "```text\n$ true\n```", "```console\ntrue\n```", "    true"] {
+        let error = run(&mut shell, &Page::parse("page.md", source)).expect_err(source);
+        assert!(error.to_string().contains("not tested"), "{error}");
+    }
+}

@@ -1,0 +1,40 @@
+# The shell that runs one page: session.sh FOLDER REPOSITORY PROGRAMS. shell.rs starts it in new namespaces.
+# Reads the name of a script per line, runs it with its output in NAME.out, and prints its exit code.
+set -eE -o pipefail
+[ $$ = 1 ] || { echo "this script changes mounts: it runs only in its own namespaces" >&2; exit 1; }
+
+export HOME=$1/memory/home USER=anna LANG=C.UTF-8
+PATH=$3:$PATH:$3/../grpcurl/bin:/usr/sbin
+for tool in curl grpcurl ip jq redis-server; do
+    command -v $tool >/dev/null || {
+        echo "$tool is missing: . scripts/needs.sh; need_grpcurl; need_manual; need_machines; need_redis" >&2
+        exit 1
+    }
+done
+
+ip link set lo up
+mkdir "$1/memory"
+mount -t tmpfs tmpfs "$1/memory"
+# Pages install files and add a user. These changes go to memory.
+for folder in /etc /srv /usr/local/bin /usr/local/share /var/lib /var/log; do
+    layer=$1/memory/system$folder
+    mkdir -p "$layer/upper" "$layer/work"
+    mount -t overlay overlay -o "lowerdir=$folder,upperdir=$layer/upper,workdir=$layer/work" $folder
+done
+# The working folder looks like a checkout after a build.
+mkdir -p "$HOME/target"
+cd "$HOME"
+ln -s "$2/scripts" "$2/node" .
+ln -s "$3" target/release
+. "$2/jepsen/tests/manual/helpers.sh"
+
+set +e
+# The trap also catches a failure in the middle of a loop or a list.
+trap 'session_code=$?' ERR
+echo ready
+while read -r session_script; do
+    session_code=0
+    . "$session_script" >"$session_script.out" 2>&1 </dev/null
+    PREVIOUS_OUTPUT=$session_script.out
+    echo $session_code
+done
