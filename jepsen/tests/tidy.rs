@@ -8,14 +8,15 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The workspace's crates and which of each other they may depend on, in any way. ARCHITECTURE.md draws it.
-const ARROWS: [(&str, &[&str]); 12] = [
+const ARROWS: [(&str, &[&str]); 13] = [
     ("rollcall-codec", &[]),
     ("rollcall-ident", &["rollcall-codec"]),
     ("rollcall-proto", &[]),
     ("rollcall-rollout", &["rollcall-codec", "rollcall-ident"]),
     ("rollcall-steps", &["rollcall-codec", "rollcall-ident"]),
     ("rollcall-coordinator", &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-rollout"]),
-    ("rollcall-node", &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-steps"]),
+    ("rollcall-node", &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-steps", "rollcall-wire"]),
+    ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
     ("rollcall-cli", &["rollcall-ident", "rollcall-proto"]),
     ("rollcall-harness", &["rollcall-proto"]),
     ("rollcall-jepsen", &["rollcall-harness", "rollcall-proto"]),
@@ -29,6 +30,7 @@ const ARROWS: [(&str, &[&str]); 12] = [
             "rollcall-proto",
             "rollcall-rollout",
             "rollcall-steps",
+            "rollcall-wire",
         ],
     ),
 ];

@@ -1,5 +1,4 @@
-//! Calls of an operator to the public API: to one peer after the other, with a request id, until there is an answer or nobody can
-//! know.
+//! The operator's API client. It retries on random peers with the same request id until it gets a reply or times out.
 
 use std::time::Duration;
 
@@ -16,39 +15,39 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
+use crate::groups::{GROUPS, Group};
 use crate::judge::{Judge, Violation};
 use crate::network::dial;
-use crate::node::{GROUP, RELEASES};
 use crate::schedule::Verb;
 use crate::setup::stream;
 
 /// BOUND: one call; the API's own deadline is shorter.
 const CALL: Duration = Duration::from_secs(4);
 
-/// BOUND: a change of the peers: one that is taken in has to catch up.
+/// BOUND: a membership change, in which a new peer has to catch up.
 const CHANGE: Duration = Duration::from_secs(30);
 
-/// BOUND: one write with all its repetitions.
+/// BOUND: one write, including retries.
 const WRITE: Duration = Duration::from_secs(12);
 
 const CONNECT: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What became of a write.
+/// The outcome of a write.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// It was acknowledged, at this revision.
     Done(u64),
-    /// It certainly has no effect.
+    /// It was refused and has no effect.
     Refused(String),
-    /// Nobody knows.
+    /// It may or may not have taken effect.
     Unknown,
 }
 
-/// Makes a cluster of the peer at `address` and these.
+/// Initializes a cluster from the peer at `address` and `peers`.
 ///
 /// # Errors
-/// What the peer says.
+/// The peer's error.
 pub async fn init(address: &str, peers: Vec<String>) -> Result<(), Status> {
     let mut client = ClusterServiceClient::new(connect(address).await?);
     let request = v1::InitClusterRequest { peers, options: None };
@@ -63,30 +62,33 @@ async fn connect(address: &str) -> Result<Channel, Status> {
     dial::connect(&endpoint).await.map_err(|error| Status::unavailable(error.to_string()))
 }
 
-/// Calls, and remembers what it was promised.
+/// Calls the API and checks the replies for consistency.
 pub struct Caller {
+    /// The group that commands and reads refer to.
+    pub selected: Group,
     peers: Vec<String>,
     next: usize,
     count: u64,
-    /// What was said so far, and what became of it.
+    /// The writes so far, with their outcomes.
     sent: Vec<(Sent, Outcome)>,
     rng: StdRng,
     judge: Judge,
 }
 
-/// A write as it is sent, so that it can be sent again.
+/// A write, kept so that it can be resent.
 #[derive(Clone)]
 struct Sent {
+    group: Group,
     verb: Verb,
     rollout: String,
     options: v1::WriteOptions,
 }
 
 impl Caller {
-    /// To these peers.
+    /// Creates a client for these peers.
     #[must_use]
     pub fn new(peers: Vec<String>, seed: u64, judge: Judge) -> Self {
-        Self { peers, next: 0, count: 0, sent: Vec::new(), rng: stream(seed, "operator"), judge }
+        Self { selected: GROUPS[0], peers, next: 0, count: 0, sent: Vec::new(), rng: stream(seed, "operator"), judge }
     }
 
     fn peer(&mut self) -> String {
@@ -109,30 +111,30 @@ impl Caller {
 
     /// Starts a rollout.
     pub async fn start(&mut self, release: usize) -> Outcome {
-        self.say(Verb::Start(release), &v1::Rollout::default()).await
+        self.issue(Verb::Start(release), &v1::Rollout::default()).await
     }
 
-    /// Says it until there is an answer.
-    pub async fn say_until_answered(&mut self, verb: Verb) {
-        while self.say(verb, &v1::Rollout::default()).await == Outcome::Unknown {}
+    /// Issues a command until its outcome is known.
+    pub async fn issue_until_known(&mut self, verb: Verb) {
+        while self.issue(verb, &v1::Rollout::default()).await == Outcome::Unknown {}
     }
 
-    /// Says something about a rollout, a node or a peer; and looks at once at what has come of it, on any peer.
-    pub async fn say(&mut self, verb: Verb, rollout: &v1::Rollout) -> Outcome {
+    /// Issues a command. If it succeeds, checks that a read on any peer sees it.
+    pub async fn issue(&mut self, verb: Verb, rollout: &v1::Rollout) -> Outcome {
         match verb {
             Verb::TransferLeader(peer) => return self.transfer(peer).await,
             Verb::Repeat(back) => return self.repeat(back).await,
             _ => {}
         }
         let options = self.options();
-        let sent = Sent { verb, rollout: rollout.rollout_id.clone(), options };
-        let floor = self.judge.pledge(|pledges| pledges.floor());
+        let sent = Sent { group: self.selected, verb, rollout: rollout.rollout_id.clone(), options };
+        let floor = self.judge.writes(|writes| writes.floor());
         let outcome = self.send(&sent).await;
         if let Outcome::Done(revision) = outcome
             && revision <= floor
         {
             let what = format!("{verb:?} was asked for after {floor} was acknowledged, and came to {revision}");
-            self.judge.accuse(Violation::new("L5", what));
+            self.judge.report(Violation::new("L5", what));
         }
         self.sent.push((sent, outcome.clone()));
         if matches!(outcome, Outcome::Done(_)) {
@@ -141,7 +143,7 @@ impl Caller {
         outcome
     }
 
-    /// The rollout that the last but so many of the earlier writes was about, if nobody knows what became of it.
+    /// The rollout of the write `back` places before the latest, if that write's outcome is unknown.
     #[must_use]
     pub fn unanswered(&self, back: usize) -> Option<String> {
         let place = self.sent.len().checked_sub(1)? - back % self.sent.len();
@@ -150,15 +152,14 @@ impl Caller {
     }
 
     async fn send(&mut self, sent: &Sent) -> Outcome {
-        let name = format!("{:?} ({})", sent.verb, sent.rollout);
+        let name = format!("{:?} ({} {})", sent.verb, sent.group.name, sent.rollout);
         self.write(&name, sent.options.clone(), |channel, options| {
-            ask(channel, sent.verb, sent.rollout.clone(), options)
+            ask(channel, sent.group, sent.verb, sent.rollout.clone(), options)
         })
         .await
     }
 
-    /// Sends an earlier write again, as a client does that never saw its answer: whatever became of it first is what it is
-    /// told, by whatever peer and after whatever has happened to them.
+    /// Resends an earlier write, like a client that lost the reply. Any peer must return the original outcome.
     async fn repeat(&mut self, back: usize) -> Outcome {
         if self.sent.is_empty() {
             return Outcome::Unknown;
@@ -178,7 +179,7 @@ impl Caller {
         if !is_same {
             let what =
                 format!("{} of {:?} came to {first:?}, and then to {again:?}", sent.options.request_id, sent.verb);
-            self.judge.accuse(Violation::new("L4", what));
+            self.judge.report(Violation::new("L4", what));
         }
         again
     }
@@ -196,28 +197,27 @@ impl Caller {
         if moved { Outcome::Done(0) } else { Outcome::Unknown }
     }
 
-    /// What the cluster says of a peer; none: it knows nothing of it, or nobody can tell.
+    /// A peer's membership entry, or `None` if it has none or the call fails.
     async fn member(&mut self, peer: usize) -> Option<v1::Peer> {
-        // One that was removed may not have heard of it.
+        // Ask another peer, because a removed one may not know of its removal.
         let own = self.peers[peer].clone();
         let address = self.peer_but(&own);
         self.look_up(peer, address).await?
     }
 
-    /// What the peer at `address` says of a peer, if it belongs to a cluster and answers.
+    /// A peer's membership entry according to `address`. The outer `None` means no reply from a cluster member.
     async fn look_up(&self, peer: usize, address: String) -> Option<Option<v1::Peer>> {
         let status = async {
             let mut client = ClusterServiceClient::new(connect(&address).await?);
             client.status(v1::ClusterStatusRequest::default()).await
         };
         let status = timeout(CALL, status).await.ok()?.ok()?.into_inner();
-        // A peer that belongs to no cluster knows of nobody but itself.
+        // An uninitialized peer knows only itself.
         (!status.cluster_id.is_empty()).then_some(())?;
         Some(status.peers.into_iter().find(|it| it.address == self.peers[peer]))
     }
 
-    /// Whether a peer has a vote, asked until somebody says so; none: nobody can tell. One whose removal was cut off is still
-    /// listed, without one.
+    /// Whether a peer is a voter, or `None` if no member replies. An interrupted removal leaves a non-voter.
     pub async fn is_member(&mut self, peer: usize) -> Option<bool> {
         let own = self.peers[peer].clone();
         let mut is_denied = false;
@@ -233,11 +233,11 @@ impl Caller {
         if is_denied {
             return Some(false);
         }
-        // Where all the others are blank it is the cluster.
+        // If all other peers are uninitialized, this one is the whole cluster.
         self.look_up(peer, own).await.map(|it| it.is_some_and(|it| it.voter))
     }
 
-    /// Takes a peer out; whether that is certain.
+    /// Removes a peer. Returns whether that was acknowledged.
     pub async fn remove_peer(&mut self, peer: usize) -> bool {
         let Some(v1::Peer { peer_id, .. }) = self.member(peer).await else { return false };
         let call = |mut client: ClusterServiceClient<Channel>| async move {
@@ -246,7 +246,7 @@ impl Caller {
         self.change_peers(&format!("removes peer {peer_id}"), &self.peers[peer].clone(), call).await
     }
 
-    /// Takes a peer in; whether that is certain.
+    /// Adds a peer. Returns whether that was acknowledged.
     pub async fn add_peer(&mut self, peer: usize) -> bool {
         let (address, blank) = (self.peers[peer].clone(), self.peers[peer].clone());
         let call = |mut client: ClusterServiceClient<Channel>| async move {
@@ -255,7 +255,7 @@ impl Caller {
         self.change_peers(&format!("adds p{}", peer + 1), &blank, call).await
     }
 
-    /// A peer to ask, any but this one.
+    /// A random peer other than `but`.
     fn peer_but(&mut self, but: &str) -> String {
         loop {
             let address = self.peer();
@@ -284,7 +284,7 @@ impl Caller {
         matches!(changed, Ok(Ok(())))
     }
 
-    /// The group's active rollout, as it is now.
+    /// Reads the selected group's active rollout.
     pub async fn rollout(&mut self) -> Option<v1::Rollout> {
         let id = self.group().await?.active_rollout_id;
         if id.is_empty() {
@@ -301,22 +301,23 @@ impl Caller {
         .await
     }
 
-    /// The group, as it is now.
+    /// Reads the selected group.
     pub async fn group(&mut self) -> Option<v1::Group> {
+        let group = self.selected;
         self.read(|channel| async move {
-            let request = v1::GetGroupRequest { name: GROUP.to_owned(), options: None };
+            let request = v1::GetGroupRequest { name: group.name.to_owned(), options: None };
             let answer = GroupServiceClient::new(channel).get(request).await?.into_inner();
             Ok((answer.revision, answer.group.unwrap_or_default()))
         })
         .await
     }
 
-    /// A read until there is an answer: it holds everything that was acknowledged before it began.
+    /// Retries a read until it succeeds, and checks that it includes every write acknowledged before it began.
     async fn read<T, F>(&mut self, ask: impl Fn(Channel) -> F) -> Option<T>
     where
         F: Future<Output = Result<(u64, T), Status>>,
     {
-        let floor = self.judge.pledge(|pledges| pledges.floor());
+        let floor = self.judge.writes(|writes| writes.floor());
         loop {
             let address = self.peer();
             let asked = async { ask(connect(&address).await?).await };
@@ -324,7 +325,7 @@ impl Caller {
                 Ok(Ok((revision, found))) => {
                     if revision < floor {
                         let what = format!("a read on {address} shows {revision}, after {floor} was acknowledged");
-                        self.judge.accuse(Violation::new("L1", what));
+                        self.judge.report(Violation::new("L1", what));
                     }
                     self.judge.count("reads");
                     return Some(found);
@@ -335,7 +336,7 @@ impl Caller {
         }
     }
 
-    /// Of a write that nobody has sent yet: who asks, and the id by which peers know it again.
+    /// A unique actor and request id for a new write.
     fn options(&mut self) -> v1::WriteOptions {
         self.count += 1;
         let id: u128 = self.rng.random();
@@ -350,7 +351,7 @@ impl Caller {
         v1::WriteOptions { actor: format!("op-{}", self.count), request_id, ..v1::WriteOptions::default() }
     }
 
-    /// A write, tried again with its request id until there is an answer.
+    /// Sends a write, and retries with the same request id until it gets a reply or times out.
     async fn write<F>(
         &mut self,
         what: &str,
@@ -361,7 +362,7 @@ impl Caller {
         F: Future<Output = Result<u64, Status>>,
     {
         let actor = options.actor.clone();
-        self.judge.pledge(|pledges| pledges.asked(&actor));
+        self.judge.writes(|writes| writes.asked(&actor));
         let deadline = Instant::now() + WRITE;
         let outcome = loop {
             let address = self.peer();
@@ -376,7 +377,7 @@ impl Caller {
         self.judge.note("op", format_args!("{actor} {what}: {outcome:?}"));
         if let Outcome::Done(revision) = outcome {
             self.judge.count("writes acknowledged");
-            self.judge.pledge(|pledges| pledges.acknowledged(revision, actor));
+            self.judge.writes(|writes| writes.acknowledged(revision, actor));
         }
         outcome
     }
@@ -386,16 +387,22 @@ fn node_name(node: usize) -> String {
     format!("n{}", node + 1)
 }
 
-async fn ask(channel: Channel, verb: Verb, rollout_id: String, options: v1::WriteOptions) -> Result<u64, Status> {
+async fn ask(
+    channel: Channel,
+    group: Group,
+    verb: Verb,
+    rollout_id: String,
+    options: v1::WriteOptions,
+) -> Result<u64, Status> {
     let options = Some(options);
     match verb {
         Verb::Start(release) => {
-            let (group, target) = (GROUP.to_owned(), RELEASES[release].to_owned());
+            let (group, target) = (group.name.to_owned(), group.release(release).to_string());
             let request = v1::StartRolloutRequest { group, target, options, ..Default::default() };
             RolloutServiceClient::new(channel).start(request).await.map(|answer| answer.into_inner().revision)
         }
         Verb::Undo => {
-            let request = v1::UndoRolloutRequest { group: GROUP.to_owned(), options, ..Default::default() };
+            let request = v1::UndoRolloutRequest { group: group.name.to_owned(), options, ..Default::default() };
             RolloutServiceClient::new(channel).undo(request).await.map(|answer| answer.into_inner().revision)
         }
         Verb::Hold(node) => {
@@ -433,7 +440,7 @@ async fn steer(channel: Channel, verb: Verb, request: v1::RolloutVerbRequest) ->
     answer.map(|answer| answer.into_inner().revision)
 }
 
-/// Whether the answer says that the write has no effect, and never will.
+/// Whether the error means that the write never takes effect.
 fn is_refusal(status: &Status) -> bool {
     let is_final = matches!(
         status.code(),

@@ -1,4 +1,4 @@
-//! Many seeds: each in a process of its own, so that what one leaves behind, or dies of, is no other's.
+//! Runs many seeds. Each runs in its own process, so one seed's crash or leftover state cannot affect another.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -9,31 +9,31 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 
-/// BOUND: what a run may take of a processor. It takes some seconds; one in which something goes on without letting time
-/// pass never ends. However busy the machine is, that says nothing of it.
-const MOST_WORK: Duration = Duration::from_secs(60);
+/// BOUND: the CPU time of a run. A normal run takes seconds, and a busy loop never ends. Unlike wall time, CPU time
+/// does not depend on the machine's load.
+const CPU_LIMIT: Duration = Duration::from_secs(60);
 
-/// BOUND: a run in which nothing goes on at all.
-const LONGEST: Duration = Duration::from_secs(1_800);
+/// BOUND: the wall time of a run, which catches one that blocks.
+const WALL_LIMIT: Duration = Duration::from_secs(1_800);
 
-/// In which the kernel counts the work of a process (`USER_HZ`, the same on every Linux).
+/// The kernel's unit of CPU time (`USER_HZ`, the same on every Linux).
 const TICKS_PER_SECOND: u64 = 100;
 
-/// What a child says of its run.
+/// The result of one seed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Said {
-    /// The first violation's rule; none: there was none.
+pub struct SeedResult {
+    /// The first rule violated, if any.
     pub rule: Option<String>,
-    /// Its last line.
+    /// The summary line.
     pub line: String,
 }
 
-/// How children are run.
+/// Runs seeds in child processes.
 #[derive(Debug, Clone)]
 pub struct Children {
-    /// This very program.
+    /// The simulator's executable.
     pub program: PathBuf,
-    /// What each is given beside its seed.
+    /// The arguments passed in addition to the seed.
     pub arguments: Vec<String>,
 }
 
@@ -41,8 +41,8 @@ impl Children {
     /// Runs a seed, without these events.
     ///
     /// # Errors
-    /// The child can't be run, or ends by neither of its verdicts.
-    pub fn run(&self, seed: u64, without: &BTreeSet<usize>) -> anyhow::Result<Said> {
+    /// The child cannot be started, or the simulator itself fails.
+    pub fn run(&self, seed: u64, without: &BTreeSet<usize>) -> anyhow::Result<SeedResult> {
         let mut command = Command::new(&self.program);
         command.args(&self.arguments).arg("--seed").arg(seed.to_string());
         if !without.is_empty() {
@@ -52,12 +52,12 @@ impl Children {
         let mut child = child.context("a child can't be run")?;
         let began = Instant::now();
         while child.try_wait()?.is_none() {
-            if work_of(child.id()) > MOST_WORK || began.elapsed() > LONGEST {
+            if cpu_time(child.id()) > CPU_LIMIT || began.elapsed() > WALL_LIMIT {
                 child.kill()?;
                 child.wait()?;
                 let line =
-                    format!("seed {seed} VIOLATED busy: time doesn't pass, or takes more than {MOST_WORK:?} of work");
-                return Ok(Said { rule: Some("busy".to_owned()), line });
+                    format!("seed {seed} VIOLATED busy: time doesn't pass, or takes more than {CPU_LIMIT:?} of work");
+                return Ok(SeedResult { rule: Some("busy".to_owned()), line });
             }
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -65,25 +65,25 @@ impl Children {
         let text = String::from_utf8_lossy(&output.stdout);
         let line = text.lines().last().unwrap_or_default().to_owned();
         match output.status.code() {
-            Some(0) => Ok(Said { rule: None, line }),
+            Some(0) => Ok(SeedResult { rule: None, line }),
             Some(1) => {
                 let rule = line.split("VIOLATED ").nth(1).and_then(|rest| rest.split(':').next()).unwrap_or_default();
-                Ok(Said { rule: Some(rule.to_owned()), line })
+                Ok(SeedResult { rule: Some(rule.to_owned()), line })
             }
             code => {
-                let said = String::from_utf8_lossy(&output.stderr);
-                let panic = said.lines().find(|line| line.starts_with("panicked: "));
-                let last = panic.or(said.lines().last()).unwrap_or_default().to_owned();
-                // A process that dies takes its verdict with it; that it died is one.
+                let result = String::from_utf8_lossy(&output.stderr);
+                let panic = result.lines().find(|line| line.starts_with("panicked: "));
+                let last = panic.or(result.lines().last()).unwrap_or_default().to_owned();
+                // A crash of the child counts as a violation.
                 anyhow::ensure!(code != Some(3), "seed {seed}: {last}");
-                Ok(Said { rule: Some("died".to_owned()), line: format!("seed {seed} VIOLATED died: {last}") })
+                Ok(SeedResult { rule: Some("died".to_owned()), line: format!("seed {seed} VIOLATED died: {last}") })
             }
         }
     }
 }
 
-/// How long a process of ours has kept a processor busy so far.
-fn work_of(process: u32) -> Duration {
+/// The CPU time that a process has used.
+fn cpu_time(process: u32) -> Duration {
     let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
     // The name is in parentheses, and may hold anything; utime and stime are the 14th and 15th field (proc(5)).
     let fields = stat.rsplit_once(") ").map_or("", |(_, fields)| fields).split(' ');
@@ -91,17 +91,17 @@ fn work_of(process: u32) -> Duration {
     Duration::from_millis(ticks * 1_000 / TICKS_PER_SECOND)
 }
 
-/// Numbers with commas between them.
+/// Joins numbers with commas.
 #[must_use]
 pub fn list(numbers: &BTreeSet<usize>) -> String {
     numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// Runs so many seeds from the first on, some at once, and says how each went. The failing ones.
+/// Runs `count` seeds from `first`, `at_once` in parallel, and prints each result. Returns the failures.
 ///
 /// # Errors
 /// A child can't be run.
-pub fn run(children: &Children, first: u64, count: u64, at_once: usize) -> anyhow::Result<Vec<(u64, Said)>> {
+pub fn run(children: &Children, first: u64, count: u64, at_once: usize) -> anyhow::Result<Vec<(u64, SeedResult)>> {
     let next = AtomicU64::new(first);
     let failed = Mutex::new(Vec::new());
     let began = Instant::now();
@@ -112,10 +112,10 @@ pub fn run(children: &Children, first: u64, count: u64, at_once: usize) -> anyho
                 if seed >= first + count {
                     return anyhow::Ok(());
                 }
-                let said = children.run(seed, &BTreeSet::new())?;
-                println!("{}", said.line);
-                if said.rule.is_some() {
-                    failed.lock().expect("nothing panics under it").push((seed, said));
+                let result = children.run(seed, &BTreeSet::new())?;
+                println!("{}", result.line);
+                if result.rule.is_some() {
+                    failed.lock().expect("nothing panics under it").push((seed, result));
                 }
             }
         };
@@ -134,15 +134,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn work_is_counted_and_waiting_is_not() {
+    fn cpu_time_grows_while_a_process_computes() {
         let own = std::process::id();
-        let before = work_of(own);
+        let before = cpu_time(own);
         let began = Instant::now();
         let mut sum = 0_u64;
-        while work_of(own) < before + Duration::from_millis(50) {
+        while cpu_time(own) < before + Duration::from_millis(50) {
             sum = std::hint::black_box(sum.wrapping_add(1));
             assert!(began.elapsed() < Duration::from_secs(60), "{sum}");
         }
-        assert_eq!(work_of(u32::MAX), Duration::ZERO, "nobody has that number");
+        assert_eq!(cpu_time(u32::MAX), Duration::ZERO, "nobody has that number");
     }
 }

@@ -1,33 +1,32 @@
-//! The machine's own clocks, stopped for the thread that simulates.
+//! Stops the real clocks for the simulation's thread.
 //!
-//! h2 asks the real clock how long it has to remember a stream that it has reset. How much of that passes in a simulated second
-//! depends on how busy this machine is, and so would what h2 answers to a late frame. Nothing else that runs in the simulation
-//! may know real time either.
+//! h2 uses the real clock to decide how long it remembers a reset stream. Its reply to a late frame would then depend
+//! on the machine's load. No code in the simulation may see real time.
 //!
-//! This is the one module that needs `unsafe`: it stands in for the C library's `clock_gettime`, which is how Rust's standard library
-//! reads a clock. Linked into this program it comes first; the library's own isn't called by anybody any more.
+//! This is the only module that needs `unsafe`. It replaces the C library's `clock_gettime`, through which Rust's
+//! standard library reads clocks. The linker prefers this definition.
 
 #![allow(unsafe_code, reason = "a C function is replaced by one of the same signature; each use says why it is sound")]
 
 use std::cell::Cell;
 
-/// What the stopped clocks show: some seconds, so that subtracting a little from it is still a time.
+/// The time that stopped clocks show. It is large so that subtractions do not underflow.
 const STOPPED_AT_S: i64 = 1_000_000_000;
 
 thread_local! {
     static IS_STOPPED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// From now on no clock of the machine goes on for this thread.
+/// Stops all real clocks for the calling thread.
 pub fn stop_for_this_thread() {
     IS_STOPPED.set(true);
 }
 
 /// # Safety
-/// As of the C library's: `time` is where a time may be written.
+/// As for the C function: `time` must be valid for writes.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> libc::c_int {
-    // A thread that is about to end has no such variable any more, and simulates nothing.
+    // An exiting thread has no thread-local storage, and no longer simulates.
     if IS_STOPPED.try_with(Cell::get).unwrap_or(false) {
         // SAFETY: the caller gives a place for a time, and nothing else is written.
         unsafe { time.write(libc::timespec { tv_sec: STOPPED_AT_S, tv_nsec: 0 }) };
@@ -43,7 +42,7 @@ mod tests {
     use std::time::{Duration, Instant, SystemTime};
 
     #[test]
-    fn only_the_thread_that_asks_for_it_stands_still() {
+    fn clocks_stop_only_for_the_calling_thread() {
         let stopped = std::thread::spawn(|| {
             super::stop_for_this_thread();
             let (began, wall) = (Instant::now(), SystemTime::now());

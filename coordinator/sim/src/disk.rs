@@ -1,7 +1,7 @@
-//! The disk under a peer's log: real files, of which the simulator knows how much was synced. A power cut leaves that, and of
-//! what was written behind it as much as chance will have it.
+//! The disk under a peer's log. It uses real files and tracks how much of each is synced. A power cut keeps the synced
+//! bytes and a random part of the rest.
 //!
-//! As ext4 has it by default: a file that was synced keeps its name, bytes are lost from the end.
+//! This models ext4's defaults: a synced file keeps its name, and bytes are lost from the end.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -11,73 +11,73 @@ use std::path::{Path, PathBuf};
 use rand::Rng as _;
 use rand::rngs::StdRng;
 
-/// What happens to the next syncs.
+/// How the disk handles syncs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Mood {
+pub enum SyncMode {
     /// They succeed.
     #[default]
-    Well,
+    Normal,
     /// They succeed, slowly.
     Slow,
-    /// They don't come to an end.
+    /// They hang.
     Hangs,
     /// There is no space left.
     Full,
-    /// The next one fails, and what it was to sync is lost from then on.
+    /// The next one fails, and its data is lost.
     Fails,
 }
 
-/// As good as for ever: longer than anybody waits for a peer.
+/// The duration of a hanging sync, which exceeds every timeout.
 const HANGS_MS: u64 = 30_000;
 
 /// The disk of a peer.
 pub struct Disk {
     log: PathBuf,
     synced: BTreeMap<PathBuf, u64>,
-    /// How the disk is.
-    pub mood: Mood,
+    /// How the disk currently handles syncs.
+    pub sync_mode: SyncMode,
     sync_ms: u64,
 }
 
 impl Disk {
-    /// Of the peer whose data lies in `data_dir`. A sync takes so long at most.
+    /// Creates the disk for `data_dir`. A normal sync takes at most `sync_ms`.
     #[must_use]
     pub fn new(data_dir: &Path, sync_ms: u64) -> Self {
-        Self { log: data_dir.join("log"), synced: BTreeMap::new(), mood: Mood::Well, sync_ms }
+        Self { log: data_dir.join("log"), synced: BTreeMap::new(), sync_mode: SyncMode::Normal, sync_ms }
     }
 
-    /// Whether the log in this folder lies on it.
+    /// Whether the folder `log` is on this disk.
     #[must_use]
     pub fn holds(&self, log: &Path) -> bool {
         self.log == log
     }
 
-    /// A sync begins: how long it takes, and what comes of it.
+    /// Starts a sync, and returns its duration and result.
     pub fn begin_sync(&mut self, rng: &mut StdRng) -> (u64, io::Result<()>) {
         let takes_ms = rng.random_range(0..=self.sync_ms);
-        match self.mood {
-            Mood::Well => (takes_ms, Ok(())),
-            Mood::Slow => (takes_ms + rng.random_range(100..1_500), Ok(())),
-            Mood::Hangs => (takes_ms + HANGS_MS, Ok(())),
-            Mood::Full => (takes_ms, Err(io::ErrorKind::StorageFull.into())),
-            Mood::Fails => {
-                self.mood = Mood::Well;
+        match self.sync_mode {
+            SyncMode::Normal => (takes_ms, Ok(())),
+            SyncMode::Slow => (takes_ms + rng.random_range(100..1_500), Ok(())),
+            SyncMode::Hangs => (takes_ms + HANGS_MS, Ok(())),
+            SyncMode::Full => (takes_ms, Err(io::ErrorKind::StorageFull.into())),
+            SyncMode::Fails => {
+                self.sync_mode = SyncMode::Normal;
                 (takes_ms, Err(io::Error::from_raw_os_error(5)))
             }
         }
     }
 
-    /// All that stands in the log's files is durable.
+    /// Marks the log's files as fully synced.
     pub fn synced(&mut self) {
         self.synced = sizes(&self.log);
     }
 
-    /// It is another disk, and empty.
+    /// Forgets all synced data, for a replaced disk.
     pub fn synced_nothing(&mut self) {
         self.synced.clear();
     }
 
-    /// The power is gone. What is said about it is for the trace.
+    /// Cuts the power. Returns a description of the loss for the trace.
     ///
     /// # Errors
     /// The real disk fails.
@@ -85,7 +85,7 @@ impl Disk {
         let (mut lost, mut is_torn) = (0, false);
         for (path, size) in sizes(&self.log) {
             let durable = self.synced.get(&path).copied().unwrap_or(0).min(size);
-            // What was written last is lost first: nothing behind a torn end is left.
+            // Later writes are lost first, so nothing survives after a torn file.
             let kept = if is_torn { durable } else { rng.random_range(durable..=size) };
             is_torn |= kept < size;
             lost += size - kept;

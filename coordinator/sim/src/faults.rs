@@ -1,20 +1,20 @@
-//! How each fault is done to the system.
+//! Injects faults into a run.
 
 use std::time::Duration;
 
 use rollcall_steps::Hook;
 
-use crate::disk::Mood;
+use crate::disk::SyncMode;
 use crate::run::{Later, Run, peer_name};
 use crate::schedule::Fault;
 
-/// For so long a process is gone that is started again at once.
+/// The downtime of a process that restarts immediately.
 const KILLED_MS: u64 = 50;
 
-/// For so long those are away who know what others have forgotten: the others elect a leader and go on meanwhile.
+/// How long the peers with the full log stay down: long enough for the others to elect a leader and continue.
 const SILENT_MS: u64 = 6_000;
 
-/// Does it, if it can be done now: who is down isn't killed again.
+/// Injects a fault if it applies. A host that is already down is not killed again.
 pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
     let now_ms = run.judge.now_ms();
     match fault {
@@ -30,18 +30,18 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
         Fault::KillAgent { node, for_ms } => {
             let name = run.nodes[node].borrow().name.clone();
             if kill(run, name.clone(), for_ms, false, "agents killed") {
-                tell_of_death(run, &name);
+                run.judge.agent_crashed(&name);
             }
         }
         Fault::CutNodePower { node, for_ms, is_silent } => {
             let name = run.nodes[node].borrow().name.clone();
             if kill(run, name.clone(), for_ms, is_silent, "nodes without power") {
                 run.nodes[node].borrow_mut().cut_power();
-                tell_of_death(run, &name);
+                run.judge.agent_crashed(&name);
             }
         }
         Fault::DieInHook { hook, after_ms, for_ms, is_power } => {
-            // Which node it will be is seen when it begins.
+            // `trigger` fills in the node.
             let fault = match is_power {
                 true => Fault::CutNodePower { node: 0, for_ms, is_silent: false },
                 false => Fault::KillAgent { node: 0, for_ms },
@@ -50,19 +50,19 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
         }
         Fault::CrashService { node } => {
             run.judge.count("services crashed");
-            run.nodes[node].borrow_mut().crash_service();
+            run.nodes[node].borrow_mut().any_service().borrow_mut().crash_service();
         }
-        Fault::Sicken { node, for_ms } => {
+        Fault::MakeUnhealthy { node, for_ms } => {
             run.judge.count("services sickened");
-            run.nodes[node].borrow_mut().sick_until_ms = now_ms + for_ms;
+            run.nodes[node].borrow_mut().any_service().borrow_mut().sick_until_ms = now_ms + for_ms;
         }
-        Fault::UpsetOther { hook, after_ms, for_ms } => {
-            // Beside whom is seen when it begins.
-            run.armed.push((hook, after_ms, Fault::Sicken { node: 0, for_ms }));
+        Fault::MakeOtherUnhealthy { hook, after_ms, for_ms } => {
+            // `trigger` fills in the node.
+            run.armed.push((hook, after_ms, Fault::MakeUnhealthy { node: 0, for_ms }));
         }
-        Fault::ErrInPlanning { node } => {
+        Fault::WrongGrant { node } => {
             let name = run.nodes[node].borrow().name.clone();
-            run.machines.err_in_planning(name);
+            run.machines.schedule_wrong_grant(name);
         }
         Fault::AmnesiaQuorum { follower, before_ms, after_ms } => amnesia(run, follower, before_ms, after_ms),
         Fault::Partition { side, for_ms } => {
@@ -93,21 +93,21 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             run.judge.count("lossy networks");
             run.later.push((now_ms + for_ms, Later::NoLoss));
         }
-        Fault::FillDisk { peer, for_ms } => disk(run, peer, Mood::Full, for_ms, "full disks"),
-        Fault::SlowDisk { peer, for_ms } => disk(run, peer, Mood::Slow, for_ms, "slow disks"),
+        Fault::FillDisk { peer, for_ms } => disk(run, peer, SyncMode::Full, for_ms, "full disks"),
+        Fault::SlowDisk { peer, for_ms } => disk(run, peer, SyncMode::Slow, for_ms, "slow disks"),
         Fault::FailSync { peer } => {
-            run.machines.with(peer, |machine, _| machine.disk.mood = Mood::Fails);
+            run.machines.with(peer, |machine, _| machine.disk.sync_mode = SyncMode::Fails);
         }
         Fault::JumpClock { peer, by_ms } => {
             run.judge.count("clocks that jump");
             run.machines.with(peer, |machine, _| machine.wall_offset_ms += by_ms);
         }
-        Fault::Say(_) => unreachable!("that is the operator's"),
+        Fault::Command(..) => unreachable!("the operator issues commands"),
     }
 }
 
-/// A node has begun a hook: whatever waited for that happens to it.
-pub(crate) fn spring(run: &mut Run<'_>, name: &str, hook: Hook) {
+/// Schedules the fault that was waiting for a node to start `hook`, if there is one.
+pub(crate) fn trigger(run: &mut Run<'_>, name: &str, hook: Hook) {
     let Some(place) = run.armed.iter().position(|(armed, ..)| *armed == hook) else { return };
     let Some(number) = run.nodes.iter().position(|machine| machine.borrow().name == name) else { return };
     let (_, after_ms, mut fault) = run.armed.remove(place);
@@ -116,26 +116,26 @@ pub(crate) fn spring(run: &mut Run<'_>, name: &str, hook: Hook) {
             *node = number;
             run.judge.count("deaths in a hook");
         }
-        Fault::Sicken { node, .. } => *node = (number + 1) % run.nodes.len(),
+        Fault::MakeUnhealthy { node, .. } => *node = (number + 1) % run.nodes.len(),
         _ => unreachable!("nothing else waits for a hook"),
     }
     run.later.push((run.judge.now_ms() + after_ms, Later::Fault(fault)));
 }
 
-/// Where nobody leads, there is no majority to be made to forget.
+/// Injects [`Fault::AmnesiaQuorum`]. Does nothing if there is no leader.
 fn amnesia(run: &mut Run<'_>, follower: usize, before_ms: u64, after_ms: u64) {
     let peers = run.setup.peers;
     let leader = (0..peers).find(|peer| run.judge.leader().as_deref() == Some(&*peer_name(*peer)));
     let Some(leader) = leader else { return };
     let follower = if follower == leader { (follower + 1) % peers } else { follower };
     let others: Vec<_> = (0..peers).filter(|peer| *peer != leader && *peer != follower).collect();
-    // With the leader and the follower, those who stay are just a majority.
+    // The leader, the follower and `stay` form a bare majority.
     let (away, stay) = others.split_at(peers / 2);
     let cut_ms = before_ms + KILLED_MS + after_ms;
     for peer in away {
         kill(run, peer_name(*peer), cut_ms, false, "peers killed");
     }
-    disk(run, follower, Mood::Hangs, cut_ms, "disks that hang");
+    disk(run, follower, SyncMode::Hangs, cut_ms, "disks that hang");
     run.judge.count("amnesia quorums");
     let now_ms = run.judge.now_ms();
     let die = Fault::KillPeer { peer: follower, for_ms: KILLED_MS };
@@ -148,15 +148,7 @@ fn amnesia(run: &mut Run<'_>, follower: usize, before_ms: u64, after_ms: u64) {
     }
 }
 
-/// The hooks of a dead agent may be settled by their policy.
-fn tell_of_death(run: &Run<'_>, node: &str) {
-    run.judge.witness(|witness, _| {
-        witness.died(node);
-        None
-    });
-}
-
-/// Ends what runs on a host; false: nothing does. Silently: nobody hears of it, and connections stay half-open.
+/// Crashes a host, or returns false if it is already down. A silent crash leaves its connections half-open.
 fn kill(run: &mut Run<'_>, host: String, for_ms: u64, is_silent: bool, what: &'static str) -> bool {
     if run.down.contains(&host) || !run.sim.is_host_running(host.clone()) {
         return false;
@@ -174,13 +166,13 @@ fn kill(run: &mut Run<'_>, host: String, for_ms: u64, is_silent: bool, what: &'s
     true
 }
 
-fn disk(run: &mut Run<'_>, peer: usize, mood: Mood, for_ms: u64, what: &'static str) {
-    run.machines.with(peer, |machine, _| machine.disk.mood = mood);
+fn disk(run: &mut Run<'_>, peer: usize, sync_mode: SyncMode, for_ms: u64, what: &'static str) {
+    run.machines.with(peer, |machine, _| machine.disk.sync_mode = sync_mode);
     run.judge.count(what);
-    run.later.push((run.judge.now_ms() + for_ms, Later::DiskWell(peer)));
+    run.later.push((run.judge.now_ms() + for_ms, Later::RepairDisk(peer)));
 }
 
-/// Peers first, then nodes.
+/// The name of a host. Peers are numbered first, then nodes.
 fn host(run: &Run<'_>, number: usize) -> String {
     let peers = run.setup.peers;
     if number < peers { peer_name(number) } else { run.nodes[number - peers].borrow().name.clone() }
@@ -190,7 +182,7 @@ fn hosts(run: &Run<'_>) -> Vec<String> {
     (0..run.setup.peers + run.setup.nodes).map(|number| host(run, number)).collect()
 }
 
-/// Each of these with each of the others.
+/// Every pair of a host in `side` and a host outside it.
 fn pairs(run: &Run<'_>, side: &[usize]) -> Vec<(String, String)> {
     let all = 0..run.setup.peers + run.setup.nodes;
     let others: Vec<_> = all.filter(|number| !side.contains(number)).collect();

@@ -1,11 +1,11 @@
 //! Deterministic simulation of the whole system from one seed.
 //!
-//! Peers are the real thing: services, sessions, leader tasks, consensus and storage of `rollcall-coordinator`, on a simulated
-//! network, disk and clock. Nodes are modelled machines with the real step machine, and speak the real session API. An operator
-//! says random things. What happens when is drawn from the seed, so whatever it finds happens again.
+//! Peers run the real services, sessions, leader tasks, consensus and storage of `rollcall-coordinator` on a simulated
+//! network, disk and clock. Nodes are modelled machines that run the agent's real rules and use the real session API.
+//! An operator issues random commands. The seed determines everything, so every failure can be reproduced.
 //!
 //! # Deliberately absent
-//! Anything that decides: this crate breaks things, and looks.
+//! Product logic. This crate only injects faults and checks the results.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that can't go on panics"))]
 
@@ -14,6 +14,7 @@ pub mod campaign;
 pub mod clock;
 pub mod disk;
 mod faults;
+pub mod groups;
 pub mod judge;
 pub mod machines;
 pub mod network;

@@ -1,4 +1,4 @@
-//! The machines of the peers: what stands in for clocks, chance, connections and disks.
+//! The peers' simulated machines: clocks, randomness, connections and disks.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,27 +17,27 @@ use turmoil::net::TcpStream;
 use crate::disk::Disk;
 use crate::judge::{Judge, Violation};
 
-/// What the wall clocks show at the beginning: 2026-06-01.
+/// The initial wall-clock time: 2026-06-01.
 const EPOCH_MS: u64 = 1_780_272_000_000;
 
 /// The machine of one peer.
 pub struct PeerMachine {
     /// Its name on the network.
     pub name: String,
-    /// Where its data lies.
+    /// Its data folder.
     pub data_dir: PathBuf,
     /// Its disk.
     pub disk: Disk,
-    /// How much its wall clock is off.
+    /// The offset of its wall clock.
     pub wall_offset_ms: i64,
-    /// How much faster than time its monotonic clock runs, in millionths.
+    /// The drift of its monotonic clock, in parts per million.
     pub drift_ppm: i64,
-    /// The runtime of the process that runs on it, and since when.
+    /// The runtime and start time of the peer's process.
     running: Option<(Id, Instant)>,
 }
 
 impl PeerMachine {
-    /// A new one.
+    /// Creates a machine with an empty disk.
     #[must_use]
     pub fn new(name: &str, data_dir: PathBuf, sync_ms: u64, drift_ppm: i64) -> Self {
         let disk = Disk::new(&data_dir, sync_ms);
@@ -45,7 +45,7 @@ impl PeerMachine {
     }
 }
 
-/// All of them.
+/// The machines of all peers.
 pub struct Machines {
     inner: Mutex<Inner>,
     judge: Judge,
@@ -54,21 +54,21 @@ pub struct Machines {
 struct Inner {
     peers: Vec<PeerMachine>,
     rng: StdRng,
-    /// In this second of time, so many connections were opened.
+    /// The current second, and the connections opened in it.
     dials: (u64, u32),
-    /// Whom the leader's planner is to choose, though it shouldn't.
-    err: Option<String>,
+    /// The node that the faulty planner grants a token next.
+    wrong_grant: Option<String>,
 }
 
-/// BOUND: connections that all peers together open in a second: each of 5 has two to each other one, and leaves one that can't
-/// be reached alone for 50 ms at least.
+/// BOUND: connections that all peers open per second. Each of 5 peers has two to every other peer, and waits at least
+/// 50 ms between attempts.
 const DIALS_A_SECOND: u32 = 5 * 4 * 2 * 20;
 
 impl Machines {
-    /// These.
+    /// Combines the machines with a seeded random source.
     #[must_use]
     pub fn new(peers: Vec<PeerMachine>, seed: u64, judge: Judge) -> Arc<Self> {
-        let inner = Inner { peers, rng: StdRng::seed_from_u64(seed), dials: (0, 0), err: None };
+        let inner = Inner { peers, rng: StdRng::seed_from_u64(seed), dials: (0, 0), wrong_grant: None };
         Arc::new(Self { inner: Mutex::new(inner), judge })
     }
 
@@ -76,28 +76,28 @@ impl Machines {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The process of this peer begins, on the runtime that calls.
+    /// Registers the calling runtime as this peer's process.
     pub fn boot(&self, peer: usize) {
         self.lock().peers[peer].running = Some((Handle::current().id(), Instant::now()));
     }
 
-    /// Does something to the machine of a peer.
+    /// Gives access to a peer's machine.
     pub fn with<T>(&self, peer: usize, change: impl FnOnce(&mut PeerMachine, &mut StdRng) -> T) -> T {
         let Inner { peers, rng, .. } = &mut *self.lock();
         change(&mut peers[peer], rng)
     }
 
-    /// The planner of the peer that leads chooses this node next, whatever it should do.
-    pub fn err_in_planning(&self, node: String) {
-        self.lock().err = Some(node);
+    /// Makes the leader propose a grant for `node`, whether or not it is legal.
+    pub fn schedule_wrong_grant(&self, node: String) {
+        self.lock().wrong_grant = Some(node);
     }
 
-    /// Whom the planner is to choose by mistake.
-    pub fn take_err(&self) -> Option<String> {
-        self.lock().err.take()
+    /// Takes the node for the faulty planner's next grant.
+    pub fn take_wrong_grant(&self) -> Option<String> {
+        self.lock().wrong_grant.take()
     }
 
-    /// Whoever can't be reached is left alone for a while. Says whether there may be another connection.
+    /// Counts a connection attempt, and returns false if peers do not back off.
     fn may_dial(&self) -> bool {
         let second = self.judge.now_ms() / 1_000;
         let dials = {
@@ -107,12 +107,12 @@ impl Machines {
             inner.dials.1
         };
         if dials > DIALS_A_SECOND {
-            self.judge.accuse(Violation::new("A2", format_args!("{dials} connections were opened within a second")));
+            self.judge.report(Violation::new("A2", format_args!("{dials} connections were opened within a second")));
         }
         dials <= DIALS_A_SECOND
     }
 
-    /// Does something to the machine on which the caller runs; none: the caller is no peer.
+    /// Gives access to the caller's machine, or returns `None` if the caller is not a peer.
     fn here<T>(&self, ask: impl FnOnce(&PeerMachine) -> T) -> Option<T> {
         let id = Handle::try_current().ok()?.id();
         let inner = self.lock();
@@ -145,7 +145,7 @@ impl World for Machines {
         let may_dial = self.may_dial();
         Box::pin(async move {
             if !may_dial {
-                // Or it goes on without time ever passing.
+                // Block, or the busy loop would keep simulated time from advancing.
                 std::future::pending::<()>().await;
             }
             Ok(Box::new(TcpStream::connect(address).await?) as Box<dyn Connection>)

@@ -1,4 +1,4 @@
-//! `rollcall-sim`: runs seeds, and says how to have a failing one again.
+//! `rollcall-sim`: runs seeds, and prints the command that reproduces each failure.
 //!
 //! Exits with 0 if nothing was violated, 1 if something was, 3 if the simulator itself failed.
 
@@ -9,17 +9,18 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 use rollcall_sim::campaign::{self, Children, list};
 use rollcall_sim::run::{Report, run};
+use rollcall_sim::schedule::Kind;
 use rollcall_sim::setup::Setup;
 use rollcall_sim::shrink::shrink;
 
-/// As the coordinator has it.
+/// The same allocator as the coordinator's.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Simulates the whole system from one seed: peers, nodes, network, disks, clocks, operators and what goes wrong with them.
+/// Simulates the whole system from one seed: peers, nodes, network, disks, clocks, operators and faults.
 #[derive(Debug, Parser)]
 #[command(name = "rollcall-sim", version)]
 struct Args {
@@ -29,7 +30,7 @@ struct Args {
     /// How many seeds, each in a process of its own.
     #[arg(long)]
     iterations: Option<u64>,
-    /// A seed to be run again, with its schedule and its trace on the terminal.
+    /// Runs this seed and prints its schedule and trace.
     #[arg(long, value_name = "SEED", conflicts_with = "iterations")]
     reproduce: Option<u64>,
     /// Writes the trace into this file.
@@ -38,13 +39,16 @@ struct Args {
     /// Leaves these events of the schedule out.
     #[arg(long, value_name = "NUMBERS", value_delimiter = ',', conflicts_with = "iterations")]
     without: Vec<usize>,
+    /// Enables exactly these kinds of faults, instead of the kinds that the seed chooses.
+    #[arg(long, value_name = "KINDS", value_delimiter = ',')]
+    faults: Vec<Kind>,
     /// How many seeds are run at once.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Leaves a failing seed's schedule as it is.
+    /// Does not shrink the schedule of a failing seed.
     #[arg(long)]
     no_shrink: bool,
-    /// Shows what the system logs, from this level on.
+    /// Prints the system's log, with this filter.
     #[arg(long, value_name = "FILTER", default_value = "off")]
     log: String,
     /// Plants a fault that the simulator must find.
@@ -64,27 +68,27 @@ fn main() -> ExitCode {
     }
 }
 
-/// Whether nothing was violated.
+/// Runs the command. Returns true if no rule was violated.
 fn work(args: &Args) -> anyhow::Result<bool> {
-    // Even for nothing: where nobody listens, libraries turn to the `log` crate with each span.
+    // Install a subscriber even if logging is off. Otherwise libraries fall back to the `log` crate for every span.
     tracing_subscriber::fmt().with_env_filter(&args.log).with_writer(std::io::stderr).without_time().init();
     #[cfg(debug_assertions)]
     if let Some(fault) = &args.plant {
         rollcall_sim::planted::plant(fault)?;
     }
     match args.iterations {
-        Some(count) => many(args, count),
-        None => one(args),
+        Some(count) => run_campaign(args, count),
+        None => run_seed(args),
     }
 }
 
-fn one(args: &Args) -> anyhow::Result<bool> {
+fn run_seed(args: &Args) -> anyhow::Result<bool> {
     let seed = args.reproduce.unwrap_or(args.seed);
     let without: BTreeSet<usize> = args.without.iter().copied().collect();
-    let setup = Setup::draw(seed);
+    let setup = Setup::draw_with(seed, &args.faults);
     let mut sinks: Vec<Box<dyn Write + Send>> = Vec::new();
     if args.reproduce.is_some() {
-        println!("{}", described(&setup, &without));
+        println!("{}", describe(&setup, &without));
         sinks.push(Box::new(std::io::stdout()));
     }
     if let Some(path) = &args.trace {
@@ -92,18 +96,18 @@ fn one(args: &Args) -> anyhow::Result<bool> {
         sinks.push(Box::new(std::io::BufWriter::new(file)));
     }
     let report = run(setup, &without, sinks)?;
-    println!("{}", summed_up(seed, &report));
+    println!("{}", summary(seed, &report));
     Ok(report.violation.is_none())
 }
 
-fn described(setup: &Setup, without: &BTreeSet<usize>) -> String {
+fn describe(setup: &Setup, without: &BTreeSet<usize>) -> String {
     let Setup { schedule, .. } = setup;
     let left = schedule.iter().filter(|event| !without.contains(&event.number));
     let events: Vec<_> = left.map(ToString::to_string).collect();
     format!("{:#?}\n{}", Setup { schedule: Vec::new(), ..setup.clone() }, events.join("\n"))
 }
 
-fn summed_up(seed: u64, report: &Report) -> String {
+fn summary(seed: u64, report: &Report) -> String {
     let counts: Vec<_> = report.counts.iter().map(|(what, count)| format!("{what} {count}")).collect();
     let verdict = report
         .violation
@@ -113,32 +117,30 @@ fn summed_up(seed: u64, report: &Report) -> String {
     format!("seed {seed}: {} s, trace {digest} of {lines} lines, {}; {verdict}", took_ms / 1000, counts.join(", "))
 }
 
-fn many(args: &Args, count: u64) -> anyhow::Result<bool> {
+fn run_campaign(args: &Args, count: u64) -> anyhow::Result<bool> {
     let arguments = child_arguments(args);
     let children = Children { program: std::env::current_exe()?, arguments };
     let failed = campaign::run(&children, args.seed, count, args.jobs)?;
-    for (seed, said) in &failed {
-        let all = Setup::draw(*seed).schedule.len();
+    for (seed, result) in &failed {
+        let all = Setup::draw_with(*seed, &args.faults).schedule.len();
         let without = match args.no_shrink {
             true => BTreeSet::new(),
-            false => shrink(all, |without| Ok(children.run(*seed, without)?.rule == said.rule))?,
+            false => shrink(all, |without| Ok(children.run(*seed, without)?.rule == result.rule))?,
         };
-        println!("\n{}", said.line);
-        println!("needs {} of {all} events; again, with all that happens:", all - without.len());
+        println!("\n{}", result.line);
+        println!("needs {} of {all} events; to reproduce it with a trace, run:", all - without.len());
         let option = if without.is_empty() { String::new() } else { format!(" --without {}", list(&without)) };
         println!("  rollcall-sim --reproduce {seed}{option}{}", extra(args));
     }
     Ok(failed.is_empty())
 }
 
-#[cfg(debug_assertions)]
 fn child_arguments(args: &Args) -> Vec<String> {
-    args.plant.iter().flat_map(|fault| ["--plant".to_owned(), fault.clone()]).collect()
-}
-
-#[cfg(not(debug_assertions))]
-fn child_arguments(_: &Args) -> Vec<String> {
-    Vec::new()
+    let kinds = args.faults.iter().filter_map(ValueEnum::to_possible_value);
+    let arguments = kinds.map(|kind| format!("--faults={}", kind.get_name()));
+    #[cfg(debug_assertions)]
+    let arguments = arguments.chain(args.plant.iter().map(|fault| format!("--plant={fault}")));
+    arguments.collect()
 }
 
 fn extra(args: &Args) -> String {

@@ -1,4 +1,4 @@
-//! Connections over the simulated network: what peers accept, and what anybody dials.
+//! Listeners and client connections on the simulated network.
 
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ pub struct Accepted {
     info: TcpConnectInfo,
 }
 
-/// What comes in at the peer's port.
+/// Accepts connections on the peer's port.
 ///
 /// # Errors
 /// The port is taken.
@@ -66,7 +66,7 @@ impl AsyncWrite for Accepted {
     }
 }
 
-/// Dialling, as agents and operators do.
+/// Client connections for agents and operators.
 pub mod dial {
     use hyper_util::rt::TokioIo;
     use tonic::codegen::http::Uri;
@@ -74,7 +74,7 @@ pub mod dial {
     use tower::service_fn;
     use turmoil::net::TcpStream;
 
-    /// Where `host:port` is.
+    /// The endpoint for `host:port`.
     #[must_use]
     pub fn endpoint(address: &str) -> Endpoint {
         Endpoint::from_shared(format!("http://{address}")).expect("our own names are addresses")
@@ -83,7 +83,7 @@ pub mod dial {
     /// Connects now.
     ///
     /// # Errors
-    /// Nobody takes the connection.
+    /// The connection fails.
     pub async fn connect(endpoint: &Endpoint) -> Result<Channel, Error> {
         let dial = |to: Uri| async move {
             let address = to.authority().map(ToString::to_string).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! An operator: makes the cluster, says what the schedule has them say, and at the end does what a person would until
-//! everything stands where it should.
+//! The simulated operator: creates the cluster, issues the scheduled commands, and then drives all rollouts to
+//! completion.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
@@ -11,89 +11,98 @@ use rollcall_proto::v1;
 use tokio::time::{Instant, sleep};
 
 use crate::call::{self, Caller, Outcome};
+use crate::groups::{GROUPS, LAST_RELEASE};
 use crate::judge::{Judge, Violation};
-use crate::node::{GROUP, NEIGHBOUR, NEIGHBOUR_PACKAGE, RELEASES};
 use crate::peer::address;
 use crate::schedule::Verb;
 use crate::setup::Setup;
 
-/// How far the run is.
+/// The stage of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
-    /// The cluster and the group are being made.
-    Founding,
-    /// Things happen.
-    Troubled,
-    /// Nothing goes wrong any more; the operator brings it to an end.
-    Settling,
-    /// Everything stands where it should.
-    Settled,
+    /// The operator creates the cluster and the groups.
+    Setup,
+    /// The schedule runs.
+    Faults,
+    /// The faults have stopped, and the operator completes the rollouts.
+    Recovery,
+    /// Every node runs the last release.
+    Done,
 }
 
-/// What the run and the operator tell each other.
-pub struct Desk {
-    /// How far the run is.
+/// The state shared between the run and the operator.
+pub struct Control {
+    /// The current stage.
     pub stage: Cell<Stage>,
-    /// What is to be said.
-    pub said: RefCell<VecDeque<Verb>>,
-    /// Peers whose disk is to be exchanged for an empty one.
+    /// The commands to issue, each with its group.
+    pub commands: RefCell<VecDeque<(usize, Verb)>>,
+    /// The peers whose disks the run must wipe.
     pub emptied: RefCell<Vec<usize>>,
-    /// What it waits for, for who asks why it doesn't end.
+    /// What the operator waits for, shown if the run times out.
     pub waits_for: RefCell<String>,
 }
 
-impl Default for Desk {
+impl Default for Control {
     fn default() -> Self {
         Self {
-            stage: Cell::new(Stage::Founding),
-            said: RefCell::default(),
+            stage: Cell::new(Stage::Setup),
+            commands: RefCell::default(),
             emptied: RefCell::default(),
             waits_for: RefCell::default(),
         }
     }
 }
 
-/// How long a new process must have been well, by the group's policy.
+/// Each group's `min_healthy_time`.
 pub const MIN_HEALTHY_MS: u64 = 1_000;
 
-/// So many of the last writes are sent once more in the end, when peers have lost and restored what they had.
+/// The number of recent writes resent after the faults, to check that their outcomes survived.
 const REPEATED: usize = 6;
 
-/// How often the operator looks.
-const LOOK: Duration = Duration::from_millis(200);
+/// Polls of about a second, after which an unhealthy service outside any step counts as left down.
+const LEFT_DOWN_POLLS: u32 = 10;
 
-/// Works until the end.
-pub async fn run(setup: Rc<Setup>, desk: Rc<Desk>, judge: Judge) -> turmoil::Result {
+/// Polls after which idle groups count as deadlocked. This exceeds an agent's longest reconnect delay.
+const DEADLOCK_POLLS: u32 = 45;
+
+/// The operator's polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Runs the operator through all stages.
+pub async fn run(setup: Rc<Setup>, control: Rc<Control>, judge: Judge) -> turmoil::Result {
     let peers: Vec<_> = (1..=setup.peers).map(|n| address(&format!("p{n}"))).collect();
     let caller = Caller::new(peers, setup.seed, judge.clone());
-    let mut operator = Operator { setup, desk, judge, caller, removed_in_doubt: false };
-    operator.found().await;
-    operator.desk.stage.set(Stage::Troubled);
-    while operator.desk.stage.get() == Stage::Troubled {
-        let next = operator.desk.said.borrow_mut().pop_front();
+    let mut operator = Operator { setup, control, judge, caller, removed_in_doubt: false };
+    operator.create_cluster().await;
+    operator.control.stage.set(Stage::Faults);
+    while operator.control.stage.get() == Stage::Faults {
+        let next = operator.control.commands.borrow_mut().pop_front();
         match next {
-            Some(verb) => operator.say(verb).await,
-            None => sleep(LOOK).await,
+            Some((group, verb)) => {
+                operator.caller.selected = GROUPS[group];
+                operator.issue(verb).await;
+            }
+            None => sleep(POLL_INTERVAL).await,
         }
     }
-    operator.settle().await;
-    operator.desk.stage.set(Stage::Settled);
+    operator.recover().await;
+    operator.control.stage.set(Stage::Done);
     std::future::pending::<()>().await;
     Ok(())
 }
 
 struct Operator {
     setup: Rc<Setup>,
-    desk: Rc<Desk>,
+    control: Rc<Control>,
     judge: Judge,
     caller: Caller,
-    /// Whether a peer may have been taken out though nobody said so.
+    /// Whether the removal of a peer had an unknown outcome.
     removed_in_doubt: bool,
 }
 
 impl Operator {
-    /// Makes the cluster and the group, and waits for the nodes.
-    async fn found(&mut self) {
+    /// Creates the cluster and the groups, and waits for the nodes.
+    async fn create_cluster(&mut self) {
         let others: Vec<_> = (2..=self.setup.peers).map(|n| address(&format!("p{n}"))).collect();
         loop {
             let made = call::init(&address("p1"), others.clone()).await;
@@ -101,7 +110,7 @@ impl Operator {
             if made.is_ok() {
                 break;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         let policy = v1::Policy {
             max_parallel: Some(self.setup.max_parallel.to_string()),
@@ -117,13 +126,10 @@ impl Operator {
             failure_action: Some(self.setup.failure_action.to_owned()),
             ..v1::Policy::default()
         };
-        let mut groups = vec![(GROUP, "acme/app", policy)];
-        if self.setup.rates.reboot > 0 {
-            groups.push((NEIGHBOUR, NEIGHBOUR_PACKAGE, v1::Policy::default()));
-        }
-        for (name, package, policy) in groups {
-            while !matches!(self.caller.apply_group(name, package, policy.clone()).await, Outcome::Done(_)) {
-                sleep(LOOK).await;
+        for group in &GROUPS[..self.setup.groups] {
+            while !matches!(self.caller.apply_group(group.name, group.package, policy.clone()).await, Outcome::Done(_))
+            {
+                sleep(POLL_INTERVAL).await;
             }
         }
         loop {
@@ -132,14 +138,14 @@ impl Operator {
             if present == self.setup.nodes {
                 return;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Takes a peer out, gives its machine an empty disk, and takes it in again: under another id.
+    /// Removes a peer, wipes its disk, and adds it again under a new id.
     async fn replace(&mut self, peer: usize) {
         if self.caller.remove_peer(peer).await {
-            self.desk.emptied.borrow_mut().push(peer);
+            self.control.emptied.borrow_mut().push(peer);
             sleep(Duration::from_secs(2)).await;
             self.caller.add_peer(peer).await;
         } else {
@@ -147,22 +153,22 @@ impl Operator {
         }
     }
 
-    /// Who isn't a member in the end is taken in.
+    /// Adds back every peer that is not a voter.
     async fn complete_peers(&mut self) {
         for peer in 0..self.setup.peers {
             loop {
                 match self.caller.is_member(peer).await {
                     Some(true) => break,
                     Some(false) => {}
-                    // Its disk may be the only one that there is.
+                    // Do not wipe it: its disk may hold the only copy.
                     None => {
                         self.wait(format!("somebody knows whether p{} is a member", peer + 1)).await;
                         continue;
                     }
                 }
-                // What a removal that was cut off has left.
+                // Complete an interrupted removal.
                 self.caller.remove_peer(peer).await;
-                self.desk.emptied.borrow_mut().push(peer);
+                self.control.emptied.borrow_mut().push(peer);
                 sleep(Duration::from_secs(3)).await;
                 let is_added = self.caller.add_peer(peer).await;
                 self.wait(format!("p{} is taken in: {is_added}", peer + 1)).await;
@@ -170,17 +176,17 @@ impl Operator {
         }
     }
 
-    /// Says something, where it makes sense at all.
-    async fn say(&mut self, verb: Verb) {
+    /// Issues a command for the selected group, if it applies.
+    async fn issue(&mut self, verb: Verb) {
         if let Verb::ReplacePeer(peer) = verb {
             return self.replace(peer).await;
         }
         if let Verb::Repeat(back) = verb {
-            // It may be heard for the first time.
-            self.caller.unanswered(back).into_iter().for_each(|id| self.may_go_on(&id));
+            // The repeat may be the first copy that arrives.
+            self.caller.unanswered(back).into_iter().for_each(|id| self.resume_requested(&id));
         }
         if matches!(verb, Verb::Hold(_) | Verb::Release(_) | Verb::Repeat(_)) {
-            self.caller.say(verb, &v1::Rollout::default()).await;
+            self.caller.issue(verb, &v1::Rollout::default()).await;
             return;
         }
         let Some(rollout) = self.caller.rollout().await else {
@@ -191,114 +197,151 @@ impl Operator {
         };
         let Ok(id) = rollout.rollout_id.parse::<RolloutId>() else { return };
         if matches!(verb, Verb::Resume | Verb::Retry | Verb::Abort | Verb::Promote) {
-            self.may_go_on(&rollout.rollout_id);
+            self.resume_requested(&rollout.rollout_id);
         }
-        let outcome = self.caller.say(verb, &rollout).await;
+        let outcome = self.caller.issue(verb, &rollout).await;
         if let (Verb::Pause | Verb::Stop, Outcome::Done(revision)) = (verb, &outcome) {
-            self.judge.witness(|witness, _| {
-                witness.stands_still(id, *revision);
-                None
-            });
+            self.judge.witnesses(|witness| witness.pause_acknowledged(id, *revision));
         }
     }
 
-    /// Does what a person would, until nothing is open; then one more rollout must succeed.
-    async fn settle(&mut self) {
+    /// Repairs the cluster and completes the open rollouts. Then one more rollout of each group must succeed.
+    async fn recover(&mut self) {
         self.complete_peers().await;
         for back in 0..REPEATED {
-            self.say(Verb::Repeat(back)).await;
+            self.issue(Verb::Repeat(back)).await;
         }
         for node in 0..self.setup.nodes {
-            self.caller.say_until_answered(Verb::Release(node)).await;
+            self.caller.issue_until_known(Verb::Release(node)).await;
         }
-        self.end_what_is_open().await;
+        self.complete_rollouts().await;
         if self.removed_in_doubt {
-            // The next leader brings to its end what the one before had begun: it may have come to that only now.
+            // A new leader completes its predecessor's membership change, which may have happened only now.
             self.complete_peers().await;
         }
-        let last = RELEASES.len() - 1;
-        while !matches!(self.caller.start(last).await, Outcome::Done(_)) {
-            self.wait("the last rollout is taken".to_owned()).await;
+        for group in &GROUPS[..self.setup.groups] {
+            self.caller.selected = *group;
+            while !matches!(self.caller.start(LAST_RELEASE).await, Outcome::Done(_)) {
+                self.wait(format!("the last rollout of {} to start", group.name)).await;
+            }
         }
-        self.end_what_is_open().await;
+        self.complete_rollouts().await;
+        for group in &GROUPS[..self.setup.groups] {
+            self.caller.selected = *group;
+            let members = self.caller.group().await.unwrap_or_default().members;
+            let last = group.release(LAST_RELEASE).to_string();
+            if members.len() != self.setup.nodes || members.iter().any(|member| member.release != last) {
+                let run: Vec<_> = members.iter().map(|member| (&member.node_name, &member.release)).collect();
+                self.judge.report(Violation::new("R5", format_args!("after the last rollout, nodes run {run:?}")));
+            }
+        }
+    }
+
+    /// Drives the rollouts of all groups until none is active.
+    async fn complete_rollouts(&mut self) {
+        let (mut resumed, mut blocked_polls) = (BTreeSet::new(), 0);
         loop {
-            let Some(group) = self.caller.group().await else { continue };
-            let members = &group.members;
-            if members.len() == self.setup.nodes && members.iter().all(|member| member.release == RELEASES[last]) {
+            let (mut active, mut statuses) = (Vec::new(), Vec::new());
+            for group in &GROUPS[..self.setup.groups] {
+                self.caller.selected = *group;
+                if let Some(rollout) = self.caller.rollout().await {
+                    statuses.push(self.assist(&rollout, &mut resumed).await);
+                    active.push(rollout);
+                }
+            }
+            if active.is_empty() {
                 return;
             }
-            let run: Vec<_> = members.iter().map(|member| (&member.node_name, &member.release)).collect();
-            self.judge.accuse(Violation::new("R5", format_args!("the last rollout has ended, and nodes run {run:?}")));
-            return;
-        }
-    }
-
-    /// A rollout that moves is let be; one that stands still says why, and is helped.
-    async fn end_what_is_open(&mut self) {
-        let mut resumed = BTreeSet::new();
-        loop {
-            let Some(rollout) = self.caller.rollout().await else { return };
-            let waits =
-                rollout.waiting_on.as_ref().map(|it| format!("{}: {}", it.reason, it.detail)).unwrap_or_default();
-            let causes = rollout.pause_causes.join(", ");
-            match rollout.status() {
-                v1::RolloutStatus::Paused if causes.is_empty() => {
-                    self.judge.accuse(Violation::new(
-                        "R13",
-                        format_args!("{} is paused without a cause", rollout.rollout_id),
-                    ));
-                    return;
-                }
-                v1::RolloutStatus::Paused if rollout.pause_causes.iter().any(|cause| cause.ends_with("_failed")) => {
-                    // Where a member that was brought back went bad there is nothing to try again.
-                    if let Outcome::Refused(_) = self.go_on(Verb::Retry, &rollout).await {
-                        self.go_on(Verb::Resume, &rollout).await;
-                    }
-                }
-                v1::RolloutStatus::Paused => {
-                    // It got nowhere once more: what it waits for, such as a node that was left down by a step that somebody
-                    // skipped, only the way back brings up.
-                    let is_stuck = causes == "progress_deadline" && !resumed.insert(rollout.rollout_id.clone());
-                    let turned = is_stuck && matches!(self.go_on(Verb::Abort, &rollout).await, Outcome::Done(_));
-                    if !turned {
-                        self.go_on(Verb::Resume, &rollout).await;
-                    }
-                }
-                v1::RolloutStatus::AwaitingPromotion => {
-                    self.go_on(Verb::Promote, &rollout).await;
-                }
-                v1::RolloutStatus::Running | v1::RolloutStatus::RollingBack => {
-                    let is_held = rollout.steps.iter().any(|step| step.holds_token);
-                    if waits.is_empty() && !is_held {
-                        self.judge.note("op", format_args!("{} says nothing of what it waits for", rollout.rollout_id));
-                    }
-                }
-                _ => return,
+            let blocked = active.iter().find(|rollout| waits_for_other_group(rollout));
+            if blocked.is_some() {
+                self.judge.count("waits for the other group");
             }
-            self.wait(format!("{} is {:?} {causes} {waits}", rollout.rollout_id, rollout.status())).await;
+            let is_idle = active.iter().flat_map(|rollout| &rollout.steps).all(|step| !step.holds_token);
+            match blocked.filter(|_| is_idle) {
+                Some(rollout) => {
+                    blocked_polls += 1;
+                    self.resolve_block(rollout, blocked_polls).await;
+                }
+                None => blocked_polls = 0,
+            }
+            self.wait(statuses.join("; ")).await;
         }
     }
 
-    async fn go_on(&mut self, verb: Verb, rollout: &v1::Rollout) -> Outcome {
-        self.may_go_on(&rollout.rollout_id);
-        self.caller.say(verb, rollout).await
+    /// Handles a rollout that has waited for the other group for `polls` polls, with no step running in either group.
+    ///
+    /// That is correct only if a service was left down and uses its group's budget. The operator then stops the rollout,
+    /// and the final rollout repairs the service. If all services are healthy, the groups are deadlocked (R15).
+    async fn resolve_block(&mut self, rollout: &v1::Rollout, polls: u32) {
+        let all_healthy =
+            (0..self.setup.groups).all(|group| self.judge.for_group(group).healthy_count() == self.setup.nodes);
+        if all_healthy && polls >= DEADLOCK_POLLS {
+            let detail = format!("{} waits for a group that is healthy and idle", rollout.rollout_id);
+            self.judge.report(Violation::new("R15", detail));
+        } else if !all_healthy && polls >= LEFT_DOWN_POLLS {
+            self.caller.issue(Verb::Stop, rollout).await;
+        }
     }
 
-    /// From now on nobody knows whether this rollout stands still.
-    fn may_go_on(&self, rollout: &str) {
+    /// Resumes, retries or promotes a rollout if it needs that. Returns its status in words.
+    async fn assist(&mut self, rollout: &v1::Rollout, resumed: &mut BTreeSet<String>) -> String {
+        let waits = rollout.waiting_on.as_ref().map(|it| format!("{}: {}", it.reason, it.detail)).unwrap_or_default();
+        let causes = rollout.pause_causes.join(", ");
+        match rollout.status() {
+            v1::RolloutStatus::Paused if causes.is_empty() => {
+                self.judge
+                    .report(Violation::new("R13", format_args!("{} is paused without a cause", rollout.rollout_id)));
+            }
+            v1::RolloutStatus::Paused if rollout.pause_causes.iter().any(|cause| cause.ends_with("_failed")) => {
+                // If a member became unhealthy after its step, there is no step to retry.
+                if let Outcome::Refused(_) = self.unblock(Verb::Retry, rollout).await {
+                    self.unblock(Verb::Resume, rollout).await;
+                }
+            }
+            v1::RolloutStatus::Paused => {
+                // Abort at the second progress deadline. Only a rollback restarts a node that a skipped step left
+                // down.
+                let is_stuck = causes == "progress_deadline" && !resumed.insert(rollout.rollout_id.clone());
+                let turned = is_stuck && matches!(self.unblock(Verb::Abort, rollout).await, Outcome::Done(_));
+                if !turned {
+                    self.unblock(Verb::Resume, rollout).await;
+                }
+            }
+            v1::RolloutStatus::AwaitingPromotion => {
+                self.unblock(Verb::Promote, rollout).await;
+            }
+            v1::RolloutStatus::Running | v1::RolloutStatus::RollingBack => {
+                let is_held = rollout.steps.iter().any(|step| step.holds_token);
+                if waits.is_empty() && !is_held {
+                    self.judge.note("op", format_args!("{} says nothing of what it waits for", rollout.rollout_id));
+                }
+            }
+            _ => {}
+        }
+        format!("{} is {:?} {causes} {waits}", rollout.rollout_id, rollout.status())
+    }
+
+    async fn unblock(&mut self, verb: Verb, rollout: &v1::Rollout) -> Outcome {
+        self.resume_requested(&rollout.rollout_id);
+        self.caller.issue(verb, rollout).await
+    }
+
+    /// Tells the witnesses that the rollout may no longer be paused.
+    fn resume_requested(&self, rollout: &str) {
         let Ok(id) = rollout.parse::<RolloutId>() else { return };
-        self.judge.witness(|witness, _| {
-            witness.may_go_on(id);
-            None
-        });
+        self.judge.witnesses(|witness| witness.resume_requested(id));
     }
 
     async fn wait(&mut self, what: String) {
-        if *self.desk.waits_for.borrow() != what {
+        if *self.control.waits_for.borrow() != what {
             self.judge.note("op", format_args!("waits: {what}"));
-            *self.desk.waits_for.borrow_mut() = what;
+            *self.control.waits_for.borrow_mut() = what;
         }
         let until = Instant::now() + Duration::from_secs(1);
         tokio::time::sleep_until(until).await;
     }
+}
+
+fn waits_for_other_group(rollout: &v1::Rollout) -> bool {
+    rollout.waiting_on.as_ref().is_some_and(|on| matches!(on.reason.as_str(), "machine_needed" | "token_elsewhere"))
 }

@@ -1,11 +1,11 @@
-//! What panics say: an assertion in the product that doesn't hold is a finding as any other.
+//! Captures panics, so that a failed assertion in the product is reported as a violation.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The last panic's words and place.
+/// The message and location of a captured panic.
 pub struct Panics(Arc<Mutex<String>>);
 
-/// From now on the first panic of this process is remembered; what follows from it is no news.
+/// Captures the first panic in this process. Later panics usually result from it.
 #[must_use]
 pub fn catch() -> Panics {
     let last = Arc::new(Mutex::new(String::new()));
@@ -15,7 +15,7 @@ pub fn catch() -> Panics {
         if last.is_empty() {
             let place = info.location().map(|at| format!("{}:{}", at.file(), at.line())).unwrap_or_default();
             *last = format!("{} ({place})", info.payload_as_str().unwrap_or("a panic without words"));
-            // It may take the process with it before there is a verdict.
+            // Print it now, in case the process aborts before the verdict.
             eprintln!("panicked: {last}");
         }
     }));
@@ -23,7 +23,7 @@ pub fn catch() -> Panics {
 }
 
 impl Panics {
-    /// What it said.
+    /// The captured message.
     #[must_use]
     pub fn last(&self) -> String {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()

@@ -1,4 +1,4 @@
-//! A peer: the real one, on a simulated machine, and somebody who looks at all that it applies.
+//! Runs a real peer on a simulated machine, and passes everything it applies to the judge.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,19 +15,19 @@ use crate::judge::Judge;
 use crate::machines::Machines;
 use crate::network::{self, PORT};
 
-/// BOUND: records of a history that are looked at at once.
+/// BOUND: history records per read.
 const PAGE: usize = 512;
 
-/// How often the planner that errs looks whether it is to.
-const LOOK: Duration = Duration::from_millis(100);
+/// How often the faulty planner checks for a scheduled grant.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Where a peer is reached.
+/// A peer's address.
 #[must_use]
 pub fn address(name: &str) -> String {
     format!("{name}:{PORT}")
 }
 
-/// Runs a peer's process until it ends by itself; the machine tells what becomes of it.
+/// Runs a peer until it fails or its host crashes.
 pub async fn run(peer: usize, machines: Arc<Machines>, tuning: Tuning, judge: Judge) -> turmoil::Result {
     machines.boot(peer);
     let (name, data_dir) = machines.with(peer, |machine, _| (machine.name.clone(), machine.data_dir.clone()));
@@ -45,7 +45,7 @@ pub async fn run(peer: usize, machines: Arc<Machines>, tuning: Tuning, judge: Ju
     match App::start_on(config, listens, network::listen().await?).await {
         Ok(app) => {
             tokio::spawn(observe(name.clone(), app.peer().running(), judge.clone()));
-            tokio::spawn(err(app.peer().running(), machines, judge.clone()));
+            tokio::spawn(run_faulty_planner(app.peer().running(), machines, judge.clone()));
             app.failed().await;
             judge.note(&name, "has failed");
             judge.count("peers failed");
@@ -58,22 +58,22 @@ pub async fn run(peer: usize, machines: Arc<Machines>, tuning: Tuning, judge: Ju
     Ok(())
 }
 
-/// What an error says, without the paths of this machine.
+/// An error's text without paths, which differ between runs.
 fn describe(error: &rollcall_coordinator::app::AppError) -> String {
     let text = error.to_string();
     text.split(['/', ':']).next().unwrap_or_default().to_owned()
 }
 
-/// A planner that errs: where this peer leads, it proposes what it is told to, right or wrong.
-async fn err(mut running: watch::Receiver<Option<Consensus>>, machines: Arc<Machines>, judge: Judge) {
+/// While this peer leads, proposes the grants that the schedule names, whether or not they are legal.
+async fn run_faulty_planner(mut running: watch::Receiver<Option<Consensus>>, machines: Arc<Machines>, judge: Judge) {
     let Ok(running) = running.wait_for(Option::is_some).await.map(|running| running.clone()) else { return };
     let Some(consensus) = running else { return };
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         if !consensus.leadership().borrow().is_some_and(|leadership| leadership.is_me) {
             continue;
         }
-        let Some(name) = machines.take_err() else { continue };
+        let Some(name) = machines.take_wrong_grant() else { continue };
         let view = consensus.state();
         let node = view.state.nodes().values().find(|node| node.name.as_str() == name).map(|node| node.id);
         let rollout = view.state.rollouts().values().find(|rollout| rollout.is_active()).map(|rollout| rollout.id);

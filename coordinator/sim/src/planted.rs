@@ -1,23 +1,25 @@
-//! Faults that are planted on purpose, so that the simulator can be seen to find what it is there for. A debug build
-//! has room for one, a release has none. Those of peers are [`rollcall_rollout`]'s own; here
-//! are those of the parts that only the simulator has.
+//! Planted faults: deliberate bugs that show that the simulator can detect them. Only debug builds support them. The
+//! peers' faults are in [`rollcall_rollout`]; this module has those of the simulated agent.
 
-/// A fault.
+/// A planted fault in the simulated agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter, strum::EnumString, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 #[repr(u8)]
 pub enum Planted {
-    /// A node forgets the journal's intent: the mark of a hook that must not run twice isn't synced.
+    /// The agent does not sync the start record of a hook that must not run twice.
     UnsyncedMark = 1,
+    /// The agent does not offer to confirm soaks, so the log takes silence for health. This has the effect of
+    /// `silence_counts`, but the state linter allows it, so only the judge can detect it.
+    SoakUnconfirmed,
 }
 
 #[cfg(debug_assertions)]
 static PLANTED: std::sync::atomic::AtomicU8 = std::sync::atomic::AtomicU8::new(0);
 
-/// Plants one fault in this process, by its name: one of ours, or one of the peers'.
+/// Plants the named agent or peer fault in this process.
 ///
 /// # Errors
-/// There is none of that name.
+/// No fault has that name.
 #[cfg(debug_assertions)]
 pub fn plant(name: &str) -> anyhow::Result<()> {
     if let Ok(fault) = name.parse::<Planted>() {
@@ -29,7 +31,7 @@ pub fn plant(name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Every fault that can be planted, by its name.
+/// The names of all faults that can be planted.
 #[cfg(debug_assertions)]
 #[must_use]
 pub fn names() -> Vec<String> {
@@ -43,13 +45,13 @@ fn unknown(name: &str) -> anyhow::Error {
     anyhow::anyhow!("no fault is called {name:?}; there are {}", names().join(", "))
 }
 
-/// Whether it is planted.
+/// Whether `fault` is planted.
 #[cfg(debug_assertions)]
 pub(crate) fn is_planted(fault: Planted) -> bool {
     PLANTED.load(std::sync::atomic::Ordering::Relaxed) == fault as u8
 }
 
-/// It isn't.
+/// Release builds have no planted faults.
 #[cfg(not(debug_assertions))]
 pub(crate) const fn is_planted(_: Planted) -> bool {
     false

@@ -1,4 +1,4 @@
-//! One run: builds the system that a seed draws, lets time pass, has happen what is scheduled, and ends with a verdict.
+//! One run: builds the system, advances time, injects the scheduled faults, and returns the verdict.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,44 +18,44 @@ use turmoil::Sim;
 use crate::judge::{Judge, Violation};
 use crate::machines::{Machines, PeerMachine};
 use crate::node::{self, Machine};
-use crate::operator::{self, Desk, Stage};
+use crate::operator::{self, Control, Stage};
 use crate::schedule::{Event, Fault};
 use crate::setup::{Setup, stream};
 use crate::trace::Trace;
 use crate::{clock, disk, faults, panics, peer};
 
-/// How far time goes at once: messages arrive, and machines die, between two of these.
+/// The time step. Messages arrive and machines crash between ticks.
 const TICK: Duration = Duration::from_millis(5);
 
-/// BOUND: for the cluster to be made, and the nodes to come; everything is well meanwhile.
-const FOUNDING_MS: u64 = 60_000;
+/// BOUND: the time to create the cluster and connect the nodes, without faults.
+const SETUP_MS: u64 = 60_000;
 
-/// BOUND: for everything to end once nothing goes wrong any more: two rollouts of four nodes, each of which may have to wait for a
-/// deadline of its policy first, and a progress deadline before a person looks.
-const SETTLING_MS: u64 = 400_000;
+/// BOUND: the time to finish after the faults stop. It covers two rollouts over four nodes, the policy deadlines that
+/// they may wait for, and a progress deadline.
+const RECOVERY_MS: u64 = 400_000;
 
-/// BOUND: for the last peer to apply what the others have.
+/// BOUND: the time for the slowest peer to catch up.
 const CATCHING_UP_MS: u64 = 30_000;
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Debug, Clone)]
 pub struct Report {
-    /// What must not happen, and happened.
+    /// The first violation, if any.
     pub violation: Option<Violation>,
-    /// How long it took, in the system's time.
+    /// The simulated duration.
     pub took_ms: u64,
     /// Lines of its trace.
     pub lines: u64,
     /// Their digest.
     pub digest: String,
-    /// What it has seen.
+    /// Counters of what the run exercised.
     pub counts: BTreeMap<&'static str, u64>,
 }
 
 /// Runs a seed, without these events of its schedule.
 ///
 /// # Errors
-/// The machine that simulates fails; nothing is known of the system then.
+/// The simulator itself failed, so there is no verdict.
 pub fn run(setup: Setup, without: &BTreeSet<usize>, sinks: Vec<Box<dyn Write + Send>>) -> anyhow::Result<Report> {
     let shared_memory = std::path::Path::new("/dev/shm");
     let parent = if shared_memory.is_dir() { shared_memory.to_owned() } else { std::env::temp_dir() };
@@ -67,13 +67,13 @@ pub fn run(setup: Setup, without: &BTreeSet<usize>, sinks: Vec<Box<dyn Write + S
     let ran = catch_unwind(AssertUnwindSafe(|| Run::new(setup, without, &dir, judge.clone()).finish()));
     match ran {
         Ok(result) => result?,
-        Err(_) => judge.accuse(Violation::new("panic", panicked.last())),
+        Err(_) => judge.report(Violation::new("panic", panicked.last())),
     }
     let (lines, digest) = judge.trace();
     Ok(Report { violation: judge.verdict(), took_ms: judge.now_ms(), lines, digest, counts: judge.counts() })
 }
 
-/// A run that is under way.
+/// A run in progress.
 pub(crate) struct Run<'a> {
     pub sim: Sim<'a>,
     pub setup: Rc<Setup>,
@@ -81,18 +81,18 @@ pub(crate) struct Run<'a> {
     pub machines: Arc<Machines>,
     pub nodes: Vec<Rc<RefCell<Machine>>>,
     pub rng: StdRng,
-    desk: Rc<Desk>,
+    control: Rc<Control>,
     schedule: Vec<Event>,
-    /// What ends, or begins again, when.
+    /// Delayed actions, with their due times.
     pub later: Vec<(u64, Later)>,
     /// Hosts that are down, and will be started.
     pub down: BTreeSet<String>,
-    troubled_since: Option<u64>,
-    /// What waits for a node to begin a hook.
+    faults_since: Option<u64>,
+    /// Faults that trigger when a node starts a hook.
     pub armed: Vec<(Hook, u64, Fault)>,
 }
 
-/// What follows from a fault.
+/// A delayed action, usually the repair of a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Later {
     Start(String),
@@ -101,7 +101,7 @@ pub(crate) enum Later {
     Release(Vec<(String, String)>),
     NormalLatency,
     NoLoss,
-    DiskWell(usize),
+    RepairDisk(usize),
     Fault(Fault),
 }
 
@@ -133,15 +133,14 @@ impl Run<'_> {
         let endpoints: Vec<_> = (0..setup.peers).map(|peer| peer::address(&peer_name(peer))).collect();
         let mut nodes = Vec::new();
         for number in 1..=setup.nodes {
-            let seed = stream(seed, &format!("node {number}")).random();
-            let machine = Rc::new(RefCell::new(Machine::new(number, seed, setup.rates, setup.sync_ms.1)));
+            let machine = Rc::new(RefCell::new(Machine::new(number, &setup)));
             nodes.push(machine.clone());
             let (endpoints, judge) = (endpoints.clone(), judge.clone());
             let name = machine.borrow().name.clone();
             sim.host(name, move || node::run(machine.clone(), endpoints.clone(), judge.clone()));
         }
-        let desk = Rc::new(Desk::default());
-        let (told, works, looks) = (setup.clone(), desk.clone(), judge.clone());
+        let control = Rc::new(Control::default());
+        let (told, works, looks) = (setup.clone(), control.clone(), judge.clone());
         sim.host("op", move || operator::run(told.clone(), works.clone(), looks.clone()));
         let schedule = setup.schedule.iter().filter(|event| !without.contains(&event.number)).cloned().collect();
         Run {
@@ -150,11 +149,11 @@ impl Run<'_> {
             machines,
             nodes,
             rng: stream(seed, "run"),
-            desk,
+            control,
             schedule,
             later: Vec::new(),
             down: BTreeSet::new(),
-            troubled_since: None,
+            faults_since: None,
             armed: Vec::new(),
             setup,
         }
@@ -164,55 +163,54 @@ impl Run<'_> {
         while self.judge.verdict().is_none() {
             self.step()?;
             let now_ms = self.judge.now_ms();
-            match (self.desk.stage.get(), self.troubled_since) {
-                (Stage::Founding, _) if now_ms > FOUNDING_MS => self.is_late("the cluster isn't there"),
-                (Stage::Founding, _) => {}
-                (Stage::Troubled, None) => self.troubled_since = Some(now_ms),
-                (Stage::Troubled, Some(since)) => {
-                    self.have_happen(now_ms - since);
-                    if now_ms - since > self.setup.troubled_ms {
+            match (self.control.stage.get(), self.faults_since) {
+                (Stage::Setup, _) if now_ms > SETUP_MS => self.report_timeout("the cluster did not form"),
+                (Stage::Setup, _) => {}
+                (Stage::Faults, None) => self.faults_since = Some(now_ms),
+                (Stage::Faults, Some(since)) => {
+                    self.run_schedule(now_ms - since);
+                    if now_ms - since > self.setup.faults_ms {
                         self.heal();
                     }
                 }
-                (Stage::Settling, since) => {
-                    let end_ms = since.unwrap_or(now_ms) + self.setup.troubled_ms + SETTLING_MS;
+                (Stage::Recovery, since) => {
+                    let end_ms = since.unwrap_or(now_ms) + self.setup.faults_ms + RECOVERY_MS;
                     if now_ms > end_ms {
-                        let waits = self.desk.waits_for.borrow().clone();
-                        self.is_late(&format!("it doesn't come to an end: {waits}"));
+                        let waits = self.control.waits_for.borrow().clone();
+                        self.report_timeout(&format!("recovery timed out: {waits}"));
                     }
                 }
-                (Stage::Settled, _) => return self.compare(),
+                (Stage::Done, _) => return self.compare(),
             }
         }
         Ok(())
     }
 
-    fn is_late(&self, what: &str) {
-        self.judge.accuse(Violation::new("R13", what));
+    fn report_timeout(&self, what: &str) {
+        self.judge.report(Violation::new("R13", what));
     }
 
-    /// Time passes.
+    /// Advances the simulation by one tick.
     fn step(&mut self) -> anyhow::Result<()> {
         self.sim.step().map_err(|error| anyhow::anyhow!("the simulation fails: {error}"))?;
         let now_ms = u64::try_from(self.sim.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.judge.advance(now_ms);
         for machine in self.nodes.clone() {
-            let (is_well, neighbour_is_well, wants_reboot, name) = {
-                let mut machine = machine.borrow_mut();
-                let neighbour_is_well = machine.neighbour_is_well(now_ms);
-                (machine.is_well(now_ms), neighbour_is_well, machine.wants_reboot, machine.name.clone())
-            };
-            self.judge.witness(|witness, at_ms| {
-                witness.is_well(&name, is_well, at_ms);
-                witness.neighbour_is_well(&name, neighbour_is_well);
-                None
-            });
+            let (wants_reboot, name) = (machine.borrow().wants_reboot, machine.borrow().name.clone());
+            for (group, service) in machine.borrow().services.iter().enumerate() {
+                let is_well = service.borrow_mut().is_well(now_ms);
+                self.judge.for_group(group).witness(|witness, at_ms| {
+                    witness.is_well(&name, is_well, at_ms);
+                    None
+                });
+            }
             if wants_reboot && !self.down.contains(&name) {
                 let away_ms = self.rng.random_range(500..6_000);
                 self.sim.crash(name.clone());
                 machine.borrow_mut().reboot();
                 self.judge.note(&name, "reboots");
                 self.judge.count("reboots");
+                self.judge.agent_crashed(&name);
                 self.start_later(name, away_ms);
             }
         }
@@ -224,9 +222,9 @@ impl Run<'_> {
             }
         }
         for (name, hook) in self.judge.fresh_hooks() {
-            faults::spring(self, &name, hook);
+            faults::trigger(self, &name, hook);
         }
-        let emptied = self.desk.emptied.take();
+        let emptied = self.control.emptied.take();
         emptied.into_iter().for_each(|peer| self.empty(peer));
         let (due, later) = std::mem::take(&mut self.later).into_iter().partition(|(at_ms, _)| *at_ms <= now_ms);
         self.later = later;
@@ -235,7 +233,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Exchanges the disk of a peer for an empty one.
+    /// Replaces a peer's disk with an empty one.
     fn empty(&mut self, peer: usize) {
         let name = peer_name(peer);
         if !self.down.contains(&name) {
@@ -269,25 +267,27 @@ impl Run<'_> {
             }
             Later::NoLoss => self.sim.set_fail_rate(0.0),
             Later::Fault(fault) => faults::inject(self, fault),
-            Later::DiskWell(peer) => self.machines.with(peer, |machine, _| machine.disk.mood = disk::Mood::Well),
+            Later::RepairDisk(peer) => {
+                self.machines.with(peer, |machine, _| machine.disk.sync_mode = disk::SyncMode::Normal)
+            }
         }
     }
 
-    /// Has happen what is due by then.
-    fn have_happen(&mut self, at_ms: u64) {
+    /// Executes the scheduled events that are due at `at_ms`.
+    fn run_schedule(&mut self, at_ms: u64) {
         while self.schedule.first().is_some_and(|event| event.at_ms <= at_ms) {
             let event = self.schedule.remove(0);
             self.judge.note("--", &event);
             match event.fault {
-                Fault::Say(verb) => self.desk.said.borrow_mut().push_back(verb),
+                Fault::Command(group, verb) => self.control.commands.borrow_mut().push_back((group, verb)),
                 fault => faults::inject(self, fault),
             }
         }
     }
 
-    /// Nothing goes wrong any more: what is down is started, what is cut is mended.
+    /// Stops injecting faults, restarts all hosts and repairs the network and disks.
     fn heal(&mut self) {
-        self.judge.note("--", "nothing goes wrong any more");
+        self.judge.note("--", "faults stop");
         self.armed.clear();
         for (_, what) in std::mem::take(&mut self.later) {
             if !matches!(what, Later::Fault(_)) {
@@ -295,30 +295,30 @@ impl Run<'_> {
             }
         }
         for peer in 0..self.setup.peers {
-            self.do_now(Later::DiskWell(peer));
+            self.do_now(Later::RepairDisk(peer));
             self.machines.with(peer, |machine, _| machine.wall_offset_ms = 0);
         }
         let now_ms = self.judge.now_ms();
         self.nodes.iter().for_each(|machine| machine.borrow_mut().heal(now_ms));
-        self.desk.stage.set(Stage::Settling);
+        self.control.stage.set(Stage::Recovery);
     }
 
-    /// In the end all peers hold the same, and all that was promised.
+    /// Checks that all peers converge and hold every acknowledged write.
     fn compare(&mut self) -> anyhow::Result<()> {
         let until_ms = self.judge.now_ms() + CATCHING_UP_MS;
         let names: Vec<_> = (0..self.setup.peers).map(peer_name).collect();
         while self.judge.verdict().is_none() && !self.judge.agree(&names) {
             if self.judge.now_ms() > until_ms {
-                self.is_late("the peers don't come to the same revision");
+                self.report_timeout("the peers did not reach the same revision");
             }
             self.step()?;
         }
-        self.judge.pledge(|pledges| pledges.broken()).into_iter().for_each(|violation| self.judge.accuse(violation));
+        self.judge.writes(|writes| writes.broken()).into_iter().for_each(|violation| self.judge.report(violation));
         if self.judge.verdict().is_none() && self.judge.unread() > 0 {
             let what = format!("{} records have no predecessor", self.judge.unread());
-            self.judge.accuse(Violation::new("L6", what));
+            self.judge.report(Violation::new("L6", what));
         }
-        self.judge.note("--", "it has come to an end");
+        self.judge.note("--", "the run is complete");
         Ok(())
     }
 }

@@ -1,11 +1,11 @@
-//! What happens in a run, as data: so that it can be shown, and taken out one by one while the run still fails.
+//! The schedule of a run as data, so that it can be printed and shrunk.
 
 use std::fmt;
 
 use rollcall_steps::Hook;
 
-/// A kind of fault, of which a seed draws whether it exists.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A kind of fault. Each run enables some kinds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 #[allow(missing_docs, reason = "they are told apart in `Setup::draw_fault`")]
 pub enum Kind {
     PeerCrash,
@@ -24,11 +24,12 @@ pub enum Kind {
     Repeats,
     Planner,
     Amnesia,
+    Reboots,
 }
 
 impl Kind {
-    /// All of them.
-    pub const ALL: [Self; 16] = [
+    /// All kinds.
+    pub const ALL: [Self; 17] = [
         Self::PeerCrash,
         Self::PeerPower,
         Self::AgentCrash,
@@ -45,17 +46,18 @@ impl Kind {
         Self::Repeats,
         Self::Planner,
         Self::Amnesia,
+        Self::Reboots,
     ];
 }
 
-/// Something that happens at a moment.
+/// A scheduled fault or command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
-    /// Its number in the whole schedule: what is left keeps its own.
+    /// Its index in the full schedule, which shrinking preserves.
     pub number: usize,
-    /// When, from the moment at which the cluster is there.
+    /// Its time, counted from when the cluster is ready.
     pub at_ms: u64,
-    /// What.
+    /// What happens.
     pub fault: Fault,
 }
 
@@ -66,40 +68,40 @@ impl fmt::Display for Event {
     }
 }
 
-/// What goes wrong, or is said. Peers and nodes are counted together where both may be meant: peers first.
+/// A fault or an operator command. Host numbers count the peers first, then the nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields are which one, and for how long")]
 pub enum Fault {
     /// A peer's process dies, and is started again after a while.
     KillPeer { peer: usize, for_ms: u64 },
-    /// A peer's machine loses its power. Silently: its connections are half-open then.
+    /// A peer loses power. A silent cut leaves its connections half-open.
     CutPeerPower { peer: usize, for_ms: u64, is_silent: bool },
-    /// An agent dies; its hooks and its service live on.
+    /// An agent crashes. Its hooks and services keep running.
     KillAgent { node: usize, for_ms: u64 },
     /// A node's machine loses its power.
     CutNodePower { node: usize, for_ms: u64, is_silent: bool },
-    /// The next node that begins this hook loses its power so long after that; or only its agent dies.
+    /// The next node to start `hook` loses power, or its agent crashes, `after_ms` later.
     DieInHook { hook: Hook, after_ms: u64, for_ms: u64, is_power: bool },
-    /// A service ends by itself.
+    /// A service crashes.
     CrashService { node: usize },
-    /// A service isn't well for a while.
-    Sicken { node: usize, for_ms: u64 },
-    /// While the next node that begins this hook runs it, another one's service isn't well.
-    UpsetOther { hook: Hook, after_ms: u64, for_ms: u64 },
+    /// A service is unhealthy for a while.
+    MakeUnhealthy { node: usize, for_ms: u64 },
+    /// When a node next starts `hook`, a service on another node becomes unhealthy.
+    MakeOtherUnhealthy { hook: Hook, after_ms: u64, for_ms: u64 },
     /// The leader's planner chooses a node whose turn it isn't.
-    ErrInPlanning { node: usize },
-    /// With a bare majority alive, a peer's disk hangs, its process dies with writes on their way, comes back and takes part with
-    /// what it finds; then its power is cut, the leader dies, and those who were away come back.
+    WrongGrant { node: usize },
+    /// Tries to make a majority lose a write. With a bare majority up, a follower's disk hangs, and the follower
+    /// restarts with unsynced writes. Then it loses power, the leader crashes, and the other peers return.
     AmnesiaQuorum { follower: usize, before_ms: u64, after_ms: u64 },
-    /// These are cut off from all others: what is on its way is lost, and so are connections.
+    /// The hosts in `side` are cut off from the rest. Messages in flight and connections are lost.
     Partition { side: Vec<usize>, for_ms: u64 },
-    /// Nothing gets from the one to the other.
+    /// Messages in one direction are dropped.
     CutOneWay { from: usize, to: usize, for_ms: u64 },
-    /// What goes between these and all others comes late.
+    /// Messages between `side` and the rest are held back.
     Stall { side: Vec<usize>, for_ms: u64 },
-    /// Messages take so long at most.
+    /// The longest latency rises to `latency_ms`.
     SlowNetwork { latency_ms: u64, for_ms: u64 },
-    /// Of a thousand messages so many are lost; what was to follow them on their connection never comes.
+    /// Messages are lost at this rate. A loss blocks the rest of its connection.
     LoseMessages { permille: u32, for_ms: u64 },
     /// A peer's disk is full.
     FillDisk { peer: usize, for_ms: u64 },
@@ -109,11 +111,11 @@ pub enum Fault {
     SlowDisk { peer: usize, for_ms: u64 },
     /// A peer's wall clock jumps.
     JumpClock { peer: usize, by_ms: i64 },
-    /// An operator says something.
-    Say(Verb),
+    /// The operator issues a command for the group with this index.
+    Command(usize, Verb),
 }
 
-/// What operators say.
+/// An operator command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the API's verbs; releases, nodes and peers by number")]
 pub enum Verb {
@@ -131,6 +133,6 @@ pub enum Verb {
     Promote,
     TransferLeader(usize),
     ReplacePeer(usize),
-    /// Sends the last but so many of the earlier writes again.
+    /// Resends an earlier write, counted back from the latest.
     Repeat(usize),
 }

@@ -1,7 +1,7 @@
-//! What a seed draws: how large the system is, how fast its parts are, which faults there are in this run, and what happens when.
+//! Derives a run from its seed: the system's size and speed, the kinds of faults, and the schedule.
 //!
-//! Swarm testing: most runs have few kinds of faults, and those often. What all runs have a little of hides what one kind alone
-//! would show.
+//! This is swarm testing: most runs enable few kinds of faults and inject them often. Mixing all kinds into every run
+//! would hide bugs that need many faults of one kind.
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -9,21 +9,22 @@ use rand::{Rng as _, SeedableRng as _};
 use rollcall_coordinator::raft::Tuning;
 use rollcall_steps::Hook;
 
+use crate::groups::LAST_RELEASE;
 use crate::judge::Limits;
 use crate::node::HookRates;
 use crate::operator::MIN_HEALTHY_MS;
 use crate::schedule::{Event, Fault, Kind, Verb};
 
-/// Releases that operators start; the last one is kept for the end.
-const STARTED: std::ops::Range<usize> = 1..4;
+/// The releases that the schedule rolls out. The last release is reserved for the final rollout.
+const STARTED: std::ops::Range<usize> = 1..LAST_RELEASE;
 
-/// Hooks in which a node may die: what they begun is what its journal must not lose.
-const DEADLY: [Hook; 6] = [Hook::Drain, Hook::PreStop, Hook::PostStop, Hook::Install, Hook::Init, Hook::Undrain];
+/// The hooks during which a node may crash. The journal must not lose what they began.
+const CRASH_HOOKS: [Hook; 6] = [Hook::Drain, Hook::PreStop, Hook::PostStop, Hook::Install, Hook::Init, Hook::Undrain];
 
-/// Hooks behind which there is a commit point.
+/// The hooks that precede a commit point.
 const UNCOMMITTED: [Hook; 2] = [Hook::ReadyToUpdate, Hook::Drain];
 
-/// Everything about a run that isn't left to the system.
+/// The parameters of a run.
 #[derive(Debug, Clone)]
 pub struct Setup {
     /// The seed.
@@ -32,31 +33,33 @@ pub struct Setup {
     pub peers: usize,
     /// How many nodes.
     pub nodes: usize,
-    /// The group's policy.
+    /// How many groups share every node: 1 or 2.
+    pub groups: usize,
+    /// Each group's `max_parallel`.
     pub max_parallel: usize,
-    /// The group's budget.
+    /// Each group's `max_unavailable`.
     pub max_unavailable: usize,
     /// What happens when a step fails: pause, or rollback.
     pub failure_action: &'static str,
     /// For how long a node may be away before it counts as departed.
     pub lost_after_ms: u64,
-    /// The numbers of consensus.
+    /// The Raft settings.
     pub tuning: Tuning,
-    /// How long messages take.
+    /// The shortest and longest message latency.
     pub latency_ms: (u64, u64),
-    /// How long a peer's disk takes for a sync, at most; and a node's.
+    /// The longest sync time of a peer's disk and of a node's disk.
     pub sync_ms: (u64, u64),
-    /// How much faster than time each peer's clock runs, in millionths.
+    /// Each peer's clock drift, in parts per million.
     pub drift_ppm: Vec<i64>,
-    /// What the hooks of nodes do.
+    /// How often hooks and services misbehave.
     pub rates: HookRates,
-    /// How long something may happen, from the moment at which the cluster is there.
-    pub troubled_ms: u64,
-    /// What happens in it, in order.
+    /// How long faults are injected, starting when the cluster is ready.
+    pub faults_ms: u64,
+    /// The faults and operator commands, in time order.
     pub schedule: Vec<Event>,
 }
 
-/// Chance for one purpose: what one part draws doesn't change what another does.
+/// An independent random stream for one purpose, so that draws in one part do not affect another.
 #[must_use]
 pub fn stream(seed: u64, purpose: &str) -> StdRng {
     let mut hasher = blake3::Hasher::new();
@@ -65,17 +68,23 @@ pub fn stream(seed: u64, purpose: &str) -> StdRng {
 }
 
 impl Setup {
-    /// What this seed draws.
+    /// Derives the setup from `seed`.
     #[must_use]
     pub fn draw(seed: u64) -> Self {
+        Self::draw_with(seed, &[])
+    }
+
+    /// Like [`Self::draw`], but enables exactly the kinds of faults in `only`, unless it is empty.
+    #[must_use]
+    pub fn draw_with(seed: u64, only: &[Kind]) -> Self {
         let rng = &mut stream(seed, "setup");
         let peers = if rng.random_bool(0.8) { 3 } else { 5 };
         let nodes = rng.random_range(2..=4);
         let max_unavailable = rng.random_range(1..=2.min(nodes - 1));
-        let troubled_ms = rng.random_range(20_000..60_000);
-        let kinds = draw_kinds(rng);
+        let faults_ms = rng.random_range(20_000..60_000);
+        let kinds = if only.is_empty() { draw_kinds(rng) } else { only.to_vec() };
         let tuning = Tuning {
-            snapshot_every: *[20, 40, 120, 5_000].choose(rng).expect("there are some"),
+            snapshot_every: *[20, 40, 120, 5_000].choose(rng).expect("the list is not empty"),
             keep_entries: rng.random_range(5..50),
             purge_batch: rng.random_range(1..20),
             ..Tuning::default()
@@ -90,57 +99,65 @@ impl Setup {
             sick: rate(rng, 60),
             crash: rate(rng, 100),
             flap: rate(rng, 500),
+            slow_check: rate(rng, 200),
             repeat: if kinds.contains(&Kind::Repeats) { rng.random_range(100..800) } else { 0 },
-            longest_ms: *[200, 400, 2_000].choose(rng).expect("there are some"),
+            longest_ms: *[200, 400, 2_000].choose(rng).expect("the list is not empty"),
         };
         let drift = |rng: &mut StdRng| if kinds.contains(&Kind::Clock) { rng.random_range(-20_000..20_000) } else { 0 };
         let mut setup = Self {
             seed,
             peers,
             nodes,
+            groups: if kinds.contains(&Kind::Reboots) { 2 } else { 1 },
             max_parallel: rng.random_range(1..=2),
             max_unavailable,
             failure_action: if rng.random_bool(0.7) { "pause" } else { "rollback" },
-            lost_after_ms: *[4_000, 8_000, 30_000].choose(rng).expect("there are some"),
+            lost_after_ms: *[4_000, 8_000, 30_000].choose(rng).expect("the list is not empty"),
             tuning,
             latency_ms: (1, rng.random_range(2..40)),
             sync_ms: (rng.random_range(1..40), rng.random_range(1..40)),
             drift_ppm: (0..peers).map(|_| drift(rng)).collect(),
             rates,
-            troubled_ms,
+            faults_ms,
             schedule: Vec::new(),
         };
         setup.schedule = setup.draw_schedule(&kinds);
         setup
     }
 
-    /// What the judge knows of the group's policy.
+    /// The policy limits that the judge checks.
     #[must_use]
     pub fn limits(&self) -> Limits {
         let Self { max_parallel, max_unavailable, .. } = *self;
         Limits { max_parallel, max_unavailable, min_healthy_ms: MIN_HEALTHY_MS }
     }
 
-    fn draw_schedule(&self, kinds: &[Kind]) -> Vec<Event> {
-        let rng = &mut stream(self.seed, "schedule");
+    fn draw_commands(&self, group: usize, rng: &mut StdRng) -> Vec<(u64, Fault)> {
         let mut events = Vec::new();
-        // There is always something to do.
+        // Every run starts a rollout.
         let mut at_ms = rng.random_range(0..2_000);
-        events.push((at_ms, Fault::Say(Verb::Start(STARTED.start))));
-        while at_ms < self.troubled_ms {
+        events.push((at_ms, Fault::Command(group, Verb::Start(rng.random_range(STARTED)))));
+        while at_ms < self.faults_ms {
             at_ms += rng.random_range(1_500..12_000);
             let verb = self.draw_verb(rng);
-            events.push((at_ms, Fault::Say(verb)));
-            // Who was in the middle of a step is soon at it again, under another fence.
+            events.push((at_ms, Fault::Command(group, verb)));
+            // A quick resume restarts an interrupted step under a new fence.
             if verb == Verb::Pause && rng.random_bool(0.6) {
-                events.push((at_ms + rng.random_range(300..3_000), Fault::Say(Verb::Resume)));
+                events.push((at_ms + rng.random_range(300..3_000), Fault::Command(group, Verb::Resume)));
             }
         }
-        let faults: Vec<_> = kinds.iter().filter(|kind| !matches!(kind, Kind::Hooks | Kind::Repeats)).collect();
+        events
+    }
+
+    fn draw_schedule(&self, kinds: &[Kind]) -> Vec<Event> {
+        let rng = &mut stream(self.seed, "schedule");
+        let mut events: Vec<_> = (0..self.groups).flat_map(|group| self.draw_commands(group, rng)).collect();
+        let faults: Vec<_> =
+            kinds.iter().filter(|kind| !matches!(kind, Kind::Hooks | Kind::Repeats | Kind::Reboots)).collect();
         let pace_ms = rng.random_range(1_500..10_000);
         let mut at_ms = rng.random_range(0..5_000);
-        while at_ms < self.troubled_ms && !faults.is_empty() {
-            let kind = **faults.choose(rng).expect("there are some");
+        while at_ms < self.faults_ms && !faults.is_empty() {
+            let kind = **faults.choose(rng).expect("the list is not empty");
             events.push((at_ms, self.draw_fault(kind, rng)));
             at_ms += rng.random_range(200..pace_ms);
         }
@@ -180,21 +197,21 @@ impl Setup {
             Kind::PeerCrash => Fault::KillPeer { peer, for_ms },
             Kind::PeerPower => Fault::CutPeerPower { peer, for_ms, is_silent: rng.random_bool(0.5) },
             Kind::AgentCrash | Kind::NodePower if rng.random_bool(0.6) => Fault::DieInHook {
-                hook: *DEADLY.choose(rng).expect("there are some"),
+                hook: *CRASH_HOOKS.choose(rng).expect("the list is not empty"),
                 after_ms: rng.random_range(0..800),
-                // Often for so long that it counts as departed.
+                // Often long enough for the node to count as departed.
                 for_ms: if rng.random_bool(0.5) { for_ms } else { rng.random_range(5_000..15_000) },
                 is_power: kind == Kind::NodePower,
             },
             Kind::AgentCrash => Fault::KillAgent { node, for_ms },
             Kind::NodePower => Fault::CutNodePower { node, for_ms, is_silent: rng.random_bool(0.5) },
-            Kind::Service if rng.random_bool(0.4) => Fault::UpsetOther {
-                hook: *UNCOMMITTED.choose(rng).expect("there are some"),
+            Kind::Service if rng.random_bool(0.4) => Fault::MakeOtherUnhealthy {
+                hook: *UNCOMMITTED.choose(rng).expect("the list is not empty"),
                 after_ms: rng.random_range(0..200),
                 for_ms,
             },
             Kind::Service if rng.random_bool(0.5) => Fault::CrashService { node },
-            Kind::Service => Fault::Sicken { node, for_ms },
+            Kind::Service => Fault::MakeUnhealthy { node, for_ms },
             Kind::Partition => {
                 let all = self.peers + self.nodes;
                 let side: Vec<usize> = (0..all).filter(|_| rng.random_bool(0.5)).collect();
@@ -215,8 +232,8 @@ impl Setup {
                 _ => Fault::SlowDisk { peer, for_ms },
             },
             Kind::Clock => Fault::JumpClock { peer, by_ms: rng.random_range(-7_200_000..7_200_000) },
-            Kind::Hooks | Kind::Repeats => Fault::Sicken { node, for_ms },
-            Kind::Planner => Fault::ErrInPlanning { node },
+            Kind::Hooks | Kind::Repeats | Kind::Reboots => Fault::MakeUnhealthy { node, for_ms },
+            Kind::Planner => Fault::WrongGrant { node },
             Kind::Amnesia => Fault::AmnesiaQuorum {
                 follower: peer,
                 before_ms: rng.random_range(300..1_500),
@@ -226,8 +243,8 @@ impl Setup {
     }
 }
 
-/// Each kind in some runs; few in most.
+/// Chooses the kinds of faults for a run, usually only a few.
 fn draw_kinds(rng: &mut StdRng) -> Vec<Kind> {
-    let likely = *[0.1, 0.2, 0.4, 0.8].choose(rng).expect("there are some");
+    let likely = *[0.1, 0.2, 0.4, 0.8].choose(rng).expect("the list is not empty");
     Kind::ALL.into_iter().filter(|_| rng.random_bool(likely)).collect()
 }

@@ -1,14 +1,14 @@
-//! Makes the schedule of a failing seed smaller: takes events out for as long as the run still breaks the same rule.
+//! Shrinks a failing seed's schedule: removes events while the run still violates the same rule.
 
 use std::collections::BTreeSet;
 
-/// BOUND: runs that are spent on it.
+/// BOUND: runs per shrink.
 const RUNS: usize = 60;
 
 /// The numbers of the events that aren't needed. `fails` says whether the run without these still breaks the rule.
 ///
 /// # Errors
-/// What `fails` says.
+/// Any error from `fails`.
 pub fn shrink(
     all: usize,
     mut fails: impl FnMut(&BTreeSet<usize>) -> anyhow::Result<bool>,
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_needed_is_left() {
+    fn needed_events_are_kept() {
         let needed = BTreeSet::from([3, 17]);
         let needless = shrink(40, |without| Ok(needed.is_disjoint(without))).unwrap();
         let left: Vec<usize> = (0..40).filter(|number| !needless.contains(number)).collect();
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn it_ends_where_everything_is_needed_and_where_nothing_is() {
+    fn shrinking_ends_if_all_or_no_events_are_needed() {
         assert!(shrink(9, |_| Ok(false)).unwrap().is_empty());
         assert_eq!(shrink(9, |_| Ok(true)).unwrap().len(), 9);
         assert!(shrink(0, |_| Ok(true)).unwrap().is_empty());

@@ -1,5 +1,5 @@
-//! What happened, in order: one line per event, and a digest of them all. Two runs of one seed have the same digest, or
-//! something in them isn't determined by the seed.
+//! The trace of a run: one line per event, and a digest of all lines. Different digests for one seed reveal
+//! nondeterminism.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -12,19 +12,19 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// Written to these as it goes.
+    /// Creates a trace that also writes each line to `sinks`.
     #[must_use]
     pub fn new(sinks: Vec<Box<dyn Write + Send>>) -> Self {
         Self { hasher: blake3::Hasher::new(), count: 0, sinks }
     }
 
-    /// `who` did `what`, so long after the beginning.
+    /// Records that `who` did `what` at `at_ms`.
     pub fn note(&mut self, at_ms: u64, who: &str, what: impl Display) {
         let line = format!("{:>8}.{:03} {who:<4} {what}\n", at_ms / 1000, at_ms % 1000);
         self.hasher.update(line.as_bytes());
         self.count += 1;
         for sink in &mut self.sinks {
-            // Whoever reads it may have gone; the digest is what counts.
+            // Ignore a closed sink. The digest is still correct.
             let _ = sink.write_all(line.as_bytes());
         }
     }
@@ -35,7 +35,7 @@ impl Trace {
         self.count
     }
 
-    /// Of all lines so far.
+    /// The digest of all lines so far.
     #[must_use]
     pub fn digest(&self) -> String {
         self.hasher.finalize().to_hex()[..16].to_owned()

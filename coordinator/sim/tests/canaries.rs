@@ -1,6 +1,6 @@
-//! That the simulator finds what it is there for: each fault that is planted, within so many seeds.
+//! Canaries: the simulator must detect every planted fault.
 
-// A release has no room for faults.
+// Release builds have no planted faults.
 #![cfg(debug_assertions)]
 
 use std::collections::BTreeSet;
@@ -15,62 +15,66 @@ fn simulator(arguments: &[&str]) -> Children {
     Children { program, arguments: arguments.iter().map(ToString::to_string).collect() }
 }
 
-/// Runs seeds until one finds the fault.
-fn is_found(fault: &str, seeds: RangeInclusive<u64>) {
-    let children = simulator(&["--plant", fault]);
-    for seed in seeds.clone() {
-        let said = children.run(seed, &BTreeSet::new()).expect("our own program runs");
-        if said.rule.is_some() {
-            return println!("{}", said.line);
+/// A canary stops at the first seed that detects its fault, which usually takes only a few.
+const SEEDS: RangeInclusive<u64> = 1..=100;
+
+/// Runs seeds with these kinds of faults until one reports a violation that contains `expected`.
+fn assert_detected(fault: &str, kinds: &str, expected: &str) {
+    let children = simulator(&["--plant", fault, "--faults", kinds]);
+    for seed in SEEDS {
+        let result = children.run(seed, &BTreeSet::new()).expect("the simulator runs");
+        println!("{}", result.line);
+        if result.line.split_once("VIOLATED ").is_some_and(|(_, violation)| violation.contains(expected)) {
+            return;
         }
     }
-    panic!("{fault} isn't found by the seeds {seeds:?}");
+    panic!("no seed in {SEEDS:?} detects {fault} as {expected:?}");
 }
 
-/// Each fault with its test, and some three times as many seeds as it takes: a change of what seeds draw, or of the times in
-/// the product, moves the first one. One that few seeds find begins near one that does.
+/// Defines one test per planted fault. Each enables the kinds of faults that expose it, so that many seeds detect it
+/// and no test depends on the timing of one seed.
 macro_rules! canaries {
-    ($($fault:ident within $seeds:expr),+ $(,)?) => {
+    ($($fault:ident under $kinds:literal => $expected:literal),+ $(,)?) => {
         const ALL: &[&str] = &[$(stringify!($fault)),+];
-
         $(
             #[test]
             fn $fault() {
-                is_found(stringify!($fault), $seeds);
+                assert_detected(stringify!($fault), $kinds, $expected);
             }
         )+
     };
 }
 
 canaries! {
-    ack_before_sync within 1..=6,
-    tail_not_synced within 14..=70,
-    requests_forgotten within 1..=6,
-    epoch_reused within 1..=10,
-    stale_read within 13..=60,
-    no_budget within 1..=10,
-    unknown_is_healthy within 15..=60,
-    no_commit_point within 1..=10,
-    grant_unchecked within 1..=10,
-    hold_ignored within 8..=40,
-    pause_forgotten within 1..=10,
-    soak_goes_on within 1..=15,
-    silence_counts within 1..=15,
-    departed_loses_token within 6..=30,
-    no_fence within 27..=90,
-    unsynced_mark within 118..=170,
-    reboot_unasked within 1..=60,
+    ack_before_sync under "amnesia" => "",
+    tail_not_synced under "amnesia" => "",
+    requests_forgotten under "peer-crash" => "",
+    epoch_reused under "peer-crash" => "",
+    stale_read under "stall" => "",
+    no_budget under "service" => "",
+    unknown_is_healthy under "agent-crash" => "",
+    no_commit_point under "service" => "",
+    grant_unchecked under "planner" => "",
+    hold_ignored under "reboots" => "",
+    pause_forgotten under "service" => "",
+    soak_goes_on under "hooks,service" => "",
+    silence_counts under "hooks" => "",
+    soak_unconfirmed under "hooks" => "",
+    departed_loses_token under "agent-crash" => "",
+    no_fence under "repeats,service" => "",
+    unsynced_mark under "node-power" => "",
+    reboot_unasked under "reboots" => "",
 }
 
 #[test]
-fn each_fault_that_can_be_planted_has_its_test() {
+fn every_planted_fault_has_a_canary() {
     let known: BTreeSet<String> = planted::names().into_iter().collect();
     let tested: BTreeSet<String> = ALL.iter().map(ToString::to_string).collect();
     assert_eq!(tested, known);
 }
 
 #[test]
-fn a_fault_that_there_isnt_is_refused_with_the_names_of_those_that_there_are() {
+fn unknown_fault_is_rejected_with_valid_names() {
     let refused = simulator(&["--plant", "no_such_fault"]).run(1, &BTreeSet::new()).unwrap_err().to_string();
     assert!(refused.contains("no_such_fault"), "{refused}");
     for name in planted::names() {

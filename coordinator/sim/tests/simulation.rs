@@ -1,25 +1,31 @@
-//! The simulator: that it runs the whole system, the same way each time, and finds nothing where nothing is.
+//! Tests that the simulator runs the whole system deterministically and raises no false alarms.
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
+use rollcall_sim::groups::{ANNOUNCED_REBOOT, UNANNOUNCED_REBOOT};
 use rollcall_sim::node::HookRates;
 use rollcall_sim::run::{Report, run};
 use rollcall_sim::schedule::{Event, Fault, Verb};
 use rollcall_sim::setup::Setup;
 
-/// A small system in which nothing goes wrong but this.
+/// Runs a small system with only these faults.
 fn system(faults: &[(u64, Fault)]) -> Report {
+    system_with_groups(1, faults)
+}
+
+fn system_with_groups(groups: usize, faults: &[(u64, Fault)]) -> Report {
     let numbered = faults.iter().cloned().enumerate();
     let schedule = numbered.map(|(number, (at_ms, fault))| Event { number, at_ms, fault }).collect();
     let setup = Setup {
         peers: 3,
         nodes: 3,
+        groups,
         max_parallel: 1,
         max_unavailable: 1,
         rates: HookRates::default(),
         drift_ppm: vec![0; 3],
-        troubled_ms: 15_000,
+        faults_ms: 15_000,
         schedule,
         ..Setup::draw(1)
     };
@@ -31,10 +37,10 @@ fn count(report: &Report, what: &str) -> u64 {
 }
 
 #[test]
-fn where_nothing_goes_wrong_a_rollout_is_one_step_of_each_node() {
-    let report = system(&[(100, Fault::Say(Verb::Start(1)))]);
+fn rollout_without_faults_takes_one_step_per_node() {
+    let report = system(&[(100, Fault::Command(0, Verb::Start(1)))]);
     assert_eq!(report.violation, None);
-    // And the one that ends each run.
+    // Every run ends with one more rollout.
     assert_eq!(count(&report, "steps opened"), 2 * 3, "{:?}", report.counts);
     assert_eq!((count(&report, "leaders"), count(&report, "sessions")), (1, 3), "{:?}", report.counts);
 }
@@ -42,30 +48,49 @@ fn where_nothing_goes_wrong_a_rollout_is_one_step_of_each_node() {
 #[test]
 fn a_killed_leader_is_replaced_and_the_rollout_goes_on() {
     let kill = |peer| Fault::KillPeer { peer, for_ms: 3_000 };
-    let report = system(&[(100, Fault::Say(Verb::Start(1))), (2_000, kill(0)), (7_000, kill(1)), (12_000, kill(2))]);
+    let report =
+        system(&[(100, Fault::Command(0, Verb::Start(1))), (2_000, kill(0)), (7_000, kill(1)), (12_000, kill(2))]);
     assert_eq!(report.violation, None);
     assert!(count(&report, "leaders") > 1, "{:?}", report.counts);
 }
 
-/// openraft has its pause between two tries in front of the first request; a peer that was dialled before it was dialled
-/// without end.
+/// Both groups roll out a rebooting release over the same three machines at once, and each can spare one member.
+fn both_groups_reboot(release: usize) {
+    let report = system_with_groups(2, &[0, 1].map(|group| (100, Fault::Command(group, Verb::Start(release)))));
+    assert_eq!(report.violation, None);
+    assert!(count(&report, "waits for the other group") > 0, "{:?}", report.counts);
+    // Each group also has its final rollout, which does not reboot.
+    assert_eq!((count(&report, "rollouts succeeded"), count(&report, "reboots")), (4, 6), "{:?}", report.counts);
+}
+
 #[test]
-fn a_peer_that_refuses_connections_is_left_alone_between_tries() {
+fn two_groups_with_announced_reboots_do_not_deadlock() {
+    both_groups_reboot(ANNOUNCED_REBOOT);
+}
+
+#[test]
+fn two_groups_with_unannounced_reboots_do_not_deadlock() {
+    both_groups_reboot(UNANNOUNCED_REBOOT);
+}
+
+/// Peers must back off between connection attempts. The judge counts them (rule A2).
+#[test]
+fn peers_back_off_from_an_unreachable_peer() {
     let cut = Fault::Partition { side: vec![1], for_ms: 8_000 };
-    let report = system(&[(100, Fault::Say(Verb::Start(1))), (1_000, cut)]);
+    let report = system(&[(100, Fault::Command(0, Verb::Start(1))), (1_000, cut)]);
     assert_eq!(report.violation, None);
 }
 
-/// Whoever waits for a leader of a peer that has stopped for good is told so, instead of asking again at once for ever.
+/// Callers waiting for a leader on a stopped peer must get an error, or they would retry in a busy loop.
 #[test]
 fn a_peer_whose_disk_fails_ends_and_comes_back() {
-    let report = system(&[(100, Fault::Say(Verb::Start(1))), (2_000, Fault::FailSync { peer: 0 })]);
+    let report = system(&[(100, Fault::Command(0, Verb::Start(1))), (2_000, Fault::FailSync { peer: 0 })]);
     assert_eq!(report.violation, None);
     assert_eq!(count(&report, "peers failed"), 1, "{:?}", report.counts);
 }
 
 #[test]
-fn one_seed_is_one_trace_whatever_process_runs_it() {
+fn same_seed_gives_the_same_trace_in_every_process() {
     let line = |seed: &str| {
         let output = Command::new(env!("CARGO_BIN_EXE_rollcall-sim")).args(["--seed", seed]).output();
         String::from_utf8(output.expect("our own program runs").stdout).expect("it prints text")
@@ -81,7 +106,7 @@ fn one_seed_is_one_trace_whatever_process_runs_it() {
     assert_ne!(line("4"), line("5"));
 }
 
-/// A sample; `rollcall-sim --iterations` runs as many as there is time for.
+/// Runs a sample of seeds. `rollcall-sim --iterations` runs more.
 #[test]
 fn seeds_violate_nothing() {
     let count = if std::env::var_os("ROLLCALL_FULL").is_some() { "200" } else { "12" };

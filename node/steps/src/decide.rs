@@ -1,6 +1,6 @@
-//! What to do next.
+//! Decides the next action of a step from its state and the orders.
 //!
-//! | the step is | no orders heard | go on | withdrawn | turn back |
+//! | the step is | no orders yet | go on | withdrawn | turn back |
 //! | --- | --- | --- | --- | --- |
 //! | at or before commit point B | wait | the next phase, as far as `go` lets it | end | end |
 //! | stopping | finish it | finish it | finish it | finish it |
@@ -11,111 +11,140 @@
 //! | starting, interrupted | start | start | let the hook end, end | start |
 //! | verifying | sample | sample until `finish` | end | sample |
 //!
-//! After commit point B an end that was ordered and recorded holds, whatever is heard later, or nothing. Who was told to
-//! turn back too late, when the new instance is about to come up, goes on: the log has the step's outcome then.
+//! After commit point B, a journalled order to end the step is final, whatever later orders say. An order to turn back
+//! is ignored once starting has begun; the step continues and reports its outcome.
 //!
-//! Orders that let the step go further than the hook before a commit point has answered don't wait for it any more
-//! (`ready_timeout_action`, `drain_timeout_action`): the phase is run once more, which ends what is left of the hook.
+//! Orders can move a step past a commit point before the hook has succeeded (`ready_timeout_action`,
+//! `drain_timeout_action`). The phase then runs once more, which kills the leftover hook.
 
 use rollcall_ident::BootId;
 
 use crate::step::end_may_be_ordered;
 use crate::{Ending, FailureReason, Go, Hook, Phase, Status, StepState};
 
-/// What the orders say about the step that is open.
+/// What the orders want for the open step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wanted {
-    /// No orders have arrived since the agent started.
-    NotHeard,
-    /// It may go so far.
-    Step(Go),
+    /// No orders that know of this step have arrived since the agent started.
+    NoOrders,
+    /// The step may proceed this far.
+    Proceed(Go),
     /// Undo what was begun.
     TurnBack,
-    /// It isn't ordered any more, and nothing stands in its place.
-    Gone,
+    /// The step is no longer ordered, and no other step replaces it.
+    Withdrawn,
     /// Another step (a higher fence, a later attempt) is ordered instead.
     Superseded,
 }
 
-/// What the journal can't know.
+impl Wanted {
+    /// Whether the step may proceed at least as far as `go`.
+    #[must_use]
+    pub fn allows(self, go: Go) -> bool {
+        matches!(self, Self::Proceed(ordered) if ordered >= go)
+    }
+
+    /// Whether the orders turn the step back or withdraw it.
+    #[must_use]
+    pub fn ends_step(self) -> bool {
+        ending_of(self).is_some()
+    }
+}
+
+/// Inputs to a decision that are not in the journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Facts {
-    /// Of this boot.
+    /// The id of the current boot.
     pub boot_id: BootId,
 }
 
-/// The next thing to do.
+/// The agent's next action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     /// No step is open.
     Rest,
-    /// At a commit point, or before: wait until the orders change.
+    /// Wait for new orders, at or before a commit point.
     AwaitOrders,
-    /// Write the intent and carry the phase out.
+    /// Journal the intent, then execute the phase.
     Run(Phase),
-    /// This hook may have been started, and nobody saw its end: wait for what is left of it, then apply its re-run
-    /// policy, then go on with its phase.
+    /// The hook may have started, and its outcome is unknown. Wait for its leftover process, apply its re-run policy,
+    /// then continue the phase.
     Settle(Hook),
-    /// Have the machine rebooted, and wait to die.
+    /// Reboot the machine.
     Reboot,
     /// Record that the machine is back from a reboot.
-    ComeBack {
+    RecordReboot {
         /// The boot that ended.
         from: BootId,
-        /// By the hook's exit code.
+        /// Whether the `install` hook requested the reboot.
         asked_for: bool,
     },
-    /// The phase has failed.
+    /// Fail the phase.
     Fail(Phase, FailureReason),
     /// Keep sampling; wait for the orders or a crash loop.
     Verify,
-    /// The step ends by order, and this hook may still run: wait for what is left of it, and run nothing again.
-    LetEnd(Hook),
-    /// See to the service as [`ServicePlan`](crate::ServicePlan) says, run `undrain` if it is owed, close the step.
+    /// The orders end the step while this hook may still run. Wait for it, and do not run it again.
+    AwaitHook(Hook),
+    /// Apply the [`ServicePlan`](crate::ServicePlan), run `undrain` if needed, and close the step.
     End(Ending),
 }
 
-/// The next thing to do for `step`.
+/// Returns the next action for `step`.
 #[must_use]
 pub fn decide(step: &StepState, facts: &Facts, wanted: Wanted) -> Action {
     let wanted = match step.end_ordered {
         None => wanted,
         Some(Ending::TurnedBack) => Wanted::TurnBack,
-        Some(Ending::Withdrawn | Ending::Finished | Ending::Failed) => Wanted::Gone,
+        Some(Ending::Withdrawn | Ending::Finished | Ending::Failed) => Wanted::Withdrawn,
     };
     match &step.status {
         Status::Closed { .. } => Action::Rest,
         Status::Failed { .. } => Action::End(Ending::Failed),
-        Status::Ending { .. } if step.owes_undrain() && step.is_unclean(Hook::Undrain, facts.boot_id) => {
+        Status::Ending { .. } if step.owes_undrain() && step.has_unknown_outcome(Hook::Undrain, facts.boot_id) => {
             Action::Settle(Hook::Undrain)
         }
         Status::Ending { ending, .. } => Action::End(*ending),
         Status::Opened => go_or_end(Phase::Preparing, wanted),
         Status::Begun { phase, boot_id } => decide_interrupted(step, *phase, *boot_id, facts, wanted),
         Status::Ended { phase } => decide_at_boundary(*phase, wanted),
-        Status::Rebooting { from } if *from != facts.boot_id => Action::ComeBack { from: *from, asked_for: true },
+        Status::Rebooting { from } if *from != facts.boot_id => Action::RecordReboot { from: *from, asked_for: true },
         Status::Rebooting { .. } => ending_of(wanted).map_or(Action::Reboot, Action::End),
         Status::Verifying => match wanted {
-            Wanted::Step(Go::Finish) => Action::End(Ending::Finished),
-            Wanted::Step(_) | Wanted::NotHeard | Wanted::TurnBack => Action::Verify,
-            Wanted::Gone | Wanted::Superseded => Action::End(Ending::Withdrawn),
+            Wanted::Proceed(Go::Finish) => Action::End(Ending::Finished),
+            Wanted::Proceed(_) | Wanted::NoOrders | Wanted::TurnBack => Action::Verify,
+            Wanted::Withdrawn | Wanted::Superseded => Action::End(Ending::Withdrawn),
         },
     }
 }
 
-/// The end that `wanted` asks for after commit point B, for the journal: from the intent to stop on, until a new instance
-/// is seen, it has to be recorded before anything else is done.
+/// The ending that `wanted` orders, if it must be journalled before any other action. That applies from the start of
+/// stopping until the new instance runs.
 #[must_use]
 pub fn end_to_record(step: &StepState, wanted: Wanted) -> Option<Ending> {
     let ending = ending_of(wanted)?;
     end_may_be_ordered(step, ending).then_some(ending)
 }
 
+/// Whether a recovered step would act without orders. The agent then waits briefly for orders first, in case its journal
+/// is an old copy.
+#[must_use]
+pub fn resumes_without_orders(step: &StepState, facts: &Facts) -> bool {
+    match decide(step, facts, Wanted::NoOrders) {
+        Action::Run(_) | Action::Settle(_) | Action::Reboot | Action::RecordReboot { .. } => step.end_ordered.is_none(),
+        Action::Rest
+        | Action::AwaitOrders
+        | Action::Fail(..)
+        | Action::Verify
+        | Action::AwaitHook(_)
+        | Action::End(_) => false,
+    }
+}
+
 fn ending_of(wanted: Wanted) -> Option<Ending> {
     match wanted {
-        Wanted::NotHeard | Wanted::Step(_) => None,
+        Wanted::NoOrders | Wanted::Proceed(_) => None,
         Wanted::TurnBack => Some(Ending::TurnedBack),
-        Wanted::Gone | Wanted::Superseded => Some(Ending::Withdrawn),
+        Wanted::Withdrawn | Wanted::Superseded => Some(Ending::Withdrawn),
     }
 }
 
@@ -123,7 +152,7 @@ fn ending_of(wanted: Wanted) -> Option<Ending> {
 fn go_or_end(phase: Phase, wanted: Wanted) -> Action {
     match (ending_of(wanted), wanted) {
         (Some(ending), _) => Action::End(ending),
-        (None, Wanted::Step(go)) if go >= phase.needs() => Action::Run(phase),
+        (None, Wanted::Proceed(go)) if go >= phase.needs() => Action::Run(phase),
         (None, _) => Action::AwaitOrders,
     }
 }
@@ -135,29 +164,31 @@ fn decide_at_boundary(ended: Phase, wanted: Wanted) -> Action {
     }
 }
 
-/// The intent of `phase` is durable, its outcome isn't.
+/// Decides for a phase that has begun but has no journalled outcome.
 fn decide_interrupted(step: &StepState, phase: Phase, begun_in: BootId, facts: &Facts, wanted: Wanted) -> Action {
-    let settle_or_run = |hook| match step.is_unclean(hook, facts.boot_id) {
+    let settle_or_run = |hook| match step.has_unknown_outcome(hook, facts.boot_id) {
         true => Action::Settle(hook),
         false => Action::Run(phase),
     };
     let end_after = |hook, ending| match step.may_still_run(hook, facts.boot_id) {
-        true => Action::LetEnd(hook),
+        true => Action::AwaitHook(hook),
         false => Action::End(ending),
     };
     match phase {
         Phase::Preparing => go_or_end(phase, wanted),
         Phase::Draining => match go_or_end(phase, wanted) {
-            Action::Run(_) if matches!(wanted, Wanted::Step(go) if go >= Phase::Stopping.needs()) => Action::Run(phase),
+            Action::Run(_) if matches!(wanted, Wanted::Proceed(go) if go >= Phase::Stopping.needs()) => {
+                Action::Run(phase)
+            }
             Action::Run(_) => settle_or_run(Hook::Drain),
             Action::End(ending) => end_after(Hook::Drain, ending),
             other => other,
         },
-        // Each of its parts looks at what is done already: hooks that were started, a process that is gone.
+        // Stopping can be repeated safely: it skips hooks that have started and a process that has exited.
         Phase::Stopping => Action::Run(phase),
         Phase::Installing => match ending_of(wanted) {
             Some(ending) => end_after(Hook::Install, ending),
-            None if begun_in != facts.boot_id => Action::ComeBack { from: begun_in, asked_for: false },
+            None if begun_in != facts.boot_id => Action::RecordReboot { from: begun_in, asked_for: false },
             None if step.reboots > step.opened.max_reboots => Action::Fail(phase, FailureReason::MaxReboots),
             None => settle_or_run(Hook::Install),
         },

@@ -1,7 +1,7 @@
-//! What a service's journal is made of.
+//! The records of a service's journal.
 //!
-//! Events whose loss could change what the agent may do next are synced before it goes on; [`Event::is_synced`] says
-//! which. The rest is only ever believed within the boot that wrote it.
+//! The agent syncs an event before it continues if losing the event could change its next action: see
+//! [`Event::is_synced`]. Unsynced events are relied on only within the boot that wrote them.
 
 use std::collections::BTreeSet;
 
@@ -10,42 +10,43 @@ use rollcall_ident::{BootId, Digest, Fence, ReleaseIdent, RolloutId};
 
 use crate::{Ending, Hook, Phase, Reason};
 
-/// One record of a journal. Released variants are never edited or reordered: they are on disks.
+/// One journal record. Released variants are stored on disks, so never edit or reorder them.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum Event {
-    /// What stands before the first step of this file: the journal was compacted.
+    /// The state at the start of a compacted journal.
     Baseline(Baseline),
     /// The fence is stored and the order accepted.
     StepOpened(StepOpened),
     /// Intent: the phase is about to begin.
     PhaseBegun {
-        /// Which one.
+        /// The phase.
         phase: Phase,
         /// The boot in which it begins.
         boot_id: BootId,
     },
-    /// Written just before the hook is started, most often unsynced: within one boot its absence proves that it was not.
+    /// Written just before a hook starts, usually unsynced. Within one boot, its absence proves that the hook did not
+    /// start.
     HookStarted {
-        /// Which one.
+        /// The hook.
         hook: Hook,
-        /// In its environment: finds the process again.
+        /// The token in the hook's environment, which identifies its processes.
         token: RunToken,
     },
-    /// The hook ended and its outcome is known, but the phase goes on ("call me again", a retry).
+    /// The hook ended with a known outcome, and the phase continues, for example with a retry.
     HookEnded {
-        /// Which one.
+        /// The hook.
         hook: Hook,
     },
     /// The phase's outcome.
     PhaseEnded {
-        /// Which one.
+        /// The phase.
         phase: Phase,
-        /// How.
+        /// How it ended.
         outcome: Outcome,
     },
     /// The old instance's exit was observed.
     OldInstanceGone {
-        /// It outlived its `stop_timeout`.
+        /// Whether the process had to be killed.
         killed: bool,
     },
     /// The install hook is done and asked for a reboot.
@@ -59,16 +60,16 @@ pub enum Event {
         from: BootId,
         /// This boot.
         to: BootId,
-        /// By the hook's exit code.
+        /// Whether the `install` hook requested the reboot.
         asked_for: bool,
     },
     /// A process of the target runs.
     NewInstance(Instance),
     /// Intent: the step is about to end, `undrain` first.
     EndBegun {
-        /// How it will have ended.
+        /// The step's outcome.
         ending: Ending,
-        /// The boot in which that begins.
+        /// The boot in which the ending begins.
         boot_id: BootId,
     },
     /// The step is over.
@@ -78,29 +79,28 @@ pub enum Event {
         /// Where its time went.
         timings: Timings,
     },
-    /// The first `count` milestones of the step were answered by the coordinator.
+    /// The coordinator replied to the step's first `count` milestones.
     Reported {
-        /// How many.
+        /// The number of milestones.
         count: u32,
     },
     /// A release was removed from the disk.
     ReleaseRemoved {
-        /// Which one.
+        /// The release.
         release: ReleaseIdent,
     },
-    /// The orders want a step that has passed commit point B ended at its next boundary. It isn't unsaid any more: whoever
-    /// ordered it counts on it, and after a crash nobody may be there to say it again.
+    /// The orders end a step past commit point B at its next phase boundary. This is final: the cluster relies on it,
+    /// and may be unreachable after a crash.
     EndOrdered {
         /// Turned back, or withdrawn.
         ending: Ending,
     },
-    /// What stands before the first step of this file, beside the baseline: a step was ended by order after the old
-    /// instance's stop, and no later one has started anything.
+    /// Follows the baseline if orders ended a step after the stop and no later step has started the service.
     LeftDown,
 }
 
 impl Event {
-    /// Whether it has to be on the disk before the agent goes on.
+    /// Whether the event must be synced before the agent continues.
     #[must_use]
     pub fn is_synced(&self) -> bool {
         match self {
@@ -117,21 +117,21 @@ impl Event {
             | Self::ReleaseRemoved { .. }
             | Self::EndOrdered { .. }
             | Self::LeftDown => true,
-            // These two are never settled, so their mark has to be there after a power cut too.
+            // These two hooks never run twice, so their records must survive a power cut.
             Self::HookStarted { hook, .. } => matches!(hook, Hook::PreStop | Hook::PostStop),
             Self::HookEnded { .. } | Self::Reported { .. } => false,
         }
     }
 }
 
-/// What a compacted journal begins with.
+/// The state at the start of a compacted journal.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Baseline {
     /// The highest fence seen.
     pub fence: Fence,
     /// The release that runs, or would be started.
     pub current: Option<ReleaseIdent>,
-    /// The one before it.
+    /// The previous release.
     pub previous: Option<ReleaseIdent>,
     /// Releases whose `install` has succeeded here.
     pub installed: BTreeSet<ReleaseIdent>,
@@ -140,82 +140,91 @@ pub struct Baseline {
 /// A step as it was ordered.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct StepOpened {
-    /// The number of the grant.
+    /// The fence of the grant.
     pub fence: Fence,
-    /// The n-th try.
+    /// The attempt number.
     pub attempt: u32,
-    /// Of which rollout.
+    /// The step's rollout.
     pub rollout: RolloutId,
-    /// The release that ran before; none: never provisioned.
+    /// The release that ran before, or `None` if the service was never provisioned.
     pub from: Option<ReleaseIdent>,
     /// The target.
     pub to: ReleaseIdent,
-    /// What the target's digest must be; none: any.
+    /// The target's required digest, or `None` to accept any.
     pub digest: Option<Digest>,
-    /// Why.
+    /// Why the step was ordered.
     pub reason: Reason,
     /// How often the machine may reboot in this step.
     pub max_reboots: u32,
-    /// How often it had when the step was opened.
+    /// The reboots already counted when the step was opened.
     pub reboots: u32,
+}
+
+impl StepOpened {
+    /// The fence and attempt number. They identify an attempt, and later attempts compare greater.
+    #[must_use]
+    pub fn key(&self) -> (Fence, u32) {
+        (self.fence, self.attempt)
+    }
 }
 
 /// How a phase ended.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum Outcome {
-    /// It did what it should.
+    /// The phase succeeded.
     Done {
-        /// Its hook ran; false: absent, or it had succeeded on this node before.
+        /// False if there is no hook, or it already succeeded on this node.
         hook_ran: bool,
     },
-    /// It failed.
+    /// The phase failed.
     Failed(Failure),
-    /// The log went on without it (`ready_timeout_action` or `drain_timeout_action` is `force`): its hook was ended.
+    /// The cluster stopped waiting (`ready_timeout_action` or `drain_timeout_action` is `force`), and the hook was
+    /// killed.
     Forced,
 }
 
 /// Why a phase failed.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Failure {
-    /// The reason, for programs.
+    /// The kind of failure.
     pub reason: FailureReason,
-    /// The reason, for people.
+    /// The failure in words.
     pub detail: String,
     /// The last 4 KiB of what the hook printed.
     pub output: String,
 }
 
-/// The reason of a failure.
+/// The kind of a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum FailureReason {
-    /// It exited with a code that means failure, or by a signal.
+    /// A hook exited with a failure code or was ended by a signal.
     HookFailed,
-    /// It outlived its timeout and was killed with its group.
+    /// A hook timed out, and its process group was killed.
     HookTimeout,
-    /// It has no run bit, or couldn't be started.
+    /// A hook is not executable or could not be started.
     HookNotExecutable,
     /// The old process could not be stopped.
     StopFailed,
-    /// The new process exits again and again.
+    /// The new process keeps exiting.
     CrashLoop,
     /// The machine rebooted too often in this step.
     MaxReboots,
-    /// The target isn't in the source, or isn't what it should be.
+    /// The target is missing from the source or failed verification.
     PackageUnavailable,
-    /// A hook was started, nobody knows how it ended, and its policy or probe says that this is a failure.
+    /// A hook's outcome is unknown, and its re-run policy or probe treats that as a failure.
     OutcomeUnknown,
     /// The agent's own files couldn't be written.
     Io,
-    /// The cluster knows of things that this node's journal has lost: nothing of the step is repeated.
+    /// The log shows progress that the journal has lost. The step fails so that no work is repeated.
     JournalBehind,
-    /// The machine wasn't rebooted, however often that was asked for.
+    /// The reboot command did not reboot the machine, even after retries.
     RebootFailed,
-    /// The machine can't be rebooted now: the cluster needs another service on it.
+    /// The cluster refused the reboot because another group needs the machine.
     RebootRefused,
 }
 
 impl FailureReason {
-    /// In snake_case, as the report and `explain` show it.
+    /// The name used in reports and by `explain`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -235,20 +244,20 @@ impl FailureReason {
     }
 }
 
-/// One running process of a service: no two are ever equal.
+/// Uniquely identifies one process of a service.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Instance {
-    /// Its process id, and that of its group.
+    /// The process id, which is also its process group id.
     pub pid: u32,
     /// Clock ticks after boot: field 22 of `/proc/PID/stat`.
     pub start_time: u64,
-    /// In which boot.
+    /// The boot in which it started.
     pub boot_id: BootId,
     /// The release it was started from.
     pub release: ReleaseIdent,
 }
 
-/// A random number in the environment of one started process: what carries it is ours.
+/// A random value in the environment of a started process. It identifies that process and its children.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Encode, Decode)]
 pub struct RunToken(pub [u8; 16]);
 
@@ -258,14 +267,14 @@ impl std::fmt::Display for RunToken {
     }
 }
 
-/// Where a step's time went, in microseconds, as far as the agent that closed it has seen it.
+/// Where a step spent its time, in microseconds, since the agent last started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Timings {
     /// From the order to the end.
     pub total_us: u64,
     /// In hooks.
     pub hooks_us: u64,
-    /// Waiting for the service: the old process's end, and from the start to the first good sample.
+    /// Waiting for the old process to exit, and for the new one's first good sample.
     pub service_us: u64,
     /// From the first good sample to the order to finish.
     pub soak_us: u64,

@@ -1,38 +1,51 @@
-//! The pure step machine of a node, and the recovery of its journal.
+//! The agent's rules as pure code: the step machine, journal recovery, orders and reports. The agent and the simulator
+//! both run them.
 //!
-//! A step moves one service of one node to one release. What happened is a sequence of [`Event`]s in the service's
-//! journal; [`ServiceState::apply`] folds them and refuses a sequence that can't have happened; [`decide()`] says what to
-//! do next, from that state, what the orders want, and which boot this is. The agent only executes.
+//! A step moves one service on one node to one release. The service's journal records it as a sequence of [`Event`]s.
+//! [`ServiceState::apply`] folds the events and rejects impossible sequences. [`wanted`] interprets the orders, and
+//! [`decide()`] chooses the next action. The agent executes it and reports through a [`ReportQueue`].
 //!
 //! # Invariants
-//! - An intent is durable before its phase begins, its outcome before it is reported: after any crash the journal alone
-//!   says what to do next.
-//! - A hook whose outcome is unknown is never simply started again: [`Action::Settle`] sends it through its re-run
-//!   policy first.
-//! - Nothing after commit point B needs anybody's leave: [`decide()`] goes on without orders once stopping has begun. Only
-//!   orders that were heard end it there, at its next boundary, and that end is recorded before it is obeyed.
+//! - An intent is durable before its phase begins, and an outcome before it is reported. After any crash, the journal
+//!   alone determines the next action.
+//! - A hook with an unknown outcome is *settled* before it can run again: [`Action::Settle`] applies its re-run policy.
+//! - After commit point B, [`decide()`] continues without orders. Orders can still end the step at its next phase
+//!   boundary, and they are journalled before they take effect.
 //!
 //! # Deliberately absent
-//! Clocks, files, processes, the wire. The crate's `clippy.toml` bans them.
+//! Clocks, files and processes, which the crate's `clippy.toml` bans. The generated API types depend on tonic, so their
+//! conversion is in `rollcall-wire`.
 
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod decide;
 mod event;
+mod fences;
+mod health;
 mod milestone;
+mod orders;
 mod phase;
 mod policy;
 mod recovery;
+mod report;
+mod report_queue;
 mod service;
 mod status;
 mod step;
 
-pub use decide::{Action, Facts, Wanted, decide, end_to_record};
+pub use decide::{Action, Facts, Wanted, decide, end_to_record, resumes_without_orders};
 pub use event::{Baseline, Event, Failure, FailureReason, Instance, Outcome, RunToken, StepOpened, Timings};
+pub use fences::Fences;
+pub use health::{Health, HealthRules};
 pub use milestone::Milestone;
+pub use orders::{
+    Direction, GroupOrders, OrderedStep, RebootPermission, Target, abandons_hook, journal_is_behind, order_for, wanted,
+};
 pub use phase::{Ending, Go, Hook, Phase, Reason};
 pub use policy::{Rerun, Settled, rerun_policy, settle};
 pub use recovery::{Cause, CrashPoint, Recovery, ServicePlan, ordered_recovery_table, recover, recovery_table};
+pub use report::{PrefetchOutcome, Report, ReportReply, ServiceStatus, StepMilestone};
+pub use report_queue::ReportQueue;
 pub use service::{OpenRefusal, ServiceState, check_open};
 pub use status::{Impossible, Status, StatusKind, TRANSITIONS};
-pub use step::{HookMark, StepState};
+pub use step::{HookMark, StepState, lost_step_events};

@@ -1,13 +1,13 @@
-//! What a step reports, in order. Derived from the journal, so that it can be reported again after a crash.
+//! The progress reports of a step. They are derived from the journal, so they can be sent again after a crash.
 
 use rollcall_ident::BootId;
 
 use crate::{Failure, Instance, Phase, Timings};
 
-/// One thing that the coordinator has to hear about a step.
+/// A point in a step that the agent reports to the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Milestone {
-    /// The fence is stored, the journal is open.
+    /// The step is opened and its fence is journalled.
     Accepted,
     /// Asks for commit point A.
     Prepared,
@@ -15,7 +15,7 @@ pub enum Milestone {
     Drained,
     /// The old instance is gone.
     Stopped {
-        /// It outlived its `stop_timeout`.
+        /// Whether the process had to be killed.
         killed: bool,
     },
     /// The target is installed.
@@ -23,24 +23,24 @@ pub enum Milestone {
         /// The hook ran for this attempt.
         hook_ran: bool,
     },
-    /// The machine goes down, or went down.
+    /// The machine is about to reboot, or has rebooted.
     RebootBegun {
         /// The boot that ends.
         boot_id: BootId,
-        /// By the hook's exit code.
+        /// Whether the `install` hook requested the reboot.
         asked_for: bool,
     },
     /// A process of the target runs.
     Started(Instance),
     /// The step has succeeded.
     Finished(Timings),
-    /// What was begun is undone.
+    /// The step was turned back.
     TurnedBack,
     /// A phase failed.
     Failed {
-        /// Which one.
+        /// The phase.
         phase: Phase,
-        /// Why.
+        /// The cause.
         failure: Failure,
     },
 }

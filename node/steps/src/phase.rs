@@ -1,19 +1,19 @@
-//! The words of a step: phases, hooks, how far the orders let it go, and how it can end.
+//! The basic terms of a step: phases, hooks, how far it may proceed, and how it ends.
 
 use bincode::{Decode, Encode};
 
-/// Where a step stands on the node.
+/// The phase of a step on the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum Phase {
-    /// `ready-to-update` is polled; nothing is disturbed.
+    /// `ready-to-update` is polled. The service is unaffected.
     Preparing,
-    /// `drain` runs; nothing is stopped.
+    /// `drain` runs. The service is still up.
     Draining,
     /// The old instance is being stopped.
     Stopping,
     /// `install` of the target runs.
     Installing,
-    /// The machine is to go down, or is away.
+    /// The machine is about to reboot, or is rebooting.
     Rebooting,
     /// `init`, then `run` of the target.
     Starting,
@@ -22,7 +22,7 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// In the order in which a step goes through them.
+    /// All phases, in order.
     pub const ALL: [Self; 7] = [
         Self::Preparing,
         Self::Draining,
@@ -33,7 +33,7 @@ impl Phase {
         Self::Verifying,
     ];
 
-    /// As hooks (`ROLLCALL_PHASE`), logs and tables show it.
+    /// The name shown in `ROLLCALL_PHASE`, logs and tables.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -47,7 +47,7 @@ impl Phase {
         }
     }
 
-    /// The phase that follows once this one's outcome is durable. Rebooting is an excursion of installing.
+    /// The next phase. Rebooting counts as part of installing.
     #[must_use]
     pub fn next(self) -> Option<Self> {
         match self {
@@ -60,7 +60,7 @@ impl Phase {
         }
     }
 
-    /// How far orders must let the step go for this phase to begin.
+    /// How far the orders must let the step proceed for this phase to begin.
     #[must_use]
     pub fn needs(self) -> Go {
         match self {
@@ -74,13 +74,13 @@ impl Phase {
 /// The hooks of a release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum Hook {
-    /// Once per release, service and node.
+    /// Installs the release, once per service and node.
     Install,
-    /// May an update begin?
+    /// Decides whether an update may begin.
     ReadyToUpdate,
-    /// Before the stop.
+    /// Moves work away before the stop.
     Drain,
-    /// After success, and always after a failed step.
+    /// Reverses `drain` when the step ends, whether it succeeded or failed.
     Undrain,
     /// Before the stop signal.
     PreStop,
@@ -92,11 +92,11 @@ pub enum Hook {
     Run,
     /// After the start, in the background.
     PostRun,
-    /// At every interval.
+    /// Checks the service's health periodically.
     HealthCheck,
-    /// With the health check: the node's priority.
+    /// Prints the node's priority. Runs with each health check.
     Suitability,
-    /// After an unclean end: did it happen?
+    /// Checks whether an interrupted hook took effect.
     Probe,
     /// When a release is removed.
     Uninstall,
@@ -147,16 +147,16 @@ impl Hook {
     }
 }
 
-/// How far the orders let a step go.
+/// How far the orders let a step proceed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Go {
     /// Up to commit point A.
     Prepare,
     /// Up to commit point B.
     Drain,
-    /// To the end, without asking again.
+    /// Through stop, install and start, without asking again.
     Replace,
-    /// The soak is complete.
+    /// To the end, because the soak is complete.
     Finish,
 }
 
@@ -165,9 +165,9 @@ pub enum Go {
 pub enum Ending {
     /// It succeeded.
     Finished,
-    /// What was begun is undone, as ordered.
+    /// The orders turned it back.
     TurnedBack,
-    /// It vanished from the orders, or another step took its place.
+    /// The orders dropped it, or another step replaced it.
     Withdrawn,
     /// A phase failed.
     Failed,
@@ -176,16 +176,16 @@ pub enum Ending {
 /// Why a step was ordered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum Reason {
-    /// Forward.
+    /// The node moves to a new release.
     Update,
-    /// Back.
+    /// The node returns to an earlier release.
     Rollback,
-    /// The node was away.
+    /// The node missed a rollout.
     CatchUp,
 }
 
 impl Reason {
-    /// As hooks see it in `ROLLCALL_REASON`.
+    /// The value of `ROLLCALL_REASON`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

@@ -1,35 +1,35 @@
-//! What to do about a hook that was started and whose end nobody saw.
+//! Re-run policies. They *settle* a hook whose outcome was lost in a crash: it runs again, counts as done, or fails.
 
 use crate::Hook;
 
-/// The policy of a hook.
+/// A hook's re-run policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rerun {
     /// Run it again: it is idempotent.
     Rerun,
-    /// Ask the `probe` hook whether it happened.
+    /// Ask the `probe` hook whether it took effect.
     Probe,
-    /// Nobody knows: fail.
+    /// Fail the phase.
     Fail,
-    /// Its outcome is only logged: never start it twice.
+    /// Never start it twice. Its outcome is only logged.
     AssumeDone,
 }
 
-/// What became of it.
+/// The result of applying a re-run policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Settled {
-    /// It happened; its phase goes on as if it had ended well.
+    /// Continue the phase as if the hook had succeeded.
     Done,
-    /// It did not happen, or may happen again: run it.
+    /// Run the hook again: it took no effect, or is idempotent.
     RunAgain,
-    /// It can't be told: the phase fails.
+    /// Fail the phase, because the outcome stays unknown.
     Fail,
-    /// Run `probe` and ask again with its exit code.
+    /// Run `probe`, then call [`settle`] with its exit code.
     AskProbe,
 }
 
-/// The policy that holds for `hook`: what the release says, else the default. A release that asks for a probe and has
-/// none gets the default, which can't be worse than not knowing.
+/// The policy for `hook`: the configured one, or else the default. A release that configures a probe but has none gets
+/// the default.
 #[must_use]
 pub fn rerun_policy(hook: Hook, configured: Option<Rerun>, has_probe: bool) -> Rerun {
     match configured {
@@ -57,7 +57,7 @@ fn default_policy(hook: Hook, has_probe: bool) -> Rerun {
     }
 }
 
-/// Applies a policy. `probe_exit` is the probe's exit code once it has run; a probe that was killed has none.
+/// Applies a policy. `probe_exit` is `None` before the probe has run, and `Some(None)` if it was killed.
 #[must_use]
 pub fn settle(policy: Rerun, probe_exit: Option<Option<i32>>) -> Settled {
     match (policy, probe_exit) {
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_probe_is_asked_where_there_is_one() {
+    fn probe_is_the_default_if_the_release_has_one() {
         assert_eq!(rerun_policy(Hook::Install, None, true), Rerun::Probe);
         assert_eq!(rerun_policy(Hook::Install, None, false), Rerun::Rerun);
         assert_eq!(rerun_policy(Hook::Drain, Some(Rerun::Fail), true), Rerun::Fail);
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_probe_that_cannot_tell_fails_the_phase() {
+    fn inconclusive_probe_fails_the_phase() {
         assert_eq!(settle(Rerun::Probe, None), Settled::AskProbe);
         assert_eq!(settle(Rerun::Probe, Some(Some(0))), Settled::Done);
         assert_eq!(settle(Rerun::Probe, Some(Some(1))), Settled::RunAgain);

@@ -1,45 +1,45 @@
-//! What the agent does when it starts and finds a journal: for every phase and every point in it, after every kind of
-//! crash. [`TABLE`] is the promise; a test holds it against [`recover`], and `docs/hooks.md` prints it.
+//! Crash recovery. [`TABLE`] specifies what the agent does at startup for every phase, crash point and kind of crash.
+//! Tests compare it with [`recover`] and with `docs/hooks.md`.
 
 use crate::{Action, Ending, Event, Facts, Impossible, Phase, ServiceState, Status, Wanted, decide};
 
-/// What to do with the service's process while the step goes on, or waits, or rests.
+/// What the supervisor does with the service's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServicePlan {
-    /// It should be up: re-adopt it where it runs, else start the current release.
+    /// Adopt the process if it runs, or else start the current release.
     KeepUp,
-    /// The step is about to stop it, or has: re-adopt it where it runs, start nothing.
+    /// The step is stopping the service or has stopped it. Adopt a running process, and start nothing.
     LeaveAsIs,
-    /// The step is about to start it: re-adopt what the step started, start nothing else.
+    /// The step is starting the service. Adopt its process, and start nothing else.
     AwaitStart,
-    /// A step was ended by order after the stop: what runs is kept running, but nothing is started until a step does.
+    /// Orders ended a step after the stop. Keep a running process up, but start nothing until the next step does.
     KeepIfUp,
 }
 
-/// What a journal says at the agent's start.
+/// The result of reading a journal at startup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recovery {
-    /// The service, folded.
+    /// The service's state.
     pub state: ServiceState,
-    /// The next thing to do, before any orders were heard.
+    /// The next action, before any orders arrive.
     pub action: Action,
-    /// And what to do with the process meanwhile.
+    /// What to do with the process meanwhile.
     pub plan: ServicePlan,
 }
 
-/// Folds a journal and says what to do next, before any orders were heard.
+/// Folds a journal and decides the next action, before any orders arrive.
 ///
 /// # Errors
-/// [`Impossible`]: the journal tells of something that can't have happened.
+/// [`Impossible`] if the journal holds an invalid sequence of events.
 pub fn recover(events: &[Event], facts: &Facts) -> Result<Recovery, Impossible> {
     let state = ServiceState::from_events(events)?;
-    let action = state.open_step().map_or(Action::Rest, |step| decide(step, facts, Wanted::NotHeard));
+    let action = state.open_step().map_or(Action::Rest, |step| decide(step, facts, Wanted::NoOrders));
     let plan = ServicePlan::of(&state);
     Ok(Recovery { state, action, plan })
 }
 
 impl ServicePlan {
-    /// What is wanted of the process, as the journal stands.
+    /// The plan for a service in this state.
     #[must_use]
     pub fn of(state: &ServiceState) -> Self {
         let undisturbed = if state.is_left_down { Self::KeepIfUp } else { Self::KeepUp };
@@ -52,7 +52,7 @@ impl ServicePlan {
             },
             Status::Rebooting { .. } => Self::LeaveAsIs,
             Status::Ending { .. } | Status::Failed { .. } if step.leaves_service_as_is() => Self::KeepIfUp,
-            // After commit point B it needs nobody's leave to bring the service back up, nor after any failure.
+            // After commit point B, and after any failure, the agent restarts the service without asking the cluster.
             Status::Ending { .. } if step.stop_begun => Self::KeepUp,
             Status::Failed { .. } | Status::Ending { ending: Ending::Failed, .. } | Status::Verifying => Self::KeepUp,
             Status::Opened | Status::Ending { .. } | Status::Closed { .. } => undisturbed,
@@ -60,7 +60,7 @@ impl ServicePlan {
     }
 }
 
-/// A point in a phase at which something can die.
+/// A point in a phase at which a crash can happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CrashPoint {
     /// The intent is durable, no hook was started.
@@ -69,15 +69,15 @@ pub enum CrashPoint {
     HookRunning,
     /// The outcome is durable.
     OutcomeDurable,
-    /// It was reported and answered.
+    /// The coordinator has acknowledged the outcome.
     Reported,
 }
 
 impl CrashPoint {
-    /// In the order in which a phase goes through them.
+    /// All crash points, in order.
     pub const ALL: [Self; 4] = [Self::IntentDurable, Self::HookRunning, Self::OutcomeDurable, Self::Reported];
 
-    /// For people.
+    /// The name used in the tables.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -89,16 +89,16 @@ impl CrashPoint {
     }
 }
 
-/// What dies.
+/// The kind of crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// The agent alone; hooks and the service live on.
+    /// The agent crashes. Hooks and the service keep running.
     AgentCrash,
-    /// Agent, hooks and service; the machine lives on.
+    /// The agent, hooks and the service crash. The machine stays up.
     Both,
-    /// The machine, with everything that wasn't synced; a reboot that nobody asked for is the same.
+    /// The machine loses power or reboots unexpectedly. Unsynced writes are lost.
     PowerCut,
-    /// The machine, as the install hook's exit code asked.
+    /// The machine reboots at the request of the `install` hook.
     AskedReboot,
 }
 
@@ -107,8 +107,7 @@ impl Cause {
     pub const ALL: [Self; 4] = [Self::AgentCrash, Self::Both, Self::PowerCut, Self::AskedReboot];
 }
 
-/// Phase, point, and what happens next after an agent crash, a crash of both, a power cut, a reboot that was asked for.
-/// "–": can't happen.
+/// A phase, a crash point, and the next action for each [`Cause`]. "–" marks an impossible case.
 type Row = (Phase, CrashPoint, [&'static str; 4]);
 
 const TABLE: &[Row] = {
@@ -154,7 +153,7 @@ const TABLE: &[Row] = {
         (Starting, HookRunning, [INIT_AGAIN, INIT_AGAIN, INIT_AGAIN, NEVER]),
         (Starting, OutcomeDurable, [VERIFY, VERIFY, VERIFY, NEVER]),
         (Starting, Reported, [VERIFY, VERIFY, VERIFY, NEVER]),
-        // The intent of verifying is the end of the step: the soak is complete.
+        // For verifying, the intent is the record that begins the step's ending after the soak.
         (Verifying, IntentDurable, [END, END, UNDRAIN_AGAIN, NEVER]),
         (Verifying, HookRunning, [UNDRAIN_AGAIN, UNDRAIN_AGAIN, UNDRAIN_AGAIN, NEVER]),
         (Verifying, OutcomeDurable, [REST, REST, REST, NEVER]),
@@ -162,7 +161,7 @@ const TABLE: &[Row] = {
     ]
 };
 
-/// The same where an end was ordered, and recorded, at that point or earlier.
+/// Like [`Row`], for a step with a journalled order to end.
 type OrderedRow = (Ending, Phase, CrashPoint, [&'static str; 4]);
 
 const ORDERED_TABLE: &[OrderedRow] = {
@@ -238,7 +237,7 @@ mod tests {
     use super::*;
     use crate::{Ending, Go, Hook, Instance, Outcome, Reason, RunToken, StepOpened, Timings};
 
-    /// What [`recover`] does at this point after this cause, in the table's words; none: it can't happen.
+    /// What [`recover`] does in this case, in the table's words. `None` if the case is impossible.
     fn recovered(phase: Phase, point: CrashPoint, cause: Cause) -> Option<String> {
         let [before, after] = [BootId([1; 16]), BootId([2; 16])];
         if phase != Phase::Rebooting && cause == Cause::AskedReboot {
@@ -255,9 +254,9 @@ mod tests {
         };
         let next = match (recovery.action, &recovery.state.step) {
             (Action::AwaitOrders, Some(step)) => {
-                // No further than the phase needs: beyond that its hook isn't waited for any more.
+                // Allow only this phase. Orders that go further would abandon its hook.
                 let go = if step.phase() == Phase::Draining { Go::Drain } else { Go::Replace };
-                let decided = [go, Go::Replace].map(|go| decide(step, &facts, Wanted::Step(go)));
+                let decided = [go, Go::Replace].map(|go| decide(step, &facts, Wanted::Proceed(go)));
                 let waits = decided[0] == Action::AwaitOrders;
                 format!("on orders: {}", describe(decided[usize::from(waits)]))
             }
@@ -266,7 +265,7 @@ mod tests {
         Some(format!("{process}{next}"))
     }
 
-    /// The same where `ending` was ordered at this point; none: it can't be, or it can't happen.
+    /// Like `recovered`, with `ending` ordered at the crash point.
     fn recovered_ordered(ending: Ending, phase: Phase, point: CrashPoint, cause: Cause) -> Option<String> {
         let [before, after] = [BootId([1; 16]), BootId([2; 16])];
         if phase != Phase::Rebooting && cause == Cause::AskedReboot {
@@ -279,20 +278,20 @@ mod tests {
         let Recovery { mut state, mut action, plan } = recover(&events, &facts).ok()?;
         assert_ne!(plan, ServicePlan::KeepUp, "{phase:?} {point:?}: the old release would be started");
         let mut words = Vec::new();
-        if let Action::ComeBack { from, asked_for } = action {
+        if let Action::RecordReboot { from, asked_for } = action {
             let back = Event::Rebooted { from, to: boot_id, asked_for };
             state.apply(&back).expect("what is decided can be recorded");
-            action = decide(state.open_step()?, &facts, Wanted::NotHeard);
+            action = decide(state.open_step()?, &facts, Wanted::NoOrders);
             words.push("record the reboot; ".to_owned());
         }
         if action == Action::Run(Phase::Stopping) {
             return Some(describe(action));
         }
         words.push("start nothing; ".to_owned());
-        if let Action::LetEnd(hook) = action {
+        if let Action::AwaitHook(hook) = action {
             state.apply(&Event::HookEnded { hook }).expect("what is decided can be recorded");
             words.push(format!("let `{}` end, ", hook.name()));
-            action = decide(state.open_step()?, &facts, Wanted::NotHeard);
+            action = decide(state.open_step()?, &facts, Wanted::NoOrders);
         }
         assert_eq!(action, Action::End(ending));
         words.push(if state.open_step()?.owes_undrain() { "`undrain`, close" } else { "close" }.to_owned());
@@ -300,17 +299,17 @@ mod tests {
         Some(words.concat())
     }
 
-    /// From the end on nothing is started, whatever crashes, and whatever the orders that come say.
+    /// Checks that nothing starts once the ending has begun, whatever crashes or is ordered.
     fn check_left_down(mut state: ServiceState, ending: Ending, boot_id: BootId) {
         for event in [Event::EndBegun { ending, boot_id }, Event::StepClosed { ending, timings: Timings::default() }] {
             state.apply(&event).expect("what is decided can be recorded");
             assert_eq!(ServicePlan::of(&state), ServicePlan::KeepIfUp);
             if let Some(step) = state.open_step() {
-                let next = decide(step, &Facts { boot_id }, Wanted::Step(Go::Finish));
+                let next = decide(step, &Facts { boot_id }, Wanted::Proceed(Go::Finish));
                 assert_eq!(next, Action::End(ending));
             }
         }
-        // Nor after the file was compacted, nor before the next step has come to its start.
+        // That also holds after compaction, until the next step reaches its starting phase.
         let mut events = state.compacted();
         events.push(Event::StepOpened(StepOpened { fence: rollcall_ident::Fence(8), ..opened() }));
         events.push(Event::PhaseBegun { phase: Phase::Preparing, boot_id });
@@ -325,13 +324,13 @@ mod tests {
             Action::Run(phase) => format!("go on with {}", phase.name()),
             Action::Settle(hook) => format!("settle `{}` by its policy", hook.name()),
             Action::Reboot => "reboot again".to_owned(),
-            Action::ComeBack { asked_for: true, .. } => "record the reboot, go on with starting".to_owned(),
-            Action::ComeBack { asked_for: false, .. } => {
+            Action::RecordReboot { asked_for: true, .. } => "record the reboot, go on with starting".to_owned(),
+            Action::RecordReboot { asked_for: false, .. } => {
                 "record the reboot, settle `install` by its policy, at most `max_reboots` times".to_owned()
             }
             Action::Fail(phase, reason) => format!("fail {} ({})", phase.name(), reason.name()),
             Action::Verify => "go on verifying".to_owned(),
-            Action::LetEnd(hook) => format!("let `{}` end", hook.name()),
+            Action::AwaitHook(hook) => format!("let `{}` end", hook.name()),
             Action::End(_) => "`undrain`, close".to_owned(),
         }
     }
@@ -382,7 +381,7 @@ mod tests {
         let started = Event::HookStarted { hook, token: RunToken([9; 16]) };
         let begun_phase = if phase == Phase::Rebooting { Phase::Installing } else { phase };
         let mut events = match phase {
-            // Its intent is the end of the step: the soak is complete.
+            // For verifying, the intent is the record that begins the step's ending.
             Phase::Verifying => vec![Event::EndBegun { ending: Ending::Finished, boot_id }],
             _ => vec![Event::PhaseBegun { phase: begun_phase, boot_id }],
         };

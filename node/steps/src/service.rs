@@ -13,26 +13,25 @@ pub struct ServiceState {
     pub fence: Fence,
     /// The release that runs, or would be started. It changes exactly when starting begins.
     pub current: Option<ReleaseIdent>,
-    /// The one before it: kept on the disk.
+    /// The previous release, which stays on disk.
     pub previous: Option<ReleaseIdent>,
     /// Releases whose `install` has succeeded here.
     pub installed: BTreeSet<ReleaseIdent>,
-    /// A step was ended by order after the old instance's stop, and nothing was started since: the service stays down
-    /// until a step starts it, or fails.
+    /// Orders ended a step after the stop. The service stays down until another step starts it or fails.
     pub is_left_down: bool,
     /// The last step, open or closed.
     pub step: Option<StepState>,
 }
 
-/// Why a step order isn't opened.
+/// Why an ordered step cannot be opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OpenRefusal {
     /// A higher fence was seen on this node.
     #[error("fence {ordered} is below {highest}, the highest that this node has seen")]
     StaleFence {
-        /// The order's.
+        /// The order's fence.
         ordered: Fence,
-        /// The node's.
+        /// The node's highest fence.
         highest: Fence,
     },
     /// The step with this fence is over.
@@ -47,7 +46,7 @@ impl ServiceState {
     /// Folds a journal.
     ///
     /// # Errors
-    /// [`Impossible`] for a sequence that can't have happened.
+    /// [`Impossible`] for an invalid sequence of events.
     pub fn from_events<'a>(events: impl IntoIterator<Item = &'a Event>) -> Result<Self, Impossible> {
         let mut state = Self::default();
         events.into_iter().try_for_each(|event| state.apply(event))?;
@@ -63,7 +62,7 @@ impl ServiceState {
     /// Folds one event.
     ///
     /// # Errors
-    /// [`Impossible`]: nothing is changed then.
+    /// [`Impossible`] if the event is invalid here. The state is then unchanged.
     pub fn apply(&mut self, event: &Event) -> Result<(), Impossible> {
         match event {
             Event::Baseline(baseline) => self.apply_baseline(baseline, event),
@@ -89,7 +88,7 @@ impl ServiceState {
                     self.is_left_down = step.leaves_service_as_is();
                 }
                 if is_installed {
-                    // Another configuration is no other installation.
+                    // A new configuration does not need a new installation.
                     self.installed.insert(to.bare());
                 }
                 if is_switched {
@@ -139,7 +138,7 @@ impl ServiceState {
         }
     }
 
-    /// What a compacted journal begins with.
+    /// The events that start a compacted journal.
     #[must_use]
     pub fn compacted(&self) -> Vec<Event> {
         let baseline = Baseline {
@@ -153,8 +152,8 @@ impl ServiceState {
     }
 }
 
-/// Whether a step with this fence may be opened, where `highest` is the highest fence of the whole node: a node holds at
-/// most one token, so a lower one is always of the past.
+/// Checks that a step may be opened. `highest` is the highest fence across the node's services. A node holds at most
+/// one token, so any lower fence is stale.
 ///
 /// # Errors
 /// [`OpenRefusal`] says why not.
@@ -166,7 +165,7 @@ pub fn check_open(state: &ServiceState, highest: Fence, fence: Fence, attempt: u
         Some(step) if step.opened.fence == fence && step.opened.attempt >= attempt => {
             Err(OpenRefusal::AlreadyClosed { fence })
         }
-        // The baseline of a compacted or salvaged file has had it; only another attempt can be news.
+        // The baseline of a compacted or salvaged journal covers this fence. Only a later attempt can be new.
         None if state.fence == fence && fence != Fence::default() && attempt <= 1 => {
             Err(OpenRefusal::AlreadyClosed { fence })
         }

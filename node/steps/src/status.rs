@@ -1,4 +1,4 @@
-//! Where a step stands in its journal, and which event may follow.
+//! The status of a step in its journal, and the events allowed in each status.
 //!
 //! ```text
 //! opened ─ begun(preparing) ─ ended ─ begun(draining) ─ ended ─ begun(stopping) ─ ended ─ begun(installing) ─ ended ─┐
@@ -8,27 +8,28 @@
 //!         └─ closed            ending also follows any boundary, by order                    ending ◄────┘
 //! ```
 //!
-//! [`TRANSITIONS`] is that picture as data; `tests/tables.rs` holds it against [`StepState::apply`](crate::StepState::apply).
+//! [`TRANSITIONS`] is this diagram as data. `tests/tables.rs` compares it with
+//! [`StepState::apply`](crate::StepState::apply).
 
 use rollcall_ident::BootId;
 
 use crate::{Ending, Phase};
 
-/// Where the step stands in its journal.
+/// The status of a step in its journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Status {
     /// Accepted; no phase has begun.
     Opened,
     /// The intent of a phase is durable.
     Begun {
-        /// Which one.
+        /// The phase.
         phase: Phase,
         /// The boot in which it (last) began.
         boot_id: BootId,
     },
     /// A phase is done, and that is durable.
     Ended {
-        /// Which one.
+        /// The phase.
         phase: Phase,
     },
     /// The install hook asked for a reboot.
@@ -40,17 +41,17 @@ pub enum Status {
     Verifying,
     /// A phase failed, and that is durable.
     Failed {
-        /// Which one.
+        /// The phase.
         phase: Phase,
     },
     /// `undrain` is due or runs; then the step is closed.
     Ending {
-        /// How it will have ended.
+        /// The step's outcome.
         ending: Ending,
-        /// The boot in which that (last) began.
+        /// The boot in which the ending last began.
         boot_id: BootId,
     },
-    /// Over.
+    /// The step has ended.
     Closed {
         /// How it ended.
         ending: Ending,
@@ -71,13 +72,13 @@ pub enum StatusKind {
     Closed,
 }
 
-/// Every allowed move: in this status, this event (by name), leads there. What isn't listed can't have happened.
+/// Every allowed transition, as status, event name and next status.
 pub const TRANSITIONS: &[(StatusKind, &str, StatusKind)] = {
     use StatusKind::{Begun, Closed, Ended, Ending, Failed, Opened, Rebooting, Verifying};
     &[
         (Opened, "PhaseBegun", Begun),
         (Opened, "EndBegun", Ending),
-        // Again after a crash, in the boot that is now.
+        // The phase begins again after a crash, with the current boot id.
         (Begun, "PhaseBegun", Begun),
         (Begun, "HookStarted", Begun),
         (Begun, "HookEnded", Begun),
@@ -89,14 +90,14 @@ pub const TRANSITIONS: &[(StatusKind, &str, StatusKind)] = {
         (Begun, "RebootAsked", Rebooting),
         (Begun, "Rebooted", Begun),
         (Begun, "NewInstance", Verifying),
-        // From commit point B on; from then on no other phase begins.
+        // Only after commit point B. No other phase begins afterwards.
         (Begun, "EndOrdered", Begun),
         (Begun, "EndBegun", Ending),
         (Ended, "PhaseBegun", Begun),
         (Ended, "EndOrdered", Ended),
         (Ended, "EndBegun", Ending),
         (Rebooting, "EndOrdered", Rebooting),
-        // By order: the machine isn't rebooted any more.
+        // The orders cancel the reboot.
         (Rebooting, "EndBegun", Ending),
         (Rebooting, "Rebooted", Ended),
         (Rebooting, "PhaseEnded failed", Failed),
@@ -115,7 +116,7 @@ pub const TRANSITIONS: &[(StatusKind, &str, StatusKind)] = {
 };
 
 impl Status {
-    /// Without its data.
+    /// The status without its data.
     #[must_use]
     pub fn kind(&self) -> StatusKind {
         match self {
@@ -131,11 +132,11 @@ impl Status {
     }
 }
 
-/// An event that can't have followed: the journal is not one of ours, or the agent has a bug.
+/// An event that is invalid in the step's status. The journal is damaged, or the agent has a bug.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the journal says {event} while the step was {status:?}: that can't have happened")]
 pub struct Impossible {
-    /// The status before it.
+    /// The status before the event.
     pub status: Option<Status>,
     /// The event.
     pub event: String,

@@ -4,27 +4,29 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::BootId;
 
-use crate::{Ending, Event, Failure, Hook, Impossible, Milestone, Outcome, Phase, RunToken, Status, StepOpened};
+use crate::{
+    Ending, Event, Failure, Hook, Impossible, Instance, Milestone, Outcome, Phase, RunToken, Status, StepOpened,
+};
 
 /// A hook that was started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HookMark {
-    /// Which one.
+    /// The hook.
     pub hook: Hook,
-    /// Finds its process.
+    /// The token that identifies its processes.
     pub token: RunToken,
-    /// Its end was seen.
+    /// Whether its exit was journalled.
     pub ended: bool,
 }
 
 /// One step, folded from its events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StepState {
-    /// As it was ordered.
+    /// The order that opened the step.
     pub opened: StepOpened,
-    /// Where it stands.
+    /// The current status.
     pub status: Status,
-    /// Draining has begun: `undrain` is owed.
+    /// Draining has begun, so `undrain` must run.
     pub drain_begun: bool,
     /// Stopping has begun: commit point B is passed.
     pub stop_begun: bool,
@@ -34,21 +36,21 @@ pub struct StepState {
     pub switched: bool,
     /// A new instance was seen.
     pub started: bool,
-    /// The old instance's end was observed; true: it had to be killed.
+    /// Set once the old instance has exited: true if it had to be killed.
     pub old_gone: Option<bool>,
-    /// `undrain` has ended, or nobody will know how: it isn't run again.
+    /// `undrain` has ended or was settled, and does not run again.
     pub undrain_ended: bool,
-    /// After commit point B the orders have asked for this end.
+    /// The ending that was ordered after commit point B, if any.
     pub end_ordered: Option<Ending>,
-    /// The last hook that was started in the phase that stands.
+    /// The last hook started in the current phase.
     pub hook: Option<HookMark>,
-    /// Every hook started in the phase that stands.
+    /// Every hook started in the current phase.
     pub hooks_started: BTreeSet<Hook>,
     /// Reboots of this step.
     pub reboots: u32,
-    /// What there is to report, in order.
+    /// The milestones reached, in order.
     pub milestones: Vec<Milestone>,
-    /// How many of them were answered.
+    /// How many milestones the coordinator has replied to.
     pub reported: u32,
 }
 
@@ -82,7 +84,7 @@ impl StepState {
         matches!(self.status, Status::Closed { .. })
     }
 
-    /// The phase that the step is in, as hooks and people see it.
+    /// The phase shown to hooks and operators.
     #[must_use]
     pub fn phase(&self) -> Phase {
         match &self.status {
@@ -95,41 +97,41 @@ impl StepState {
         }
     }
 
-    /// Whether `hook` may have been started in the phase that stands, and nobody saw its end. Within the boot that wrote
-    /// the intent, the absence of a mark proves that it was not; the mark itself isn't synced (but for those of `pre-stop` and
-    /// `post-stop`, which aren't asked about here), so in another boot its absence proves nothing.
+    /// Whether `hook` may have started in the current phase without a journalled outcome. Start records are not synced,
+    /// so a missing record proves nothing after a reboot. (Those of `pre-stop` and `post-stop` are synced, but this
+    /// function is not called for them.)
     #[must_use]
-    pub fn is_unclean(&self, hook: Hook, boot_id: BootId) -> bool {
+    pub fn has_unknown_outcome(&self, hook: Hook, boot_id: BootId) -> bool {
         let (Status::Begun { boot_id: begun_in, .. } | Status::Ending { boot_id: begun_in, .. }) = &self.status else {
             return false;
         };
         *begun_in != boot_id || self.hook.is_some_and(|mark| mark.hook == hook && !mark.ended)
     }
 
-    /// Whether a process of `hook` that an earlier life of the agent has started may still run.
+    /// Whether a process of `hook` from before an agent restart may still run.
     #[must_use]
     pub fn may_still_run(&self, hook: Hook, boot_id: BootId) -> bool {
         matches!(self.status, Status::Begun { boot_id: begun_in, .. } if begun_in == boot_id)
             && self.hook.is_some_and(|mark| mark.hook == hook && !mark.ended)
     }
 
-    /// Whether the step, ended by order between the old instance's stop and the first sight of a new one, leaves the
-    /// service as it is: what runs is kept running, nothing is started.
+    /// Whether orders ended the step between the stop and the new instance. The agent then starts nothing, but keeps a
+    /// running process up.
     #[must_use]
     pub fn leaves_service_as_is(&self) -> bool {
         self.end_ordered.is_some() && !self.started
     }
 
-    /// Whether `undrain` has to run before the step is closed. A step that lost its grant after commit point B starts
-    /// nothing any more, not even that.
+    /// Whether `undrain` must run before the step closes. A step that lost its grant after commit point B runs no more
+    /// hooks.
     #[must_use]
     pub fn owes_undrain(&self) -> bool {
         let has_lost_its_grant = self.end_ordered == Some(Ending::Withdrawn) && !self.started;
         self.drain_begun && !self.undrain_ended && !has_lost_its_grant
     }
 
-    /// Whether the log, which has the step in this phase, was told of more than this journal knows: it has lost what was
-    /// synced, or is an older copy. Up to commit point B the log may be ahead by force.
+    /// Whether the log's phase `logged` implies a milestone that the journal lacks. The journal then lost synced
+    /// records or is an old copy. Up to commit point B, a forced phase can legitimately put the log ahead.
     #[must_use]
     pub fn is_behind(&self, logged: Phase) -> bool {
         let has = |is_it: fn(&Milestone) -> bool| self.milestones.iter().any(is_it);
@@ -141,8 +143,8 @@ impl StepState {
         }
     }
 
-    /// What records that the step fails where it stands; nothing where it is about to end anyway. `failure` is of the agent,
-    /// not of what ran.
+    /// The events that fail the step in its current phase, for a cause in the agent itself. Empty if the step is
+    /// already ending.
     #[must_use]
     pub fn failed_where_it_stands(&self, failure: Failure, boot_id: BootId) -> Vec<Event> {
         let failed = |phase| Event::PhaseEnded { phase, outcome: Outcome::Failed(failure.clone()) };
@@ -158,7 +160,16 @@ impl StepState {
         }
     }
 
-    /// The milestones that weren't answered yet, with their numbers.
+    /// The last instance that the step journalled.
+    #[must_use]
+    pub fn last_instance(&self) -> Option<&Instance> {
+        self.milestones.iter().rev().find_map(|milestone| match milestone {
+            Milestone::Started(instance) => Some(instance),
+            _ => None,
+        })
+    }
+
+    /// The milestones that have no reply yet, with their indexes.
     pub fn unreported(&self) -> impl Iterator<Item = (u32, &Milestone)> {
         (0u32..).zip(&self.milestones).skip(self.reported as usize)
     }
@@ -166,7 +177,7 @@ impl StepState {
     /// Folds one event into the state.
     ///
     /// # Errors
-    /// [`Impossible`]: nothing is changed then.
+    /// [`Impossible`] if the event is invalid here. The state is then unchanged.
     pub fn apply(&mut self, event: &Event) -> Result<(), Impossible> {
         let next = next_status(self, event)
             .ok_or_else(|| Impossible { status: Some(self.status.clone()), event: format!("{event:?}") })?;
@@ -175,7 +186,7 @@ impl StepState {
         Ok(())
     }
 
-    /// What an allowed event changes beside the status. Called while the old status still stands.
+    /// Applies an allowed event to every field but the status, which still has its old value.
     fn note(&mut self, event: &Event) {
         match event {
             Event::PhaseBegun { phase, .. } => self.note_phase(*phase),
@@ -202,7 +213,7 @@ impl StepState {
                 if *asked_for {
                     self.note_outcome(Phase::Installing, &Outcome::Done { hook_ran: true });
                 } else {
-                    // CRASH: the mark of a hook isn't synced, so after a power cut its absence proves nothing.
+                    // CRASH: a hook's start record is not synced, so after a power cut its absence proves nothing.
                     self.hook.get_or_insert(HookMark { hook: Hook::Install, token: RunToken::default(), ended: false });
                     self.milestones.push(Milestone::RebootBegun { boot_id: *from, asked_for: false });
                 }
@@ -266,7 +277,21 @@ impl StepState {
     }
 }
 
-/// Where `event` leads from where `step` stands; none: it can't have happened.
+/// The events to journal before failing a reopened step that the journal had lost. If the log's phase `logged` shows
+/// that the service may be drained, they make the step run `undrain`.
+#[must_use]
+pub fn lost_step_events(logged: Option<Phase>, boot_id: BootId) -> Vec<Event> {
+    if logged.is_none_or(|phase| phase < Phase::Draining) {
+        return Vec::new();
+    }
+    vec![
+        Event::PhaseBegun { phase: Phase::Preparing, boot_id },
+        Event::PhaseEnded { phase: Phase::Preparing, outcome: Outcome::Forced },
+        Event::PhaseBegun { phase: Phase::Draining, boot_id },
+    ]
+}
+
+/// The status after `event`, or `None` if the event is invalid here.
 fn next_status(step: &StepState, event: &Event) -> Option<Status> {
     let status = &step.status;
     match (status, event) {
@@ -295,7 +320,7 @@ fn next_status(step: &StepState, event: &Event) -> Option<Status> {
             Status::Verifying | Status::Ending { ending: Ending::Finished, .. },
             Event::PhaseEnded { phase: Phase::Verifying, outcome: Outcome::Failed(_) },
         ) => Some(Status::Failed { phase: Phase::Verifying }),
-        // Its end may be recorded without its start: that mark is lost in a power cut.
+        // The end may be journalled without the start, whose record a power cut can lose.
         (
             Status::Ending { .. },
             Event::HookStarted { hook: Hook::Undrain, .. } | Event::HookEnded { hook: Hook::Undrain },
@@ -307,8 +332,8 @@ fn next_status(step: &StepState, event: &Event) -> Option<Status> {
     }
 }
 
-/// Phases begin in their order, and again where they stand; installing is over for good once its outcome is durable. Once
-/// the end is ordered only the stop may still begin again: it has to be seen through.
+/// Phases begin in order, and an unfinished phase may begin again. After an order to end, only stopping may begin
+/// again, because it must complete.
 fn phase_may_begin(step: &StepState, phase: Phase) -> bool {
     if step.end_ordered.is_some() && phase != Phase::Stopping {
         return false;
@@ -325,8 +350,7 @@ fn phase_may_begin(step: &StepState, phase: Phase) -> bool {
     }
 }
 
-/// An end is ordered once, while something of the step is still to come. The start of the new instance isn't turned back
-/// any more: only who loses the grant stops there.
+/// Whether this ending can still be ordered. An ending is ordered once. During starting, only a withdrawal is allowed.
 pub(crate) fn end_may_be_ordered(step: &StepState, ending: Ending) -> bool {
     let may_turn_back = match &step.status {
         Status::Begun { phase, .. } | Status::Ended { phase } => {
@@ -346,7 +370,7 @@ pub(crate) fn end_may_be_ordered(step: &StepState, ending: Ending) -> bool {
     is_allowed && step.end_ordered.is_none()
 }
 
-/// A failed step ends as failed; only a verified one can end as finished; an end, once begun, keeps its kind.
+/// A failed step ends as failed, only a verifying step can finish, and an ending never changes its kind.
 fn end_may_begin(step: &StepState, ending: Ending) -> bool {
     match &step.status {
         Status::Failed { .. } => ending == Ending::Failed,

@@ -1,4 +1,4 @@
-//! The bytes of a journal's records in format 1, which version 0.1.0 wrote. Journals lie on disks, so they never change.
+//! Golden bytes of journal records. Journals are stored on disks, so released bytes never change.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
 
@@ -11,7 +11,7 @@ use rollcall_steps::{
     Timings,
 };
 
-/// Recorded by version 0.1.0: a record's bytes, and the record.
+/// Written by version 0.1.0. Each line holds a record's bytes and its debug form.
 const RECORDED: &str = include_str!("format_1.txt");
 
 const BOOT: BootId = BootId([1; 16]);
@@ -108,4 +108,15 @@ fn records_of_format_1_are_read_and_written_as_before() {
         assert!(recorded.ends_with(&format!(" {event:?}")), "{recorded}: {event:?}");
     }
     assert_eq!(written.lines().count(), RECORDED.lines().count());
+}
+
+/// Only a cluster at feature level 2 refuses reboots, so version 0.1.0 never wrote this record.
+#[test]
+fn refused_reboot_record_keeps_its_bytes() {
+    let failure = Failure { reason: FailureReason::RebootRefused, detail: "why".to_owned(), output: String::new() };
+    let event = Event::PhaseEnded { phase: Phase::Rebooting, outcome: Outcome::Failed(failure) };
+    let bytes = bincode::seal(Kind::JOURNAL, &event);
+    let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    assert_eq!(hex, "c507010009000000306830240504010b0377687900");
+    assert_eq!(bincode::open::<Event>(Kind::JOURNAL, &bytes).unwrap(), event);
 }

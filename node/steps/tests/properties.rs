@@ -1,4 +1,4 @@
-//! Steps that are cut off anywhere, any number of times: whatever dies, no phase is begun behind its back.
+//! Property tests of the step machine, with any number of crashes at any point.
 
 #![allow(clippy::unwrap_used)]
 
@@ -25,7 +25,7 @@ fn opened(fence: u64, attempt: u32) -> StepOpened {
     }
 }
 
-/// What happens between one write and the next.
+/// A fault between two journal writes.
 #[derive(Debug, Clone, Copy)]
 enum Fault {
     None,
@@ -35,9 +35,9 @@ enum Fault {
     PowerCut,
 }
 
-/// A node that carries out a step as the agent does, and dies as it is told.
+/// A model node that executes a step and crashes on schedule.
 struct World {
-    /// On the disk, and how many of them were synced.
+    /// The records on disk.
     journal: Vec<Event>,
     synced: usize,
     boot: u8,
@@ -48,7 +48,7 @@ struct World {
     has_instance: bool,
 }
 
-/// It died: whoever was in the middle of something must start over from the journal.
+/// The node crashed and must recover from its journal.
 struct Died;
 
 impl World {
@@ -106,10 +106,10 @@ impl World {
         self.append(Event::PhaseEnded { phase, outcome: Outcome::Done { hook_ran: true } })
     }
 
-    /// What a log that waits for the service orders at this moment.
+    /// The orders of a coordinator that never forces a phase.
     fn patient(&self) -> Wanted {
-        let Some(step) = self.state().step else { return Wanted::NotHeard };
-        Wanted::Step(match step.status {
+        let Some(step) = self.state().step else { return Wanted::NoOrders };
+        Wanted::Proceed(match step.status {
             Status::Opened | Status::Begun { phase: Phase::Preparing, .. } => Go::Prepare,
             Status::Ended { phase: Phase::Preparing } | Status::Begun { phase: Phase::Draining, .. } => Go::Drain,
             _ => Go::Finish,
@@ -118,7 +118,7 @@ impl World {
 
     fn run(&mut self, phase: Phase, wanted: Wanted) -> Result<(), Died> {
         self.append(Event::PhaseBegun { phase, boot_id: self.boot_id() })?;
-        let is_forced = |next| matches!(wanted, Wanted::Step(go) if go >= next);
+        let is_forced = |next| matches!(wanted, Wanted::Proceed(go) if go >= next);
         match phase {
             Phase::Preparing if is_forced(Go::Drain) => {
                 self.append(Event::PhaseEnded { phase, outcome: Outcome::Forced })
@@ -159,9 +159,9 @@ impl World {
     fn settle(&mut self, hook: Hook) -> Result<(), Died> {
         *self.settled.entry(hook).or_default() += 1;
         match hook {
-            Hook::Drain => self.run(Phase::Draining, Wanted::Step(Go::Drain)),
-            Hook::Install => self.run(Phase::Installing, Wanted::NotHeard),
-            Hook::Init => self.run(Phase::Starting, Wanted::NotHeard),
+            Hook::Drain => self.run(Phase::Draining, Wanted::Proceed(Go::Drain)),
+            Hook::Install => self.run(Phase::Installing, Wanted::NoOrders),
+            Hook::Init => self.run(Phase::Starting, Wanted::NoOrders),
             _ => match self.state().step.unwrap().status {
                 Status::Ending { ending, .. } => self.end(ending),
                 status => unreachable!("{status:?}"),
@@ -181,7 +181,7 @@ impl World {
         self.append(Event::StepClosed { ending, timings: Timings::default() })
     }
 
-    /// One action of the agent; true: the step is over.
+    /// Performs one action. Returns true if the step has ended.
     fn act(&mut self, wanted: Wanted) -> Result<bool, Died> {
         let Some(step) = self.state().step.filter(|step| !step.is_closed()) else { return Ok(true) };
         if let Some(ending) = end_to_record(&step, wanted) {
@@ -194,14 +194,14 @@ impl World {
             Action::AwaitOrders | Action::Verify => {}
             Action::Run(phase) => self.run(phase, wanted)?,
             Action::Settle(hook) => self.settle(hook)?,
-            Action::ComeBack { from, asked_for } => {
+            Action::RecordReboot { from, asked_for } => {
                 self.append(Event::Rebooted { from, to: self.boot_id(), asked_for })?;
             }
             Action::Fail(phase, reason) => {
                 let failure = rollcall_steps::Failure { reason, detail: String::new(), output: String::new() };
                 self.append(Event::PhaseEnded { phase, outcome: Outcome::Failed(failure) })?;
             }
-            Action::LetEnd(hook) => self.append(Event::HookEnded { hook })?,
+            Action::AwaitHook(hook) => self.append(Event::HookEnded { hook })?,
             Action::End(ending) => self.end(ending)?,
             Action::Reboot => unreachable!("no hook asks for one"),
         }
@@ -214,7 +214,7 @@ fn fault() -> impl Strategy<Value = Fault> {
 }
 
 proptest! {
-    /// Every step ends; each hook is started at most once more than it was settled; what is journalled could have happened.
+    /// Every step ends with a valid journal, and no hook starts again without being settled first.
     #[test]
     fn nothing_is_started_twice_without_being_settled(
         faults in prop::collection::vec(fault(), 0..60), is_forced in any::<bool>(),
@@ -225,7 +225,7 @@ proptest! {
         }
         let mut turns = 0;
         loop {
-            let wanted = if is_forced { Wanted::Step(Go::Finish) } else { world.patient() };
+            let wanted = if is_forced { Wanted::Proceed(Go::Finish) } else { world.patient() };
             if matches!(world.act(wanted), Ok(true)) {
                 break;
             }
@@ -246,8 +246,8 @@ proptest! {
         }
     }
 
-    /// The log knows what was reported, and only what is durable is: so a journal is behind the log only where it has lost
-    /// something. Then the step fails where it stands, wherever that is, and ends.
+    /// Only durable progress is reported, so a journal is behind the log only if it lost records. The step then fails
+    /// and ends, in any phase.
     #[test]
     fn only_a_journal_that_has_lost_something_is_behind(
         faults in prop::collection::vec(fault(), 0..40), turns in 0usize..16, lost in 0usize..30,
@@ -288,7 +288,7 @@ proptest! {
         let step = older.step.unwrap();
         prop_assert!(matches!(step.status, Status::Failed { .. }), "{:?}", step.status);
         let facts = Facts { boot_id: world.boot_id() };
-        prop_assert_eq!(decide(&step, &facts, Wanted::Step(Go::Finish)), Action::End(Ending::Failed));
+        prop_assert_eq!(decide(&step, &facts, Wanted::Proceed(Go::Finish)), Action::End(Ending::Failed));
     }
 
     /// Once `install` is durably done here, no later step to the same release begins it again.
@@ -302,7 +302,7 @@ proptest! {
             let was_installed = world.state().installed.contains(&opened(0, 0).to);
             let before = world.starts.get(&Hook::Install).copied().unwrap_or(0);
             world.has_instance = false;
-            while !matches!(world.act(Wanted::Step(Go::Finish)), Ok(true)) {}
+            while !matches!(world.act(Wanted::Proceed(Go::Finish)), Ok(true)) {}
             if was_installed {
                 prop_assert_eq!(world.starts.get(&Hook::Install).copied().unwrap_or(0), before);
             }
@@ -318,7 +318,7 @@ proptest! {
             let _ = world.append(Event::StepOpened(opened(7, 1)));
         }
         for _ in 0..200 {
-            let _ = world.act(Wanted::Step(go));
+            let _ = world.act(Wanted::Proceed(go));
         }
         let step = world.state().step.unwrap();
         prop_assert_eq!(step.drain_begun, go >= Go::Drain);
@@ -328,15 +328,15 @@ proptest! {
         }
     }
 
-    /// Once an end after commit point B is recorded nothing is started any more, whatever dies and whatever is heard then;
-    /// only `undrain`, where the step still holds its grant.
+    /// After a journalled order to end, nothing starts, whatever crashes or is ordered. The exception is `undrain`, if
+    /// the step still holds its grant.
     #[test]
     fn an_end_that_was_ordered_holds(
         faults in prop::collection::vec(fault(), 0..60), turns in 0usize..16, is_turn in any::<bool>(),
     ) {
         let (order, ending) = match is_turn {
             true => (Wanted::TurnBack, Ending::TurnedBack),
-            false => (Wanted::Gone, Ending::Withdrawn),
+            false => (Wanted::Withdrawn, Ending::Withdrawn),
         };
         let mut world = World::new(faults);
         while world.state().step.is_none() {
@@ -346,19 +346,19 @@ proptest! {
             let _ = world.act(world.patient());
         }
         for _ in 0..turns {
-            let _ = world.act(Wanted::Step(Go::Replace));
+            let _ = world.act(Wanted::Proceed(Go::Replace));
         }
         let _ = world.act(order);
         let is_recorded = |world: &World| world.state().step.unwrap().end_ordered.is_some();
         let was_recorded = is_recorded(&world);
         let started = world.starts.clone();
-        // Heard once; from now on nobody says anything.
+        // The order arrived once. No further orders arrive.
         for _ in 0..200 {
-            let _ = world.act(Wanted::NotHeard);
+            let _ = world.act(Wanted::NoOrders);
         }
         let step = world.state().step.unwrap();
         if !was_recorded {
-            // It came too late, or died with the agent that heard it.
+            // The order came too late, or the agent crashed before journalling it.
             prop_assert!(matches!(step.status, Status::Verifying | Status::Closed { .. }), "{:?}", step.status);
             return Ok(());
         }
@@ -370,7 +370,7 @@ proptest! {
         prop_assert!(world.state().is_left_down);
     }
 
-    /// A fence below the highest of the node is refused, whatever the step; so is one try twice.
+    /// A fence below the node's highest is refused, and so is a repeated attempt.
     #[test]
     fn lower_fences_are_refused(highest in 1u64..100, fence in 1u64..100, attempt in 1u32..3) {
         let mut state = ServiceState::default();
@@ -381,7 +381,7 @@ proptest! {
         if fence < highest {
             let is_stale = matches!(checked, Err(OpenRefusal::StaleFence { .. }));
             prop_assert!(is_stale);
-            // And a journal that says otherwise isn't believed.
+            // A journal that breaks this rule is rejected.
             prop_assert!(state.apply(&Event::StepOpened(opened(fence, attempt))).is_err());
         }
     }

@@ -1,4 +1,4 @@
-//! Tables and code say the same: every pair of status and event is either in the table or refused.
+//! Compares the transition table with the code: every pair of status and event is either listed or rejected.
 
 #![allow(clippy::unwrap_used)]
 
@@ -70,7 +70,7 @@ fn events() -> Vec<(&'static str, Event)> {
     events
 }
 
-/// What the code allows, by kind, over every status and event, with every history that could matter.
+/// The transitions that the code allows, over every status, event and relevant history.
 fn allowed() -> Vec<(StatusKind, &'static str, StatusKind)> {
     let mut moves = Vec::new();
     for status in statuses() {

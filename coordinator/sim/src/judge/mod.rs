@@ -1,40 +1,44 @@
-//! Watches everything from outside, and stops the run at the first thing that must not happen.
+//! The judge observes a run and stops it at the first violation.
 //!
-//! It is the only clock, and nothing of the product is asked for a verdict: what hooks did is told by the hooks, what peers
-//! hold is compared between them, and what was acknowledged is looked for again.
+//! Each group has a [`Witness`], which checks what nodes really do, and a [`Trail`], which checks the log's events.
+//! [`States`] compares the peers, and [`Writes`] checks that acknowledged writes survive. The judge also holds the
+//! run's clock.
 
-mod pledges;
+mod soaks;
 mod states;
 mod trail;
 mod trail_state;
 mod witness;
+mod writes;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use rollcall_ident::Revision;
-use rollcall_rollout::{ChainedRecord, Event, Phase, State};
+use rollcall_ident::{Fence, Revision};
+use rollcall_rollout::{ChainedRecord, Event, Phase, RolloutStatus, State};
 use rollcall_steps::Hook;
 
-pub use pledges::Pledges;
 pub use states::States;
 pub use trail::{Limits, Trail};
-pub use witness::{Begin, Witness};
+pub use witness::{HookStart, Witness};
+pub use writes::Writes;
 
+use self::soaks::Soaks;
+use crate::groups::GROUPS;
 use crate::trace::Trace;
 
-/// Something that must not happen, and happened.
+/// A broken rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// The rule: an invariant's number, or that of an observation from outside (`docs/internals/testing.md`).
+    /// The rule's id in `docs/internals/invariants.md`.
     pub rule: String,
     /// What broke it.
     pub detail: String,
 }
 
 impl Violation {
-    /// Of this rule.
+    /// A violation of `rule`.
     pub fn new(rule: &str, detail: impl fmt::Display) -> Self {
         Self { rule: rule.to_owned(), detail: detail.to_string() }
     }
@@ -46,55 +50,64 @@ impl fmt::Display for Violation {
     }
 }
 
-/// A handle on the judge of one run.
+/// A handle to the judge of a run, focused on one group.
 #[derive(Clone)]
 pub struct Judge {
     inner: Arc<Mutex<Inner>>,
+    group: usize,
 }
 
 struct Inner {
     at_ms: u64,
     trace: Trace,
     verdict: Option<Violation>,
-    witness: Witness,
+    witnesses: [Witness; GROUPS.len()],
+    soaks: Soaks,
     states: States,
-    pledges: Pledges,
-    trail: Trail,
-    /// Up to where the trace tells what the log says.
-    told: Revision,
+    writes: Writes,
+    trails: [Trail; GROUPS.len()],
+    /// The last log revision written to the trace.
+    traced_to: Revision,
     leader: Option<String>,
     counts: BTreeMap<&'static str, u64>,
 }
 
 impl Judge {
-    /// A judge who writes down what happens, and knows what the group's policy allows.
+    /// Creates a judge that writes to `trace` and checks `limits`. The handle is for the first group.
     #[must_use]
     pub fn new(trace: Trace, limits: Limits) -> Self {
         let inner = Inner {
             at_ms: 0,
             trace,
             verdict: None,
-            witness: Witness::new(limits.max_unavailable),
+            witnesses: GROUPS.map(|_| Witness::new(limits.max_unavailable)),
+            soaks: Soaks::new(limits.min_healthy_ms),
             states: States::default(),
-            pledges: Pledges::default(),
-            trail: Trail::new(limits),
-            told: Revision(0),
+            writes: Writes::default(),
+            trails: GROUPS.map(|group| Trail::new(group.name, limits)),
+            traced_to: Revision(0),
             leader: None,
             counts: BTreeMap::new(),
         };
-        Self { inner: Arc::new(Mutex::new(inner)) }
+        Self { inner: Arc::new(Mutex::new(inner)), group: 0 }
+    }
+
+    /// A handle to the same judge, for the group with this index.
+    #[must_use]
+    pub fn for_group(&self, group: usize) -> Self {
+        Self { inner: self.inner.clone(), group }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Time has come to this.
+    /// Sets the simulated time.
     pub fn advance(&self, at_ms: u64) {
         self.lock().at_ms = at_ms;
     }
 
-    /// What time it is.
+    /// The simulated time.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.lock().at_ms
@@ -107,19 +120,19 @@ impl Judge {
         inner.trace.note(at_ms, who, what);
     }
 
-    /// Counts something, as evidence of what the run has seen.
+    /// Increments a counter. The counters show what a run exercised.
     pub fn count(&self, what: &'static str) {
         *self.lock().counts.entry(what).or_default() += 1;
     }
 
-    /// What was counted.
+    /// The counters.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<&'static str, u64> {
         self.lock().counts.clone()
     }
 
-    /// The first violation counts; what follows may follow from it.
-    pub fn accuse(&self, violation: Violation) {
+    /// Records a violation. Only the first one counts, because later ones may result from it.
+    pub fn report(&self, violation: Violation) {
         let mut inner = self.lock();
         if inner.verdict.is_none() {
             let at_ms = inner.at_ms;
@@ -141,23 +154,46 @@ impl Judge {
         (inner.trace.count(), inner.trace.digest())
     }
 
-    /// Lets the witness see something; what it says against it is a violation.
+    /// Passes an observation to this group's witness, and records any violation.
     pub fn witness(&self, see: impl FnOnce(&mut Witness, u64) -> Option<Violation>) {
         let found = {
             let mut inner = self.lock();
             let at_ms = inner.at_ms;
-            see(&mut inner.witness, at_ms)
+            see(&mut inner.witnesses[self.group], at_ms)
         };
-        found.into_iter().for_each(|violation| self.accuse(violation));
+        found.into_iter().for_each(|violation| self.report(violation));
     }
 
-    /// Who has begun which hook since this was asked last.
+    /// Passes an observation to the witness of every group.
+    pub fn witnesses(&self, see: impl FnMut(&mut Witness)) {
+        self.lock().witnesses.iter_mut().for_each(see);
+    }
+
+    /// Records a health sample of a step's target. `healthy_pid` is `None` for a bad sample.
+    pub fn sampled(&self, node: &str, fence: Fence, healthy_pid: Option<u32>) {
+        let Inner { soaks, at_ms, .. } = &mut *self.lock();
+        soaks.sampled(node, fence, healthy_pid, *at_ms);
+    }
+
+    /// Records that a node's agent crashed, alone or with its machine.
+    pub fn agent_crashed(&self, node: &str) {
+        self.witnesses(|witness| witness.died(node));
+        self.lock().soaks.agent_crashed(node);
+    }
+
+    /// How many members of this group are really healthy.
+    #[must_use]
+    pub fn healthy_count(&self) -> usize {
+        self.lock().witnesses[self.group].healthy_count()
+    }
+
+    /// The node and hook of each hook start since the last call.
     #[must_use]
     pub fn fresh_hooks(&self) -> Vec<(String, Hook)> {
-        self.lock().witness.take_fresh()
+        self.lock().witnesses.iter_mut().flat_map(Witness::take_fresh).collect()
     }
 
-    /// A peer shows this state.
+    /// Checks a state that a peer has applied.
     pub fn applied(&self, peer: &str, state: &Arc<State>) {
         let found = {
             let mut inner = self.lock();
@@ -165,10 +201,10 @@ impl Judge {
             let at_ms = inner.at_ms;
             let revision = state.revision();
             inner.trace.note(at_ms, peer, format_args!("applied {revision} {hash}"));
-            inner.witness.granted(state);
+            inner.witnesses.iter_mut().for_each(|witness| witness.granted(state));
             found
         };
-        found.into_iter().for_each(|violation| self.accuse(violation));
+        found.into_iter().for_each(|violation| self.report(violation));
     }
 
     /// Whether these peers hold the same revision, the newest that was seen.
@@ -177,35 +213,40 @@ impl Judge {
         self.lock().states.agree(peers)
     }
 
-    /// A peer has begun anew: what it shows next may be older.
+    /// Records a peer's restart, after which its state may be older.
     pub fn restarted(&self, peer: &str) {
         self.lock().states.restarted(peer);
     }
 
-    /// A peer's history holds this record.
+    /// Checks a record from a peer's history.
     pub fn recorded(&self, peer: &str, record: &ChainedRecord) {
         let found = {
-            let Inner { at_ms, trace, told, pledges, trail, witness, .. } = &mut *self.lock();
+            let Inner { at_ms, trace, traced_to, writes, trails, witnesses, soaks, counts, .. } = &mut *self.lock();
             let revision = record.record.revision;
-            if *told < revision {
-                *told = revision;
+            if *traced_to < revision {
+                *traced_to = revision;
                 let actor = &record.record.actor.0;
                 for event in &record.record.events {
                     trace.note(*at_ms, "log", format_args!("{revision} {actor}: {event}"));
-                    if let Event::StepEntered { name, phase: Phase::Stopping, .. } = event {
-                        witness.let_go(name.as_str(), *at_ms);
+                    record_approval(witnesses, event, *at_ms);
+                    if let Event::RolloutEnded { status: RolloutStatus::Succeeded, .. } = event {
+                        *counts.entry("rollouts succeeded").or_default() += 1;
                     }
                 }
             }
-            let mut found = trail.shown(record, witness);
-            trail.take_given_back().into_iter().for_each(|fence| witness.given_back(fence));
-            found.extend(pledges.recorded(peer, record));
+            let mut found = Vec::new();
+            for (trail, witness) in trails.iter_mut().zip(witnesses) {
+                found.extend(trail.observe(record, witness));
+                found.extend(trail.take_soaked().into_iter().filter_map(|fence| soaks.check(fence)));
+                trail.take_given_back().into_iter().for_each(|fence| witness.given_back(fence));
+            }
+            found.extend(writes.recorded(peer, record));
             found
         };
-        found.into_iter().for_each(|violation| self.accuse(violation));
+        found.into_iter().for_each(|violation| self.report(violation));
     }
 
-    /// A peer leads, or doesn't any more.
+    /// Records whether a peer is the leader.
     pub fn leads(&self, peer: &str, leads: bool) {
         let mut inner = self.lock();
         match leads {
@@ -215,20 +256,31 @@ impl Judge {
         }
     }
 
-    /// The peer that began to lead last, if it still does.
+    /// The latest leader, if it still leads.
     #[must_use]
     pub fn leader(&self) -> Option<String> {
         self.lock().leader.clone()
     }
 
-    /// Records of the history that couldn't be judged, as the one before them was never shown.
+    /// The number of history records left unchecked because their predecessor never appeared.
     #[must_use]
     pub fn unread(&self) -> usize {
-        self.lock().trail.missing()
+        self.lock().trails[self.group].missing()
     }
 
-    /// What operators were promised.
-    pub fn pledge<T>(&self, give: impl FnOnce(&mut Pledges) -> T) -> T {
-        give(&mut self.lock().pledges)
+    /// Gives access to the operator's writes.
+    pub fn writes<T>(&self, give: impl FnOnce(&mut Writes) -> T) -> T {
+        give(&mut self.lock().writes)
+    }
+}
+
+/// Records the outages that an event approves: a stop for the step's own group, a reboot for every other group.
+fn record_approval(witnesses: &mut [Witness], event: &Event, at_ms: u64) {
+    let Event::StepEntered { group: updated, name, phase, .. } = event else { return };
+    for (witness, group) in witnesses.iter_mut().zip(GROUPS) {
+        let outage_phase = if updated.as_str() == group.name { Phase::Stopping } else { Phase::Rebooting };
+        if *phase == outage_phase {
+            witness.outage_approved(name.as_str(), at_ms);
+        }
     }
 }

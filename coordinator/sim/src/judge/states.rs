@@ -1,4 +1,4 @@
-//! What peers hold: each applied state is lawful by itself, follows from the one before it, and is the same on all peers.
+//! Checks that each applied state is valid, follows from the previous one, and is the same on all peers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use super::Violation;
 /// The applied states of all peers.
 #[derive(Default)]
 pub struct States {
-    /// By revision, and who showed it first.
+    /// Each state's hash and first peer, by revision.
     hashes: BTreeMap<u64, (String, String)>,
     last: BTreeMap<String, Arc<State>>,
 }
 
 impl States {
-    /// A peer shows this state. Its hash, and what is wrong with it.
+    /// Checks a state that a peer has applied. Returns its hash and any violations.
     pub fn applied(&mut self, peer: &str, state: &Arc<State>) -> (String, Vec<Violation>) {
         let hash = blake3::hash(&seal(Kind::SNAPSHOT, &**state)).to_hex()[..12].to_owned();
         let mut found: Vec<_> = check(state)
@@ -25,8 +25,9 @@ impl States {
             .map(|it| Violation::new(it.invariant, format_args!("{peer}: {}", it.detail)))
             .collect();
         if let Some(before) = self.last.insert(peer.to_owned(), state.clone()) {
-            found
-                .extend(unlawful(&before, state).map(|detail| Violation::new("R12", format_args!("{peer}: {detail}"))));
+            found.extend(
+                illegal_change(&before, state).map(|detail| Violation::new("R12", format_args!("{peer}: {detail}"))),
+            );
         }
         let revision = state.revision().0;
         let (known, by) = self.hashes.entry(revision).or_insert_with(|| (hash.clone(), peer.to_owned()));
@@ -43,21 +44,24 @@ impl States {
         peers.iter().all(|peer| self.last.get(peer).map(|state| state.revision().0).as_ref() == newest)
     }
 
-    /// What a peer shows next may be older than what it showed last.
+    /// Forgets a restarted peer's last state, because its next one may be older.
     pub fn restarted(&mut self, peer: &str) {
         self.last.remove(peer);
     }
 }
 
-/// What can't have happened between two states of one peer, if anything.
-fn unlawful(before: &State, after: &State) -> Option<String> {
+/// Describes an illegal change between two states of one peer, if there is one.
+fn illegal_change(before: &State, after: &State) -> Option<String> {
     if after.clock() < before.clock() || after.revision() < before.revision() {
         return Some(format!("time went back from {} to {}", before.revision(), after.revision()));
     }
     for rollout in after.rollouts().values() {
         let Some(earlier) = before.rollouts().get(&rollout.id) else { continue };
         if !earlier.is_active() && earlier.status != rollout.status {
-            return Some(format!("{} rose from the dead: {} is {}", rollout.id, earlier.status, rollout.status));
+            return Some(format!(
+                "{} changed after its end, from {} to {}",
+                rollout.id, earlier.status, rollout.status
+            ));
         }
         for step in rollout.steps.values() {
             let Some(was) = earlier.steps.get(&step.node) else { continue };

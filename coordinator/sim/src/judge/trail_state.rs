@@ -1,29 +1,29 @@
-//! Members, rollouts and steps as the trail tells of them.
+//! The trail's model of members, rollouts and steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Fence, ReleaseIdent};
 use rollcall_rollout::{PauseCause, Phase};
 
-/// What the log says of a member.
+/// A member according to the log.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Member {
-    /// Of its latest session.
+    /// The epoch of its latest session.
     pub epoch: u64,
     pub is_present: bool,
     pub is_healthy: bool,
     pub is_held: bool,
-    /// What it runs, or would; none: it never ran it.
+    /// Its current release, or `None` if it was never provisioned.
     pub release: Option<ReleaseIdent>,
     pub token: Option<Fence>,
     pub highest_fence: Fence,
-    /// Since when, in cluster time, it is present and healthy without a break.
+    /// The cluster time since which it has been present and healthy.
     pub well_since_ms: Option<u64>,
 }
 
 impl Member {
-    /// Something about it has changed.
-    pub fn look(&mut self, now_ms: u64) {
+    /// Updates `well_since_ms` after a change.
+    pub fn refresh(&mut self, now_ms: u64) {
         if !self.is_present || !self.is_healthy {
             self.well_since_ms = None;
         } else if self.well_since_ms.is_none() {
@@ -31,103 +31,104 @@ impl Member {
         }
     }
 
-    /// It is there, and says that it isn't well: it takes nothing more from the group.
+    /// Whether it is present and unhealthy. Updating such a member needs no budget.
     pub fn is_broken(&self) -> bool {
         self.is_present && self.release.is_some() && !self.is_healthy
     }
 
-    /// It is down, or may be, or is about to be. Unknown is not absent, held is not free.
+    /// Whether it counts against the budget: it is away, unhealthy, held, or has a token.
     pub fn is_disrupted(&self) -> bool {
         let is_well = self.is_present && self.is_healthy && !self.is_held;
         self.release.is_some() && (!is_well || self.token.is_some())
     }
 }
 
-/// What the log says of a rollout.
+/// A rollout according to the log.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Course {
+pub(super) struct LoggedRollout {
     pub causes: BTreeSet<PauseCause>,
     pub is_ended: bool,
     pub goes_back: bool,
     pub target: Option<ReleaseIdent>,
-    pub stages: BTreeMap<String, Stage>,
+    pub steps: BTreeMap<String, LoggedStep>,
 }
 
-impl Course {
-    /// Whose turn it is before this one's, by name: unless that one is held, or this one isn't well or is tried again.
+impl LoggedRollout {
+    /// A queued member that precedes `node` by name and is not held. Repairs and retries may go out of order.
     pub fn turn_ahead<'a>(&self, node: &str, members: &'a BTreeMap<String, Member>) -> Option<&'a str> {
-        let is_tried_again = self.stages.get(node).is_some_and(|stage| stage.left == Some(Phase::Failed));
+        let is_tried_again = self.steps.get(node).is_some_and(|step| step.left == Some(Phase::Failed));
         let overtakes = members.get(node).is_none_or(|member| member.is_broken() || member.release.is_none());
         if self.goes_back || is_tried_again || overtakes {
             return None;
         }
         let is_ahead = |name: &str, member: &Member| {
-            let is_queued = self.stages.get(name).is_none_or(|stage| stage.phase == Phase::Queued);
+            let is_queued = self.steps.get(name).is_none_or(|step| step.phase == Phase::Queued);
             let has_way_to_go = member.release.is_some() && member.release != self.target;
             name < node && is_queued && has_way_to_go && !member.is_held
         };
         members.iter().find(|(name, member)| is_ahead(name, member)).map(|(name, _)| name.as_str())
     }
 
-    /// Who should be brought back before this one: the last that was updated goes first, but for who is held or broken.
+    /// A member that must roll back before `node`. Rollback reverses the update order, except for held or broken
+    /// members.
     pub fn turn_before(&self, node: &str, members: &BTreeMap<String, Member>) -> Option<&str> {
-        let own = self.stages.get(node).filter(|stage| stage.is_way_back)?;
+        let own = self.steps.get(node).filter(|step| step.is_rollback)?;
         if members.get(node).is_some_and(|member| member.is_broken() || member.is_held) {
             return None;
         }
-        let is_before = |name: &str, stage: &Stage| {
+        let is_before = |name: &str, step: &LoggedStep| {
             let is_free = members.get(name).is_some_and(|member| !member.is_held && !member.is_broken());
-            // One that was tried on its way back already has another fence since.
-            let is_first_try = stage.fence == stage.forward && own.fence == own.forward;
+            // A retried rollback step has a new fence.
+            let is_first_try = step.fence == step.forward && own.fence == own.forward;
             name != node
                 && is_free
                 && is_first_try
-                && stage.is_way_back
-                && stage.phase == Phase::Queued
-                && stage.forward > own.forward
+                && step.is_rollback
+                && step.phase == Phase::Queued
+                && step.forward > own.forward
         };
-        self.stages.iter().find(|(name, stage)| is_before(name, stage)).map(|(name, _)| name.as_str())
+        self.steps.iter().find(|(name, step)| is_before(name, step)).map(|(name, _)| name.as_str())
     }
 }
 
-/// What the log says of a step.
+/// A step according to the log.
 #[derive(Debug, Clone)]
-pub(super) struct Stage {
+pub(super) struct LoggedStep {
     pub phase: Phase,
-    /// The phase before.
+    /// The previous phase.
     pub left: Option<Phase>,
-    /// Since when, in cluster time.
+    /// The cluster time at which the phase began.
     pub since_ms: u64,
     pub fence: Fence,
-    /// The fence under which it went forward last.
+    /// The fence of its last forward attempt.
     pub forward: Fence,
-    pub is_way_back: bool,
-    /// It was taken down, on the way forward.
+    pub is_rollback: bool,
+    /// Whether a forward attempt stopped the service.
     pub is_disturbed: bool,
 }
 
-impl Default for Stage {
+impl Default for LoggedStep {
     fn default() -> Self {
         let fence = Fence::default();
-        let (left, is_way_back, is_disturbed) = (None, false, false);
-        Self { phase: Phase::Queued, left, since_ms: 0, fence, forward: fence, is_way_back, is_disturbed }
+        let (left, is_rollback, is_disturbed) = (None, false, false);
+        Self { phase: Phase::Queued, left, since_ms: 0, fence, forward: fence, is_rollback, is_disturbed }
     }
 }
 
-impl Stage {
+impl LoggedStep {
     pub fn enter(&mut self, phase: Phase, now_ms: u64) {
         self.left = Some(std::mem::replace(&mut self.phase, phase));
         self.since_ms = now_ms;
-        self.is_disturbed |= phase == Phase::Stopping && !self.is_way_back;
+        self.is_disturbed |= phase == Phase::Stopping && !self.is_rollback;
     }
 
-    /// Its rollout has taken it down, and neither brought it back nor left it out on record.
+    /// Whether the rollout stopped the service and then neither rolled it back nor skipped it.
     pub fn is_left_behind(&self) -> bool {
-        let is_back = self.is_way_back && self.phase == Phase::Succeeded;
+        let is_back = self.is_rollback && self.phase == Phase::Succeeded;
         self.is_disturbed && !is_back && self.phase != Phase::Skipped
     }
 
-    /// The edges of the picture in `docs/internals/state-machines.md`.
+    /// The transitions in `docs/internals/state-machines.md`.
     pub fn may_become(&self, next: Phase) -> bool {
         use Phase::{
             Draining, Failed, Granted, Installing, Preparing, Queued, Rebooting, Skipped, Starting, Stopping,
@@ -139,7 +140,7 @@ impl Stage {
             Preparing => &[Draining, Queued],
             Draining => &[Stopping, Queued],
             Stopping => &[Installing, Rebooting],
-            // Given back: the machine would have to reboot, and can't be spared.
+            // A refused reboot returns the step to the queue.
             Installing => &[Starting, Rebooting, Queued],
             Rebooting => &[Installing],
             Starting => &[Verifying, Rebooting],

@@ -1,4 +1,4 @@
-//! Each rule, broken by a trail that is right but for one record.
+//! Tests each rule of the trail with a history that has one wrong record.
 
 use rollcall_ident::{ClusterTime, NodeId, Revision, SessionEpoch, WallTime};
 use rollcall_rollout::{Actor, ChainHead, Health, RolloutKind, SkipCause, Stamp};
@@ -8,8 +8,8 @@ use super::*;
 
 const ROLLOUT: RolloutId = RolloutId(4);
 
-/// A trail with two members, of which one may be down, and a rollout; and what the nodes have told.
-struct Told {
+/// A history with one rollout over two members, of which one may be down.
+struct History {
     trail: Trail,
     witness: Witness,
     head: ChainHead,
@@ -17,20 +17,20 @@ struct Told {
     found: Vec<String>,
 }
 
-impl Told {
+impl History {
     fn new() -> Self {
         let limits = Limits { max_parallel: 1, max_unavailable: 1, min_healthy_ms: 1_000 };
-        let (trail, witness) = (Trail::new(limits), Witness::new(1));
-        let mut told = Self { trail, witness, head: ChainHead::default(), now_ms: 0, found: Vec::new() };
-        told.entry("coordinator", joined("a", 1));
-        told.entry("coordinator", joined("b", 2));
+        let (trail, witness) = (Trail::new("app.default", limits), Witness::new(1));
+        let mut history = Self { trail, witness, head: ChainHead::default(), now_ms: 0, found: Vec::new() };
+        history.entry("coordinator", joined("a", 1));
+        history.entry("coordinator", joined("b", 2));
         let target = "acme/app/2.0.0/20260201000000".parse().unwrap();
         let kind = RolloutKind::Update;
-        told.entry("op-1", vec![Event::RolloutStarted { rollout: ROLLOUT, group: group(), target, kind }]);
-        told
+        history.entry("op-1", vec![Event::RolloutStarted { rollout: ROLLOUT, group: group(), target, kind }]);
+        history
     }
 
-    /// The next record: 10 ms and one revision later.
+    /// Appends a record, 10 ms and one revision later.
     fn entry(&mut self, actor: &str, events: Vec<Event>) -> &mut Self {
         self.now_ms += 10;
         let stamp = Stamp { cluster_time: ClusterTime(self.now_ms), wall_time: WallTime(0) };
@@ -38,7 +38,7 @@ impl Told {
         let record = HistoryRecord { revision, stamp, actor: Actor(actor.to_owned()), reason: None, events };
         let record = ChainedRecord::new(self.head, record);
         self.head = ChainHead { revision, hash: record.hash };
-        self.found.extend(self.trail.shown(&record, &self.witness).into_iter().map(|violation| violation.rule));
+        self.found.extend(self.trail.observe(&record, &self.witness).into_iter().map(|violation| violation.rule));
         self
     }
 
@@ -49,7 +49,7 @@ impl Told {
     }
 
     fn tell(&mut self, node: &str, fence: u64, milestones: &[Milestone]) -> &mut Self {
-        milestones.iter().for_each(|milestone| self.witness.tells(node, Fence(fence), milestone));
+        milestones.iter().for_each(|milestone| self.witness.milestone_reported(node, Fence(fence), milestone));
         self
     }
 
@@ -57,7 +57,7 @@ impl Told {
         self.entry("coordinator", vec![entered(node, phase)])
     }
 
-    /// A whole step of a node, up to the phase in which it is to be proved.
+    /// Runs a node's step up to the verifying phase.
     fn update(&mut self, node: &str, fence: u64) -> &mut Self {
         let started = Milestone::Started(rollcall_steps::Instance {
             pid: 1,
@@ -65,7 +65,7 @@ impl Told {
             boot_id: rollcall_ident::BootId([1; 16]),
             release: "acme/app/2.0.0/20260201000000".parse().unwrap(),
         });
-        let told = [
+        let milestones = [
             Milestone::Accepted,
             Milestone::Prepared,
             Milestone::Drained,
@@ -74,7 +74,7 @@ impl Told {
             started,
             Milestone::Finished(Default::default()),
         ];
-        self.grant(node, fence).tell(node, fence, &told);
+        self.grant(node, fence).tell(node, fence, &milestones);
         let phases = [Phase::Preparing, Phase::Draining, Phase::Stopping, Phase::Installing, Phase::Starting];
         phases.into_iter().for_each(|phase| {
             self.enter(node, phase);
@@ -148,119 +148,121 @@ fn failed(node: &str) -> Event {
 }
 
 #[test]
-fn a_lawful_rollout_breaks_nothing() {
-    Told::new().update("a", 4).succeed("a", 4).update("b", 13).succeed("b", 13).breaks(&[]);
+fn valid_rollout_violates_nothing() {
+    History::new().update("a", 4).succeed("a", 4).update("b", 13).succeed("b", 13).breaks(&[]);
 }
 
 #[test]
 fn a_session_has_an_epoch_of_its_own() {
-    Told::new().entry("coordinator", vec![session("a", 1)]).breaks(&["I-22"]);
+    History::new().entry("coordinator", vec![session("a", 1)]).breaks(&["I-22"]);
 }
 
 #[test]
-fn who_holds_a_token_is_granted_no_other() {
-    Told::new().grant("a", 4).grant("a", 5).breaks(&["I-02", "R12"]);
+fn node_holds_at_most_one_token() {
+    History::new().grant("a", 4).grant("a", 5).breaks(&["I-02", "R12"]);
 }
 
 #[test]
 fn a_fence_rises() {
-    let mut told = Told::new();
-    told.grant("a", 4).entry("coordinator", vec![entered("a", Phase::Queued), ended("a", 4)]);
-    told.grant("a", 4).breaks(&["R2"]);
+    let mut history = History::new();
+    history.grant("a", 4).entry("coordinator", vec![entered("a", Phase::Queued), ended("a", 4)]);
+    history.grant("a", 4).breaks(&["R2"]);
 }
 
 #[test]
-fn one_holds_where_one_may() {
-    Told::new().grant("a", 4).grant("b", 5).breaks(&["R4"]);
+fn grants_respect_max_parallel() {
+    History::new().grant("a", 4).grant("b", 5).breaks(&["R4"]);
 }
 
 #[test]
-fn each_waits_for_its_turn() {
-    Told::new().grant("b", 4).breaks(&["R4"]);
-    Told::new().entry("coordinator", vec![health("b", Health::Critical)]).grant("b", 5).breaks(&[]);
+fn grants_follow_the_order() {
+    History::new().grant("b", 4).breaks(&["R4"]);
+    History::new().entry("coordinator", vec![health("b", Health::Critical)]).grant("b", 5).breaks(&[]);
 }
 
 #[test]
-fn nobody_is_granted_anything_beside_one_that_is_away_or_not_well() {
-    Told::new().entry("coordinator", vec![closed("b", 2)]).grant("a", 5).breaks(&["I-03"]);
-    Told::new().entry("coordinator", vec![health("b", Health::Critical)]).grant("a", 5).breaks(&["I-03"]);
-    // Who isn't well itself takes nothing more.
+fn away_and_unhealthy_members_use_the_budget() {
+    History::new().entry("coordinator", vec![closed("b", 2)]).grant("a", 5).breaks(&["I-03"]);
+    History::new().entry("coordinator", vec![health("b", Health::Critical)]).grant("a", 5).breaks(&["I-03"]);
+    // Updating an unhealthy member needs no budget.
     let both = vec![health("b", Health::Critical), health("a", Health::Critical)];
-    Told::new().entry("coordinator", both).grant("a", 5).breaks(&[]);
+    History::new().entry("coordinator", both).grant("a", 5).breaks(&[]);
 }
 
 #[test]
-fn what_was_true_at_the_grant_is_true_at_the_commit_points() {
-    let mut told = Told::new();
-    told.grant("a", 4).tell("a", 4, &[Milestone::Accepted, Milestone::Prepared]).enter("a", Phase::Preparing);
-    told.entry("coordinator", vec![health("b", Health::Critical)]).enter("a", Phase::Draining).breaks(&["I-03"]);
+fn budget_is_checked_at_commit_points() {
+    let mut history = History::new();
+    history.grant("a", 4).tell("a", 4, &[Milestone::Accepted, Milestone::Prepared]).enter("a", Phase::Preparing);
+    history.entry("coordinator", vec![health("b", Health::Critical)]).enter("a", Phase::Draining).breaks(&["I-03"]);
 }
 
 #[test]
-fn nothing_is_granted_while_a_rollout_stands_or_after_its_end() {
-    Told::new().entry("op-2", vec![paused()]).grant("a", 5).breaks(&["I-08"]);
+fn paused_or_ended_rollout_grants_nothing() {
+    History::new().entry("op-2", vec![paused()]).grant("a", 5).breaks(&["I-08"]);
     let ended = Event::RolloutEnded { rollout: ROLLOUT, group: group(), status: RolloutStatus::Stopped };
-    Told::new().entry("op-2", vec![ended.clone()]).grant("a", 5).breaks(&["R9"]);
-    Told::new().entry("op-2", vec![ended.clone(), ended]).breaks(&["R9"]);
+    History::new().entry("op-2", vec![ended.clone()]).grant("a", 5).breaks(&["R9"]);
+    History::new().entry("op-2", vec![ended.clone(), ended]).breaks(&["R9"]);
 }
 
 #[test]
-fn only_an_operator_has_it_go_on() {
+fn only_an_operator_resumes() {
     let resumed = || vec![Event::RolloutResumed { rollout: ROLLOUT, group: group() }];
-    Told::new().entry("op-2", vec![paused()]).entry("op-3", resumed()).grant("a", 6).breaks(&[]);
-    Told::new().entry("op-2", vec![paused()]).entry("coordinator", resumed()).breaks(&["R8"]);
+    History::new().entry("op-2", vec![paused()]).entry("op-3", resumed()).grant("a", 6).breaks(&[]);
+    History::new().entry("op-2", vec![paused()]).entry("coordinator", resumed()).breaks(&["R8"]);
 }
 
 #[test]
 fn a_held_node_is_left_alone() {
     let (node, name) = (NodeId([0; 16]), "a".parse().unwrap());
-    Told::new().entry("op-2", vec![Event::NodeHeld { node, name }]).grant("a", 5).breaks(&["R8"]);
+    History::new().entry("op-2", vec![Event::NodeHeld { node, name }]).grant("a", 5).breaks(&["R8"]);
 }
 
 #[test]
-fn a_step_moves_by_what_its_node_has_told_under_its_fence() {
-    let mut told = Told::new();
-    told.tell("a", 3, &[Milestone::Accepted]).grant("a", 4).enter("a", Phase::Preparing).breaks(&["I-04"]);
+fn step_advances_only_on_reports_with_its_fence() {
+    let mut history = History::new();
+    history.tell("a", 3, &[Milestone::Accepted]).grant("a", 4).enter("a", Phase::Preparing).breaks(&["I-04"]);
 }
 
 #[test]
 fn a_step_moves_along_the_edges() {
-    let mut told = Told::new();
-    told.grant("a", 4).tell("a", 4, &[Milestone::Accepted]).enter("a", Phase::Installing).breaks(&["R12"]);
+    let mut history = History::new();
+    history.grant("a", 4).tell("a", 4, &[Milestone::Accepted]).enter("a", Phase::Installing).breaks(&["R12"]);
 }
 
 #[test]
-fn a_step_is_proved_by_a_process_that_was_well_for_long_enough() {
-    let mut told = Told::new();
+fn step_succeeds_only_after_a_full_soak() {
+    let mut history = History::new();
     let end = || vec![entered("a", Phase::Succeeded), ended("a", 4)];
-    told.update("a", 4).entry("coordinator", end()).breaks(&["I-05"]);
-    let mut told = Told::new();
-    told.update("a", 4).now_ms += 995;
-    told.entry("coordinator", vec![health("a", Health::Critical), health("a", Health::Healthy)]);
-    told.entry("coordinator", end()).breaks(&["I-05"]);
+    history.update("a", 4).entry("coordinator", end()).breaks(&["I-05"]);
+    let mut history = History::new();
+    history.update("a", 4).now_ms += 995;
+    history.entry("coordinator", vec![health("a", Health::Critical), health("a", Health::Healthy)]);
+    history.entry("coordinator", end()).breaks(&["I-05"]);
 }
 
 #[test]
-fn who_is_away_keeps_its_token() {
+fn away_node_keeps_its_token() {
     let end = || vec![entered("a", Phase::Skipped), ended("a", 4)];
-    let mut told = Told::new();
-    told.update("a", 4).entry("coordinator", vec![closed("a", 1)]).entry("coordinator", end()).breaks(&["I-07"]);
-    let mut told = Told::new();
-    told.update("a", 4).entry("coordinator", vec![closed("a", 1)]).entry("op-2", end()).breaks(&[]);
+    let mut history = History::new();
+    history.update("a", 4).entry("coordinator", vec![closed("a", 1)]).entry("coordinator", end()).breaks(&["I-07"]);
+    let mut history = History::new();
+    history.update("a", 4).entry("coordinator", vec![closed("a", 1)]).entry("op-2", end()).breaks(&[]);
 }
 
 #[test]
-fn a_failure_is_heeded() {
-    let mut told = Told::new();
-    told.update("a", 4).entry("coordinator", vec![failed("a"), entered("a", Phase::Failed), ended("a", 4)]);
-    told.breaks(&["R7"]);
-    let mut told = Told::new();
-    told.update("a", 4).entry("coordinator", vec![failed("a"), entered("a", Phase::Failed), ended("a", 4), paused()]);
-    told.breaks(&[]);
+fn failure_must_halt_the_rollout() {
+    let mut history = History::new();
+    history.update("a", 4).entry("coordinator", vec![failed("a"), entered("a", Phase::Failed), ended("a", 4)]);
+    history.breaks(&["R7"]);
+    let mut history = History::new();
+    history
+        .update("a", 4)
+        .entry("coordinator", vec![failed("a"), entered("a", Phase::Failed), ended("a", 4), paused()]);
+    history.breaks(&[]);
 }
 
 #[test]
-fn the_way_back_visits_each_that_was_updated_the_last_one_first() {
+fn rollback_visits_updated_nodes_in_reverse() {
     let back = || Event::RollbackBegun { rollout: ROLLOUT, group: group(), why: String::new() };
     let queued = |node: &str| {
         let (id, name) = (NodeId([0; 16]), node.parse().unwrap());
@@ -268,10 +270,10 @@ fn the_way_back_visits_each_that_was_updated_the_last_one_first() {
     };
     let end = || Event::RolloutEnded { rollout: ROLLOUT, group: group(), status: RolloutStatus::RolledBack };
     let updated = || {
-        let mut told = Told::new();
-        told.update("a", 4).succeed("a", 4).update("b", 12).succeed("b", 12);
-        told.entry("op-2", vec![back(), queued("a"), queued("b")]);
-        told
+        let mut history = History::new();
+        history.update("a", 4).succeed("a", 4).update("b", 12).succeed("b", 12);
+        history.entry("op-2", vec![back(), queued("a"), queued("b")]);
+        history
     };
     updated().update("b", 21).succeed("b", 21).update("a", 29).succeed("a", 29).entry("op-3", vec![end()]).breaks(&[]);
     updated().update("a", 21).breaks(&["R10"]);
@@ -289,7 +291,7 @@ fn the_way_back_visits_each_that_was_updated_the_last_one_first() {
 
 #[test]
 fn a_record_waits_for_the_one_before_it() {
-    let mut whole = Told::new();
+    let mut whole = History::new();
     let stamp = Stamp { cluster_time: ClusterTime(0), wall_time: WallTime(0) };
     let record = |revision, head, events| {
         let actor = Actor("coordinator".to_owned());
@@ -301,9 +303,9 @@ fn a_record_waits_for_the_one_before_it() {
         ChainHead { revision: first.record.revision, hash: first.hash },
         vec![session("b", 8)],
     );
-    assert_eq!(whole.trail.shown(&second, &whole.witness), Vec::new());
+    assert_eq!(whole.trail.observe(&second, &whole.witness), Vec::new());
     assert_eq!(whole.trail.missing(), 1);
-    let found = whole.trail.shown(&first, &whole.witness);
+    let found = whole.trail.observe(&first, &whole.witness);
     assert_eq!(found.iter().map(|violation| violation.rule.as_str()).collect::<Vec<_>>(), ["I-22"]);
     assert_eq!(whole.trail.missing(), 0);
 }

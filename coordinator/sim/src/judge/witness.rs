@@ -1,7 +1,7 @@
-//! What hooks tell: each says when it begins and when it has ended, and goes on only once that was heard.
+//! Checks what the nodes of one group really do: the hooks they run, and when their services go down.
 //!
-//! "At most" is judged by what nodes really did, with the knowledge that the log can have had: a machine that has just died is
-//! known to be unavailable a moment later, so only what was planned to be down counts.
+//! The budget check counts only outages that a step causes. The log learns of other outages after a delay, so it cannot
+//! be blamed for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,44 +11,44 @@ use rollcall_steps::{Hook, Milestone, StepOpened};
 
 use super::Violation;
 
-/// For so long a node must have been well, and in a session, for the log to know it.
+/// How long a connected node must be healthy before the log is assumed to know it.
 const KNOWN_AFTER_MS: u64 = 5_000;
 
-/// A hook is about to do what it does.
+/// The start of a hook.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Begin {
-    /// On which node.
+pub struct HookStart {
+    /// The node's name.
     pub node: String,
-    /// In which rollout.
+    /// The step's rollout.
     pub rollout: RolloutId,
-    /// By which grant.
+    /// The fence of the step's grant.
     pub fence: Fence,
-    /// In which try.
+    /// The attempt number.
     pub attempt: u32,
-    /// Which hook.
+    /// The hook.
     pub hook: Hook,
-    /// To which release.
+    /// The step's target.
     pub release: ReleaseIdent,
-    /// In which boot.
+    /// The current boot.
     pub boot_id: BootId,
 }
 
-/// How often a hook of one attempt was begun, and how often that is excused.
+/// How often a hook started in one attempt, and how many repeats are allowed.
 #[derive(Debug, Default)]
 struct Starts {
     begun: u32,
-    /// It said "call me again", it failed and is retried, or its agent or machine died and its policy lets it run again.
+    /// One repeat is allowed after each retry request, failure, or crash that the re-run policy covers.
     excused: u32,
 }
 
-/// How a step takes a node's service down.
+/// An outage that a step causes.
 #[derive(Debug, Clone, Copy)]
 struct Down {
-    /// It is down already.
+    /// Whether the service has gone down yet.
     is_down: bool,
-    /// When the log let it go.
-    let_go_ms: u64,
-    /// It was well then. If not, it was down before, and the log has counted it.
+    /// When the log approved the outage.
+    approved_at_ms: u64,
+    /// Whether the service was healthy then. If not, the log already counted it as down.
     was_well: bool,
 }
 
@@ -58,49 +58,47 @@ fn attempt_of(node: &str, opened: &StepOpened, hook: Hook) -> Attempt {
     (node.to_owned(), opened.rollout, opened.fence, opened.attempt, hook)
 }
 
-/// What a node that is told nothing new may still begin under a token that the log has ended: these ask, or undo.
+/// The hooks that may still start after the token has ended, because they only query or undo.
 const HARMLESS: [Hook; 2] = [Hook::ReadyToUpdate, Hook::Undrain];
 
-/// What the hooks have told so far.
+/// The observations of one group's nodes.
 pub struct Witness {
     max_unavailable: usize,
     fences: BTreeMap<String, Fence>,
     granted: BTreeMap<String, BTreeSet<Fence>>,
-    /// Fences that the log has taken back from their nodes, or that these have given back.
+    /// The fences of returned tokens.
     given_back: BTreeSet<Fence>,
-    /// What each node has said of its step under each fence, heard or not.
-    told: BTreeMap<(String, Fence), BTreeSet<&'static str>>,
-    /// The step in which each node has begun to do something, and which it hasn't ended.
+    /// The milestones that each node reported under each fence, whether or not they arrived.
+    milestones: BTreeMap<(String, Fence), BTreeSet<&'static str>>,
+    /// The step that each node is executing.
     open: BTreeMap<String, (RolloutId, Fence)>,
     /// The epoch of each node's latest session.
     epochs: BTreeMap<String, u64>,
     starts: BTreeMap<Attempt, Starts>,
-    /// What an agent that starts found marked as begun.
+    /// The hook starts that a restarted agent found in its journal.
     marked: BTreeSet<Attempt>,
     installed: BTreeSet<(String, ReleaseIdent)>,
-    /// Since when each node is well; absent: it isn't.
+    /// When each currently healthy node became healthy.
     well_since: BTreeMap<String, u64>,
-    /// Nodes that a step takes down, and that weren't well since.
+    /// The nodes that a step takes down, until they are healthy again.
     taken_down: BTreeMap<String, Down>,
-    /// Machines that reboot by the log's leave, and whether they are down by now: until the other group's service is well there.
-    rebooting: BTreeMap<String, bool>,
-    /// When the log last let each node take its service down.
-    let_go: BTreeMap<String, u64>,
-    /// Who has begun what since somebody asked.
+    /// When the log last approved an outage of each node.
+    outage_approved: BTreeMap<String, u64>,
+    /// The hook starts since the last call of `take_fresh`.
     fresh: Vec<(String, Hook)>,
-    /// Between these revisions nothing was granted in this rollout: it stood still by an operator's word.
-    standstills: BTreeMap<RolloutId, Vec<(u64, Option<u64>)>>,
+    /// The revision ranges in which an operator had paused or stopped each rollout.
+    pauses: BTreeMap<RolloutId, Vec<(u64, Option<u64>)>>,
 }
 
 impl Witness {
-    /// So many members may be down at once.
+    /// Creates a witness for a group with this budget.
     pub(super) fn new(max_unavailable: usize) -> Self {
         Self {
             max_unavailable,
             fences: BTreeMap::new(),
             granted: BTreeMap::new(),
             given_back: BTreeSet::new(),
-            told: BTreeMap::new(),
+            milestones: BTreeMap::new(),
             open: BTreeMap::new(),
             epochs: BTreeMap::new(),
             starts: BTreeMap::new(),
@@ -108,14 +106,13 @@ impl Witness {
             installed: BTreeSet::new(),
             well_since: BTreeMap::new(),
             taken_down: BTreeMap::new(),
-            rebooting: BTreeMap::new(),
-            let_go: BTreeMap::new(),
+            outage_approved: BTreeMap::new(),
             fresh: Vec::new(),
-            standstills: BTreeMap::new(),
+            pauses: BTreeMap::new(),
         }
     }
 
-    /// A peer has applied this: its steps carry the fences that the log has granted.
+    /// Records the fences granted in an applied state.
     pub(super) fn granted(&mut self, state: &State) {
         for rollout in state.rollouts().values() {
             for step in rollout.steps.values() {
@@ -127,13 +124,13 @@ impl Witness {
         }
     }
 
-    /// By the log, this token has ended by what its node has said, and not by anybody's force.
+    /// Records that a node's own report ended this token.
     pub(super) fn given_back(&mut self, fence: Fence) {
         self.given_back.insert(fence);
     }
 
-    /// A node has something to say of its step.
-    pub fn tells(&mut self, node: &str, fence: Fence, milestone: &Milestone) {
+    /// Records that a node reports a milestone.
+    pub fn milestone_reported(&mut self, node: &str, fence: Fence, milestone: &Milestone) {
         let what = match milestone {
             Milestone::Accepted => "accepted",
             Milestone::Prepared => "prepared",
@@ -146,17 +143,17 @@ impl Witness {
             Milestone::TurnedBack => "turned_back",
             Milestone::Failed { .. } => "failed",
         };
-        self.told.entry((node.to_owned(), fence)).or_default().insert(what);
+        self.milestones.entry((node.to_owned(), fence)).or_default().insert(what);
     }
 
-    /// Whether a node has said one of these under this fence.
+    /// Whether a node has reported one of these milestones under `fence`.
     #[must_use]
-    pub fn has_told(&self, node: &str, fence: Fence, one_of: &[&str]) -> bool {
-        let told = self.told.get(&(node.to_owned(), fence));
-        told.is_some_and(|told| one_of.iter().any(|what| told.contains(what)))
+    pub fn has_reported(&self, node: &str, fence: Fence, one_of: &[&str]) -> bool {
+        let milestones = self.milestones.get(&(node.to_owned(), fence));
+        milestones.is_some_and(|milestones| one_of.iter().any(|what| milestones.contains(what)))
     }
 
-    /// A node is welcomed to a session.
+    /// Checks that a node's new session has a higher epoch.
     pub fn session(&mut self, node: &str, epoch: u64) -> Option<Violation> {
         let before = self.epochs.insert(node.to_owned(), epoch).unwrap_or_default();
         (epoch <= before).then(|| {
@@ -164,9 +161,9 @@ impl Witness {
         })
     }
 
-    /// A hook begins.
-    pub fn begin(&mut self, begin: &Begin) -> Option<Violation> {
-        let Begin { node, rollout, fence, attempt, hook, release, .. } = begin;
+    /// Checks the start of a hook.
+    pub fn begin(&mut self, begin: &HookStart) -> Option<Violation> {
+        let HookStart { node, rollout, fence, attempt, hook, release, .. } = begin;
         self.fresh.push((node.clone(), *hook));
         let what = format!("{node} begins {} in {rollout} with fence {fence}, attempt {attempt}", hook.name());
         let highest = self.fences.entry(node.clone()).or_default();
@@ -177,11 +174,11 @@ impl Witness {
         if !self.granted.get(node).is_some_and(|granted| granted.contains(fence)) {
             return Some(Violation::new("R3", format_args!("{what}, which no log has granted")));
         }
-        let stands = self.standstills.get(rollout).into_iter().flatten();
+        let stands = self.pauses.get(rollout).into_iter().flatten();
         if let Some((from, _)) = stands.clone().find(|(from, to)| fence.0 > *from && to.is_none_or(|to| fence.0 < to)) {
             return Some(Violation::new(
                 "R8",
-                format_args!("{what}, granted after it was acknowledged to stand at {from}"),
+                format_args!("{what}, granted after a pause or stop was acknowledged at {from}"),
             ));
         }
         if !HARMLESS.contains(hook) {
@@ -202,21 +199,20 @@ impl Witness {
         repeats.then(|| Violation::new("R6", format_args!("{what}, for the {}th time", starts.begun)))
     }
 
-    /// Who has begun what since this was asked last.
+    /// The hook starts since the last call.
     pub fn take_fresh(&mut self) -> Vec<(String, Hook)> {
         std::mem::take(&mut self.fresh)
     }
 
-    /// A hook has ended; it may be begun again if it said so, or failed.
-    pub fn end(&mut self, begin: &Begin, may_repeat: bool) {
+    /// Records a hook's end. It may repeat if it failed or asked for a retry.
+    pub fn end(&mut self, begin: &HookStart, may_repeat: bool) {
         let key = (begin.node.clone(), begin.rollout, begin.fence, begin.attempt, begin.hook);
         if let Some(starts) = self.starts.get_mut(&key) {
             starts.excused += u32::from(may_repeat);
         }
     }
 
-    /// An agent, or its machine, has died: hooks whose end it can't have recorded may be settled by their policy. What must not
-    /// be done twice has another one.
+    /// Records a crash, after which every started hook but `pre-stop` and `post-stop` may run again.
     pub fn died(&mut self, node: &str) {
         for ((of, _, _, _, hook), starts) in &mut self.starts {
             if of == node && !matches!(hook, Hook::PreStop | Hook::PostStop) && starts.begun > 0 {
@@ -225,55 +221,43 @@ impl Witness {
         }
     }
 
-    /// The end of an installation is durable on the node.
+    /// Records that an installation is durable on the node.
     pub fn installed(&mut self, node: &str, release: &ReleaseIdent) {
         self.installed.insert((node.to_owned(), release.bare()));
     }
 
-    /// The log lets a node take its service down. It counts one that is broken as down already, and what recovers by itself
-    /// after this point is taken down all the same.
-    pub fn let_go(&mut self, node: &str, at_ms: u64) {
-        self.let_go.insert(node.to_owned(), at_ms);
+    /// Records that the log approved an outage. If a broken service recovers after this point, the step still stops it.
+    pub fn outage_approved(&mut self, node: &str, at_ms: u64) {
+        self.outage_approved.insert(node.to_owned(), at_ms);
     }
 
-    /// A step takes the service of a node down, now.
+    /// Checks the budget as a step takes a node's service down.
     pub fn taken_down(&mut self, node: &str, at_ms: u64, has_session: bool) -> Option<Violation> {
         let since = self.well_since.get(node).copied();
-        let let_go_ms = self.let_go.get(node).copied().unwrap_or(at_ms);
-        let was_well = has_session && since.is_some_and(|since| let_go_ms.saturating_sub(since) >= KNOWN_AFTER_MS);
-        // One that fell ill and was repaired after this one had been let go could not be known of.
-        let counts = |other: &Down| other.was_well || other.let_go_ms < let_go_ms;
+        let approved_at_ms = self.outage_approved.get(node).copied().unwrap_or(at_ms);
+        let was_well = has_session && since.is_some_and(|since| approved_at_ms.saturating_sub(since) >= KNOWN_AFTER_MS);
+        // Ignore a repair that was approved after this outage: the log could not know of it.
+        let counts = |other: &Down| other.was_well || other.approved_at_ms < approved_at_ms;
         let others = self.taken_down.iter().filter(|(other, down)| *other != node && counts(down));
         let others: Vec<_> = others.map(|(other, _)| other.clone()).collect();
-        self.taken_down.insert(node.to_owned(), Down { is_down: false, let_go_ms, was_well });
+        self.taken_down.insert(node.to_owned(), Down { is_down: false, approved_at_ms, was_well });
         (was_well && others.len() >= self.max_unavailable)
             .then(|| Violation::new("R1", format_args!("{node} is taken down while {others:?} are")))
     }
 
-    /// A node reboots its machine. `is_judged`: the log was asked, and takes down a service of another group that is well. One
-    /// member of that group may be down at once.
-    pub fn reboots(&mut self, node: &str, is_judged: bool) -> Option<Violation> {
-        let others: Vec<_> = self.rebooting.keys().filter(|other| *other != node).cloned().collect();
-        if is_judged {
-            self.rebooting.insert(node.to_owned(), false);
-        }
-        (is_judged && !others.is_empty()).then(|| {
-            Violation::new("R14", format_args!("{node} reboots while {others:?} do, and another group runs on both"))
-        })
+    /// Checks the budget as another group's step reboots a node's machine.
+    pub fn reboots(&mut self, node: &str, at_ms: u64, has_session: bool) -> Option<Violation> {
+        let over_budget = self.taken_down(node, at_ms, has_session)?;
+        Some(Violation::new("R14", format_args!("by a reboot for another group, {}", over_budget.detail)))
     }
 
-    /// Whether the other group's service on a node is well.
-    pub fn neighbour_is_well(&mut self, node: &str, is_well: bool) {
-        match self.rebooting.get_mut(node) {
-            Some(is_down) if !is_well => *is_down = true,
-            Some(true) => {
-                self.rebooting.remove(node);
-            }
-            _ => {}
-        }
+    /// How many members are really healthy.
+    #[must_use]
+    pub fn healthy_count(&self) -> usize {
+        self.well_since.len()
     }
 
-    /// Whether a node's service is well, as it really is.
+    /// Records whether a node's service is really healthy.
     pub fn is_well(&mut self, node: &str, is_well: bool, at_ms: u64) {
         if !is_well {
             self.well_since.remove(node);
@@ -286,7 +270,7 @@ impl Witness {
         self.well_since.entry(node.to_owned()).or_insert(at_ms);
     }
 
-    /// The journal of a node says that it has ended a step: its agent may have died before it could tell anybody.
+    /// Records a step that the journal shows as closed. The agent may have crashed before telling the witness.
     pub fn found_closed(&mut self, node: &str, opened: &StepOpened) {
         if self.open.get(node) == Some(&(opened.rollout, opened.fence)) {
             self.open.remove(node);
@@ -296,13 +280,13 @@ impl Witness {
         }
     }
 
-    /// The journal of a node says that it was about to begin these: its agent may have died before it did, and what is only
-    /// logged isn't begun again.
+    /// Records hook starts found in a journal. The agent may have crashed between the record and the start, and
+    /// `pre-stop` and `post-stop` are then skipped.
     pub fn found_marked(&mut self, node: &str, opened: &StepOpened, hooks: &BTreeSet<Hook>) {
         self.marked.extend(hooks.iter().map(|hook| attempt_of(node, opened, *hook)));
     }
 
-    /// A node has ended a step; this runs on it. One that claims to have succeeded runs its target.
+    /// Checks a closed step. If it finished, the node must have stopped the old release and installed the target.
     pub fn closed(
         &mut self,
         node: &str,
@@ -312,9 +296,10 @@ impl Witness {
     ) -> Option<Violation> {
         self.found_closed(node, opened);
         let post_stop = attempt_of(node, opened, Hook::PostStop);
-        let has_stopped = self.starts.contains_key(&post_stop) || self.marked.contains(&post_stop);
+        let found_process = self.starts.contains_key(&attempt_of(node, opened, Hook::PreStop));
+        let has_stopped = !found_process || self.starts.contains_key(&post_stop) || self.marked.contains(&post_stop);
         let is_installed = self.installed.contains(&(node.to_owned(), opened.to.bare()));
-        // Who was sent to its step while its process was down, or runs the target already, has no `init` to run.
+        // The new process may have crashed since, but no other release may run.
         let is_done = is_installed && has_stopped && runs.is_none_or(|release| *release == opened.to);
         (is_finished && !is_done).then(|| {
             Violation::new(
@@ -324,16 +309,16 @@ impl Witness {
         })
     }
 
-    /// An operator was told at this revision that the rollout stands still, or has ended.
-    pub fn stands_still(&mut self, rollout: RolloutId, from: u64) {
-        self.standstills.entry(rollout).or_default().push((from, None));
+    /// Records that a pause or stop was acknowledged at revision `from`.
+    pub fn pause_acknowledged(&mut self, rollout: RolloutId, from: u64) {
+        self.pauses.entry(rollout).or_default().push((from, None));
     }
 
-    /// An operator wants it to go on. Until there is an answer nobody knows from when on.
-    pub fn may_go_on(&mut self, rollout: RolloutId) {
-        for standstill in self.standstills.entry(rollout).or_default() {
-            if standstill.1.is_none() {
-                standstill.1 = Some(standstill.0);
+    /// Records a request to resume. Its revision is unknown until the reply, so the pause is no longer checked.
+    pub fn resume_requested(&mut self, rollout: RolloutId) {
+        for pause in self.pauses.entry(rollout).or_default() {
+            if pause.1.is_none() {
+                pause.1 = Some(pause.0);
             }
         }
     }
@@ -343,8 +328,8 @@ impl Witness {
 mod tests {
     use super::*;
 
-    fn begin(hook: Hook, rollout: u64, fence: u64) -> Begin {
-        Begin {
+    fn begin(hook: Hook, rollout: u64, fence: u64) -> HookStart {
+        HookStart {
             node: "n1".to_owned(),
             rollout: RolloutId(rollout),
             fence: Fence(fence),
@@ -355,7 +340,7 @@ mod tests {
         }
     }
 
-    /// Of a node that the log has granted these.
+    /// A witness that has seen these fences granted to `n1`.
     fn witness(granted: &[u64]) -> Witness {
         let mut witness = Witness::new(1);
         witness.granted.insert("n1".to_owned(), granted.iter().copied().map(Fence).collect());
@@ -375,20 +360,31 @@ mod tests {
     }
 
     #[test]
-    fn a_repair_takes_down_what_the_log_knew_to_be_down() {
-        // n2 falls ill, and its repair is let go before or after n1 is.
+    fn repair_counts_only_if_it_was_approved_first() {
+        // n2 becomes unhealthy, and its repair is approved before or after n1's update.
         let n1_is_taken_down = |ill_ms: u64, repaired_ms: u64| {
             let mut witness = witness(&[]);
             witness.is_well("n1", true, 0);
             witness.is_well("n2", true, 0);
-            witness.let_go("n1", 20_000);
+            witness.outage_approved("n1", 20_000);
             witness.is_well("n2", false, ill_ms);
-            witness.let_go("n2", repaired_ms);
+            witness.outage_approved("n2", repaired_ms);
             assert_eq!(rule(witness.taken_down("n2", 30_000, true)), None);
             rule(witness.taken_down("n1", 31_000, true))
         };
         assert_eq!(n1_is_taken_down(10_000, 11_000).as_deref(), Some("R1"));
         assert_eq!(n1_is_taken_down(21_000, 22_000), None, "n1 was let go while n2 was well");
+    }
+
+    #[test]
+    fn reboot_for_another_group_uses_the_budget_until_the_service_is_back() {
+        let mut witness = witness(&[]);
+        ["n1", "n2", "n3"].into_iter().for_each(|node| witness.is_well(node, true, 0));
+        assert_eq!(rule(witness.reboots("n1", 10_000, true)), None);
+        witness.is_well("n1", false, 10_005);
+        witness.is_well("n1", true, 12_000);
+        assert_eq!(rule(witness.taken_down("n2", 13_000, true)), None);
+        assert_eq!(rule(witness.reboots("n3", 14_000, true)).as_deref(), Some("R14"));
     }
 
     #[test]
@@ -407,11 +403,11 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_has_told_is_of_its_fence() {
+    fn milestones_belong_to_one_node_and_fence() {
         let mut witness = witness(&[]);
-        witness.tells("n1", Fence(5), &Milestone::Drained);
-        assert!(witness.has_told("n1", Fence(5), &["drained"]));
-        assert!(!witness.has_told("n1", Fence(6), &["drained"]));
-        assert!(!witness.has_told("n2", Fence(5), &["drained"]));
+        witness.milestone_reported("n1", Fence(5), &Milestone::Drained);
+        assert!(witness.has_reported("n1", Fence(5), &["drained"]));
+        assert!(!witness.has_reported("n1", Fence(6), &["drained"]));
+        assert!(!witness.has_reported("n2", Fence(5), &["drained"]));
     }
 }

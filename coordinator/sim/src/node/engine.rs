@@ -1,47 +1,46 @@
-//! The loop: look at the journal and the orders, decide, do, again. As `node/agent/src/step/engine.rs` does it.
+//! The step loop, as in `node/agent/src/step/engine.rs`: reads the journal and the orders, decides, and executes.
 
 use std::rc::Rc;
 use std::time::Duration;
 
-use rollcall_proto::v1::RebootLeave;
 use rollcall_steps::{
-    Action, Ending, Event, Facts, Failure, FailureReason, Go, Milestone, OpenRefusal, Outcome, Phase, StepState,
-    Wanted, check_open, decide, end_to_record,
+    Action, Ending, Event, Facts, Failure, FailureReason, Go, GroupOrders, Hook, Milestone, OpenRefusal, OrderedStep,
+    Outcome, Phase, RebootPermission, StepState, Wanted, abandons_hook, check_open, decide, end_to_record,
+    journal_is_behind, lost_step_events, order_for, resumes_without_orders, wanted,
 };
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::agent::Agent;
-use super::wire::{self, GroupOrders, OrderedStep};
+use super::service::Service;
 
-/// How long the first orders are waited for where a step is past commit point B.
-const FIRST_WORD_LIMIT: Duration = Duration::from_secs(5);
+/// How long a step past commit point B waits for the first orders.
+const FIRST_ORDERS_LIMIT: Duration = Duration::from_secs(5);
 
-/// How long it is waited for the coordinator to hear why the node is about to vanish.
+/// How long to wait for the coordinator to acknowledge a reboot.
 const REPORT_LIMIT: Duration = Duration::from_secs(5);
 
-/// Carries out the steps of the service.
+/// Executes the steps of one service.
 pub(super) struct Engine {
-    pub agent: Rc<Agent>,
+    pub service: Rc<Service>,
     pub orders: watch::Receiver<Option<GroupOrders>>,
 }
 
-/// Carries out steps for ever.
-pub(super) async fn run(agent: Rc<Agent>) {
-    agent.report_milestones();
-    let orders = agent.orders.subscribe();
-    let mut engine = Engine { agent, orders };
-    engine.begin_life().await;
+/// Executes steps until the agent crashes.
+pub(super) async fn run(service: Rc<Service>) {
+    service.report_milestones();
+    let orders = service.orders.subscribe();
+    let mut engine = Engine { service, orders };
+    engine.start_up().await;
     loop {
         engine.turn().await;
     }
 }
 
 impl Engine {
-    /// One look, and what follows from it.
+    /// Decides and executes one action.
     async fn turn(&mut self) {
         let orders = self.orders.borrow_and_update().clone();
-        let Some(step) = self.agent.open_step() else {
+        let Some(step) = self.service.open_step() else {
             if !self.open_if_ordered(orders.and_then(|orders| orders.step)).await {
                 self.orders_changed().await;
             }
@@ -54,53 +53,47 @@ impl Engine {
         if let Some(ending) = end_to_record(&step, wanted) {
             return self.append(Event::EndOrdered { ending }).await;
         }
-        let facts = Facts { boot_id: self.agent.boot_id };
+        let facts = Facts { boot_id: self.service.boot_id };
         match decide(&step, &facts, wanted) {
             Action::Rest | Action::AwaitOrders => self.orders_changed().await,
             Action::Run(phase) => self.run_phase(phase).await,
             Action::Settle(hook) => self.settle(hook).await,
             Action::Reboot => self.reboot().await,
-            Action::ComeBack { from, asked_for } => {
-                self.append(Event::Rebooted { from, to: self.agent.boot_id, asked_for }).await;
+            Action::RecordReboot { from, asked_for } => {
+                self.append(Event::Rebooted { from, to: self.service.boot_id, asked_for }).await;
             }
             Action::Fail(phase, reason) => self.fail(phase, reason).await,
             Action::Verify => self.verify(&step).await,
-            Action::LetEnd(hook) => self.let_end(hook).await,
+            Action::AwaitHook(hook) => self.await_hook(hook).await,
             Action::End(ending) => self.end(ending).await,
         }
     }
 
-    /// Hears the first word about a step that is past commit point B.
-    async fn begin_life(&mut self) {
-        let facts = Facts { boot_id: self.agent.boot_id };
-        let Some(step) = self.agent.open_step() else { return };
-        let action = decide(&step, &facts, Wanted::NotHeard);
-        let starts_something =
-            matches!(action, Action::Run(_) | Action::Settle(_) | Action::Reboot | Action::ComeBack { .. });
-        if starts_something && step.end_ordered.is_none() {
-            let _ = timeout(FIRST_WORD_LIMIT, self.orders.wait_for(Option::is_some)).await;
+    /// Waits for orders before resuming a step past commit point B.
+    async fn start_up(&mut self) {
+        let facts = Facts { boot_id: self.service.boot_id };
+        let Some(step) = self.service.open_step() else { return };
+        if resumes_without_orders(&step, &facts) {
+            let _ = timeout(FIRST_ORDERS_LIMIT, self.orders.wait_for(Option::is_some)).await;
         }
     }
 
-    /// What the orders say about the step that stands.
+    /// What the latest orders want for `step`.
     pub fn wanted(&mut self, step: &StepState) -> Wanted {
-        if step.opened.fence < self.agent.fence.get() {
-            return Wanted::Superseded;
-        }
-        wanted(step, self.orders.borrow_and_update().as_ref())
+        wanted(step, self.orders.borrow_and_update().as_ref(), self.service.agent.highest_fence())
     }
 
     /// Whether the orders want the step ended at its next boundary after commit point B.
-    pub fn is_to_end(&mut self) -> bool {
-        let step = self.agent.step();
+    pub fn is_end_ordered(&mut self) -> bool {
+        let step = self.service.step();
         step.end_ordered.is_some() || end_to_record(&step, self.wanted(&step)).is_some()
     }
 
-    /// Waits for what runs now. What the orders want of the step's end is recorded meanwhile.
-    pub async fn attend<T>(&mut self, work: impl Future<Output = T>) -> T {
+    /// Awaits `work`, and journals any order to end the step that arrives meanwhile.
+    pub async fn while_watching_orders<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = std::pin::pin!(work);
         loop {
-            let step = self.agent.step();
+            let step = self.service.step();
             if let Some(ending) = end_to_record(&step, self.wanted(&step)) {
                 self.append(Event::EndOrdered { ending }).await;
             }
@@ -114,20 +107,20 @@ impl Engine {
 
     async fn open_if_ordered(&mut self, ordered: Option<OrderedStep>) -> bool {
         let Some(ordered) = ordered else { return false };
-        let highest = self.agent.fence.get();
+        let highest = self.service.agent.highest_fence();
         let (fence, attempt) = ordered.key();
-        let checked = check_open(&self.agent.state.borrow(), highest, fence, attempt);
+        let checked = check_open(&self.service.state.borrow(), highest, fence, attempt);
         if let Err(refusal) = checked {
             self.refuse_to_open(&ordered, refusal);
             return false;
         }
-        self.agent.queued.set(0);
-        self.agent.answered.send_replace(0);
-        let is_lost = fence <= self.agent.lost_fence.get();
+        self.service.submitted_count.set(0);
+        self.service.replied_count.send_replace(0);
+        let is_lost = fence <= self.service.agent.fences.borrow().lost();
         let logged = ordered.logged;
         self.append(Event::StepOpened(ordered.opened)).await;
-        self.agent.fence.set(self.agent.fence.get().max(fence));
-        self.agent.judge.count("steps opened");
+        self.service.agent.fences.borrow_mut().raise(fence);
+        self.service.judge.count("steps opened");
         if is_lost {
             self.fail_as_lost(logged).await;
         }
@@ -136,23 +129,19 @@ impl Engine {
 
     fn refuse_to_open(&mut self, ordered: &OrderedStep, refusal: OpenRefusal) {
         let is_over = matches!(refusal, OpenRefusal::AlreadyClosed { .. });
-        if is_over && ordered.go.is_none() && self.agent.turned_back.get() != Some(ordered.key()) {
-            self.agent.turned_back.set(Some(ordered.key()));
-            self.agent.report(wire::step_report(&ordered.opened, &Milestone::TurnedBack), None);
+        if is_over && ordered.turns_back() && self.service.turned_back.get() != Some(ordered.key()) {
+            self.service.turned_back.set(Some(ordered.key()));
+            self.service.report_milestone(&ordered.opened, Milestone::TurnedBack, None);
         }
     }
 
     fn is_behind(&self, step: &StepState, orders: Option<&GroupOrders>) -> bool {
-        let ordered = orders.and_then(|orders| orders.step.as_ref());
-        let is_it = |ordered: &&OrderedStep| ordered.key() == (step.opened.fence, step.opened.attempt);
-        let Some(logged) = ordered.filter(is_it).and_then(|ordered| ordered.logged) else { return false };
-        let machine = self.agent.machine.borrow();
-        let is_running = machine.process.as_ref().is_some_and(|process| process.instance.release == step.opened.to);
-        step.is_behind(logged) && !(step.switched && is_running)
+        let model = self.service.model.borrow();
+        journal_is_behind(step, orders, model.process.as_ref().map(|process| &process.instance))
     }
 
     async fn fail_as_behind(&mut self, step: &StepState) -> bool {
-        let events = step.failed_where_it_stands(failure(FailureReason::JournalBehind), self.agent.boot_id);
+        let events = step.failed_where_it_stands(failure(FailureReason::JournalBehind), self.service.boot_id);
         let is_failing = !events.is_empty();
         for event in events {
             self.append(event).await;
@@ -161,72 +150,74 @@ impl Engine {
     }
 
     async fn fail_as_lost(&mut self, logged: Option<Phase>) {
-        let boot_id = self.agent.boot_id;
-        if logged.is_some_and(|phase| phase >= Phase::Draining) {
-            self.append(Event::PhaseBegun { phase: Phase::Preparing, boot_id }).await;
-            self.append(Event::PhaseEnded { phase: Phase::Preparing, outcome: Outcome::Forced }).await;
-            self.append(Event::PhaseBegun { phase: Phase::Draining, boot_id }).await;
+        for event in lost_step_events(logged, self.service.boot_id) {
+            self.append(event).await;
         }
-        let step = self.agent.step();
+        let step = self.service.step();
         self.fail_as_behind(&step).await;
     }
 
-    /// Writes into the journal.
+    /// Appends to the journal.
     pub async fn append(&self, event: Event) {
-        self.agent.append(event).await;
+        self.service.append(event).await;
     }
 
-    /// The phase begins, or begins again after a crash.
+    /// Journals that the phase begins, or begins again after a crash.
     pub async fn begin(&self, phase: Phase) {
-        self.append(Event::PhaseBegun { phase, boot_id: self.agent.boot_id }).await;
+        self.append(Event::PhaseBegun { phase, boot_id: self.service.boot_id }).await;
     }
 
-    /// The phase is done.
+    /// Journals that the phase succeeded.
     pub async fn done(&self, phase: Phase, hook_ran: bool) {
         self.append(Event::PhaseEnded { phase, outcome: Outcome::Done { hook_ran } }).await;
     }
 
-    /// The phase has failed; `decide` ends the step.
+    /// Journals that the phase failed. `decide` then ends the step.
     pub async fn fail(&self, phase: Phase, reason: FailureReason) {
-        self.agent.judge.count("phases failed");
+        self.service.judge.count("phases failed");
         self.append(Event::PhaseEnded { phase, outcome: Outcome::Failed(failure(reason)) }).await;
     }
 
     async fn reboot(&mut self) {
         let Some(was_asked) = self.may_reboot().await else { return };
-        let reached = u32::try_from(self.agent.step().milestones.len()).unwrap_or(u32::MAX);
-        let mut answered = self.agent.answered.subscribe();
-        let reported = async move { answered.wait_for(|count| *count >= reached).await.map(|_| ()) };
-        let _ = self.attend(timeout(REPORT_LIMIT, reported)).await;
-        if self.is_to_end() {
+        let reached = u32::try_from(self.service.step().milestones.len()).unwrap_or(u32::MAX);
+        let mut replied_count = self.service.replied_count.subscribe();
+        let reported = async move { replied_count.wait_for(|count| *count >= reached).await.map(|_| ()) };
+        let _ = self.while_watching_orders(timeout(REPORT_LIMIT, reported)).await;
+        if self.is_end_ordered() {
             return;
         }
-        self.agent.judge.note(&self.agent.name, "asks for a reboot");
-        let is_well = self.agent.machine.borrow().neighbour_is_well(self.agent.judge.now_ms());
-        self.agent.judge.witness(|witness, _| witness.reboots(&self.agent.name, was_asked && is_well));
-        self.agent.machine.borrow_mut().wants_reboot = true;
+        self.service.judge.note(&self.service.name, "asks for a reboot");
+        let agent = &self.service.agent;
+        let groups = agent.machine.borrow().services.len();
+        for other in (0..groups).filter(|group| was_asked && *group != self.service.index) {
+            agent
+                .judge
+                .for_group(other)
+                .witness(|witness, at_ms| witness.reboots(&agent.name, at_ms, agent.has_session.get()));
+        }
+        agent.machine.borrow_mut().wants_reboot = true;
         std::future::pending::<()>().await;
     }
 
-    /// Waits until the cluster says whether the machine's other services can go down, too. None: they can't. False: it is of an
-    /// older level, and nobody is asked.
+    /// Waits for the cluster's decision on the reboot. Returns `None` if there is to be no reboot, and `Some(false)` if
+    /// the cluster is below the feature level that decides.
     async fn may_reboot(&mut self) -> Option<bool> {
         loop {
-            if self.is_to_end() {
+            if self.is_end_ordered() {
                 return None;
             }
-            let step = self.agent.step();
-            let key = (step.opened.fence, step.opened.attempt);
-            let ordered = self.orders.borrow_and_update().as_ref().and_then(|orders| orders.step.clone());
-            match ordered.filter(|ordered| ordered.key() == key).map(|ordered| ordered.reboot) {
-                Some(RebootLeave::Granted) => return Some(true),
-                Some(RebootLeave::Unspecified) => return Some(false),
-                Some(RebootLeave::Refused) => {
-                    self.agent.judge.count("reboots refused");
+            let step = self.service.step();
+            let permission = order_for(&step, self.orders.borrow_and_update().as_ref()).map(|order| order.reboot);
+            match permission {
+                Some(RebootPermission::Granted) => return Some(true),
+                Some(RebootPermission::NotNeeded) => return Some(false),
+                Some(RebootPermission::Refused) => {
+                    self.service.judge.count("reboots refused");
                     self.fail(Phase::Rebooting, FailureReason::RebootRefused).await;
                     return None;
                 }
-                Some(RebootLeave::Awaited) | None => self.orders_changed().await,
+                Some(RebootPermission::Awaited) | None => self.orders_changed().await,
             }
         }
     }
@@ -234,17 +225,17 @@ impl Engine {
     /// Ends the step.
     pub async fn close(&mut self, ending: Ending) {
         if ending == Ending::TurnedBack {
-            let opened = self.agent.step().opened;
-            self.agent.turned_back.set(Some((opened.fence, opened.attempt)));
+            let opened = self.service.step().opened;
+            self.service.turned_back.set(Some((opened.fence, opened.attempt)));
         }
-        let step = self.agent.step();
+        let step = self.service.step();
         self.append(Event::StepClosed { ending, timings: Default::default() }).await;
-        self.agent.judge.note(&self.agent.name, format_args!("closes {} as {ending:?}", step.opened.rollout));
-        let runs = self.agent.machine.borrow().process.as_ref().map(|process| process.instance.release.clone());
-        self.agent.judge.witness(|witness, _| {
-            witness.closed(&self.agent.name, ending == Ending::Finished, &step.opened, runs.as_ref())
+        self.service.judge.note(&self.service.name, format_args!("closes {} as {ending:?}", step.opened.rollout));
+        let runs = self.service.model.borrow().process.as_ref().map(|process| process.instance.release.clone());
+        self.service.judge.witness(|witness, _| {
+            witness.closed(&self.service.name, ending == Ending::Finished, &step.opened, runs.as_ref())
         });
-        self.agent.urge_status();
+        self.service.resend_status();
     }
 
     /// Waits until the orders change.
@@ -255,32 +246,19 @@ impl Engine {
     }
 }
 
-fn wanted(step: &StepState, orders: Option<&GroupOrders>) -> Wanted {
-    let Some(orders) = orders else { return Wanted::NotHeard };
-    match &orders.step {
-        None if orders.are_current => Wanted::Gone,
-        None => Wanted::NotHeard,
-        Some(ordered) if ordered.key() == (step.opened.fence, step.opened.attempt) => {
-            ordered.go.map_or(Wanted::TurnBack, Wanted::Step)
-        }
-        Some(ordered) if ordered.key() > (step.opened.fence, step.opened.attempt) => Wanted::Superseded,
-        Some(_) => Wanted::NotHeard,
-    }
-}
-
-/// Whether the orders let the step go at least so far.
-pub(super) fn lets_go(wanted: Wanted, go: Go) -> bool {
-    matches!(wanted, Wanted::Step(ordered) if ordered >= go)
-}
-
-/// Completes once the orders let this step go so far.
-pub(super) async fn until_let_go(mut orders: watch::Receiver<Option<GroupOrders>>, step: StepState, go: Go) {
-    if orders.wait_for(|orders| lets_go(wanted(&step, orders.as_ref()), go)).await.is_err() {
+/// Completes when the orders no longer wait for `hook`.
+pub(super) async fn until_abandoned(
+    mut orders: watch::Receiver<Option<GroupOrders>>,
+    step: StepState,
+    hook: Hook,
+    go: Go,
+) {
+    if orders.wait_for(|orders| abandons_hook(&step, orders.as_ref(), hook, go)).await.is_err() {
         std::future::pending::<()>().await;
     }
 }
 
-/// A failure in a few words.
+/// A failure whose detail is the name of its reason.
 pub(super) fn failure(reason: FailureReason) -> Failure {
     Failure { reason, detail: reason.name().to_owned(), output: String::new() }
 }

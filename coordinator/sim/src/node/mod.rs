@@ -1,29 +1,16 @@
-//! A node: a machine with a disk, hooks and a service, and the agent on it.
+//! A simulated node: a machine with one or two services, and its agent.
 //!
-//! The machine is a model. The agent is one too, around the real step machine: what to do is decided by `rollcall-steps` from
-//! a journal of its events, and what is said goes through the real session API. It does what `node/agent` does, in its order.
+//! The agent runs the real rules from `rollcall-steps` and the real conversion from `rollcall-wire`, over the real
+//! session API. This module models the IO around them: disks, hooks, processes and health checks.
 
 mod agent;
 mod engine;
 mod machine;
-mod neighbour;
-mod outbox;
+mod model;
 mod phases;
+mod service;
 mod session;
-mod wire;
 
 pub use agent::run;
-pub use machine::{HookRates, Machine, Process};
-pub use neighbour::{NEIGHBOUR, NEIGHBOUR_PACKAGE};
-
-/// The group of all nodes.
-pub const GROUP: &str = "app.default";
-
-/// The releases of its package, oldest first.
-pub const RELEASES: [&str; 5] = [
-    "acme/app/1.0.0/20260101000000",
-    "acme/app/2.0.0/20260201000000",
-    "acme/app/3.0.0/20260301000000",
-    "acme/app/4.0.0/20260401000000",
-    "acme/app/5.0.0/20260501000000",
-];
+pub use machine::Machine;
+pub use model::{HookRates, Process, ServiceModel};

@@ -1,26 +1,26 @@
-//! The phases of a step, and the settling of hooks whose end nobody saw.
+//! Executes the phases of a step on the model, and settles hooks whose outcome was lost in a crash.
 
 use std::time::Duration;
 
 use rollcall_steps::{
-    Action, Ending, Event, Facts, FailureReason, Go, Hook, Milestone, Outcome, Phase, Settled, Status, StepState,
-    Wanted, decide, rerun_policy, settle,
+    Action, Ending, Event, Facts, FailureReason, Go, Hook, Outcome, Phase, Settled, Status, StepState, Wanted, decide,
+    rerun_policy, settle,
 };
 use tokio::time::sleep;
 
-use super::engine::{Engine, lets_go, until_let_go};
-use super::machine::Exit;
+use super::engine::{Engine, until_abandoned};
+use super::model::Exit;
 
-/// A new release whose process exits so often won't come up by being started once more.
+/// The number of exits after which a new release counts as crash-looping.
 const CRASH_LOOP_EXITS: u64 = 5;
 
-/// Between two times that a hook is asked.
-const ASK_AGAIN: Duration = Duration::from_millis(300);
+/// The delay between calls of a waiting hook.
+const RETRY_DELAY: Duration = Duration::from_millis(300);
 
-/// BOUND: an `undrain` that says "call me again" so often won't come to an end.
+/// BOUND: how often `undrain` may run_polled_phase to be retried.
 const UNDRAIN_TRIES: u32 = 10;
 
-/// How a hook that is asked again and again has answered.
+/// The result of polling a hook.
 enum Polled {
     Ready { hook_ran: bool },
     Forced,
@@ -31,8 +31,8 @@ enum Polled {
 impl Engine {
     pub(super) async fn run_phase(&mut self, phase: Phase) {
         match phase {
-            Phase::Preparing => self.ask(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await,
-            Phase::Draining => self.ask(Hook::Drain, Phase::Draining, Go::Replace).await,
+            Phase::Preparing => self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await,
+            Phase::Draining => self.run_polled_phase(Hook::Drain, Phase::Draining, Go::Replace).await,
             Phase::Stopping => self.stop().await,
             Phase::Installing => self.install().await,
             Phase::Starting => self.start(true).await,
@@ -45,21 +45,21 @@ impl Engine {
         self.run_hook_unless(hook, std::future::pending()).await.expect("nothing cuts it off")
     }
 
-    /// The same, but it is ended when `cut` completes: none.
+    /// Like [`Self::run_hook`], but kills the hook and returns `None` when `cut` completes.
     async fn run_hook_unless(&mut self, hook: Hook, cut: impl Future<Output = ()>) -> Option<Exit> {
-        let agent = self.agent.clone();
-        let now_ms = agent.judge.now_ms();
-        let (token, running) = agent.machine.borrow_mut().start_hook(hook, now_ms);
-        // The mark is written before the hook is started; in the model its process waits for it.
-        agent.machine.borrow_mut().hooks.remove(&token);
-        let is_marked = hook == Hook::ReadyToUpdate && agent.step().hook.is_some_and(|mark| mark.hook == hook);
+        let service = self.service.clone();
+        let now_ms = service.judge.now_ms();
+        let (token, running) = service.model.borrow_mut().start_hook(hook, &service.step().opened.to, now_ms);
+        // The process exists only after its journal record is written.
+        service.model.borrow_mut().hooks.remove(&token);
+        let is_marked = hook == Hook::ReadyToUpdate && service.step().hook.is_some_and(|mark| mark.hook == hook);
         if !is_marked {
             self.append(Event::HookStarted { hook, token }).await;
         }
-        let begin = agent.witness_begin(hook);
+        let begin = service.witness_begin(hook);
         let takes_ms = running.ends_at_ms - now_ms;
-        let ends_at_ms = agent.judge.now_ms() + takes_ms;
-        agent.machine.borrow_mut().hooks.insert(token, super::machine::Running { ends_at_ms, ..running });
+        let ends_at_ms = service.judge.now_ms() + takes_ms;
+        service.model.borrow_mut().hooks.insert(token, super::model::Running { ends_at_ms, ..running });
         let ended = async {
             tokio::select! {
                 biased;
@@ -67,19 +67,19 @@ impl Engine {
                 () = cut => None,
             }
         };
-        let exit = self.attend(ended).await;
-        agent.machine.borrow_mut().hooks.remove(&token);
-        agent.judge.witness(|witness, _| {
+        let exit = self.while_watching_orders(ended).await;
+        service.model.borrow_mut().hooks.remove(&token);
+        service.judge.witness(|witness, _| {
             witness.end(&begin, exit != Some(Exit::Ok));
             None
         });
-        agent.judge.note(&agent.name, format_args!("ended {} {exit:?}", hook.name()));
+        service.judge.note(&service.name, format_args!("ended {} {exit:?}", hook.name()));
         exit
     }
 
-    async fn ask(&mut self, hook: Hook, phase: Phase, next: Go) {
+    async fn run_polled_phase(&mut self, hook: Hook, phase: Phase, next: Go) {
         self.begin(phase).await;
-        if self.agent.machine.borrow().process.is_none() {
+        if self.service.model.borrow().process.is_none() {
             return self.done(phase, false).await;
         }
         match self.poll_hook(hook, next).await {
@@ -91,14 +91,14 @@ impl Engine {
     }
 
     async fn poll_hook(&mut self, hook: Hook, next: Go) -> Polled {
-        if let Some(mark) = self.agent.step().hook.filter(|mark| mark.hook == hook && !mark.ended) {
-            self.agent.machine.borrow_mut().hooks.remove(&mark.token);
+        if let Some(mark) = self.service.step().hook.filter(|mark| mark.hook == hook && !mark.ended) {
+            self.service.model.borrow_mut().hooks.remove(&mark.token);
         }
         loop {
-            if let Some(polled) = self.overtaken(next) {
+            if let Some(polled) = self.override_by_orders(next) {
                 return polled;
             }
-            let cut = until_let_go(self.orders.clone(), self.agent.step(), next);
+            let cut = until_abandoned(self.orders.clone(), self.service.step(), hook, next);
             match self.run_hook_unless(hook, cut).await {
                 Some(Exit::Ok) => return Polled::Ready { hook_ran: true },
                 Some(Exit::Again) => {
@@ -106,12 +106,13 @@ impl Engine {
                         self.append(Event::HookEnded { hook }).await;
                     }
                 }
-                _ if matches!(self.overtaken(next), Some(Polled::Forced)) => return Polled::Forced,
+                _ if matches!(self.override_by_orders(next), Some(Polled::Forced)) => return Polled::Forced,
+                None => return Polled::Interrupted,
                 exit => return Polled::Failed(reason_of(exit)),
             }
-            let again = tokio::time::Instant::now() + ASK_AGAIN;
+            let again = tokio::time::Instant::now() + RETRY_DELAY;
             loop {
-                if let Some(polled) = self.overtaken(next) {
+                if let Some(polled) = self.override_by_orders(next) {
                     return polled;
                 }
                 tokio::select! {
@@ -123,39 +124,41 @@ impl Engine {
         }
     }
 
-    fn overtaken(&mut self, next: Go) -> Option<Polled> {
-        let step = self.agent.step();
+    fn override_by_orders(&mut self, next: Go) -> Option<Polled> {
+        let step = self.service.step();
         match self.wanted(&step) {
-            wanted if lets_go(wanted, next) => Some(Polled::Forced),
-            Wanted::Step(_) | Wanted::NotHeard => None,
-            Wanted::TurnBack | Wanted::Gone | Wanted::Superseded => Some(Polled::Interrupted),
+            wanted if wanted.allows(next) => Some(Polled::Forced),
+            Wanted::Proceed(_) | Wanted::NoOrders => None,
+            Wanted::TurnBack | Wanted::Withdrawn | Wanted::Superseded => Some(Polled::Interrupted),
         }
     }
 
     async fn stop(&mut self) {
         self.begin(Phase::Stopping).await;
-        let agent = self.agent.clone();
-        let has_session = agent.has_session.get();
-        agent.judge.witness(|witness, at_ms| witness.taken_down(&agent.name, at_ms, has_session));
-        if agent.machine.borrow().process.is_some() {
+        let service = self.service.clone();
+        let has_session = service.agent.has_session.get();
+        service.judge.witness(|witness, at_ms| witness.taken_down(&service.name, at_ms, has_session));
+        if service.model.borrow().process.is_some() {
             self.run_once(Hook::PreStop).await;
         }
-        let takes_ms = agent.machine.borrow_mut().draw(1_500);
-        let mut killed = agent.step().old_gone == Some(true);
-        if agent.machine.borrow().process.is_some() {
-            self.attend(sleep(Duration::from_millis(takes_ms))).await;
+        let takes_ms = service.model.borrow_mut().draw(1_500);
+        let mut killed = service.step().old_gone == Some(true);
+        if service.model.borrow().process.is_some() {
+            self.while_watching_orders(sleep(Duration::from_millis(takes_ms))).await;
             killed |= takes_ms > 1_300;
-            agent.machine.borrow_mut().process = None;
-            agent.judge.note(&agent.name, "is down");
-            agent.process.send_modify(|count| *count += 1);
+            service.model.borrow_mut().process = None;
+            service.judge.note(&service.name, "is down");
+            service.process.send_modify(|count| *count += 1);
         }
         self.append(Event::OldInstanceGone { killed }).await;
-        self.run_once(Hook::PostStop).await;
+        if service.step().hooks_started.contains(&Hook::PreStop) {
+            self.run_once(Hook::PostStop).await;
+        }
         self.done(Phase::Stopping, true).await;
     }
 
     async fn run_once(&mut self, hook: Hook) {
-        if !self.agent.step().hooks_started.contains(&hook) {
+        if !self.service.step().hooks_started.contains(&hook) {
             self.run_hook(hook).await;
             self.append(Event::HookEnded { hook }).await;
         }
@@ -163,11 +166,11 @@ impl Engine {
 
     async fn install(&mut self) {
         self.begin(Phase::Installing).await;
-        let step = self.agent.step();
-        if self.agent.state.borrow().installed.contains(&step.opened.to.bare()) {
+        let step = self.service.step();
+        if self.service.state.borrow().installed.contains(&step.opened.to.bare()) {
             return self.done(Phase::Installing, false).await;
         }
-        if self.is_to_end() {
+        if self.is_end_ordered() {
             return;
         }
         match self.run_hook(Hook::Install).await {
@@ -175,57 +178,54 @@ impl Engine {
             Exit::Reboot if step.reboots >= step.opened.max_reboots => {
                 self.fail(Phase::Installing, FailureReason::MaxReboots).await;
             }
-            Exit::Reboot => self.append(Event::RebootAsked { boot_id: self.agent.boot_id }).await,
+            Exit::Reboot => self.append(Event::RebootAsked { boot_id: self.service.boot_id }).await,
             exit => self.fail(Phase::Installing, reason_of(Some(exit))).await,
         }
     }
 
     async fn start(&mut self, with_init: bool) {
         self.begin(Phase::Starting).await;
-        let to = self.agent.step().opened.to;
-        let running = self.agent.machine.borrow().process.as_ref().map(|process| process.instance.clone());
+        let to = self.service.step().opened.to;
+        let running = self.service.model.borrow().process.as_ref().map(|process| process.instance.clone());
         if let Some(instance) = running.filter(|instance| instance.release == to) {
             return self.note_instance(instance).await;
         }
-        if with_init && !self.is_to_end() {
+        if with_init && !self.is_end_ordered() {
             match self.run_hook(Hook::Init).await {
-                Exit::Ok if self.is_to_end() => self.append(Event::HookEnded { hook: Hook::Init }).await,
+                Exit::Ok if self.is_end_ordered() => self.append(Event::HookEnded { hook: Hook::Init }).await,
                 Exit::Ok => {}
                 exit => return self.fail(Phase::Starting, reason_of(Some(exit))).await,
             }
         }
-        if self.is_to_end() {
+        if self.is_end_ordered() {
             return;
         }
-        self.agent.exits_before.set(self.agent.machine.borrow().exit_count);
-        let instance = self.agent.start_process(&to);
+        self.service.exits_before.set(self.service.model.borrow().exit_count);
+        let instance = self.service.start_process(&to);
         self.note_instance(instance).await;
     }
 
     async fn note_instance(&mut self, instance: rollcall_steps::Instance) {
         self.append(Event::NewInstance(instance)).await;
-        self.agent.urge_status();
+        self.service.resend_status();
     }
 
     pub(super) async fn verify(&mut self, step: &StepState) {
-        let recorded = step.milestones.iter().rev().find_map(|milestone| match milestone {
-            Milestone::Started(instance) => Some(instance.clone()),
-            _ => None,
-        });
-        let mut process = self.agent.process.subscribe();
+        let recorded = step.last_instance();
+        let mut process = self.service.process.subscribe();
         loop {
             let (exits, instance) = {
-                let machine = self.agent.machine.borrow();
-                (machine.exit_count, machine.process.as_ref().map(|process| process.instance.clone()))
+                let model = self.service.model.borrow();
+                (model.exit_count, model.process.as_ref().map(|process| process.instance.clone()))
             };
-            if exits.saturating_sub(self.agent.exits_before.get()) >= CRASH_LOOP_EXITS {
+            if exits.saturating_sub(self.service.exits_before.get()) >= CRASH_LOOP_EXITS {
                 return self.fail(Phase::Verifying, FailureReason::CrashLoop).await;
             }
-            let is_new = |it: &rollcall_steps::Instance| it.release == step.opened.to && Some(it) != recorded.as_ref();
+            let is_new = |it: &rollcall_steps::Instance| it.release == step.opened.to && Some(it) != recorded;
             if let Some(instance) = instance.filter(is_new) {
                 return self.note_instance(instance).await;
             }
-            let facts = Facts { boot_id: self.agent.boot_id };
+            let facts = Facts { boot_id: self.service.boot_id };
             if decide(step, &facts, self.wanted(step)) != Action::Verify {
                 return;
             }
@@ -237,19 +237,19 @@ impl Engine {
         }
     }
 
-    /// Waits for what is left of the hook, applies its policy, and goes on with its phase.
+    /// Waits for the hook's leftover process, applies its re-run policy, and continues the phase.
     pub(super) async fn settle(&mut self, hook: Hook) {
         self.await_survivor(hook).await;
-        if self.is_overtaken(hook) {
+        if self.is_outcome_irrelevant(hook) {
             return;
         }
         match settle(rerun_policy(hook, None, false), None) {
             Settled::RunAgain | Settled::AskProbe => match hook {
-                Hook::Drain => self.ask(Hook::Drain, Phase::Draining, Go::Replace).await,
+                Hook::Drain => self.run_polled_phase(Hook::Drain, Phase::Draining, Go::Replace).await,
                 Hook::Install => self.install().await,
                 Hook::Init => self.start(true).await,
                 _ => {
-                    let Status::Ending { ending, .. } = self.agent.step().status else { unreachable!("undrain") };
+                    let Status::Ending { ending, .. } = self.service.step().status else { unreachable!("undrain") };
                     self.end(ending).await;
                 }
             },
@@ -258,46 +258,46 @@ impl Engine {
     }
 
     async fn await_survivor(&mut self, hook: Hook) {
-        let Some(mark) = self.agent.step().hook.filter(|mark| mark.hook == hook) else { return };
+        let Some(mark) = self.service.step().hook.filter(|mark| mark.hook == hook) else { return };
         let left_ms = {
-            let machine = self.agent.machine.borrow();
-            machine.hooks.get(&mark.token).map(|left| left.ends_at_ms.saturating_sub(self.agent.judge.now_ms()))
+            let model = self.service.model.borrow();
+            model.hooks.get(&mark.token).map(|left| left.ends_at_ms.saturating_sub(self.service.judge.now_ms()))
         };
         if let Some(left_ms) = left_ms {
-            self.attend(sleep(Duration::from_millis(left_ms))).await;
-            self.agent.machine.borrow_mut().hooks.remove(&mark.token);
+            self.while_watching_orders(sleep(Duration::from_millis(left_ms))).await;
+            self.service.model.borrow_mut().hooks.remove(&mark.token);
         }
     }
 
-    fn is_overtaken(&mut self, hook: Hook) -> bool {
+    fn is_outcome_irrelevant(&mut self, hook: Hook) -> bool {
         match hook {
             Hook::Drain => {
-                let step = self.agent.step();
+                let step = self.service.step();
                 let wanted = self.wanted(&step);
-                lets_go(wanted, Go::Replace) || !matches!(wanted, Wanted::Step(_) | Wanted::NotHeard)
+                wanted.allows(Go::Replace) || wanted.ends_step()
             }
-            Hook::Install | Hook::Init => self.is_to_end(),
+            Hook::Install | Hook::Init => self.is_end_ordered(),
             _ => false,
         }
     }
 
-    pub(super) async fn let_end(&mut self, hook: Hook) {
+    pub(super) async fn await_hook(&mut self, hook: Hook) {
         self.await_survivor(hook).await;
         self.append(Event::HookEnded { hook }).await;
     }
 
     /// Ends the step.
     pub(super) async fn end(&mut self, ending: Ending) {
-        if !matches!(self.agent.step().status, Status::Ending { .. }) {
-            self.append(Event::EndBegun { ending, boot_id: self.agent.boot_id }).await;
+        if !matches!(self.service.step().status, Status::Ending { .. }) {
+            self.append(Event::EndBegun { ending, boot_id: self.service.boot_id }).await;
         }
-        if self.agent.step().owes_undrain() && self.agent.state.borrow().current.is_some() {
+        if self.service.step().owes_undrain() && self.service.state.borrow().current.is_some() {
             let mut exit = self.run_hook(Hook::Undrain).await;
             for _ in 0..UNDRAIN_TRIES {
                 if exit != Exit::Again {
                     break;
                 }
-                sleep(ASK_AGAIN).await;
+                sleep(RETRY_DELAY).await;
                 exit = self.run_hook(Hook::Undrain).await;
             }
             self.append(Event::HookEnded { hook: Hook::Undrain }).await;

@@ -1,22 +1,23 @@
-//! The session: hello, then orders in, reports out, heartbeats between; with one peer after the other. As
-//! `node/agent/src/session/client.rs` does it.
+//! The session client, as in `node/agent/src/session/client.rs`, on the simulated network.
 
 use std::rc::Rc;
 use std::time::Duration;
 
-use rollcall_ident::Fence;
+use rollcall_ident::{Fence, Revision};
 use rollcall_proto::v1;
 use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::peer_message::Kind as In;
+use rollcall_steps::{GroupOrders, Report, ReportReply};
 use tokio::sync::mpsc;
 use tokio::time::{interval, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use super::agent::Agent;
-use super::wire;
+use super::service::Service;
 use crate::network::dial;
+use crate::planted::{Planted, is_planted};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 const WELCOME_LIMIT: Duration = Duration::from_secs(10);
@@ -25,21 +26,21 @@ const KEEPALIVE_LIMIT: Duration = Duration::from_secs(2);
 const REFUSED_PAUSE: Duration = Duration::from_secs(30);
 const PAUSES_MS: [u64; 6] = [50, 100, 200, 500, 1_000, 2_000];
 
-/// BOUND: of what waits to be written to the connection.
+/// BOUND: messages waiting to be written to the connection.
 const OUTGOING: usize = 64;
 
-/// Keeps a session for ever, with one peer or another.
-pub(super) async fn run(agent: Rc<Agent>, configured: Vec<String>) {
+/// Keeps a session open, reconnecting to the next peer whenever it ends.
+pub(super) async fn run(agent: Rc<Agent>, services: &[Rc<Service>], configured: Vec<String>) {
     let mut endpoints = configured.clone();
     let mut next = usize::try_from(agent.machine.borrow_mut().draw(endpoints.len() as u64)).unwrap_or(0);
     let (mut failures, mut revision) = (0, 0);
     loop {
         let endpoint = endpoints[next % endpoints.len()].clone();
-        let end = session(&agent, &endpoint, &configured, &mut endpoints, &mut revision, &mut failures).await;
+        let end = session(&agent, services, &endpoint, &configured, &mut endpoints, &mut revision, &mut failures).await;
         agent.has_session.set(false);
         agent.judge.note(&agent.name, format_args!("no session with {endpoint}: {end:?}"));
         if end == End::Stale {
-            // The next hello knows what this one didn't.
+            // Retry at once with the new epoch.
             continue;
         }
         next += 1;
@@ -56,20 +57,21 @@ enum End {
     Connect,
     NoWelcome,
     Refused,
-    /// The log has something newer than the hello named.
+    /// The hello carried an old epoch.
     Stale,
     Broken,
 }
 
 async fn session(
-    agent: &Rc<Agent>,
+    agent: &Agent,
+    services: &[Rc<Service>],
     endpoint: &str,
     configured: &[String],
     endpoints: &mut Vec<String>,
     revision: &mut u64,
     failures: &mut usize,
 ) -> End {
-    let (outgoing, mut incoming) = match open(agent, endpoint).await {
+    let (outgoing, mut incoming) = match open(agent, services, endpoint).await {
         Ok(streams) => streams,
         Err(end) => return end,
     };
@@ -78,7 +80,7 @@ async fn session(
         Ok(Ok(Some(v1::PeerMessage { kind: Some(In::Refused(refused)) }))) => {
             agent.judge.note(&agent.name, format_args!("refused: {}", refused.reason));
             return match refused.retry {
-                true if learn(agent, refused.revision) => End::Stale,
+                true if store_epoch(agent, refused.revision) => End::Stale,
                 true => End::Broken,
                 false => End::Refused,
             };
@@ -90,7 +92,7 @@ async fn session(
     agent.judge.count("sessions");
     agent.judge.witness(|witness, _| witness.session(&agent.name, welcome.epoch));
     agent.machine.borrow_mut().cluster_id.clone_from(&welcome.cluster_id);
-    learn(agent, welcome.epoch);
+    store_epoch(agent, welcome.epoch);
     if !welcome.endpoints.is_empty() {
         let known = configured.iter().filter(|known| !welcome.endpoints.contains(known));
         *endpoints = welcome.endpoints.iter().chain(known).cloned().collect();
@@ -104,7 +106,7 @@ async fn session(
         let sent = tokio::select! {
             biased;
             message = incoming.message() => match message {
-                Ok(Some(message)) => match receive(agent, message, revision) {
+                Ok(Some(message)) => match receive(agent, services, message, revision) {
                     Some(end) => return end,
                     None => true,
                 },
@@ -113,8 +115,8 @@ async fn session(
             () = agent.outgoing.notified() => {
                 let unsent = agent.outbox.borrow_mut().take_unsent();
                 let mut is_open = true;
-                for report in unsent {
-                    is_open &= outgoing.send(to_peer(Out::Report(report))).await.is_ok();
+                for (number, report) in unsent {
+                    is_open &= outgoing.send(report_message(number, report)).await.is_ok();
                 }
                 is_open
             }
@@ -131,7 +133,8 @@ fn to_peer(kind: Out) -> v1::AgentMessage {
 }
 
 async fn open(
-    agent: &Rc<Agent>,
+    agent: &Agent,
+    services: &[Rc<Service>],
     endpoint: &str,
 ) -> Result<(mpsc::Sender<v1::AgentMessage>, Streaming<v1::PeerMessage>), End> {
     let endpoint = dial::endpoint(endpoint)
@@ -142,70 +145,86 @@ async fn open(
     let channel = dial::connect(&endpoint).await.map_err(|_| End::Connect)?;
     let mut client = AgentServiceClient::new(channel);
     let (outgoing, stream) = mpsc::channel(OUTGOING);
-    let hello = to_peer(Out::Hello(hello(agent)));
+    let hello = to_peer(Out::Hello(hello(agent, services)));
     outgoing.try_send(hello).map_err(|_| End::Broken)?;
     let opening = client.session(ReceiverStream::new(stream));
     let response = timeout(WELCOME_LIMIT, opening).await.map_err(|_| End::NoWelcome)?;
     Ok((outgoing, response.map_err(|_| End::Broken)?.into_inner()))
 }
 
-/// Whether that is news.
-fn learn(agent: &Rc<Agent>, epoch: u64) -> bool {
+/// Stores `epoch`, and returns whether it is newer than the stored one.
+fn store_epoch(agent: &Agent, epoch: u64) -> bool {
     let mut machine = agent.machine.borrow_mut();
-    let is_news = epoch > machine.last_epoch;
+    let is_newer = epoch > machine.last_epoch;
     machine.last_epoch = machine.last_epoch.max(epoch);
-    is_news
+    is_newer
 }
 
-fn hello(agent: &Rc<Agent>) -> v1::Hello {
-    let status = agent.status();
-    let neighbour = agent.neighbour_status();
+fn hello(agent: &Agent, services: &[Rc<Service>]) -> v1::Hello {
     let machine = agent.machine.borrow();
     v1::Hello {
         node_id: machine.id.clone(),
         node_name: machine.name.clone(),
         machine_id: format!("m-{}", machine.name),
         identity_locus: format!("disk-{}", machine.name),
-        boot_id: agent.boot_id.to_string(),
+        boot_id: services[0].boot_id.to_string(),
         agent_version: "sim".to_owned(),
-        services: std::iter::once(status).chain(neighbour).collect(),
-        highest_fence: agent.fence.get().0,
+        services: services
+            .iter()
+            .map(|service| rollcall_wire::service_status(service.status.borrow().clone()))
+            .collect(),
+        highest_fence: agent.highest_fence().0,
         cluster_id: machine.cluster_id.clone(),
         last_epoch: machine.last_epoch,
         ..v1::Hello::default()
     }
 }
 
-fn receive(agent: &Rc<Agent>, message: v1::PeerMessage, revision: &mut u64) -> Option<End> {
+fn receive(agent: &Agent, services: &[Rc<Service>], message: v1::PeerMessage, revision: &mut u64) -> Option<End> {
     match message.kind {
         Some(In::Orders(orders)) => {
-            let known = Fence(orders.highest_fence);
-            if known > agent.fence.get() {
-                agent.fence.set(known);
-                agent.lost_fence.set(known);
-            }
-            // Of a peer that lags.
+            agent.fences.borrow_mut().merge_cluster_fence(Fence(orders.highest_fence));
+            // Ignore orders from a lagging peer.
             if orders.revision >= *revision {
                 *revision = orders.revision;
-                let understood = wire::orders(&orders, agent.fence.get());
-                agent.orders.send_if_modified(|current| {
-                    let is_news = current.as_ref() != Some(&understood);
-                    *current = Some(understood);
-                    is_news
-                });
+                services.iter().for_each(|service| deliver(service, &orders));
             }
         }
         Some(In::Answer(answer)) => {
             if !answer.refusal.is_empty() {
                 agent.judge.note(&agent.name, format_args!("report refused: {}", answer.refusal));
             }
-            let milestone = agent.outbox.borrow_mut().answer(answer.number, &answer.refusal);
-            if let Some((key, count)) = milestone {
-                agent.note_answer(key, count);
+            let reply = ReportReply { refusal: answer.refusal, message: answer.message };
+            let milestone = agent.outbox.borrow_mut().receive_reply(answer.number, &reply);
+            if let Some(sent) = milestone {
+                services[sent.group].record_reply(sent.key, sent.count);
             }
         }
         Some(In::Refused(_)) => return Some(End::Refused),
         Some(In::Welcome(_) | In::ListReleases(_)) | None => {}
     }
     None
+}
+
+/// Passes a service its group's orders. Invalid orders are a bug in the coordinator, so they panic.
+fn deliver(service: &Service, all: &v1::Orders) {
+    let wire = all.groups.iter().find(|orders| orders.group == service.group.as_str());
+    let convert = |wire| rollcall_wire::group_orders(wire).expect("the coordinator sends valid orders").1;
+    let orders = wire.map_or_else(GroupOrders::default, convert);
+    let orders = orders.at_revision(Revision(all.revision), service.agent.highest_fence());
+    service.orders.send_if_modified(|current| {
+        let has_changed = current.as_ref() != Some(&orders);
+        *current = Some(orders);
+        has_changed
+    });
+}
+
+fn report_message(number: u64, report: Report) -> v1::AgentMessage {
+    let mut message = rollcall_wire::report(number, report);
+    if is_planted(Planted::SoakUnconfirmed)
+        && let Some(Out::Report(v1::Report { kind: Some(v1::report::Kind::Status(status)), .. })) = &mut message.kind
+    {
+        status.confirmed = None;
+    }
+    message
 }

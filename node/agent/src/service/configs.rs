@@ -1,6 +1,6 @@
-//! Configurations of the group, each kept on this node's disk before a step to it begins, under the node's own.
+//! Stores a group's configurations on disk before a step uses them, and merges the node's own values over them.
 //!
-//! They may hold passwords: only the owner of a file can read it.
+//! Configurations may hold passwords, so only the owner can read the files.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
@@ -15,23 +15,23 @@ use crate::package::{FetchError, HookConfig};
 /// One service's configurations.
 #[derive(Debug)]
 pub struct Configs {
-    /// Of the service.
+    /// The service's folder.
     root: PathBuf,
-    /// What the node's config says; it goes before the group's.
+    /// The values from the agent's config. They override the group's.
     own: toml::Table,
 }
 
 impl Configs {
-    /// Below the service's folder.
+    /// Creates the store under the service's folder `root`.
     #[must_use]
     pub fn new(root: PathBuf, own: toml::Table) -> Self {
         Self { root, own }
     }
 
-    /// Keeps a configuration of the group, durably.
+    /// Stores a group configuration durably.
     ///
     /// # Errors
-    /// [`FetchError::Config`] where it isn't one; [`FetchError::Io`].
+    /// [`FetchError::Config`] if `text` is not TOML; [`FetchError::Io`] if the write fails.
     pub fn keep(&self, ident: &ReleaseIdent, text: &str) -> Result<(), FetchError> {
         let Some(id) = ident.config() else { return Ok(()) };
         parse(ident, text)?;
@@ -39,11 +39,11 @@ impl Configs {
         Ok(store_private(&self.kept(id), text)?)
     }
 
-    /// What the hooks of a release are given: the configuration that goes with it, and the node's own on top. The file is
-    /// brought up to date, as the node's own may have changed since.
+    /// Returns the configuration for a release's hooks: the group's values, overridden by the node's. Also updates the
+    /// merged file, because the node's values may have changed.
     ///
     /// # Errors
-    /// [`FetchError::Config`] where the configuration isn't on this disk, or isn't whole.
+    /// [`FetchError::Config`] if the configuration is missing or damaged.
     pub fn load(&self, ident: &ReleaseIdent) -> Result<HookConfig, FetchError> {
         let (file, mut table) = match ident.config() {
             None => (self.root.join("config.toml"), toml::Table::new()),
@@ -74,11 +74,11 @@ impl Configs {
     }
 }
 
-/// What the owner of a file may do; nobody else may do anything.
+/// Read and write access for the owner only.
 const OWNER_ONLY: u32 = 0o600;
 
-/// Sees that a file has this content and that its owner alone can read it. Replaced as a whole, durably, it stays its owner's:
-/// the service's user may be about to read it again.
+/// Writes a file atomically and durably, readable only by its owner. Keeps the owner, because the service's user may be
+/// about to read the file.
 fn store_private(path: &Path, text: &str) -> Result<(), DiskError> {
     let found = fs::metadata(path).ok();
     if let Some(found) = &found
@@ -87,7 +87,7 @@ fn store_private(path: &Path, text: &str) -> Result<(), DiskError> {
         if found.mode() & 0o777 == OWNER_ONLY {
             return Ok(());
         }
-        // Written by an earlier version, for everybody to read.
+        // Earlier versions wrote this file world-readable.
         return fs::set_permissions(path, Permissions::from_mode(OWNER_ONLY)).map_err(DiskError::new("protect", path));
     }
     let temporary = path.with_extension("toml.tmp");
@@ -118,7 +118,7 @@ fn parse(ident: &ReleaseIdent, text: &str) -> Result<toml::Table, FetchError> {
     })
 }
 
-/// Puts `top` over `below`, table by table.
+/// Merges `top` into `below` recursively. Values in `top` win.
 fn overlay(below: &mut toml::Table, top: &toml::Table) {
     for (key, value) in top {
         match (below.get_mut(key), value) {
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nodes_own_goes_before_the_groups() {
+    fn node_values_override_group_values() {
         let dir = tempfile::tempdir().unwrap();
         let own = "port = 7001\n[limits]\nclients = 5\n".parse().unwrap();
         let configs = Configs::new(dir.path().to_owned(), own);
@@ -153,17 +153,17 @@ mod tests {
     }
 
     #[test]
-    fn nobody_but_the_owner_can_read_a_configuration() {
+    fn only_the_owner_can_read_a_configuration() {
         let dir = tempfile::tempdir().unwrap();
         let mode = |name: &str| fs::metadata(dir.path().join(name)).unwrap().mode() & 0o777;
         let configs = Configs::new(dir.path().to_owned(), "password = \"x\"\n".parse().unwrap());
-        // One of an earlier version, which hasn't changed.
+        // A world-readable file whose content stays the same.
         configs.load(&ident("")).unwrap();
         fs::set_permissions(dir.path().join("config.toml"), Permissions::from_mode(0o644)).unwrap();
         configs.load(&ident("")).unwrap();
         configs.keep(&ident("@c7"), "token = \"y\"\n").unwrap();
         configs.load(&ident("@c7")).unwrap();
-        // One that does change.
+        // A world-readable file whose content changes.
         fs::set_permissions(dir.path().join("config.c7.toml"), Permissions::from_mode(0o644)).unwrap();
         configs.keep(&ident("@c7"), "token = \"z\"\n").unwrap();
         configs.load(&ident("@c7")).unwrap();
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_not_here_or_not_whole_is_never_taken_for_another() {
+    fn missing_or_damaged_configuration_is_an_error() {
         let dir = tempfile::tempdir().unwrap();
         let configs = Configs::new(dir.path().to_owned(), toml::Table::new());
         let refused = |configs: &Configs| configs.load(&ident("@c7")).unwrap_err().to_string();

@@ -1,4 +1,4 @@
-//! What every part of a service knows and nobody changes.
+//! The context shared by all services of a node, and by all tasks of one service.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -6,7 +6,7 @@ use std::os::unix::fs::chown;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rollcall_ident::{BootId, Fence, GroupName, MachineId, Millis, NodeId, NodeName, ReleaseIdent};
-use rollcall_steps::{Hook, RunToken};
+use rollcall_steps::{Fences, Hook, RunToken};
 use tokio::sync::watch;
 
 use super::{Configs, RebootNotice};
@@ -24,53 +24,53 @@ pub struct NodeContext {
     pub name: NodeName,
     /// The node's identity.
     pub node_id: NodeId,
-    /// Machine id, device and inode of the identity, hashed.
+    /// A hash of where the identity is stored, used to detect a copied data folder.
     pub identity_locus: String,
-    /// The machine.
+    /// The machine's id.
     pub machine_id: MachineId,
-    /// The peer that its config names as running on it.
+    /// The peer that runs on this machine, if the config names one.
     pub hosts_peer: Option<String>,
-    /// Of this boot.
+    /// The id of the current boot.
     pub boot_id: BootId,
-    /// Free labels.
+    /// The labels from the config.
     pub labels: BTreeMap<String, String>,
-    /// What reboots the machine.
+    /// The command that reboots the machine.
     pub reboot_command: Vec<String>,
-    /// A machine that is still there so long after it is asked again.
+    /// How long to wait for the reboot before running the command again.
     pub reboot_patience: Millis,
-    /// What waits to be reported.
+    /// Reports waiting for the coordinator's reply.
     pub outbox: Outbox,
     /// The highest fence that this node has seen.
     pub fence: FenceFloor,
-    /// Whether the data folder is taken for this node's. One that lay elsewhere before was copied, moved or restored: until
-    /// the cluster has given it orders nothing is started or ended from it.
+    /// Whether the data folder is known to belong to this node. False for a copied, moved or restored folder until the
+    /// cluster sends orders. The agent starts and stops nothing meanwhile.
     pub is_confirmed: watch::Sender<bool>,
-    /// BOUND: one fetch at a time, so that a node isn't busy with copies alone.
+    /// BOUND: one fetch at a time, so that fetching does not saturate the node.
     pub fetching: tokio::sync::Mutex<()>,
-    /// The releases that each service runs or ran before: services may share a package.
+    /// Each service's current and previous release. Services may share a package.
     pub in_use: Mutex<BTreeMap<GroupName, Vec<ReleaseIdent>>>,
     /// Whether the machine is about to be rebooted.
     pub reboot: RebootNotice,
-    /// Counters.
+    /// The agent's metrics.
     pub metrics: Metrics,
 }
 
 impl NodeContext {
-    /// Completes once the data folder is taken for this node's.
+    /// Completes once the data folder is known to belong to this node.
     pub async fn confirmed(&self) {
         let mut is_confirmed = self.is_confirmed.subscribe();
         if is_confirmed.wait_for(|confirmed| *confirmed).await.is_err() {
-            // The agent is going down.
+            // The agent is shutting down.
             std::future::pending::<()>().await;
         }
     }
 
-    /// What a service runs, and ran before.
+    /// Records a service's current and previous release.
     pub fn note_in_use(&self, group: &GroupName, releases: Vec<ReleaseIdent>) {
         self.in_use.lock().unwrap_or_else(PoisonError::into_inner).insert(group.clone(), releases);
     }
 
-    /// Releases, without configurations, that other services than `group` need.
+    /// The releases, without configuration ids, that services other than `group` need.
     #[must_use]
     pub fn in_use_elsewhere(&self, group: &GroupName) -> BTreeSet<ReleaseIdent> {
         let in_use = self.in_use.lock().unwrap_or_else(PoisonError::into_inner);
@@ -87,18 +87,13 @@ impl NodeContext {
 #[derive(Debug, Default)]
 pub struct FenceFloor(Mutex<Fences>);
 
-#[derive(Debug, Default, Clone, Copy)]
-struct Fences {
-    highest: Fence,
-    lost: Fence,
-}
-
 impl FenceFloor {
-    /// With what the journals say, and what the cluster was heard to say.
+    /// Starts from the highest fence in the journals and the highest one received from the cluster.
     #[must_use]
-    pub fn new(journalled: Fence, heard: Fence) -> Self {
-        let floor = Self(Mutex::new(Fences { highest: journalled, lost: Fence::default() }));
-        floor.hear(heard);
+    pub fn new(journalled: Fence, from_cluster: Fence) -> Self {
+        let floor = Self::default();
+        floor.raise(journalled);
+        floor.merge_cluster_fence(from_cluster);
         floor
     }
 
@@ -106,66 +101,59 @@ impl FenceFloor {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The highest so far.
+    /// The highest fence seen.
     #[must_use]
     pub fn get(&self) -> Fence {
-        self.lock().highest
+        self.lock().highest()
     }
 
-    /// Up to this fence the node has had steps that its journals don't know any more. Zero: nothing is missing.
+    /// See [`Fences::lost`].
     #[must_use]
     pub fn lost(&self) -> Fence {
-        self.lock().lost
+        self.lock().lost()
     }
 
-    /// A fence that was just made durable.
+    /// Records a fence that was just journalled.
     pub fn raise(&self, fence: Fence) {
-        let mut fences = self.lock();
-        fences.highest = fence.max(fences.highest);
+        self.lock().raise(fence);
     }
 
-    /// The cluster knows the node by this fence. Whether that is above all that the node knows of: its journals are older
-    /// than that, or were lost.
-    pub fn hear(&self, fence: Fence) -> bool {
-        let mut fences = self.lock();
-        let is_above = fence > fences.highest;
-        if is_above {
-            *fences = Fences { highest: fence, lost: fence };
-        }
-        is_above
+    /// See [`Fences::merge_cluster_fence`].
+    pub fn merge_cluster_fence(&self, fence: Fence) -> bool {
+        self.lock().merge_cluster_fence(fence)
     }
 }
 
-/// What the parts of one service share.
+/// What the tasks of one service share.
 #[derive(Debug)]
 pub struct ServiceContext {
     /// The node.
     pub node: Arc<NodeContext>,
     /// The service's group.
     pub group: GroupName,
-    /// Its folder.
+    /// The service's folder.
     pub layout: ServiceLayout,
     /// Releases on the disk.
     pub store: PackageStore,
-    /// Where others come from.
+    /// Where releases are fetched from.
     pub source: Source,
-    /// What hooks are given.
+    /// The configurations passed to hooks.
     pub configs: Configs,
-    /// How often health is looked at while nothing happens.
+    /// The time between health checks outside a step.
     pub health_check_interval: Millis,
 }
 
 impl ServiceContext {
-    /// A release that lies here, with the configuration that goes with it.
+    /// Loads a stored release with its configuration.
     ///
     /// # Errors
-    /// [`FetchError`] names which of both is missing, or broken.
+    /// [`FetchError`] if either is missing or damaged.
     pub fn load(&self, ident: &ReleaseIdent) -> Result<Release, FetchError> {
         let release = self.store.load(ident)?;
         Ok(Release { config: self.configs.load(ident)?, ..release })
     }
 
-    /// What a hook of `release` sees.
+    /// The environment for a hook of `release`.
     #[must_use]
     pub fn environment(&self, release: &Release, reason: HookReason, step: Option<StepFacts>) -> HookEnvironment {
         HookEnvironment {
@@ -181,7 +169,7 @@ impl ServiceContext {
         }
     }
 
-    /// A run of a hook; none: the release hasn't got it.
+    /// Prepares a run of `hook`. Returns `None` if the release has no such hook.
     #[must_use]
     pub fn hook_run(
         &self,
@@ -203,10 +191,11 @@ impl ServiceContext {
         })
     }
 
-    /// Whom a hook runs as: what prepares the machine as the agent's user, what belongs to the service as the service's.
+    /// The user that runs `hook`. Hooks that prepare the machine run as the agent's user (`None`), the rest as the
+    /// service's user.
     ///
     /// # Errors
-    /// There is no such user.
+    /// The user does not exist.
     pub fn user_for(&self, release: &Release, hook: Hook) -> Result<Option<Account>, String> {
         let Some(name) = &release.manifest.service.user else { return Ok(None) };
         match hook {
@@ -228,8 +217,8 @@ impl ServiceContext {
 }
 
 impl ServiceContext {
-    /// Gives the service's user what the service writes to: its own folder and its status file. Where that can't be done
-    /// the hooks will say what they lack.
+    /// Makes the service's user the owner of the data folder and the status file. A failure is only logged; the hooks
+    /// then report what they cannot access.
     pub fn hand_over(&self, release: &Release) {
         let Ok(Some(Account { uid, gid, .. })) = self.user_for(release, Hook::Run) else { return };
         let hand_over = || -> std::io::Result<()> {
@@ -243,7 +232,7 @@ impl ServiceContext {
     }
 }
 
-/// A fresh mark for one run.
+/// A new token that identifies one run of a hook or service.
 #[must_use]
 pub fn new_token() -> RunToken {
     RunToken(*uuid::Uuid::new_v4().as_bytes())
@@ -257,10 +246,10 @@ mod tests {
     fn a_fence_that_only_the_cluster_knows_is_lost() {
         let floor = FenceFloor::new(Fence(10), Fence(10));
         assert_eq!((floor.get(), floor.lost()), (Fence(10), Fence(0)));
-        assert!(!floor.hear(Fence(9)));
+        assert!(!floor.merge_cluster_fence(Fence(9)));
         floor.raise(Fence(20));
-        assert!(!floor.hear(Fence(20)));
-        assert!(floor.hear(Fence(30)) && !floor.hear(Fence(30)));
+        assert!(!floor.merge_cluster_fence(Fence(20)));
+        assert!(floor.merge_cluster_fence(Fence(30)) && !floor.merge_cluster_fence(Fence(30)));
         floor.raise(Fence(40));
         assert_eq!((floor.get(), floor.lost()), (Fence(40), Fence(30)));
         assert_eq!(FenceFloor::new(Fence(10), Fence(30)).lost(), Fence(30));

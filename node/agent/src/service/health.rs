@@ -1,92 +1,81 @@
-//! The health of the process that runs, from samples.
+//! Samples the running process and derives its health. `status.rs` reports the result to the coordinator.
 //!
 //! # Invariants
-//! - A sample names the instance that it sampled; one of an old instance never counts for the new.
-//! - An exit is critical at once, without waiting for a sample.
+//! - A sample belongs to one instance. A sample of an old instance never counts for a new one.
+//! - An exit makes the health critical at once, without waiting for a sample.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_steps::Instance;
+use rollcall_steps::{Health, HealthRules, Instance};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::ServiceContext;
-use super::orders::HealthRules;
+
 use super::sample::{Sample, UP_IS_HEALTHY_AFTER, take_sample};
 use crate::driver::{Backoff, ProcessView};
 
-/// While a step soaks every sample counts, so they come steadily: often enough that a short outage is seen, seldom
-/// enough that a check which forks a few processes costs nothing.
+/// The time between samples during a soak: short enough to see a brief outage, long enough to keep checks cheap.
 const SOAK_INTERVAL: Duration = Duration::from_secs(1);
 
 const FIRST_DELAY: Duration = Duration::from_millis(250);
 
-/// How a service is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs)]
-pub enum Health {
-    Healthy,
-    Warning,
-    Critical,
-    Unknown,
-}
-
-/// How fast samples come.
+/// How often the service is sampled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Pace {
+pub enum SamplingMode {
     /// At the configured interval.
     #[default]
     Idle,
-    /// A step verifies: by back-off until healthy, then steadily.
+    /// A step is verifying: with back-off until healthy, then at the soak interval.
     Verifying,
 }
 
-/// What the sampler goes by.
+/// The settings of the health sampler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HealthSettings {
-    /// How samples become health.
+    /// The group's rules for deriving health from samples.
     pub rules: HealthRules,
-    /// How fast they come.
-    pub pace: Pace,
-    /// Not 0: the coordinator asks for a good sample under this number.
-    pub confirm: u64,
+    /// How often to sample.
+    pub mode: SamplingMode,
+    /// The coordinator's request for a good sample to end the soak, or 0 if there is none.
+    pub soak_request: u64,
 }
 
 impl HealthSettings {
-    /// The rules for a sample. A step's soak begins again with any bad one, whatever is let pass at other times.
-    fn rules_now(self) -> HealthRules {
-        match self.pace {
-            Pace::Idle => self.rules,
-            Pace::Verifying => HealthRules { failure_threshold: 1, ..self.rules },
+    /// The rules in effect. During verification one bad sample restarts the soak, whatever `failure_threshold` says.
+    fn effective_rules(self) -> HealthRules {
+        match self.mode {
+            SamplingMode::Idle => self.rules,
+            SamplingMode::Verifying => HealthRules { failure_threshold: 1, ..self.rules },
         }
     }
 
-    /// Whether nothing that changed asks for a look now: a step waits no longer, or has its confirmation.
-    fn is_calmer_than(self, before: Self) -> bool {
-        let is_asked_anew = self.confirm != before.confirm && self.confirm != 0;
-        let is_urgent = self.pace == Pace::Verifying && before.pace == Pace::Idle;
-        self.rules == before.rules && !is_asked_anew && !is_urgent
+    /// Whether the change from `before` needs no immediate sample.
+    fn keeps_schedule_of(self, before: Self) -> bool {
+        let has_new_request = self.soak_request != before.soak_request && self.soak_request != 0;
+        let starts_verifying = self.mode == SamplingMode::Verifying && before.mode == SamplingMode::Idle;
+        self.rules == before.rules && !has_new_request && !starts_verifying
     }
 }
 
-/// The health as it stands.
+/// The service's current health.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HealthView {
-    /// The instance that it is about; none: no process runs.
+    /// The sampled instance, or `None` if no process runs.
     pub instance: Option<Instance>,
-    /// How it is.
+    /// The health after applying the thresholds.
     pub health: Health,
-    /// Why it isn't healthy.
+    /// Why the service is not healthy.
     pub detail: String,
-    /// The service says that it is the primary.
+    /// Whether the service reports itself as the primary.
     pub primary: bool,
-    /// What `suitability` says.
+    /// The output of the `suitability` hook.
     pub priority: Option<u64>,
-    /// A process that was re-adopted hasn't been looked at yet: nothing is known, so nothing is reported. An agent that is
-    /// restarted must not make a healthy member look bad.
+    /// True until an adopted process has been sampled. Nothing is reported meanwhile, so that an agent restart does not
+    /// make a healthy member look unhealthy.
     pub is_pending: bool,
-    /// The latest request of the coordinator for a sample that a good one has answered.
+    /// The latest soak confirmation request that a good sample has satisfied.
     pub confirmed: u64,
 }
 
@@ -106,7 +95,7 @@ impl Default for HealthView {
 }
 
 impl HealthView {
-    /// Before anything is known.
+    /// The view before the first sample.
     pub(super) fn pending() -> Self {
         let detail = "not sampled yet".to_owned();
         Self { health: Health::Unknown, detail, is_pending: true, ..Self::default() }
@@ -118,19 +107,7 @@ impl HealthView {
     }
 }
 
-impl Health {
-    /// Whether it counts as healthy by these rules.
-    #[must_use]
-    pub fn is_good(self, rules: HealthRules) -> bool {
-        match self {
-            Self::Healthy => true,
-            Self::Warning => rules.warning_is_good,
-            Self::Critical | Self::Unknown => false,
-        }
-    }
-}
-
-/// Thresholds: so many in a row.
+/// Counts consecutive good and bad samples.
 #[derive(Debug, Default)]
 struct Streaks {
     good: u32,
@@ -138,8 +115,8 @@ struct Streaks {
 }
 
 impl Streaks {
-    /// What the health becomes after a sample, where it was `before`.
-    fn judge(&mut self, sample: Health, before: Health, rules: HealthRules) -> Health {
+    /// Counts a sample and returns the new health.
+    fn record(&mut self, sample: Health, before: Health, rules: HealthRules) -> Health {
         if sample.is_good(rules) {
             (self.good, self.bad) = (self.good.saturating_add(1), 0);
             if before.is_good(rules) || self.good >= rules.success_threshold { sample } else { before }
@@ -150,7 +127,7 @@ impl Streaks {
     }
 }
 
-/// Samples for ever.
+/// Samples each instance of the service and publishes its health to `view`.
 pub(super) async fn watch_health(
     context: Arc<ServiceContext>,
     mut process: watch::Receiver<ProcessView>,
@@ -174,7 +151,7 @@ pub(super) async fn watch_health(
                 let watching = watch_instance(&context, &instance, since, &mut settings, &view);
                 tokio::select! {
                     () = watching => return,
-                    // Whatever sample is being taken is of an instance that is gone: nobody hears of it.
+                    // The instance is gone, so discard any sample in progress.
                     changed = until_other_instance(&mut process, &instance) => if changed.is_err() { return },
                 }
             }
@@ -194,7 +171,7 @@ async fn until_other_instance(
     process.wait_for(|view| view.instance.as_ref() != Some(instance)).await.map(|_| ())
 }
 
-/// Samples one instance for as long as it is watched.
+/// Samples one instance until the future is dropped.
 async fn watch_instance(
     context: &Arc<ServiceContext>,
     instance: &Instance,
@@ -209,41 +186,41 @@ async fn watch_instance(
         let Some(sample) = sample_detached(context, instance, since.elapsed()).await else { return };
         let sampled_at = Instant::now();
         let now = *settings.borrow_and_update();
-        let HealthSettings { rules, mut pace, mut confirm } = now;
+        let HealthSettings { rules, mut mode, mut soak_request } = now;
         let (before, confirmed) = (view.borrow().health, view.borrow().confirmed);
-        let health = streaks.judge(sample.health, before, now.rules_now());
-        // The service was healthy before this sample began, and is after the request came.
-        let is_answer = before.is_good(rules) && health.is_good(rules) && sample.health.is_good(rules);
-        publish(view, instance, health, sample, if is_answer { confirm.max(confirmed) } else { confirmed });
+        let health = streaks.record(sample.health, before, now.effective_rules());
+        // A sample confirms the soak if it began while the service was healthy and ended after the request arrived.
+        let confirms_soak = before.is_good(rules) && health.is_good(rules) && sample.health.is_good(rules);
+        publish(view, instance, health, sample, if confirms_soak { soak_request.max(confirmed) } else { confirmed });
         loop {
-            let delay = match (health.is_good(rules), pace) {
-                (true, Pace::Idle) => interval,
-                (true, Pace::Verifying) => SOAK_INTERVAL.min(interval),
-                (false, _) => next_look(&mut backoff, since, interval),
+            let delay = match (health.is_good(rules), mode) {
+                (true, SamplingMode::Idle) => interval,
+                (true, SamplingMode::Verifying) => SOAK_INTERVAL.min(interval),
+                (false, _) => retry_delay(&mut backoff, since, interval),
             };
             tokio::select! {
                 () = tokio::time::sleep_until(sampled_at + delay) => break,
                 changed = settings.changed() => if changed.is_err() { return },
             }
             let now = *settings.borrow_and_update();
-            if !now.is_calmer_than(HealthSettings { rules, pace, confirm }) {
-                // It is to be looked at more often, or by other rules: now.
+            if !now.keeps_schedule_of(HealthSettings { rules, mode, soak_request }) {
+                // The new settings need a sample now.
                 backoff.reset();
                 break;
             }
-            (pace, confirm) = (now.pace, now.confirm);
+            (mode, soak_request) = (now.mode, now.soak_request);
         }
     }
 }
 
-/// On a task of its own: where nobody waits for it any more, its hooks still run to their ends and are reaped.
+/// Takes a sample on its own task, so that its hooks finish and are reaped even if the caller is cancelled.
 async fn sample_detached(context: &Arc<ServiceContext>, instance: &Instance, up: Duration) -> Option<Sample> {
     let (context, instance) = (Arc::clone(context), instance.clone());
     tokio::spawn(async move { take_sample(&context, &instance, up).await }).await.ok()
 }
 
-/// By back-off, but not later than the moment at which merely being up is enough.
-fn next_look(backoff: &mut Backoff, since: Instant, interval: Duration) -> Duration {
+/// The next back-off delay, shortened to the moment when a service without a health check becomes healthy.
+fn retry_delay(backoff: &mut Backoff, since: Instant, interval: Duration) -> Duration {
     let delay = backoff.next_delay();
     match UP_IS_HEALTHY_AFTER.checked_sub(since.elapsed()) {
         Some(left) if left < delay && left > Duration::ZERO => left + Duration::from_millis(1),
@@ -274,7 +251,7 @@ mod tests {
         let mut health = Unknown;
         let mut seen = Vec::new();
         for sample in [Healthy, Warning, Healthy, Healthy, Critical, Critical, Healthy, Critical, Critical, Critical] {
-            health = streaks.judge(sample, health, rules);
+            health = streaks.record(sample, health, rules);
             seen.push(health);
         }
         let expected = [Unknown, Warning, Warning, Healthy, Healthy, Healthy, Healthy, Healthy, Healthy, Critical];
@@ -284,15 +261,15 @@ mod tests {
     #[test]
     fn one_bad_sample_is_enough_while_a_step_verifies() {
         let rules = HealthRules { failure_threshold: 3, ..HealthRules::default() };
-        let judged = |pace| {
-            let now = HealthSettings { rules, pace, confirm: 0 }.rules_now();
-            Streaks::default().judge(Health::Critical, Health::Healthy, now)
+        let judged = |mode| {
+            let now = HealthSettings { rules, mode, soak_request: 0 }.effective_rules();
+            Streaks::default().record(Health::Critical, Health::Healthy, now)
         };
-        assert_eq!((judged(Pace::Idle), judged(Pace::Verifying)), (Health::Healthy, Health::Critical));
+        assert_eq!((judged(SamplingMode::Idle), judged(SamplingMode::Verifying)), (Health::Healthy, Health::Critical));
     }
 
     #[test]
-    fn a_warning_counts_as_the_group_says() {
+    fn on_warning_decides_whether_a_warning_is_good() {
         let pass = HealthRules { warning_is_good: true, ..HealthRules::default() };
         assert!(Health::Warning.is_good(pass));
         assert!(!Health::Warning.is_good(HealthRules::default()));

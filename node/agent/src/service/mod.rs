@@ -1,10 +1,12 @@
-//! One service of the node: its process, its health, its releases, and the step that moves it.
+//! One service on the node: its process, health, releases and steps.
+//!
+//! A health report takes this path: `sample` runs the check, `health` applies the thresholds, `status` puts each change
+//! into the outbox, and the session sends it to a peer. Orders come back through [`Service::set_orders`].
 
 mod configs;
 mod context;
 mod health;
 mod neighbours;
-mod orders;
 mod post_run;
 mod prefetch;
 mod sample;
@@ -13,9 +15,8 @@ mod task;
 
 pub use configs::Configs;
 pub use context::{FenceFloor, NodeContext, ServiceContext, new_token};
-pub use health::{Health, HealthSettings, HealthView, Pace};
+pub use health::{HealthSettings, HealthView, SamplingMode};
 pub use neighbours::RebootNotice;
-pub use orders::{GroupOrders, HealthRules, OrderedStep, RebootLeave, Target};
 pub use prefetch::fetch;
-pub use status::ServiceStatus;
+pub use rollcall_steps::{Health, ServiceStatus};
 pub use task::{Service, ServiceError, keep_up};

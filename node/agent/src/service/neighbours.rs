@@ -1,8 +1,7 @@
-//! A step that reboots the machine takes down its other services, too. They are drained before that, and undrained once they
-//! are back.
+//! Drains the machine's other services before a step reboots it, and undrains them when they are healthy again.
 //!
 //! # Invariants
-//! - That a service is drained stands on the disk before its `drain` begins: whatever happens next, `undrain` runs.
+//! - A marker is on disk before `drain` starts, so `undrain` runs after any crash or reboot.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,15 +13,15 @@ use rollcall_steps::Hook;
 use tokio::sync::watch;
 
 use super::context::{ServiceContext, new_token};
-use super::health::{Health, HealthView};
+use super::health::{HealthSettings, HealthView};
 use crate::disk::write_atomic;
 use crate::driver::{Backoff, ProcessView};
 use crate::hooks::{Exit, HookReason};
 
-/// BOUND: the machine is rebooted after this, drained or not: the cluster has agreed that these services go down.
+/// BOUND: how long a reboot waits for the drains. The cluster has already agreed that these services go down.
 const DRAIN_LIMIT: Duration = Duration::from_secs(600);
 
-/// BOUND: an `undrain` that says "call me again" for so long won't come to an end.
+/// BOUND: how long `undrain` may keep asking to be retried.
 const UNDRAIN_LIMIT: Duration = Duration::from_secs(3600);
 
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
@@ -31,14 +30,14 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// Tells the services of a node that one of them is about to reboot the machine.
 #[derive(Debug, Default)]
 pub struct RebootNotice {
-    /// Whose step does; none: no reboot is coming.
+    /// The group whose step reboots the machine, if any.
     by: watch::Sender<Option<GroupName>>,
     /// The services that still take traffic.
     undrained: watch::Sender<BTreeSet<GroupName>>,
 }
 
 impl RebootNotice {
-    /// Has every service but this one drained.
+    /// Asks every service except `group` to drain, and waits for them.
     pub async fn drain_others(&self, group: &GroupName) {
         self.by.send_replace(Some(group.clone()));
         let mut undrained = self.undrained.subscribe();
@@ -48,9 +47,9 @@ impl RebootNotice {
         }
     }
 
-    /// The machine isn't rebooted after all.
-    pub fn call_off(&self) {
-        self.by.send_replace(None);
+    /// Withdraws the notice of `group`, if it gave one, because the machine did not reboot.
+    pub fn cancel(&self, group: &GroupName) {
+        self.by.send_if_modified(|by| by.take_if(|by| by == group).is_some());
     }
 
     fn note_undrained(&self, group: &GroupName, is_undrained: bool) {
@@ -64,11 +63,12 @@ impl RebootNotice {
     }
 }
 
-/// Drains the service when another one is about to reboot the machine, and undrains it once it is well again.
-pub(super) async fn run_neighbour(
+/// Drains this service before another service reboots the machine, and undrains it when it is healthy again.
+pub(super) async fn drain_for_reboots(
     context: Arc<ServiceContext>,
     process: watch::Receiver<ProcessView>,
     mut health: watch::Receiver<HealthView>,
+    mut settings: watch::Receiver<HealthSettings>,
 ) {
     let notice = &context.node.reboot;
     let mut by = notice.by.subscribe();
@@ -86,10 +86,12 @@ pub(super) async fn run_neighbour(
             }
             notice.note_undrained(&context.group, false);
         } else if is_drained() {
-            let is_well = |view: &HealthView| view.instance.is_some() && view.health == Health::Healthy;
+            let rules = settings.borrow_and_update().rules;
+            let is_healthy = |view: &HealthView| view.instance.is_some() && view.health.is_good(rules);
             tokio::select! {
                 _ = by.changed() => continue,
-                Ok(_) = health.wait_for(is_well) => {}
+                Ok(()) = settings.changed() => continue,
+                Ok(_) = health.wait_for(is_healthy) => {}
             }
             notice.note_undrained(&context.group, true);
             run_until_done(&context, &process, Hook::Undrain, UNDRAIN_LIMIT).await;
@@ -98,13 +100,13 @@ pub(super) async fn run_neighbour(
             notice.note_undrained(&context.group, true);
         }
         if by.changed().await.is_err() {
-            // The agent is going down.
+            // The agent is shutting down.
             std::future::pending::<()>().await;
         }
     }
 }
 
-/// Runs a hook of the release that runs, again while it says "call me again".
+/// Runs a hook of the running release, and retries for up to `limit` while it exits with 75.
 async fn run_until_done(context: &ServiceContext, process: &watch::Receiver<ProcessView>, hook: Hook, limit: Duration) {
     let Some(instance) = process.borrow().instance.clone() else { return };
     let Ok(release) = context.load(&instance.release) else { return };

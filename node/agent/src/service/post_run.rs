@@ -1,4 +1,4 @@
-//! The `post-run` hook: after each start, in the background, again until it succeeds or the process is another one.
+//! Runs the `post-run` hook in the background after each start, and retries until it succeeds or the process changes.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::context::new_token;
 use crate::driver::{Backoff, ProcessView};
 use crate::hooks::{Exit, HookReason};
 
-/// Runs `post-run` for every process that is started from now on. One that was re-adopted has had it.
+/// Runs `post-run` for every newly started process. An adopted process is skipped.
 pub(super) async fn run_post_run(context: Arc<ServiceContext>, mut process: watch::Receiver<ProcessView>) {
     let mut last = process.borrow_and_update().instance.clone();
     while let Ok(()) = process.changed().await {

@@ -1,35 +1,34 @@
-//! Fetching releases: without a token, without disturbing anything.
+//! Fetches releases ahead of a step. Fetching needs no token and does not affect the running service.
 
 use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rollcall_ident::{Digest, ReleaseIdent};
+use rollcall_steps::{GroupOrders, PrefetchOutcome, Target};
 use tokio::sync::watch;
 
 use super::ServiceContext;
-use super::orders::{GroupOrders, Target};
 use crate::disk::Journal;
 use crate::driver::Backoff;
 use crate::hooks::HookReason;
 use crate::package::{FetchError, Manifest, check_environment};
-use crate::session::PrefetchOutcome;
 
-/// A source that hasn't got the release yet, or a full disk, may change: asked again by back-off up to this.
+/// The longest delay between retries. A missing release or a full disk may be fixed at any time.
 const RETRY_LIMIT: Duration = Duration::from_secs(60);
 
-/// A release that lies on the disk, verified.
+/// A verified release on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fetched {
-    /// Of what was fetched.
+    /// The release's digest.
     pub digest: Digest,
-    /// Whether nodes that run it may go back to an earlier release.
+    /// Whether a node that runs this release may roll back to an earlier one.
     pub rollback: bool,
-    /// Whether its installation reboots the machine.
+    /// Whether installing the release reboots the machine.
     pub reboots: bool,
 }
 
-/// Sees that a release lies on the disk, verified, and that nothing which can be known by now will keep it from running.
+/// Fetches and verifies a release if needed, and checks for known reasons why it could not run.
 ///
 /// # Errors
 /// [`FetchError`]
@@ -51,7 +50,7 @@ pub async fn fetch(context: &Arc<ServiceContext>, target: &Target) -> Result<Fet
     };
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result,
-        // The runtime is going down.
+        // The runtime is shutting down.
         Err(_) => std::future::pending().await,
     }
 }
@@ -62,7 +61,7 @@ fn has_run(context: &ServiceContext, release: &ReleaseIdent) -> bool {
     in_use.values().flatten().any(|used| used.bare() == release.bare())
 }
 
-/// Fetches what the orders name, reports how that went, once in each session, and tries again what failed.
+/// Fetches the release named in the orders, retries failures, and reports the result once per session.
 pub(super) async fn run_prefetch(
     context: Arc<ServiceContext>,
     mut orders: watch::Receiver<Option<GroupOrders>>,
@@ -75,8 +74,8 @@ pub(super) async fn run_prefetch(
         let target = target_of(&orders.borrow_and_update());
         let work = async {
             if let Some(target) = &target {
-                fetch_until_there(&context, target, &journal, &prefetched).await;
-                // The cluster may be another one than was told: recovered, or made of a backup.
+                fetch_with_retries(&context, target, &journal, &prefetched).await;
+                // Report again in the next session: a recovered or restored cluster may have lost the report.
                 let _ = sessions.changed().await;
             } else {
                 std::future::pending().await
@@ -93,7 +92,7 @@ fn target_of(orders: &Option<GroupOrders>) -> Option<Target> {
     orders.as_ref().and_then(|orders| orders.prefetch.clone())
 }
 
-async fn fetch_until_there(
+async fn fetch_with_retries(
     context: &Arc<ServiceContext>,
     target: &Target,
     journal: &Mutex<Journal>,
@@ -104,7 +103,7 @@ async fn fetch_until_there(
     loop {
         let fetched = fetch(context, target).await;
         let failure = fetched.as_ref().err().map(|error| (error.name(), error.to_string()));
-        // The same failure again is no news.
+        // Report a repeated failure only once.
         if failure.is_none() || failure != last_failure {
             report(context, target, &fetched);
         }
@@ -135,7 +134,7 @@ fn report(context: &ServiceContext, target: &Target, fetched: &Result<Fetched, F
         failure,
         detail,
         digest: fetched.as_ref().ok().map(|fetched| fetched.digest),
-        // Of what couldn't be fetched nobody knows; it isn't run either.
+        // The value does not matter after a failed fetch, because the release will not run.
         rollback: fetched.as_ref().map_or(true, |fetched| fetched.rollback),
         reboots: fetched.as_ref().is_ok_and(|fetched| fetched.reboots),
     });

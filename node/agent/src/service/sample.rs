@@ -1,26 +1,25 @@
-//! One look at the service: its health check, its role, its priority.
+//! Takes one sample of a service: its health, role and priority.
 
 mod role;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_steps::{Hook, Instance};
+use rollcall_steps::{Health, Hook, Instance};
 
 use super::ServiceContext;
 use super::context::new_token;
-use super::health::Health;
 use crate::hooks::{Exit, HookEnd, HookReason};
 use crate::package::Release;
 use role::{Role, known_role, read_role};
 
-/// Where there is no health check, a process that was up for so long without a restart is healthy.
+/// A service without a health check counts as healthy after this much uptime.
 pub(super) const UP_IS_HEALTHY_AFTER: Duration = Duration::from_secs(5);
 
-/// BOUND: a detail stands in a table cell and in reports.
+/// BOUND: the length of a detail, which appears in reports and table cells.
 const DETAIL_BYTES: usize = 200;
 
-/// What one look has shown.
+/// The result of one sample.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Sample {
     pub health: Health,
@@ -29,7 +28,7 @@ pub(super) struct Sample {
     pub priority: Option<u64>,
 }
 
-/// Looks at the instance, which is up for `up`.
+/// Samples `instance`, whose uptime is `up`.
 pub(super) async fn take_sample(context: &Arc<ServiceContext>, instance: &Instance, up: Duration) -> Sample {
     let status_file = context.layout.status();
     let release = match context.load(&instance.release) {
@@ -39,19 +38,20 @@ pub(super) async fn take_sample(context: &Arc<ServiceContext>, instance: &Instan
             return Sample { health: Health::Unknown, detail, primary, priority: None };
         }
     };
-    // Beside each other: a `suitability` that hangs must not hold back what the health check says.
+    // Run both hooks concurrently, so that a hanging `suitability` does not delay the start of the health check.
     let (check, suitability) =
         tokio::join!(run(context, &release, Hook::HealthCheck), run(context, &release, Hook::Suitability));
     let (health, detail) = match &check {
-        Some(end) => judge(end),
+        Some(end) => health_of(end),
         None if up >= UP_IS_HEALTHY_AFTER => (Health::Healthy, String::new()),
         None => (Health::Unknown, "just started; it has no health-check hook".to_owned()),
     };
     let Role { is_primary, problem } = read_role(check.as_ref(), &status_file);
     let detail: Vec<String> = [problem, Some(detail)].into_iter().flatten().filter(|text| !text.is_empty()).collect();
     let detail = detail.join("; ").chars().take(DETAIL_BYTES).collect();
-    let priority =
-        suitability.filter(|end| end.exit == Exit::Code(0)).and_then(|end| priority_in(last_line(&end.output.stdout)));
+    let priority = suitability
+        .filter(|end| end.exit == Exit::Code(0))
+        .and_then(|end| parse_priority(last_line(&end.output.stdout)));
     Sample { health, detail, primary: is_primary, priority }
 }
 
@@ -60,20 +60,20 @@ async fn run(context: &Arc<ServiceContext>, release: &Release, hook: Hook) -> Op
     Some(run.run().await)
 }
 
-/// 0 ok, 1 warning, 2 critical, everything else unknown.
-fn judge(end: &HookEnd) -> (Health, String) {
+/// Maps a check's exit code to health and detail: 0 healthy, 1 warning, 2 critical, anything else unknown.
+fn health_of(end: &HookEnd) -> (Health, String) {
     let health = match &end.exit {
         Exit::Code(0) => Health::Healthy,
         Exit::Code(1) => Health::Warning,
         Exit::Code(2) => Health::Critical,
         Exit::Code(_) | Exit::Signal(_) | Exit::TimedOut(_) | Exit::CutOff | Exit::NotStarted(_) => Health::Unknown,
     };
-    let said = last_line(&end.output.tail);
-    let detail = match (&end.exit, said) {
+    let message = last_line(&end.output.tail);
+    let detail = match (&end.exit, message) {
         (Exit::Code(0), _) => String::new(),
-        (Exit::Code(1 | 2), said) if !said.is_empty() => said.to_owned(),
+        (Exit::Code(1 | 2), message) if !message.is_empty() => message.to_owned(),
         (exit, "") => format!("health-check {exit}"),
-        (exit, said) => format!("health-check {exit}: {said}"),
+        (exit, message) => format!("health-check {exit}: {message}"),
     };
     (health, detail)
 }
@@ -82,8 +82,8 @@ fn last_line(text: &str) -> &str {
     text.lines().rev().map(str::trim).find(|line| !line.is_empty()).unwrap_or("")
 }
 
-/// Scripts that calculate print `100.0` as well.
-fn priority_in(text: &str) -> Option<u64> {
+/// Parses a priority. Accepts decimals such as `100.0`.
+fn parse_priority(text: &str) -> Option<u64> {
     let of_number = |number: f64| (number.is_finite() && number >= 0.0).then(|| number.round() as u64);
     text.parse().ok().or_else(|| text.parse().ok().and_then(of_number))
 }
@@ -107,10 +107,10 @@ mod tests {
             (3, Health::Unknown),
             (75, Health::Unknown),
         ] {
-            assert_eq!(judge(&end(Exit::Code(code), "")).0, health, "{code}");
+            assert_eq!(health_of(&end(Exit::Code(code), "")).0, health, "{code}");
         }
-        assert_eq!(judge(&end(Exit::TimedOut(Duration::from_secs(10)), "")).0, Health::Unknown);
-        assert_eq!(judge(&end(Exit::Code(2), "lag 7 s\nlink down\n")).1, "link down");
+        assert_eq!(health_of(&end(Exit::TimedOut(Duration::from_secs(10)), "")).0, Health::Unknown);
+        assert_eq!(health_of(&end(Exit::Code(2), "lag 7 s\nlink down\n")).1, "link down");
     }
 
     #[test]
@@ -118,8 +118,8 @@ mod tests {
         let cases =
             [("42", Some(42)), ("100.0", Some(100)), ("99.6", Some(100)), ("-1", None), ("high", None), ("", None)];
         for (text, priority) in cases {
-            assert_eq!(priority_in(text), priority, "{text:?}");
+            assert_eq!(parse_priority(text), priority, "{text:?}");
         }
-        assert_eq!(priority_in("18446744073709551615"), Some(u64::MAX));
+        assert_eq!(parse_priority("18446744073709551615"), Some(u64::MAX));
     }
 }

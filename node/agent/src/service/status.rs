@@ -1,93 +1,48 @@
-//! How the service stands, put together, and reported when anything in it changes.
+//! Builds the service's status from its inputs, and reports each change to the coordinator.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
-use rollcall_steps::Instance;
+use rollcall_steps::ServiceStatus;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::ServiceContext;
-use super::health::{Health, HealthView};
+use super::health::HealthView;
 
-/// How one service stands.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ServiceStatus {
-    /// The service's group.
-    pub group: GroupName,
-    /// The release that runs, or would be started; none: never provisioned.
-    pub release: Option<ReleaseIdent>,
-    /// The process; none: none runs.
-    pub instance: Option<Instance>,
-    /// None: never provisioned.
-    pub health: Option<Health>,
-    /// Why it isn't healthy.
-    pub detail: String,
-    /// It says that it is the primary.
-    pub primary: bool,
-    /// What `suitability` says.
-    pub priority: Option<u64>,
-    /// A release that lies on the disk, verified, beside the current one.
-    pub prefetched: Option<ReleaseIdent>,
-    /// The service wasn't looked at yet: the rest says nothing.
-    pub is_pending: bool,
-    /// The latest request of the coordinator for a health check that a good one has answered.
-    pub confirmed: u64,
-    /// The last line of a hook that asked to be called again.
-    pub hook_says: String,
-}
-
-impl ServiceStatus {
-    /// Before anything is known.
-    #[must_use]
-    pub fn unknown(group: GroupName) -> Self {
-        Self {
-            group,
-            release: None,
-            instance: None,
-            health: None,
-            detail: String::new(),
-            primary: false,
-            priority: None,
-            prefetched: None,
-            is_pending: true,
-            confirmed: 0,
-            hook_says: String::new(),
-        }
-    }
-
-    /// What is new after `before`.
-    fn news_after(&self, before: &Self) -> News {
-        let (detail, hook_says) = (before.detail.clone(), before.hook_says.clone());
-        if self == before {
-            News::None
-        } else if (Self { detail, hook_says, ..self.clone() }) == *before {
-            News::Detail
-        } else {
-            News::Status
-        }
-    }
-}
-
-/// What is new in a status.
+/// What changed in a status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum News {
+enum Change {
     None,
-    /// Only the words: checks print numbers that always change, so they have to wait.
+    /// Only a message changed. Such reports are rate-limited, because checks often print changing numbers.
     Detail,
     Status,
 }
 
-/// What a status is put together from.
+impl Change {
+    fn between(before: &ServiceStatus, now: &ServiceStatus) -> Self {
+        let (detail, hook_says) = (before.detail.clone(), before.hook_says.clone());
+        let wait_began_or_ended = before.hook_says.is_empty() != now.hook_says.is_empty();
+        if now == before {
+            Self::None
+        } else if !wait_began_or_ended && (ServiceStatus { detail, hook_says, ..now.clone() }) == *before {
+            Self::Detail
+        } else {
+            Self::Status
+        }
+    }
+}
+
+/// The inputs of a status.
 pub(super) struct Inputs {
     pub current: watch::Receiver<Option<ReleaseIdent>>,
     pub health: watch::Receiver<HealthView>,
     pub prefetched: watch::Receiver<Option<ReleaseIdent>>,
-    /// What a hook says that asked to be called again.
+    /// The last output line of a hook that asked to be retried.
     pub hook_says: watch::Receiver<String>,
-    /// Counted up where the coordinator should hear of the status although nothing in it changed.
-    pub urged: watch::Receiver<u64>,
+    /// Incremented to report the status even if it has not changed.
+    pub status_requests: watch::Receiver<u64>,
 }
 
 impl Inputs {
@@ -116,13 +71,13 @@ impl Inputs {
             changed = self.health.changed() => changed,
             changed = self.prefetched.changed() => changed,
             changed = self.hook_says.changed() => changed,
-            changed = self.urged.changed() => changed,
+            changed = self.status_requests.changed() => changed,
         }
     }
 }
 
-/// Publishes the status for ever, and reports what is news: at once, but another detail alone at most once per interval of
-/// the health check.
+/// Publishes the status and puts each change into the outbox at once. If only a message changed, reports at most once
+/// per health check interval.
 pub(super) async fn publish_status(
     context: Arc<ServiceContext>,
     mut inputs: Inputs,
@@ -130,16 +85,16 @@ pub(super) async fn publish_status(
 ) {
     let interval = Duration::from_millis(context.health_check_interval.0);
     let mut reported: Option<(ServiceStatus, Instant)> = None;
-    let mut urged = *inputs.urged.borrow_and_update();
+    let mut status_requests = *inputs.status_requests.borrow_and_update();
     loop {
         let now = inputs.status(&context.group);
-        let urge = *inputs.urged.borrow_and_update();
+        let requests = *inputs.status_requests.borrow_and_update();
         let due_at = match &reported {
             _ if now.is_pending => None,
-            Some((before, at)) if urge == urged => match now.news_after(before) {
-                News::None => None,
-                News::Detail => Some(*at + interval),
-                News::Status => Some(Instant::now()),
+            Some((before, at)) if requests == status_requests => match Change::between(before, &now) {
+                Change::None => None,
+                Change::Detail => Some(*at + interval),
+                Change::Status => Some(Instant::now()),
             },
             _ => Some(Instant::now()),
         };
@@ -148,7 +103,7 @@ pub(super) async fn publish_status(
             context.node.metrics.note_health(&context.group, now.health);
             context.node.outbox.push_status(now.clone());
             reported = Some((now, Instant::now()));
-            urged = urge;
+            status_requests = requests;
             continue;
         }
         tokio::select! {

@@ -1,44 +1,43 @@
-//! Puts one service together: recovers it from its journal and sets its parts going.
+//! Starts one service: recovers it from its journal and spawns its tasks.
 
 use std::sync::{Arc, Mutex};
 
 use rollcall_ident::{ReleaseIdent, Revision};
-use rollcall_steps::{Baseline, Event, Facts, Instance, Milestone, Recovery, recover};
+use rollcall_steps::{Baseline, Event, Facts, GroupOrders, Instance, Recovery, ServiceStatus, Target, recover};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::ServiceContext;
 use super::health::{HealthSettings, HealthView, watch_health};
-use super::neighbours::run_neighbour;
-use super::orders::{GroupOrders, Target};
+use super::neighbours::drain_for_reboots;
 use super::post_run::run_post_run;
 use super::prefetch::{fetch, run_prefetch};
-use super::status::{Inputs, ServiceStatus, publish_status};
+use super::status::{Inputs, publish_status};
 use crate::disk::{DiskError, Journal, JournalError, read_sealed_text};
 use crate::driver::{Supervisor, find_running};
 use crate::hooks::HookReason;
-use crate::step::{Engine, Surroundings};
+use crate::step::{Engine, EngineChannels};
 
-/// Why a service can't be looked after.
+/// Why the agent cannot manage a service.
 #[derive(Debug, thiserror::Error)]
 pub enum ServiceError {
-    /// Its files can't be used.
+    /// The service's files cannot be read or written.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// Its journal can't be used.
+    /// The service's journal cannot be used.
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// A part of it ended: a bug.
+    /// One of the service's tasks ended, which is a bug.
     #[error("the {part} of {group} has ended unexpectedly")]
     Ended {
-        /// Which part.
+        /// The task's name.
         part: &'static str,
-        /// Of which service.
+        /// The service's group.
         group: rollcall_ident::GroupName,
     },
 }
 
-/// A service that is being looked after.
+/// A handle to a managed service.
 #[derive(Debug)]
 pub struct Service {
     context: Arc<ServiceContext>,
@@ -47,10 +46,10 @@ pub struct Service {
 }
 
 impl Service {
-    /// Recovers the service and sets its parts going on `tasks`; each of them only ends with an error.
+    /// Recovers the service and spawns its tasks on `tasks`. They end only with an error.
     ///
     /// # Errors
-    /// [`ServiceError`] where its files can't be used.
+    /// [`ServiceError`] if the service's files cannot be used.
     pub async fn start(
         context: Arc<ServiceContext>,
         tasks: &mut JoinSet<Result<(), ServiceError>>,
@@ -69,10 +68,10 @@ impl Service {
         log_recovery(&context, &recovery, running.as_ref().map(|found| &found.instance));
 
         let supervisor = Supervisor::spawn(Arc::clone(&context), running);
-        Ok(Self::set_going(context, journal, supervisor, tasks))
+        Ok(Self::spawn_tasks(context, journal, supervisor, tasks))
     }
 
-    fn set_going(
+    fn spawn_tasks(
         context: Arc<ServiceContext>,
         journal: Journal,
         supervisor: Supervisor,
@@ -84,7 +83,7 @@ impl Service {
         let (settings, settings_seen) = watch::channel(HealthSettings::default());
         let (health, health_seen) = watch::channel(HealthView::pending());
         let (prefetched, prefetched_seen) = watch::channel(None);
-        let (urged, urged_seen) = watch::channel(0);
+        let (status_requests, status_requests_seen) = watch::channel(0);
         let (hook_says, hook_says_seen) = watch::channel(String::new());
         let (status, status_seen) = watch::channel(ServiceStatus::unknown(context.group.clone()));
 
@@ -93,18 +92,20 @@ impl Service {
             health: health_seen.clone(),
             prefetched: prefetched_seen,
             hook_says: hook_says_seen,
-            urged: urged_seen,
+            status_requests: status_requests_seen,
         };
-        let mut part = |name, work| spawn_part(tasks, &context, name, work);
+        let mut part = |name, work| spawn_task(tasks, &context, name, work);
+        let drain =
+            drain_for_reboots(Arc::clone(&context), supervisor.view(), health_seen.clone(), settings_seen.clone());
         part("health watch", Box::pin(watch_health(Arc::clone(&context), supervisor.view(), settings_seen, health)));
         part("post-run", Box::pin(run_post_run(Arc::clone(&context), supervisor.view())));
-        part("neighbour", Box::pin(run_neighbour(Arc::clone(&context), supervisor.view(), health_seen.clone())));
+        part("reboot drain", Box::pin(drain));
         part("status", Box::pin(publish_status(Arc::clone(&context), inputs, status)));
         let prefetch = run_prefetch(Arc::clone(&context), orders_seen.clone(), Arc::clone(&journal), prefetched);
         part("prefetch", Box::pin(prefetch));
-        let surroundings =
-            Surroundings { orders: orders_seen, health: health_seen, settings, current, urged, hook_says };
-        let engine = Engine::new(Arc::clone(&context), journal, supervisor, surroundings);
+        let channels =
+            EngineChannels { orders: orders_seen, health: health_seen, settings, current, status_requests, hook_says };
+        let engine = Engine::new(Arc::clone(&context), journal, supervisor, channels);
         tasks.spawn(engine.run());
         Self { context, orders, status: status_seen }
     }
@@ -115,10 +116,9 @@ impl Service {
         &self.context.group
     }
 
-    /// New orders, as they were at this revision. A fence is the revision of its grant.
-    pub fn order(&self, orders: GroupOrders, revision: Revision) {
-        let are_current = revision.0 >= self.context.node.fence.get().0;
-        let orders = GroupOrders { are_current, ..orders };
+    /// Delivers the orders that a peer derived at `revision`.
+    pub fn set_orders(&self, orders: GroupOrders, revision: Revision) {
+        let orders = orders.at_revision(revision, self.context.node.fence.get());
         self.orders.send_if_modified(|last| {
             let is_new = last.as_ref() != Some(&orders);
             *last = Some(orders);
@@ -126,18 +126,18 @@ impl Service {
         });
     }
 
-    /// The status, and every change of it.
+    /// Subscribes to the status.
     #[must_use]
     pub fn view(&self) -> watch::Receiver<ServiceStatus> {
         self.status.clone()
     }
 
-    /// Completes once the service was looked at, so that something can be said about it.
-    pub async fn looked_at(&self) {
+    /// Completes once the service has been sampled.
+    pub async fn wait_for_first_sample(&self) {
         let _ = self.status.clone().wait_for(|status| !status.is_pending).await;
     }
 
-    /// The status as it stands.
+    /// The current status.
     #[must_use]
     pub fn status(&self) -> ServiceStatus {
         self.status.borrow().clone()
@@ -146,7 +146,7 @@ impl Service {
 
 type Work = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
-fn spawn_part(
+fn spawn_task(
     tasks: &mut JoinSet<Result<(), ServiceError>>,
     context: &Arc<ServiceContext>,
     part: &'static str,
@@ -159,7 +159,7 @@ fn spawn_part(
     });
 }
 
-/// A journal that was lost (not merely torn) doesn't cost the service its release: the second copy has it.
+/// Restores the current release from its second copy if the whole journal was lost.
 fn restore_current(context: &ServiceContext, journal: &mut Journal) -> Result<(), ServiceError> {
     if !journal.events().is_empty() {
         return Ok(());
@@ -172,13 +172,9 @@ fn restore_current(context: &ServiceContext, journal: &mut Journal) -> Result<()
     Ok(())
 }
 
-/// The instance that the journal knows of, should the records of it be lost.
+/// The last instance in the journal, used if the process records are lost.
 fn last_instance(recovery: &Recovery) -> Option<Instance> {
-    let milestones = &recovery.state.step.as_ref()?.milestones;
-    milestones.iter().rev().find_map(|milestone| match milestone {
-        Milestone::Started(instance) => Some(instance.clone()),
-        _ => None,
-    })
+    recovery.state.step.as_ref()?.last_instance().cloned()
 }
 
 fn log_recovery(context: &ServiceContext, recovery: &Recovery, running: Option<&Instance>) {
@@ -194,7 +190,7 @@ fn log_recovery(context: &ServiceContext, recovery: &Recovery, running: Option<&
     );
 }
 
-/// Sees that the current release is up, where it can be had.
+/// Has the supervisor keep the current release running. Fetches the release first if it is missing.
 pub async fn keep_up(
     context: &Arc<ServiceContext>,
     supervisor: &Supervisor,

@@ -1,8 +1,8 @@
-//! The session itself: hello, then orders in, reports out, heartbeats between.
+//! The session client: sends a hello, then receives orders and sends reports and heartbeats.
 //!
-//! It ends anywhere and begins anew with another peer; nothing that matters lives in it.
+//! A session holds no state that matters. It can end at any time, and the agent then connects to another peer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,61 +14,60 @@ use rollcall_proto::v1::peer_message::Kind as In;
 use rollcall_proto::v1::{
     AgentMessage, ClusterStatusRequest, Heartbeat, Hello, Orders, PeerMessage, ReadOptions, Refused, Welcome,
 };
+use rollcall_steps::{GroupOrders, ReportReply};
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Streaming};
 
-use super::convert;
 use super::endpoints::Endpoints;
-use super::outbox::Answer;
 use super::release_list::ReleaseLister;
 use crate::disk::SessionMemory;
 use crate::package::Source;
-use crate::service::{GroupOrders, NodeContext, Service};
+use crate::service::{NodeContext, Service};
 
-/// A peer that doesn't take the connection by then is tried later.
+/// How long a peer has to accept the connection.
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 
-/// Opening a session is a write to the log: an election may be on.
+/// How long to wait for the welcome. Opening a session writes to the log, so it may have to wait for an election.
 const WELCOME_LIMIT: Duration = Duration::from_secs(10);
 
-/// A half-open connection is noticed within the sum of these, before its peer takes the session for dead. The interval counts
-/// from what was heard last; pings are a good part of what an idle session costs its peer.
+/// The agent detects a half-open connection within interval plus limit, before the peer declares the session dead. The
+/// interval starts at the last message received. Pings are a large part of what an idle session costs a peer.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEPALIVE_LIMIT: Duration = Duration::from_secs(2);
 
-/// A health check may take 10 s; saying hello without knowing anything is better than never.
-const FIRST_LOOK_LIMIT: Duration = Duration::from_secs(12);
+/// How long the first hello waits for a health sample of each service. A health check may take 10 s.
+const FIRST_SAMPLE_LIMIT: Duration = Duration::from_secs(12);
 
-/// After a refusal that only a person can lift.
+/// The retry delay after a refusal that only an operator can resolve.
 const REFUSED_PAUSE: Duration = Duration::from_secs(30);
 
-/// BOUND: orders name a handful of groups; a failure's output has 4 KiB.
+/// BOUND: the size of a message. Orders name a few groups, and a failure carries at most 4 KiB of output.
 const MESSAGE_BYTES: usize = 1 << 20;
 
-/// BOUND: of what waits to be written to the connection.
+/// BOUND: messages waiting to be written to the connection.
 const OUTGOING: usize = 64;
 
-/// BOUND: the coordinator may ask for heartbeats, but not for a flood or for none.
+/// BOUND: the heartbeat intervals that the agent accepts from a peer.
 const HEARTBEAT_MS: std::ops::RangeInclusive<u64> = 50..=60_000;
 
-/// Brings orders to services.
+/// Delivers each group's orders to its service.
 #[derive(Debug)]
 pub struct Router {
     services: BTreeMap<GroupName, Service>,
-    /// Services that were taken out of the config, but not retired.
+    /// Services that were removed from the config but not retired.
     left_behind: Vec<GroupName>,
     releases: ReleaseLister,
-    /// Orders older than these are of a peer that lags.
+    /// The revision of the newest orders. Older orders come from a lagging peer and are ignored.
     revision: u64,
 }
 
 /// Why a session ended.
 #[derive(Debug, thiserror::Error)]
 enum SessionEnd {
-    #[error("can't connect: {}", chain(.0))]
+    #[error("can't connect: {}", with_causes(.0))]
     Connect(#[source] tonic::transport::Error),
     #[error("{0}")]
     Status(#[from] Box<tonic::Status>),
@@ -78,7 +77,7 @@ enum SessionEnd {
     Refused(Refused),
     #[error("the peer has ended the session")]
     Ended,
-    #[error("the first message was no welcome")]
+    #[error("the first message was not a welcome")]
     Protocol,
     #[error(
         "the peer belongs to cluster {found}, this node to {own}: correct `endpoints`, or empty the data folder to let it \
@@ -88,75 +87,79 @@ enum SessionEnd {
 }
 
 impl Router {
-    /// Over these services.
+    /// Creates a router for `services`.
     #[must_use]
     pub fn new(services: Vec<Service>, left_behind: Vec<GroupName>, sources: BTreeMap<GroupName, Source>) -> Self {
         let services = services.into_iter().map(|service| (service.group().clone(), service)).collect();
         Self { services, left_behind, releases: ReleaseLister::new(sources), revision: 0 }
     }
 
-    /// Waits until something can be said about every service, but not for ever: a health check may hang.
-    async fn looked_at(&self) {
+    /// Waits for a first health sample of every service, with a timeout because a health check may hang.
+    async fn wait_for_first_sample(&self) {
         let all = async {
             for service in self.services.values() {
-                service.looked_at().await;
+                service.wait_for_first_sample().await;
             }
         };
-        let _ = timeout(FIRST_LOOK_LIMIT, all).await;
+        let _ = timeout(FIRST_SAMPLE_LIMIT, all).await;
     }
 
     fn route(&mut self, orders: &Orders) {
         if orders.revision < self.revision {
-            tracing::debug!(revision = orders.revision, newest = self.revision, "orders of a peer that lags");
+            tracing::debug!(revision = orders.revision, newest = self.revision, "ignoring orders from a lagging peer");
             return;
         }
         self.revision = orders.revision;
         tracing::debug!(revision = orders.revision, "orders");
         let revision = Revision(orders.revision);
-        let mut understood = BTreeMap::new();
-        let mut garbled = Vec::new();
+        let mut valid = BTreeMap::new();
+        let mut invalid = Vec::new();
         for wire in &orders.groups {
-            match convert::group_orders(wire) {
+            match rollcall_wire::group_orders(wire) {
                 Ok((group, orders)) => {
-                    understood.insert(group, orders);
+                    valid.insert(group, orders);
                 }
                 Err(error) => {
-                    tracing::error!(group = wire.group, %error, "orders that make no sense are not followed");
-                    garbled.push(wire.group.clone());
+                    tracing::error!(group = wire.group, %error, "ignoring invalid orders");
+                    invalid.push(wire.group.clone());
                 }
             }
         }
         for (group, service) in &self.services {
-            // What can't be understood is no reason to drop what was understood before.
-            if !garbled.iter().any(|name| name == group.as_str()) {
-                let orders = understood.remove(group).unwrap_or_else(GroupOrders::default);
-                service.order(orders, revision);
+            // A service whose new orders are invalid keeps its previous orders.
+            if !invalid.iter().any(|name| name == group.as_str()) {
+                let orders = valid.remove(group).unwrap_or_else(GroupOrders::default);
+                service.set_orders(orders, revision);
             }
         }
-        for group in understood.keys() {
+        for group in valid.keys() {
             tracing::debug!(%group, "orders for a group that this agent's config doesn't list");
         }
     }
 }
 
-/// Keeps a session for ever, with one peer or another.
+/// Keeps a session open, reconnecting to the next peer whenever it ends. Never returns.
 pub async fn run_session(
     node: Arc<NodeContext>,
     configured: Vec<String>,
     mut memory: SessionMemory,
     mut router: Router,
 ) {
-    router.looked_at().await;
+    router.wait_for_first_sample().await;
     let mut endpoints = Endpoints::new(&configured, memory.endpoints());
     let mut feature_level = 0;
+    let mut logged_refusals = BTreeSet::new();
     loop {
         let endpoint = endpoints.current().to_owned();
         let mut session =
             Session { node: &node, memory: &mut memory, router: &mut router, feature_level: &mut feature_level };
         let end = session.run(&endpoint, &configured, &mut endpoints).await;
         node.metrics.note_session(false);
+        if endpoints.failure_count() == 0 {
+            logged_refusals.clear();
+        }
         let pause = match &end {
-            // The hello knew too little to be told from one that was late: the next is current, and says so.
+            // The hello carried an old epoch, so the peer took it for a delayed one. Retry with the new epoch.
             SessionEnd::Refused(refused) if memory.learn(refused.revision) => {
                 tracing::debug!(endpoint, revision = refused.revision, "saying hello again");
                 continue;
@@ -166,13 +169,15 @@ pub async fn run_session(
                     endpoint, node_id = %node.node_id, name = %node.name, reason = refused.reason,
                     "the coordinator refuses this node: {}. Trying again every {REFUSED_PAUSE:?}", refused.message
                 );
-                endpoints.another();
+                endpoints.advance();
                 REFUSED_PAUSE
             }
             end => {
-                let pause = endpoints.another();
-                // Each peer once; after that it is no news.
-                if endpoints.failure_count() <= endpoints.count() {
+                let pause = endpoints.advance();
+                // Warn once per peer and once per kind of refusal, then log at debug level.
+                let is_new_refusal =
+                    matches!(end, SessionEnd::Refused(it) if logged_refusals.insert(it.reason.clone()));
+                if is_new_refusal || endpoints.failure_count() <= endpoints.count() {
                     tracing::warn!(endpoint, %end, next = endpoints.current(), "no session");
                 } else {
                     tracing::debug!(endpoint, %end, ?pause, next = endpoints.current(), "no session");
@@ -188,7 +193,7 @@ struct Session<'a> {
     node: &'a Arc<NodeContext>,
     memory: &'a mut SessionMemory,
     router: &'a mut Router,
-    /// Of the cluster, as a peer said last; 0: nobody was asked yet.
+    /// The cluster's last known feature level, or 0 if the agent has not asked yet.
     feature_level: &'a mut u32,
 }
 
@@ -203,7 +208,7 @@ impl Session<'_> {
             Err(end) => return end,
         };
         let own = self.memory.cluster_id();
-        // A cluster that was recovered from ours is ours. From then on this agent serves the old one no more.
+        // Accept a cluster that was recovered from ours. The agent then stops serving the old cluster.
         let is_ours =
             own.is_empty() || own == welcome.cluster_id || welcome.former_cluster_ids.iter().any(|it| it == own);
         if !is_ours {
@@ -218,8 +223,9 @@ impl Session<'_> {
         self.serve(&outgoing, &mut incoming, welcome.heartbeat_interval_ms).await
     }
 
-    /// The secret id of the machine is told only where the peers can't do with the public one: below feature level 2.
-    async fn learn_level(&mut self, channel: &Channel) -> Result<(), SessionEnd> {
+    /// Reads the cluster's feature level. The hello carries the raw machine id below level 2, and its hash from then
+    /// on.
+    async fn read_feature_level(&mut self, channel: &Channel) -> Result<(), SessionEnd> {
         if *self.feature_level >= 2 || matches!(self.node.machine_id, MachineId::Given(_)) {
             return Ok(());
         }
@@ -239,7 +245,7 @@ impl Session<'_> {
         endpoint: &str,
     ) -> Result<(mpsc::Sender<AgentMessage>, Streaming<PeerMessage>), SessionEnd> {
         let channel = connect(endpoint).await.map_err(SessionEnd::Connect)?;
-        self.learn_level(&channel).await?;
+        self.read_feature_level(&channel).await?;
         let mut client = AgentServiceClient::new(channel)
             .max_decoding_message_size(MESSAGE_BYTES)
             .max_encoding_message_size(MESSAGE_BYTES);
@@ -261,7 +267,7 @@ impl Session<'_> {
             boot_id: node.boot_id.to_string(),
             agent_version: env!("CARGO_PKG_VERSION").to_owned(),
             labels: node.labels.clone().into_iter().collect(),
-            services: self.router.services.values().map(|s| convert::service_status(s.status())).collect(),
+            services: self.router.services.values().map(|s| rollcall_wire::service_status(s.status())).collect(),
             highest_fence: node.fence.get().0,
             last_epoch: self.memory.epoch(),
             cluster_id: self.memory.cluster_id().to_owned(),
@@ -289,7 +295,7 @@ impl Session<'_> {
                     Ok(None) => return SessionEnd::Ended,
                     Err(status) => return status.into(),
                 },
-                () = self.node.outbox.arrived() => self.send_reports(outgoing).await,
+                () = self.node.outbox.wait_for_unsent() => self.send_reports(outgoing).await,
                 _ = heartbeats.tick() => {
                     outgoing.send(AgentMessage { kind: Some(Out::Heartbeat(Heartbeat {})) }).await
                 }
@@ -300,10 +306,11 @@ impl Session<'_> {
         }
     }
 
-    /// Before the orders themselves: what they say of a step is judged by it.
-    fn hear_fence(&mut self, known: Fence) {
+    /// Records the highest fence that the cluster has for this node. Must run before the orders are delivered, because
+    /// services interpret them by this fence.
+    fn record_cluster_fence(&mut self, known: Fence) {
         let before = self.node.fence.get();
-        if self.node.fence.hear(known) {
+        if self.node.fence.merge_cluster_fence(known) {
             tracing::error!(
                 fence = %before, known = %known,
                 "the cluster knows this node by a higher fence than its journals do: the data folder is an older one, or has \
@@ -318,7 +325,7 @@ impl Session<'_> {
         outgoing: &mpsc::Sender<AgentMessage>,
     ) -> Result<(), mpsc::error::SendError<AgentMessage>> {
         for (number, report) in self.node.outbox.take_unsent() {
-            outgoing.send(convert::report(number, report)).await?;
+            outgoing.send(rollcall_wire::report(number, report)).await?;
         }
         Ok(())
     }
@@ -326,27 +333,27 @@ impl Session<'_> {
     fn receive(&mut self, message: PeerMessage, outgoing: &mpsc::Sender<AgentMessage>) -> Option<SessionEnd> {
         match message.kind {
             Some(In::Orders(orders)) => {
-                self.hear_fence(Fence(orders.highest_fence));
+                self.record_cluster_fence(Fence(orders.highest_fence));
                 self.router.route(&orders);
                 if !self.node.is_confirmed.send_replace(true) {
                     tracing::warn!("the cluster takes this data folder for the node's: going on with it");
                 }
             }
             Some(In::Answer(answer)) => {
-                let heard = Answer { refusal: answer.refusal, message: answer.message };
-                self.node.outbox.answer(answer.number, &heard);
+                let reply = ReportReply { refusal: answer.refusal, message: answer.message };
+                self.node.outbox.receive_reply(answer.number, &reply);
             }
             Some(In::ListReleases(request)) => self.router.releases.answer(request, outgoing.clone()),
             Some(In::Refused(refused)) => return Some(SessionEnd::Refused(refused)),
-            // A later version may say more.
+            // Ignore message kinds from newer versions.
             Some(In::Welcome(_)) | None => {}
         }
         None
     }
 }
 
-/// An error with its causes: the outermost alone says "transport error".
-fn chain(error: &dyn std::error::Error) -> String {
+/// Formats an error with its causes. The outermost one says only "transport error".
+fn with_causes(error: &dyn std::error::Error) -> String {
     std::iter::successors(error.source(), |error| error.source())
         .fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }

@@ -1,4 +1,4 @@
-//! Which peer to try next, and when.
+//! Chooses the next peer to connect to, and the delay before the attempt.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,14 +6,14 @@ use std::time::Duration;
 use rand::Rng;
 use rand::seq::SliceRandom;
 
-/// The first pause: a peer that was restarted is back at once.
+/// The first retry delay. It is short because a restarted peer is back quickly.
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 
-/// BOUND: a cluster that is down is tried this often at the least.
+/// BOUND: the longest retry delay, before jitter.
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// The peers that are known, in the order in which they are tried: each agent has one of its own, so that those of a peer that
-/// has died spread over all the others.
+/// The known peers, in the order they are tried. Each agent shuffles its list, so the agents of a dead peer spread over
+/// the other peers.
 #[derive(Debug)]
 pub(super) struct Endpoints {
     list: Vec<String>,
@@ -23,18 +23,19 @@ pub(super) struct Endpoints {
 }
 
 impl Endpoints {
-    /// Those of the config and those that were learnt.
+    /// Combines the configured endpoints with those learned from the cluster.
     pub(super) fn new(configured: &[String], learnt: &[String]) -> Self {
         Self { list: shuffled(configured, learnt), next: 0, pause: FIRST_PAUSE, failure_count: 0 }
     }
 
-    /// The one to try now.
+    /// The endpoint to try now.
     pub(super) fn current(&self) -> &str {
         &self.list[self.next]
     }
 
-    /// It didn't work: another one, after this pause. Jittered by half, so that agents don't come back all at once.
-    pub(super) fn another(&mut self) -> Duration {
+    /// Records a failure, moves to the next endpoint and returns the delay before trying it. The delay has 50% jitter
+    /// so that agents do not all reconnect at once.
+    pub(super) fn advance(&mut self) -> Duration {
         self.next = (self.next + 1) % self.list.len();
         self.failure_count += 1;
         let pause = self.pause.mul_f64(rand::rng().random_range(0.5..1.5));
@@ -42,23 +43,23 @@ impl Endpoints {
         pause
     }
 
-    /// It worked: the next pause is short again.
+    /// Resets the back-off after a successful connection.
     pub(super) fn worked(&mut self) {
         self.pause = FIRST_PAUSE;
         self.failure_count = 0;
     }
 
-    /// How many peers there are.
+    /// The number of known peers.
     pub(super) fn count(&self) -> usize {
         self.list.len()
     }
 
-    /// How often in a row none was reached.
+    /// The number of consecutive failed attempts.
     pub(super) fn failure_count(&self) -> usize {
         self.failure_count
     }
 
-    /// A peer has told where all are. The one that is in use stays so.
+    /// Replaces the learned endpoints, and stays on the current one.
     pub(super) fn learn(&mut self, configured: &[String], learnt: &[String]) {
         let current = self.current().to_owned();
         self.list = shuffled(configured, learnt);
@@ -87,27 +88,27 @@ mod tests {
         let mut last = Duration::ZERO;
         for _ in 0..12 {
             tried.push(endpoints.current().to_owned());
-            last = endpoints.another();
+            last = endpoints.advance();
         }
         tried.sort_unstable();
         tried.dedup();
         assert_eq!(tried, ["a:1", "b:1", "c:1"]);
         assert!(last >= LONGEST_PAUSE / 2 && last <= LONGEST_PAUSE * 3 / 2);
         endpoints.worked();
-        assert!(endpoints.another() < FIRST_PAUSE * 2);
+        assert!(endpoints.advance() < FIRST_PAUSE * 2);
     }
 
     #[test]
-    fn agents_of_a_peer_that_has_died_spread_over_the_others() {
+    fn agents_of_a_dead_peer_spread_over_the_others() {
         let peers = ["a:1", "b:1", "c:1"].map(str::to_owned);
         let mut went = BTreeMap::new();
         for _ in 0..1_000 {
             let mut endpoints = Endpoints::new(&peers, &[]);
             while endpoints.current() != "a:1" {
-                endpoints.another();
+                endpoints.advance();
             }
             endpoints.learn(&peers, &peers);
-            endpoints.another();
+            endpoints.advance();
             *went.entry(endpoints.current().to_owned()).or_insert(0) += 1;
         }
         assert!(went.len() == 2 && went.values().all(|count| *count > 400), "{went:?}");

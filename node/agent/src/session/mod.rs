@@ -1,10 +1,9 @@
-//! The session with whichever peer hosts it.
+//! The agent's session with a peer: orders come in, and reports go out through the [`Outbox`].
 
 mod client;
-mod convert;
 mod endpoints;
 mod outbox;
 mod release_list;
 
 pub use client::{Router, run_session};
-pub use outbox::{Answer, Outbox, PrefetchOutcome, Report, StepMilestone};
+pub use outbox::Outbox;

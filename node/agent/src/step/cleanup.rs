@@ -1,5 +1,5 @@
-//! Releases that nothing needs any more: the current and the previous one are kept, what else was installed for this service
-//! goes, and so does what was fetched for a step that never came.
+//! Removes releases that are no longer needed. The current and the previous release stay. Older ones are removed, as
+//! are releases that were fetched but never installed.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::hooks::{Exit, HookReason};
 use crate::service::{ServiceContext, new_token};
 
 impl Engine {
-    /// Runs `uninstall` of each release that nothing needs any more, then removes it.
+    /// Uninstalls and removes every release that is no longer needed.
     pub(super) async fn remove_old_releases(&mut self) -> Result<(), JournalError> {
         let claims = match Claims::of_others(&self.context.layout.node(), &self.context.group) {
             Ok(claims) => claims,
@@ -31,7 +31,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Only what this service has installed itself: another service of the node may share the store.
+    /// The unneeded releases that this service installed. Other services on the node may share the store.
     fn old_releases(&self, claims: &Claims) -> Vec<ReleaseIdent> {
         let state = lock(&self.journal).state().clone();
         let kept = self.kept_releases(&state);
@@ -42,7 +42,7 @@ impl Engine {
         state.installed.into_iter().filter(is_old).collect()
     }
 
-    /// Without configurations: the releases stay whatever goes with them.
+    /// The releases to keep, without their configuration ids.
     fn kept_releases(&self, state: &ServiceState) -> BTreeSet<ReleaseIdent> {
         let orders = self.orders.borrow().clone().unwrap_or_default();
         let prefetch = orders.prefetch.map(|target| target.release);
@@ -51,13 +51,13 @@ impl Engine {
         kept.into_iter().flatten().map(|release| release.bare()).collect()
     }
 
-    /// Removes the releases of this service's package that were fetched and never installed. One that was fetched for a step
-    /// of another service which hasn't begun is fetched again when it does.
+    /// Removes releases of this service's package that were fetched but never installed. If another service prefetched
+    /// one of them, it fetches the release again when its step begins.
     async fn remove_unused_releases(&self, claims: &Claims) {
         let state = lock(&self.journal).state().clone();
         let Some(current) = &state.current else { return };
-        // What is being fetched just now lies here before anybody says so. The next step's end looks again.
-        let Ok(_nobody_fetches) = self.context.node.fetching.try_lock() else { return };
+        // A running fetch stores its release before anything refers to it. Leave the cleanup to the next step.
+        let Ok(_fetch_lock) = self.context.node.fetching.try_lock() else { return };
         let kept = self.kept_releases(&state);
         for release in self.context.store.releases_of(current) {
             if !kept.contains(&release) && !state.installed.contains(&release) && !claims.has(&release) {
@@ -67,7 +67,7 @@ impl Engine {
     }
 }
 
-/// Runs `uninstall` of a release that was installed for this service, then removes it. False: it stays, and the log says why.
+/// Runs a release's `uninstall` hook, then removes the release. Logs the cause and returns false if it stays.
 pub(crate) async fn uninstall(context: &ServiceContext, release: &ReleaseIdent) -> bool {
     if let Ok(loaded) = context.load(release)
         && let Some(run) = context.hook_run(&loaded, Hook::Uninstall, HookReason::Start, None, new_token())
@@ -80,7 +80,7 @@ pub(crate) async fn uninstall(context: &ServiceContext, release: &ReleaseIdent) 
     remove_release(context, release).await
 }
 
-/// Removes a release from the store. False: it stays, and the log says why.
+/// Removes a release from the store. Logs the cause and returns false if it stays.
 pub(crate) async fn remove_release(context: &ServiceContext, release: &ReleaseIdent) -> bool {
     let taken_out = match context.store.take_out(release) {
         Ok(taken_out) => taken_out,
@@ -89,7 +89,7 @@ pub(crate) async fn remove_release(context: &ServiceContext, release: &ReleaseId
             return false;
         }
     };
-    // That the step has ended is on its way meanwhile: the next node waits for it.
+    // Delete on another thread, so the step's last report is not delayed. The next node waits for that report.
     if let Ok(Err(error)) = spawn_blocking(move || taken_out.delete()).await {
         tracing::warn!(group = %context.group, %release, %error, "files of it stay until the next start");
     }

@@ -1,4 +1,4 @@
-//! Where a step's time goes. Kept in memory: after a restart of the agent it begins anew.
+//! Measures where a step spends its time. The timings are kept in memory and reset when the agent restarts.
 
 use std::time::{Duration, Instant};
 
@@ -39,7 +39,7 @@ impl StepClock {
         self.started.get_or_insert_with(Instant::now);
     }
 
-    /// The first good sample: from here on it is the soak that takes time.
+    /// Records the first good sample, which starts the soak.
     pub(super) fn note_good(&mut self) {
         if self.good_since.is_none() {
             let now = Instant::now();
@@ -48,7 +48,7 @@ impl StepClock {
         }
     }
 
-    /// The order to finish.
+    /// Records the order to finish, which ends the soak.
     pub(super) fn note_finish(&mut self) {
         self.finished.get_or_insert_with(Instant::now);
     }

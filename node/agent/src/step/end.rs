@@ -1,5 +1,5 @@
-//! The end of a step, however it ends: the service is up, or left as it is, as the journal says; `undrain` has run where
-//! `drain` had begun.
+//! Ends a step, whatever its outcome: starts the service if the journal calls for it, runs `undrain` if `drain` began,
+//! and closes the step.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,15 +13,16 @@ use crate::driver::Backoff;
 use crate::hooks::{Exit, HookEnd, HookReason};
 use crate::package::Release;
 
-/// BOUND: an `undrain` that says "call me again" for so long won't come to an end.
+/// BOUND: how long `undrain` may keep asking to be retried.
 const UNDRAIN_LIMIT: Duration = Duration::from_secs(3600);
 
 impl Engine {
     /// Ends the step.
     pub(super) async fn end(&mut self, ending: Ending) -> Result<(), JournalError> {
+        self.context.node.reboot.cancel(&self.context.group);
         if !matches!(self.step().status, Status::Ending { .. }) {
-            // Its answer isn't waited for, and nobody shall hear it ask for a step that is over.
-            self.end_survivor(Hook::ReadyToUpdate).await;
+            // Kill a leftover `ready-to-update`, so that it does not keep running for a closed step.
+            self.kill_survivor(Hook::ReadyToUpdate).await;
             self.append(&[Event::EndBegun { ending, boot_id: self.context.node.boot_id }]).await?;
         }
         let step = self.step();
@@ -39,7 +40,7 @@ impl Engine {
         self.close(ending).await
     }
 
-    /// The release that should be up from now on; none: nothing runs, and nothing is to be started.
+    /// The release to keep running, or `None` if the service stays down.
     fn release_to_keep_up(&self) -> Option<Arc<Release>> {
         let plan = ServicePlan::of(lock(&self.journal).state());
         match plan {
@@ -49,11 +50,11 @@ impl Engine {
         }
     }
 
-    /// Runs `undrain` until it is done; its end where it failed.
+    /// Runs `undrain` until it completes. Returns its result only if it failed.
     async fn undrain(&mut self) -> Result<Option<HookEnd>, JournalError> {
         let Some(release) = self.current_release() else { return Ok(None) };
         let phase = self.step().phase();
-        // Where the service is left down, it won't be any readier when it is asked again.
+        // Retrying cannot help if the service stays down.
         let limit = if self.step().leaves_service_as_is() { Duration::ZERO } else { UNDRAIN_LIMIT };
         let mut backoff = Backoff::standard();
         let begun = Instant::now();
@@ -79,7 +80,7 @@ impl Engine {
         }
         self.append(&[Event::StepClosed { ending, timings }]).await?;
         tracing::info!(group = %self.context.group, ?ending, ?timings, "step closed");
-        self.urge_status();
+        self.resend_status();
         if ending == Ending::Finished {
             self.remove_old_releases().await?;
         }

@@ -1,25 +1,25 @@
-//! The loop: look at the journal and the orders, decide, do, again.
+//! The step loop: reads the journal and the orders, calls `decide`, and executes the action.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rollcall_ident::{Fence, ReleaseIdent};
 use rollcall_steps::{
-    Action, Ending, Event, Facts, Failure, FailureReason, Go, Hook, Milestone, OpenRefusal, Outcome, Phase, StepState,
-    Wanted, check_open, decide, end_to_record,
+    Action, Ending, Event, Facts, Failure, FailureReason, Go, GroupOrders, Hook, Milestone, OpenRefusal, OrderedStep,
+    Outcome, Phase, ReportReply, StepMilestone, StepState, Wanted, abandons_hook, check_open, decide, end_to_record,
+    wanted,
 };
 use tokio::sync::watch;
 
 use super::clock::StepClock;
 use crate::disk::{Journal, JournalError, seal_text, write_volatile};
 use crate::driver::{Backoff, ProcessView, Supervisor};
-use crate::service::{GroupOrders, HealthSettings, HealthView, OrderedStep, Pace, ServiceContext, ServiceError};
-use crate::session::{Answer, StepMilestone};
+use crate::service::{HealthSettings, HealthView, SamplingMode, ServiceContext, ServiceError};
 
-/// A full or read-only disk is tried again by back-off up to this; meanwhile nothing is begun.
+/// The longest delay between retries on a full or read-only disk. The step waits meanwhile.
 const DISK_RETRY_LIMIT: Duration = Duration::from_secs(10);
 
-/// Carries out the steps of one service, one after the other.
+/// Executes the steps of one service, one at a time.
 #[derive(Debug)]
 pub struct Engine {
     pub(super) context: Arc<ServiceContext>,
@@ -30,48 +30,48 @@ pub struct Engine {
     pub(super) health: watch::Receiver<HealthView>,
     settings: watch::Sender<HealthSettings>,
     current: watch::Sender<Option<ReleaseIdent>>,
-    urged: watch::Sender<u64>,
+    status_requests: watch::Sender<u64>,
     pub(super) hook_says: watch::Sender<String>,
-    /// How many milestones of the step were answered.
-    pub(super) answered: watch::Sender<u32>,
+    /// How many of the step's milestones the coordinator has replied to.
+    pub(super) replied_count: watch::Sender<u32>,
     pub(super) clock: StepClock,
-    /// How many milestones of the step are in the outbox, or were.
-    queued: u32,
-    /// The closed step whose turn back was last reported: while the answer is awaited the orders still ask for it.
+    /// How many of the step's milestones were put into the outbox.
+    submitted_count: u32,
+    /// The last step reported as turned back. The orders keep asking for it until the report arrives.
     pub(super) turned_back: Option<(Fence, u32)>,
-    /// The exits that the process had before this step started it.
+    /// The service's exit count before this step started it.
     pub(super) exits_before: u64,
 }
 
-/// What the engine hears, and who hears of it.
+/// The channels between the engine and the service's other tasks.
 #[derive(Debug)]
-pub struct Surroundings {
-    /// What is wanted of the service.
+pub struct EngineChannels {
+    /// The latest orders, or `None` until the first ones arrive.
     pub orders: watch::Receiver<Option<GroupOrders>>,
-    /// How it is.
+    /// The service's health.
     pub health: watch::Receiver<HealthView>,
-    /// How its health is to be watched.
+    /// The settings of the health sampler.
     pub settings: watch::Sender<HealthSettings>,
     /// The release that runs, or would be started.
     pub current: watch::Sender<Option<ReleaseIdent>>,
-    /// Counted up where the status should be reported again.
-    pub urged: watch::Sender<u64>,
-    /// The last line of a hook that asked to be called again.
+    /// Incremented to have the status reported again.
+    pub status_requests: watch::Sender<u64>,
+    /// The last output line of a hook that asked to be retried.
     pub hook_says: watch::Sender<String>,
 }
 
 impl Engine {
-    /// An engine over a recovered journal.
+    /// Creates an engine for a recovered journal.
     #[must_use]
     pub fn new(
         context: Arc<ServiceContext>,
         journal: Arc<Mutex<Journal>>,
         supervisor: Supervisor,
-        surroundings: Surroundings,
+        channels: EngineChannels,
     ) -> Self {
-        let Surroundings { orders, health, settings, current, urged, hook_says } = surroundings;
+        let EngineChannels { orders, health, settings, current, status_requests, hook_says } = channels;
         let process = supervisor.view();
-        let queued = lock(&journal).state().step.as_ref().map_or(0, |step| step.reported);
+        let submitted_count = lock(&journal).state().step.as_ref().map_or(0, |step| step.reported);
         Self {
             context,
             journal,
@@ -81,26 +81,26 @@ impl Engine {
             health,
             settings,
             current,
-            urged,
+            status_requests,
             hook_says,
-            answered: watch::Sender::new(queued),
+            replied_count: watch::Sender::new(submitted_count),
             clock: StepClock::start(),
-            queued,
+            submitted_count,
             turned_back: None,
             exits_before: 0,
         }
     }
 
-    /// Carries out steps for ever.
+    /// Executes steps until an error occurs.
     ///
     /// # Errors
-    /// [`ServiceError`] where the journal and the code contradict each other.
+    /// [`ServiceError`] if the journal rejects an event as impossible.
     pub async fn run(mut self) -> Result<(), ServiceError> {
-        self.note_current();
+        self.publish_current_release();
         self.report_milestones();
-        self.begin_life().await;
+        self.start_up().await;
         loop {
-            self.set_pace();
+            self.update_sampling();
             let orders = self.orders.borrow_and_update().clone();
             let Some(step) = self.open_step() else {
                 if !self.open_if_ordered(orders.and_then(|orders| orders.step)).await? {
@@ -125,7 +125,7 @@ impl Engine {
                 Action::Run(phase) => self.run_phase(phase).await?,
                 Action::Settle(hook) => self.settle(hook).await?,
                 Action::Reboot => self.reboot().await?,
-                Action::ComeBack { from, asked_for } => {
+                Action::RecordReboot { from, asked_for } => {
                     let to = self.context.node.boot_id;
                     self.append(&[Event::Rebooted { from, to, asked_for }]).await?;
                 }
@@ -134,7 +134,7 @@ impl Engine {
                     self.fail(phase, Failure { reason, detail, output: String::new() }).await?;
                 }
                 Action::Verify => self.verify(&step).await?,
-                Action::LetEnd(hook) => self.let_end(hook).await?,
+                Action::AwaitHook(hook) => self.await_hook(hook).await?,
                 Action::End(ending) => self.end(ending).await?,
             }
         }
@@ -156,38 +156,33 @@ impl Engine {
         lock(&self.journal).state().open_step().cloned()
     }
 
-    /// The step that stands.
+    /// The open step. Panics if there is none.
     pub(super) fn step(&self) -> StepState {
         self.open_step().expect("only called while a step is open")
     }
 
-    /// What the orders say about the step that stands.
+    /// What the latest orders want for `step`.
     pub(super) fn wanted(&mut self, step: &StepState) -> Wanted {
-        if step.opened.fence < self.context.node.fence.get() {
-            // This node holds another grant, or has held one since: a node holds at most one.
-            return Wanted::Superseded;
-        }
-        wanted(step, self.orders.borrow_and_update().as_ref())
+        wanted(step, self.orders.borrow_and_update().as_ref(), self.context.node.fence.get())
     }
 
-    /// Whether the orders, heard by now or recorded, want the step ended at its next boundary after commit point B.
-    pub(super) fn is_to_end(&mut self) -> bool {
+    /// Whether current or journalled orders end the step at its next phase boundary after commit point B.
+    pub(super) fn is_end_ordered(&mut self) -> bool {
         let step = self.step();
         step.end_ordered.is_some() || end_to_record(&step, self.wanted(&step)).is_some()
     }
 
-    /// Waits for what runs now to come to its end. What the orders want of the step's end is recorded meanwhile, so that
-    /// it is known whatever dies before that.
-    pub(super) async fn attend<T>(&mut self, work: impl Future<Output = T>) -> Result<T, JournalError> {
+    /// Awaits `work`. If an order to end the step arrives meanwhile, journals it at once so that it survives a crash.
+    pub(super) async fn while_watching_orders<T>(&mut self, work: impl Future<Output = T>) -> Result<T, JournalError> {
         let mut work = std::pin::pin!(work);
         loop {
             let step = self.step();
             if let Some(ending) = end_to_record(&step, self.wanted(&step)) {
                 match lock(&self.journal).append(&[Event::EndOrdered { ending }]) {
                     Ok(()) => self.log_ordered_end(ending),
-                    // What runs can't wait for the disk; it is recorded before the next phase.
+                    // `work` must not wait for the disk. The main loop journals the order before the next phase.
                     Err(JournalError::Disk(error)) => {
-                        tracing::warn!(group = %self.context.group, %error, "not recorded yet")
+                        tracing::warn!(group = %self.context.group, %error, "cannot journal the end order yet")
                     }
                     Err(error) => return Err(error),
                 }
@@ -203,7 +198,7 @@ impl Engine {
         tracing::warn!(group = %self.context.group, "the step ends at its next boundary, by order ending={ending:?}");
     }
 
-    /// Whether anything was opened.
+    /// Opens the ordered step, if there is one and its fence is valid. Returns whether it did.
     async fn open_if_ordered(&mut self, ordered: Option<OrderedStep>) -> Result<bool, JournalError> {
         let Some(ordered) = ordered else { return Ok(false) };
         let highest = self.context.node.fence.get();
@@ -213,8 +208,8 @@ impl Engine {
             return Ok(false);
         }
         let fence = ordered.opened.fence;
-        self.queued = 0;
-        self.answered.send_replace(0);
+        self.submitted_count = 0;
+        self.replied_count.send_replace(0);
         self.clock = StepClock::start();
         let is_lost = self.is_lost(&ordered);
         let logged = ordered.logged;
@@ -226,52 +221,50 @@ impl Engine {
         Ok(true)
     }
 
-    /// A step that is over has nothing left to undo, whatever the coordinator still believes: it is told so.
+    /// Handles an order that cannot be opened. An order to turn back a closed step is reported as done.
     fn refuse_to_open(&mut self, ordered: &OrderedStep, refusal: OpenRefusal) {
         let is_over = matches!(refusal, OpenRefusal::AlreadyClosed { .. });
-        if is_over && ordered.go.is_none() && self.turned_back != Some(ordered.key()) {
+        if is_over && ordered.turns_back() && self.turned_back != Some(ordered.key()) {
             self.turned_back = Some(ordered.key());
-            let report = StepMilestone {
-                group: self.context.group.clone(),
-                rollout: ordered.opened.rollout,
-                fence: ordered.opened.fence,
-                attempt: ordered.opened.attempt,
-                milestone: Milestone::TurnedBack,
-            };
+            let report = StepMilestone::new(&self.context.group, &ordered.opened, Milestone::TurnedBack);
             self.context.node.outbox.push_step(report, |_| {});
         } else if is_over {
-            // Most often the coordinator hasn't heard of the end yet.
+            // Usually the report of the step's end has not reached the coordinator yet.
             tracing::debug!(group = %self.context.group, %refusal, "not opening a step");
         } else {
             tracing::warn!(group = %self.context.group, rollout = %ordered.opened.rollout, %refusal, "not opening a step");
         }
     }
 
-    /// Appends to the journal. A disk that refuses is tried again for as long as it takes: without the record nothing may
-    /// go on.
+    /// Appends to the journal and queues new milestones. Retries disk errors without limit, because the step must not
+    /// continue without the record.
     pub(super) async fn append(&mut self, events: &[Event]) -> Result<(), JournalError> {
         let mut backoff = Backoff::new(Duration::from_millis(250), DISK_RETRY_LIMIT);
-        let mut is_logged = false;
+        let mut has_waited = false;
         loop {
             let appended = lock(&self.journal).append(events);
             match appended {
                 Ok(()) => break,
                 Err(JournalError::Disk(error)) => {
-                    if !is_logged {
+                    if !has_waited {
                         tracing::error!(group = %self.context.group, %error, "the step waits for the disk");
-                        is_logged = true;
+                        self.hook_says.send_replace(format!("the step waits for the disk: {error}"));
+                        has_waited = true;
                     }
                     tokio::time::sleep(backoff.next_delay()).await;
                 }
                 Err(error) => return Err(error),
             }
         }
-        self.note_current();
+        if has_waited {
+            self.hook_says.send_replace(String::new());
+        }
+        self.publish_current_release();
         self.report_milestones();
         Ok(())
     }
 
-    fn note_current(&mut self) {
+    fn publish_current_release(&mut self) {
         let state = lock(&self.journal).state().clone();
         let in_use = [&state.current, &state.previous].into_iter().flatten().cloned().collect();
         self.context.node.note_in_use(&self.context.group, in_use);
@@ -279,13 +272,13 @@ impl Engine {
         if *self.current.borrow() != current {
             let text = current.as_ref().map_or_else(String::new, |release| format!("{release}\n"));
             if let Err(error) = write_volatile(&self.context.layout.current(), seal_text(&text).as_bytes()) {
-                tracing::warn!(%error, "the second copy of the current release is old");
+                tracing::warn!(%error, "cannot update the second copy of the current release");
             }
             self.current.send_replace(current);
         }
     }
 
-    /// The phase has failed; `decide` ends the step.
+    /// Journals that the phase failed. `decide` then ends the step.
     pub(super) async fn fail(&mut self, phase: Phase, failure: Failure) -> Result<(), JournalError> {
         let group = &self.context.group;
         tracing::error!(%group, phase = phase.name(), reason = failure.reason.name(), "{}", failure.detail);
@@ -293,56 +286,50 @@ impl Engine {
         self.append(&[Event::PhaseEnded { phase, outcome: Outcome::Failed(failure) }]).await
     }
 
-    /// The phase is done.
+    /// Journals that the phase succeeded.
     pub(super) async fn done(&mut self, phase: Phase, hook_ran: bool) -> Result<(), JournalError> {
         self.append(&[Event::PhaseEnded { phase, outcome: Outcome::Done { hook_ran } }]).await
     }
 
-    /// The log went on without the phase's hook.
+    /// Journals that the cluster stopped waiting for the phase's hook.
     pub(super) async fn forced(&mut self, phase: Phase) -> Result<(), JournalError> {
         tracing::warn!(group = %self.context.group, phase = phase.name(), "forced: nobody waits for the hook any more");
         self.append(&[Event::PhaseEnded { phase, outcome: Outcome::Forced }]).await
     }
 
-    /// The phase begins, or begins again after a crash.
+    /// Journals that the phase begins, or begins again after a crash.
     pub(super) async fn begin(&mut self, phase: Phase) -> Result<(), JournalError> {
         let boot_id = self.context.node.boot_id;
         self.append(&[Event::PhaseBegun { phase, boot_id }]).await
     }
 
-    /// Queues what the coordinator hasn't heard yet.
+    /// Puts new milestones into the outbox.
     fn report_milestones(&mut self) {
         let journal = lock(&self.journal);
         let Some(step) = &journal.state().step else { return };
-        let key = (step.opened.fence, step.opened.attempt);
-        let fresh: Vec<_> = step.unreported().skip_while(|(index, _)| *index < self.queued).collect();
+        let key = step.opened.key();
+        let fresh: Vec<_> = step.unreported().skip_while(|(index, _)| *index < self.submitted_count).collect();
         for (index, milestone) in fresh {
-            let report = StepMilestone {
-                group: self.context.group.clone(),
-                rollout: step.opened.rollout,
-                fence: key.0,
-                attempt: key.1,
-                milestone: milestone.clone(),
-            };
-            let on_answer = note_answer(Arc::clone(&self.journal), self.answered.clone(), key, index + 1);
-            self.context.node.outbox.push_step(report, on_answer);
-            self.queued = index + 1;
+            let report = StepMilestone::new(&self.context.group, &step.opened, milestone.clone());
+            let on_reply = record_reply(Arc::clone(&self.journal), self.replied_count.clone(), key, index + 1);
+            self.context.node.outbox.push_step(report, on_reply);
+            self.submitted_count = index + 1;
         }
     }
 
-    /// Says how the service stands once more: after a milestone that the coordinator judges it by.
-    pub(super) fn urge_status(&self) {
-        self.urged.send_modify(|count| *count += 1);
+    /// Reports the status again, after a milestone that the coordinator checks against it.
+    pub(super) fn resend_status(&self) {
+        self.status_requests.send_modify(|count| *count += 1);
     }
 
-    pub(super) fn set_pace(&self) {
+    pub(super) fn update_sampling(&self) {
         let rules = self.orders.borrow().as_ref().map(|orders| orders.health).unwrap_or_default();
         let ordered = self.orders.borrow().as_ref().and_then(|orders| orders.step.clone());
-        let confirm = ordered.map_or(0, |step| step.confirm);
+        let soak_request = ordered.map_or(0, |step| step.soak_request);
         let is_starting = self.open_step().is_some_and(|step| step.switched);
-        let pace = if is_starting { Pace::Verifying } else { Pace::Idle };
+        let mode = if is_starting { SamplingMode::Verifying } else { SamplingMode::Idle };
         self.settings.send_if_modified(|settings| {
-            let next = HealthSettings { rules, pace, confirm };
+            let next = HealthSettings { rules, mode, soak_request };
             let is_new = *settings != next;
             *settings = next;
             is_new
@@ -351,7 +338,7 @@ impl Engine {
 
     pub(super) async fn orders_changed(&mut self) {
         if self.orders.changed().await.is_err() {
-            // The agent is going down.
+            // The agent is shutting down.
             std::future::pending::<()>().await;
         }
     }
@@ -361,76 +348,44 @@ pub(super) fn lock(journal: &Mutex<Journal>) -> MutexGuard<'_, Journal> {
     journal.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn wanted(step: &StepState, orders: Option<&GroupOrders>) -> Wanted {
-    let Some(orders) = orders else { return Wanted::NotHeard };
-    match &orders.step {
-        None if orders.are_current => Wanted::Gone,
-        None => Wanted::NotHeard,
-        Some(ordered) if ordered.key() == (step.opened.fence, step.opened.attempt) => {
-            ordered.go.map_or(Wanted::TurnBack, Wanted::Step)
-        }
-        Some(ordered) if ordered.key() > (step.opened.fence, step.opened.attempt) => Wanted::Superseded,
-        // A lower fence is of the past: as if nothing had been heard.
-        Some(_) => Wanted::NotHeard,
-    }
-}
-
-/// Remembers that the first `count` milestones of this step were answered. Losing that only means reporting again.
-fn note_answer(
+/// Returns a callback that journals the reply to the step's first `count` milestones. If the record is lost, the agent
+/// only reports them again.
+fn record_reply(
     journal: Arc<Mutex<Journal>>,
-    answered: watch::Sender<u32>,
+    replied_count: watch::Sender<u32>,
     key: (Fence, u32),
     count: u32,
-) -> impl FnOnce(&Answer) + Send + 'static {
-    move |answer| {
+) -> impl FnOnce(&ReportReply) + Send + 'static {
+    move |reply| {
         tracing::debug!(fence = %key.0, milestone = count, "answered");
-        if !answer.refusal.is_empty() {
-            tracing::warn!(fence = %key.0, milestone = count, refusal = answer.refusal, "{}", answer.message);
+        if !reply.refusal.is_empty() {
+            tracing::warn!(fence = %key.0, milestone = count, refusal = reply.refusal, "{}", reply.message);
         }
         let mut journal = lock(&journal);
         let step = journal.state().step.as_ref();
-        if step.is_some_and(|step| (step.opened.fence, step.opened.attempt) == key && step.reported < count) {
+        if step.is_some_and(|step| step.opened.key() == key && step.reported < count) {
             if let Err(error) = journal.append(&[Event::Reported { count }]) {
-                tracing::debug!(%error, "an answer isn't remembered");
+                tracing::debug!(%error, "cannot journal the reply");
             }
-            answered.send_replace(count);
+            replied_count.send_replace(count);
         }
     }
 }
 
-/// Whether the orders let the step go at least so far.
-pub(super) fn lets_go(wanted: Wanted, go: Go) -> bool {
-    matches!(wanted, Wanted::Step(ordered) if ordered >= go)
-}
-
-/// Completes once the orders don't wait for this hook any more: they let the step go so far without its answer, or end the
-/// step and have no time for it. A question can be left unanswered at any time; a drain is ended only where it has had its
-/// time.
-pub(super) async fn until_spared(
+/// Completes when the orders no longer wait for `hook`. See [`abandons_hook`].
+pub(super) async fn until_abandoned(
     mut orders: watch::Receiver<Option<GroupOrders>>,
     step: StepState,
     hook: Hook,
     go: Go,
 ) {
-    let is_spared = |orders: &Option<GroupOrders>| {
-        let orders = orders.as_ref();
-        let wanted = wanted(&step, orders);
-        let ends = !matches!(wanted, Wanted::Step(_) | Wanted::NotHeard);
-        lets_go(wanted, go) || ends && (hook == Hook::ReadyToUpdate || cuts_drain(&step, orders))
-    };
-    if orders.wait_for(is_spared).await.is_err() {
-        // The agent is going down.
+    if orders.wait_for(|orders| abandons_hook(&step, orders.as_ref(), hook, go)).await.is_err() {
+        // The agent is shutting down.
         std::future::pending::<()>().await;
     }
 }
 
-/// Whether a drain of this step that still runs is to be ended.
-pub(super) fn cuts_drain(step: &StepState, orders: Option<&GroupOrders>) -> bool {
-    let ordered = orders.and_then(|orders| orders.step.as_ref());
-    ordered.is_some_and(|it| it.key() == (step.opened.fence, step.opened.attempt) && it.go.is_none() && it.cut_drain)
-}
-
-/// A failure of the agent's own.
+/// Builds a failure that has no hook output.
 pub(super) fn failure(reason: FailureReason, detail: impl ToString) -> Failure {
     Failure { reason, detail: detail.to_string(), output: String::new() }
 }

@@ -1,11 +1,11 @@
-//! Hooks of a step: journalled before they start, judged by their exit.
+//! Runs a step's hooks. Each start is journalled first, and the exit code decides the outcome.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_steps::{Event, Failure, FailureReason, Go, Hook, Phase, RunToken, StepState, Wanted};
 
-use super::engine::{Engine, lets_go, lock, until_spared};
+use super::engine::{Engine, lock, until_abandoned};
 use crate::disk::JournalError;
 use crate::driver::Backoff;
 use crate::hooks::{Exit, HOOK_TOKEN, HookEnd, HookReason, StepFacts};
@@ -13,30 +13,30 @@ use crate::package::Release;
 use crate::process::kill_by_environment;
 use crate::service::new_token;
 
-/// `EX_TEMPFAIL`: the hook is to be asked again.
+/// `EX_TEMPFAIL`: the hook asks to be retried.
 const NOT_YET: i32 = 75;
 
-/// The same from Habitat's hooks, which are asked whether an update may begin and nothing else.
+/// Habitat's code for "not ready". Only `ready-to-update` may use it.
 const NOT_READY: i32 = 21;
 
-/// Between two calls of a hook that isn't ready. What it waits for may end at any time, and the rollout waits with it.
+/// The back-off between calls of a waiting hook. It stays short because the whole rollout waits too.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
-/// How a hook that is asked again and again has answered.
+/// The result of polling a hook.
 pub(super) enum Polled {
-    /// Yes.
+    /// The hook succeeded, or there was no hook to run.
     Ready { hook_ran: bool },
-    /// The orders don't wait for it any more.
+    /// The orders let the step continue without the hook.
     Forced,
-    /// No, for good.
+    /// The hook failed.
     Failed(Failure),
-    /// The orders want something else.
+    /// The orders end the step.
     Interrupted,
 }
 
 impl Engine {
-    /// The release that runs; none: nothing does, or its hooks are gone.
+    /// The running release, or `None` if nothing runs or the release cannot be loaded.
     pub(super) fn running_release(&self) -> Option<Arc<Release>> {
         let instance = self.process.borrow().instance.clone()?;
         self.load(&instance.release)
@@ -56,7 +56,7 @@ impl Engine {
             .ok()
     }
 
-    /// Runs a hook of the step to its end; none: the release hasn't got it.
+    /// Runs a hook to completion. Returns `None` if the release has no such hook.
     pub(super) async fn run_hook(
         &mut self,
         release: &Release,
@@ -66,7 +66,7 @@ impl Engine {
         self.run_hook_unless(release, hook, phase, std::future::pending()).await
     }
 
-    /// The same, but it is ended with its group when `cut` completes.
+    /// Like [`Self::run_hook`], but kills the hook's process group when `cut` completes.
     async fn run_hook_unless(
         &mut self,
         release: &Release,
@@ -83,43 +83,43 @@ impl Engine {
         if marked.is_none() {
             self.append(&[Event::HookStarted { hook, token }]).await?;
         }
-        let end = self.attend(run.run_unless(cut)).await?;
+        let end = self.while_watching_orders(run.run_unless(cut)).await?;
         self.clock.add_hook(end.took);
         Ok(Some(end))
     }
 
-    /// Asks a hook of the release that runs until it is ready, it fails, or the orders want something else. Whatever of it
-    /// runs is ended where the orders don't wait for it any more: they let the step go to `next`, or see [`until_spared`].
+    /// Polls a hook of the running release until it succeeds, fails, or the orders change the step's course. Kills the
+    /// hook if the orders stop waiting for it: see [`until_abandoned`].
     pub(super) async fn poll_hook(&mut self, hook: Hook, phase: Phase, next: Go) -> Result<Polled, JournalError> {
-        let polled = self.ask_again_and_again(hook, phase, next).await;
-        self.note_what_hook_says("");
+        let polled = self.poll_with_backoff(hook, phase, next).await;
+        self.publish_hook_message("");
         polled
     }
 
-    /// Operators see the last line of a hook that isn't ready.
-    fn note_what_hook_says(&self, output: &str) {
+    /// Publishes the last output line of a waiting hook, for `status` and `explain`.
+    fn publish_hook_message(&self, output: &str) {
         let line = output.lines().rev().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
-        self.hook_says.send_if_modified(|said| {
-            let is_new = said != line;
-            line.clone_into(said);
+        self.hook_says.send_if_modified(|published| {
+            let is_new = published != line;
+            line.clone_into(published);
             is_new
         });
     }
 
-    async fn ask_again_and_again(&mut self, hook: Hook, phase: Phase, next: Go) -> Result<Polled, JournalError> {
-        self.end_survivor(hook).await;
+    async fn poll_with_backoff(&mut self, hook: Hook, phase: Phase, next: Go) -> Result<Polled, JournalError> {
+        self.kill_survivor(hook).await;
         if let Some(polled) = self.await_start(next).await {
             return Ok(polled);
         }
-        // Where nothing runs there is nobody to ask.
+        // Skip the hook if the service is not running.
         let Some(release) = self.running_release().filter(|release| release.hook(hook).is_some()) else {
             return Ok(Polled::Ready { hook_ran: false });
         };
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
             let step = self.step();
-            let cut = until_spared(self.orders.clone(), step, hook, next);
-            if let Some(polled) = self.overtaken(next) {
+            let cut = until_abandoned(self.orders.clone(), step, hook, next);
+            if let Some(polled) = self.override_by_orders(next) {
                 return Ok(polled);
             }
             let Some(end) = self.run_hook_unless(&release, hook, phase, cut).await? else {
@@ -130,15 +130,15 @@ impl Engine {
                 Some(0) => return Ok(Polled::Ready { hook_ran: true }),
                 Some(NOT_YET | NOT_READY) if hook == Hook::ReadyToUpdate => {}
                 Some(NOT_YET) => self.append(&[Event::HookEnded { hook }]).await?,
-                _ if matches!(self.overtaken(next), Some(Polled::Forced)) => return Ok(Polled::Forced),
+                _ if matches!(self.override_by_orders(next), Some(Polled::Forced)) => return Ok(Polled::Forced),
                 _ if matches!(end.exit, Exit::CutOff) => return Ok(Polled::Interrupted),
                 _ => return Ok(Polled::Failed(failure_of(hook, end))),
             }
-            self.note_what_hook_says(&output);
+            self.publish_hook_message(&output);
             let again = tokio::time::sleep(backoff.next_delay());
             tokio::pin!(again);
             loop {
-                if let Some(polled) = self.overtaken(next) {
+                if let Some(polled) = self.override_by_orders(next) {
                     return Ok(polled);
                 }
                 tokio::select! {
@@ -149,12 +149,12 @@ impl Engine {
         }
     }
 
-    /// Waits for a service that is being started, as after a reboot: it will run in a moment, and has to be asked like any
-    /// that runs. Gives how the orders have spared it that meanwhile.
+    /// Waits for a service that is starting, as after a reboot, so that its hook is not skipped. Returns a result if
+    /// the orders override the hook meanwhile.
     async fn await_start(&mut self, next: Go) -> Option<Polled> {
         let mut process = self.process.clone();
         while process.borrow().is_starting {
-            if let Some(polled) = self.overtaken(next) {
+            if let Some(polled) = self.override_by_orders(next) {
                 return Some(polled);
             }
             tokio::select! {
@@ -165,18 +165,18 @@ impl Engine {
         None
     }
 
-    /// How the orders spare the step the hook's answer; none: it is waited for.
-    fn overtaken(&mut self, next: Go) -> Option<Polled> {
+    /// The result that the orders impose, or `None` if they still wait for the hook.
+    fn override_by_orders(&mut self, next: Go) -> Option<Polled> {
         let step = self.step();
         match self.wanted(&step) {
-            wanted if lets_go(wanted, next) => Some(Polled::Forced),
-            Wanted::Step(_) | Wanted::NotHeard => None,
-            Wanted::TurnBack | Wanted::Gone | Wanted::Superseded => Some(Polled::Interrupted),
+            wanted if wanted.allows(next) => Some(Polled::Forced),
+            Wanted::Proceed(_) | Wanted::NoOrders => None,
+            Wanted::TurnBack | Wanted::Withdrawn | Wanted::Superseded => Some(Polled::Interrupted),
         }
     }
 
-    /// Ends what an earlier life of the agent has left of a hook that is asked again, or not waited for any more.
-    pub(super) async fn end_survivor(&self, hook: Hook) {
+    /// Kills any process of `hook` left over from before an agent restart.
+    pub(super) async fn kill_survivor(&self, hook: Hook) {
         let mark = self.step().hook.filter(|mark| mark.hook == hook && !mark.ended);
         if let Some(mark) = mark {
             let token = mark.token.to_string();
@@ -185,13 +185,13 @@ impl Engine {
     }
 }
 
-/// `ready-to-update` only asks, however often: one mark is enough to find what is left of it.
+/// `ready-to-update` changes nothing, so all its runs share one token and one journal record.
 fn mark_to_reuse(step: &StepState, hook: Hook) -> Option<RunToken> {
     let mark = step.hook.filter(|mark| mark.hook == hook && hook == Hook::ReadyToUpdate)?;
     Some(mark.token)
 }
 
-/// What a hook's end means as a failure.
+/// Converts the result of an unsuccessful hook into a failure.
 pub(super) fn failure_of(hook: Hook, end: HookEnd) -> Failure {
     let reason = match &end.exit {
         Exit::Code(_) | Exit::Signal(_) | Exit::CutOff => FailureReason::HookFailed,

@@ -1,27 +1,29 @@
-//! Installing: once per release, service and node.
+//! The installing phase. `install` succeeds at most once per release, service and node.
 
-use rollcall_steps::{Event, Failure, FailureReason, Hook, Phase, StepOpened};
+use std::sync::Arc;
+
+use rollcall_steps::{Event, Failure, FailureReason, Hook, Phase, StepOpened, Target};
 
 use super::engine::{Engine, failure, lock};
 use super::hooks::failure_of;
 use crate::disk::JournalError;
 use crate::driver::Backoff;
 use crate::package::Release;
-use crate::service::{Target, fetch};
+use crate::service::fetch;
 
 enum Installed {
     Done {
         hook_ran: bool,
     },
-    /// Done, and the machine is to be rebooted.
+    /// The hook succeeded and asks for a reboot.
     WantsReboot,
     Failed(Failure),
-    /// It has failed, and isn't tried again: the step is to end.
-    Overtaken,
+    /// The hook failed, and the orders end the step before the retry.
+    Interrupted,
 }
 
 impl Engine {
-    /// Runs `install` of the target, unless it has succeeded here before.
+    /// Runs the target's `install` hook, unless it already succeeded on this node.
     pub(super) async fn install(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Installing).await?;
         let step = self.step();
@@ -32,22 +34,30 @@ impl Engine {
             Ok(release) => release,
             Err(failure) => return self.fail(Phase::Installing, failure).await,
         };
-        if self.is_to_end() {
+        let context = Arc::clone(&self.context);
+        if release.manifest.reboots && step.reboots == 0 && !self.is_end_ordered() {
+            // The hook may reboot the machine itself, so drain the other services first.
+            self.while_watching_orders(context.node.reboot.drain_others(&context.group)).await?;
+        }
+        if self.is_end_ordered() {
             return Ok(());
         }
         match self.run_install(&release).await? {
-            Installed::Done { hook_ran } => self.done(Phase::Installing, hook_ran).await,
+            Installed::Done { hook_ran } => {
+                context.node.reboot.cancel(&context.group);
+                self.done(Phase::Installing, hook_ran).await
+            }
             Installed::WantsReboot if step.reboots >= step.opened.max_reboots => {
                 let detail = format!("install asks for another reboot after {} of them", step.reboots);
                 self.fail(Phase::Installing, failure(FailureReason::MaxReboots, detail)).await
             }
             Installed::WantsReboot => self.append(&[Event::RebootAsked { boot_id: self.context.node.boot_id }]).await,
             Installed::Failed(failure) => self.fail(Phase::Installing, failure).await,
-            Installed::Overtaken => Ok(()),
+            Installed::Interrupted => Ok(()),
         }
     }
 
-    /// The target's release. Preparing has brought it here; should it be gone since, it is brought again.
+    /// Loads the target release. Fetches it again if it disappeared after the preparing phase.
     pub(super) async fn target(&mut self) -> Result<Release, Failure> {
         let opened = self.step().opened;
         if let Ok(release) = self.context.load(&opened.to) {
@@ -59,7 +69,7 @@ impl Engine {
         self.context.load(&target.release).map_err(unavailable)
     }
 
-    /// The target, with what the orders say of its configuration while they are about this step.
+    /// The step's target, with its configuration if the orders still carry it.
     pub(super) fn ordered_target(&self, opened: StepOpened) -> Target {
         let orders = self.orders.borrow();
         let step = orders.as_ref().and_then(|orders| orders.step.as_ref()).filter(|step| step.opened.to == opened.to);
@@ -81,9 +91,9 @@ impl Engine {
                     retries -= 1;
                     tracing::warn!(group = %self.context.group, exit = %end.exit, retries, "install is tried again");
                     self.append(&[Event::HookEnded { hook: Hook::Install }]).await?;
-                    self.attend(tokio::time::sleep(backoff.next_delay())).await?;
-                    if self.is_to_end() {
-                        return Ok(Installed::Overtaken);
+                    self.while_watching_orders(tokio::time::sleep(backoff.next_delay())).await?;
+                    if self.is_end_ordered() {
+                        return Ok(Installed::Interrupted);
                     }
                 }
             }

@@ -1,18 +1,18 @@
-//! Carries out steps: [`rollcall_steps::decide`] chooses, this module does, the journal remembers. One file per part of a
-//! step.
+//! Executes steps. [`rollcall_steps::decide`] chooses the next action; this module performs and journals it. Each part
+//! of a step has its own file.
 
-mod before;
 mod cleanup;
 mod clock;
 mod end;
 mod engine;
 mod hooks;
 mod install;
-mod life;
+mod prepare;
 mod reboot;
 mod settle;
 mod start;
+mod startup;
 mod stop;
 
 pub(crate) use cleanup::{remove_release, uninstall};
-pub use engine::{Engine, Surroundings};
+pub use engine::{Engine, EngineChannels};

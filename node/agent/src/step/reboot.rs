@@ -1,74 +1,70 @@
-//! Rebooting the machine for an install hook that asked for it.
+//! Reboots the machine when an `install` hook asks for it.
 
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_steps::{FailureReason, Phase};
+use rollcall_steps::{FailureReason, Phase, RebootPermission, order_for};
 
 use super::engine::{Engine, failure};
 use crate::disk::JournalError;
 use crate::driver::Backoff;
 use crate::hooks::Exit;
 use crate::process::Process;
-use crate::service::RebootLeave;
 
-/// The coordinator should know why the node is about to vanish; if it can't be told, the journal will tell it later.
+/// How long to wait for the coordinator to acknowledge the reboot. Otherwise the agent reports it after the reboot.
 const REPORT_LIMIT: Duration = Duration::from_secs(5);
 
-/// BOUND: a machine that so many commands haven't rebooted won't be by another one: the step fails, which brings the service
-/// back up.
+/// BOUND: runs of the reboot command. After the last one the step fails, which restarts the service.
 const TRIES: u32 = 3;
 
 impl Engine {
-    /// Runs the reboot command and waits to die. A machine that is still there is asked again, a few times.
+    /// Gets permission, drains the other services and runs the reboot command. Retries if the machine stays up.
     pub(super) async fn reboot(&mut self) -> Result<(), JournalError> {
         if !self.may_reboot().await? {
             return Ok(());
         }
         let context = Arc::clone(&self.context);
-        self.attend(context.node.reboot.drain_others(&context.group)).await?;
-        let rebooted = self.reboot_drained().await;
-        // Only a machine that wasn't rebooted is still here.
-        context.node.reboot.call_off();
-        rebooted
+        self.while_watching_orders(context.node.reboot.drain_others(&context.group)).await?;
+        // If the machine stays up, the step ends, which undrains the other services.
+        self.reboot_drained().await
     }
 
-    /// Waits until the cluster says whether the machine's other services can go down, too. Where one can't, the step fails,
-    /// which starts the release that ran before.
+    /// Waits for the cluster to decide whether the machine's other services may go down. A refusal fails the step,
+    /// which restarts the previous release.
     async fn may_reboot(&mut self) -> Result<bool, JournalError> {
         loop {
-            if self.is_to_end() {
+            if self.is_end_ordered() {
                 return Ok(false);
             }
             let step = self.step();
-            let key = (step.opened.fence, step.opened.attempt);
-            let ordered = self.orders.borrow_and_update().as_ref().and_then(|orders| orders.step.clone());
-            match ordered.filter(|ordered| ordered.key() == key).map(|ordered| ordered.reboot) {
-                Some(RebootLeave::NotNeeded | RebootLeave::Granted) => return Ok(true),
-                Some(RebootLeave::Refused) => {
+            let permission = order_for(&step, self.orders.borrow_and_update().as_ref()).map(|order| order.reboot);
+            match permission {
+                Some(RebootPermission::NotNeeded | RebootPermission::Granted) => return Ok(true),
+                Some(RebootPermission::Refused) => {
                     let detail = "the machine has to reboot, and the cluster needs another service on it; the step is tried \
                                   again once the machine can be spared";
                     self.fail(Phase::Rebooting, failure(FailureReason::RebootRefused, detail)).await?;
                     return Ok(false);
                 }
-                Some(RebootLeave::Awaited) | None => self.orders_changed().await,
+                Some(RebootPermission::Awaited) | None => self.orders_changed().await,
             }
         }
     }
 
     async fn reboot_drained(&mut self) -> Result<(), JournalError> {
         let reached = u32::try_from(self.step().milestones.len()).unwrap_or(u32::MAX);
-        let mut answered = self.answered.subscribe();
-        let reported = async move { answered.wait_for(|count| *count >= reached).await.map(|_| ()) };
-        let _ = self.attend(tokio::time::timeout(REPORT_LIMIT, reported)).await?;
+        let mut replied_count = self.replied_count.subscribe();
+        let reported = async move { replied_count.wait_for(|count| *count >= reached).await.map(|_| ()) };
+        let _ = self.while_watching_orders(tokio::time::timeout(REPORT_LIMIT, reported)).await?;
         let mut backoff = Backoff::standard();
         let mut last = String::new();
         for _ in 0..TRIES {
-            if self.is_to_end() {
+            if self.is_end_ordered() {
                 return Ok(());
             }
-            let pause = match self.attend(run_command(&self.context.node.reboot_command.clone())).await? {
+            let pause = match self.while_watching_orders(run_command(&self.context.node.reboot_command.clone())).await?
+            {
                 Ok(()) => {
                     let patience = Duration::from_millis(self.context.node.reboot_patience.0);
                     last = format!("it is still there {patience:?} after the command has ended well");
@@ -79,10 +75,10 @@ impl Engine {
                     backoff.next_delay()
                 }
             };
-            self.attend(tokio::time::sleep(pause)).await?;
+            self.while_watching_orders(tokio::time::sleep(pause)).await?;
             tracing::error!(group = %self.context.group, "the machine wasn't rebooted: {last}");
         }
-        if self.is_to_end() {
+        if self.is_end_ordered() {
             return Ok(());
         }
         let command = &self.context.node.reboot_command;

@@ -1,24 +1,24 @@
-//! A hook that was started, and whose end nobody saw.
+//! Settles a hook whose outcome was lost in a crash: decides whether it runs again, counts as done or fails the step.
 
 use std::time::Duration;
 
-use rollcall_steps::{Ending, Event, FailureReason, Go, Hook, Phase, Rerun, RunToken, Settled, Status, Wanted, settle};
+use rollcall_steps::{Ending, Event, FailureReason, Go, Hook, Phase, Rerun, RunToken, Settled, Status, settle};
 
-use super::engine::{Engine, failure, lets_go, until_spared};
+use super::engine::{Engine, failure, until_abandoned};
 use crate::disk::JournalError;
 use crate::hooks::wait_for_survivor;
 use crate::package::Release;
 
 impl Engine {
-    /// Waits for what is left of the hook, applies its policy, and goes on with its phase.
+    /// Waits for the hook's leftover process, applies its re-run policy, and continues the phase.
     pub(super) async fn settle(&mut self, hook: Hook) -> Result<(), JournalError> {
         let step = self.step();
         let release = self.release_of(hook).await;
         if let (Some(release), Some(mark)) = (&release, step.hook.filter(|mark| mark.hook == hook)) {
             let limit = release.manifest.timeout(hook);
-            self.attend_survivor(hook, mark.token, limit).await?;
+            self.await_survivor(hook, mark.token, limit).await?;
         }
-        if self.is_overtaken(hook) {
+        if self.is_outcome_irrelevant(hook) {
             return Ok(());
         }
         let settled = match &release {
@@ -28,9 +28,9 @@ impl Engine {
         tracing::info!(group = %self.context.group, hook = hook.name(), ?settled, "its end was not seen");
         match settled {
             Settled::RunAgain | Settled::AskProbe => self.run_again(hook).await,
-            Settled::Done => self.go_on_after(hook).await,
-            // Only a step that would have succeeded can still fail; of any other the end is what it was.
-            Settled::Fail if hook == Hook::Undrain && !self.would_finish() => self.go_on_after(hook).await,
+            Settled::Done => self.continue_after(hook).await,
+            // An unknown `undrain` outcome fails only a step that would otherwise succeed.
+            Settled::Fail if hook == Hook::Undrain && !self.would_finish() => self.continue_after(hook).await,
             Settled::Fail => {
                 let detail = format!("hook {} was started and nobody saw its end; it isn't run again", hook.name());
                 let phase = phase_of(hook);
@@ -39,44 +39,43 @@ impl Engine {
         }
     }
 
-    /// Waits for what is left of a hook of a step that ends by order; nothing of it is run again. A drain that has had its
-    /// time is ended.
-    pub(super) async fn let_end(&mut self, hook: Hook) -> Result<(), JournalError> {
+    /// Waits for the leftover hook of a step that the orders end, without running it again. Kills a timed-out drain.
+    pub(super) async fn await_hook(&mut self, hook: Hook) -> Result<(), JournalError> {
         let step = self.step();
         let release = match hook {
             Hook::Install | Hook::Init => self.context.load(&step.opened.to).ok().map(std::sync::Arc::new),
             _ => self.current_release(),
         };
         if let Some(mark) = step.hook {
-            // Without its release nobody knows how long it may take: it isn't waited for.
+            // Without the release the hook's timeout is unknown, so do not wait.
             let limit = release.map_or(Duration::ZERO, |release| release.manifest.timeout(hook));
-            self.attend_survivor(hook, mark.token, limit).await?;
+            self.await_survivor(hook, mark.token, limit).await?;
         }
         self.append(&[Event::HookEnded { hook }]).await
     }
 
-    /// Waits for what is left of a hook, at most so long. A drain is ended before that where the orders don't wait for it.
-    async fn attend_survivor(&mut self, hook: Hook, token: RunToken, limit: Duration) -> Result<(), JournalError> {
+    /// Waits up to `limit` for a hook's leftover process. Kills a drain earlier if the orders abandon it.
+    async fn await_survivor(&mut self, hook: Hook, token: RunToken, limit: Duration) -> Result<(), JournalError> {
         let (orders, step) = (self.orders.clone(), self.step());
         let cut = async move {
             match hook {
-                Hook::Drain => until_spared(orders, step, hook, Go::Replace).await,
+                Hook::Drain => until_abandoned(orders, step, hook, Go::Replace).await,
                 _ => std::future::pending().await,
             }
         };
         let log = self.context.layout.log(hook.name());
-        self.attend(wait_for_survivor(token, limit, &log, cut)).await
+        self.while_watching_orders(wait_for_survivor(token, limit, &log, cut)).await
     }
 
-    /// Whether the orders have made it needless to know how the hook has ended; `decide` looks at them again.
-    fn is_overtaken(&mut self, hook: Hook) -> bool {
+    /// Whether the orders make the hook's outcome irrelevant. If so, `decide` chooses the next action.
+    fn is_outcome_irrelevant(&mut self, hook: Hook) -> bool {
         match hook {
             Hook::Drain => {
                 let step = self.step();
                 let wanted = self.wanted(&step);
-                lets_go(wanted, Go::Replace) || !matches!(wanted, Wanted::Step(_) | Wanted::NotHeard)
+                wanted.allows(Go::Replace) || wanted.ends_step()
             }
-            Hook::Install | Hook::Init => self.is_to_end(),
+            Hook::Install | Hook::Init => self.is_end_ordered(),
             _ => false,
         }
     }
@@ -103,7 +102,7 @@ impl Engine {
         }
     }
 
-    /// Not journalled: a probe only asks.
+    /// Runs `probe` and returns its exit code. It changes nothing, so it is not journalled.
     async fn run_probe(&mut self, release: &Release, phase: Phase) -> Option<i32> {
         let step = self.step();
         let reason = crate::hooks::HookReason::Step(step.opened.reason);
@@ -129,7 +128,7 @@ impl Engine {
         }
     }
 
-    async fn go_on_after(&mut self, hook: Hook) -> Result<(), JournalError> {
+    async fn continue_after(&mut self, hook: Hook) -> Result<(), JournalError> {
         match hook {
             Hook::Drain => self.done(Phase::Draining, true).await,
             Hook::Install => self.done(Phase::Installing, true).await,

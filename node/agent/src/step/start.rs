@@ -1,30 +1,28 @@
-//! Starting the target, and watching it until the orders say that it has succeeded.
+//! The starting and verifying phases: starts the target and watches it until the orders finish the step.
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::sync::Arc;
 
 use rollcall_ident::ReleaseIdent;
-use rollcall_steps::{
-    Action, Event, Facts, Failure, FailureReason, Hook, Instance, Milestone, Phase, StepState, decide,
-};
+use rollcall_steps::{Action, Event, Facts, Failure, FailureReason, Hook, Instance, Phase, StepState, decide};
 
 use super::engine::{Engine, failure};
 use super::hooks::failure_of;
 use crate::disk::JournalError;
 use crate::hooks::{Exit, HookReason, StepFacts, TAIL_BYTES};
 
-/// A new release whose process exits so often won't come up by being started once more.
+/// The number of exits after which a new release counts as crash-looping.
 const CRASH_LOOP_EXITS: u64 = 5;
 
 impl Engine {
-    /// `init`, then `run`. From its intent on the target is the current release.
+    /// Runs `init`, then `run`. The target becomes the current release when this phase is journalled.
     pub(super) async fn start(&mut self, with_init: bool) -> Result<(), JournalError> {
         self.begin(Phase::Starting).await?;
         let step = self.step();
         if let Some(instance) = self.instance_of(&step.opened.to) {
-            // Started by an earlier life of the agent that didn't come to record it.
-            return self.note_instance(instance).await;
+            // The agent started this process and crashed before journalling it.
+            return self.record_instance(instance).await;
         }
         let release = match self.target().await {
             Ok(release) => Arc::new(release),
@@ -32,24 +30,24 @@ impl Engine {
         };
         self.context.hand_over(&release);
         if with_init
-            && !self.is_to_end()
+            && !self.is_end_ordered()
             && let Some(end) = self.run_hook(&release, Hook::Init, Phase::Starting).await?
         {
             if end.exit != Exit::Code(0) {
                 return self.fail(Phase::Starting, failure_of(Hook::Init, end)).await;
             }
-            if self.is_to_end() {
+            if self.is_end_ordered() {
                 self.append(&[Event::HookEnded { hook: Hook::Init }]).await?;
             }
         }
-        // INVARIANT: who has lost the grant starts nothing any more.
-        if self.is_to_end() {
+        // INVARIANT: a node that has lost its grant starts nothing.
+        if self.is_end_ordered() {
             return Ok(());
         }
         let facts = StepFacts::of(&step, Phase::Starting);
         self.exits_before = self.process.borrow().exit_count;
         match self.supervisor.start(release, HookReason::Step(step.opened.reason), facts).await {
-            Ok(instance) => self.note_instance(instance).await,
+            Ok(instance) => self.record_instance(instance).await,
             Err(error) => self.fail(Phase::Starting, failure(FailureReason::HookNotExecutable, error)).await,
         }
     }
@@ -58,31 +56,27 @@ impl Engine {
         self.process.borrow().instance.clone().filter(|instance| instance.release == *release)
     }
 
-    async fn note_instance(&mut self, instance: Instance) -> Result<(), JournalError> {
+    async fn record_instance(&mut self, instance: Instance) -> Result<(), JournalError> {
         self.clock.note_started();
         self.append(&[Event::NewInstance(instance)]).await?;
-        self.urge_status();
+        self.resend_status();
         Ok(())
     }
 
-    /// Watches until something is to be done: other orders, a new instance after an exit, a crash loop.
+    /// Waits until the orders end verification, the service restarts, or it crash-loops.
     pub(super) async fn verify(&mut self, step: &StepState) -> Result<(), JournalError> {
-        let recorded = step.milestones.iter().rev().find_map(|milestone| match milestone {
-            Milestone::Started(instance) => Some(instance.clone()),
-            _ => None,
-        });
+        let recorded = step.last_instance();
         loop {
-            self.set_pace();
+            self.update_sampling();
             let seen = self.process.borrow_and_update().clone();
             if seen.exit_count.saturating_sub(self.exits_before) >= CRASH_LOOP_EXITS {
                 let failure = self.crash_loop(seen.last_exit.as_deref());
                 return self.fail(Phase::Verifying, failure).await;
             }
-            if let Some(instance) = seen
-                .instance
-                .filter(|instance| instance.release == step.opened.to && Some(instance) != recorded.as_ref())
+            if let Some(instance) =
+                seen.instance.filter(|instance| instance.release == step.opened.to && Some(instance) != recorded)
             {
-                return self.note_instance(instance).await;
+                return self.record_instance(instance).await;
             }
             let facts = Facts { boot_id: self.context.node.boot_id };
             if decide(step, &facts, self.wanted(step)) != Action::Verify {
@@ -116,7 +110,7 @@ impl Engine {
     }
 }
 
-/// The end of the service's own log.
+/// The tail of the service's log.
 fn last_output(log: &std::path::Path) -> String {
     let read = || -> std::io::Result<Vec<u8>> {
         let mut file = File::open(log)?;

@@ -1,12 +1,12 @@
-//! Stopping: `pre-stop`, the signal, the old instance's observed end, `post-stop`.
+//! The stopping phase: runs `pre-stop`, signals the process, waits for its exit, and runs `post-stop`.
 //!
-//! Both hooks are about a process: where this attempt has found none, as after a step that has left the service down, neither
-//! runs. The journal knows by the mark of `pre-stop`, which is synced before the signal is sent.
+//! Neither hook runs if this attempt found no process, as when an earlier step left the service down. The `pre-stop`
+//! record shows that there was a process. It is synced before the signal is sent.
 
 use std::pin::pin;
 use std::time::Instant;
 
-use rollcall_steps::{Event, FailureReason, Hook, Phase, StepState};
+use rollcall_steps::{Event, FailureReason, GroupOrders, Hook, Phase, StepState, order_for};
 use tokio::sync::watch;
 
 use super::engine::{Engine, failure};
@@ -14,10 +14,10 @@ use crate::disk::JournalError;
 use crate::driver::{StopFailed, Stopped, Supervisor};
 use crate::hooks::Exit;
 use crate::package::Release;
-use crate::service::{GroupOrders, new_token};
+use crate::service::new_token;
 
 impl Engine {
-    /// Stops whatever runs. After a crash each part looks at what is done already.
+    /// Stops the service. After a crash, skips the parts that are already done.
     pub(super) async fn stop(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Stopping).await?;
         let old = self.current_release();
@@ -26,12 +26,12 @@ impl Engine {
             self.pre_stop(old.as_deref()).await?;
         }
         let begun = Instant::now();
-        let stop = stop_or_kill(self.supervisor.clone(), until_to_be_killed(self.orders.clone(), self.step()));
-        let stopped = self.attend(stop).await?;
+        let stop = stop_or_kill(self.supervisor.clone(), until_kill_ordered(self.orders.clone(), self.step()));
+        let stopped = self.while_watching_orders(stop).await?;
         self.clock.add_stop(begun.elapsed());
         match stopped {
             Ok(stopped) => {
-                // Known to be killed before a crash stays known.
+                // Keep a kill that was journalled before a crash.
                 let killed = stopped.killed || self.step().old_gone == Some(true);
                 self.append(&[Event::OldInstanceGone { killed }]).await?;
             }
@@ -43,7 +43,7 @@ impl Engine {
         self.done(Phase::Stopping, true).await
     }
 
-    /// Runs `pre-stop` of the release that runs. One without it gets the mark all the same.
+    /// Runs the old release's `pre-stop`. Writes the journal record even if there is no such hook.
     async fn pre_stop(&mut self, old: Option<&Release>) -> Result<(), JournalError> {
         if let Some(release) = old.filter(|release| release.hook(Hook::PreStop).is_some()) {
             return self.run_once(release, Hook::PreStop).await;
@@ -55,7 +55,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Runs a hook whose outcome is only logged, unless it was started in this attempt before.
+    /// Runs a hook at most once per attempt. A failure is only logged.
     async fn run_once(&mut self, release: &Release, hook: Hook) -> Result<(), JournalError> {
         if self.step().hooks_started.contains(&hook) {
             return Ok(());
@@ -70,11 +70,11 @@ impl Engine {
     }
 }
 
-/// Stops the service, and kills it where `to_kill` completes before it has ended.
+/// Stops the service, and kills it if `to_kill` completes first.
 async fn stop_or_kill(supervisor: Supervisor, to_kill: impl Future<Output = ()>) -> Result<Stopped, StopFailed> {
     let mut stop = pin!(supervisor.stop());
     tokio::select! {
-        // ORDER: the stop has to wait already for the kill to reach it.
+        // ORDER: poll the stop first. The kill only affects a stop that is already waiting.
         biased;
         stopped = &mut stop => return stopped,
         () = to_kill => supervisor.kill_now(),
@@ -82,14 +82,12 @@ async fn stop_or_kill(supervisor: Supervisor, to_kill: impl Future<Output = ()>)
     stop.await
 }
 
-/// Completes once an operator wants the process of this step killed: `rollcall rollout retry --kill`.
-async fn until_to_be_killed(mut orders: watch::Receiver<Option<GroupOrders>>, step: StepState) {
-    let key = (step.opened.fence, step.opened.attempt);
-    let is_to_be_killed = |orders: &Option<GroupOrders>| {
-        orders.as_ref().and_then(|orders| orders.step.as_ref()).is_some_and(|step| step.key() == key && step.kill)
-    };
-    if orders.wait_for(is_to_be_killed).await.is_err() {
-        // The agent is going down.
+/// Completes when an operator orders the kill with `rollcall rollout retry --kill`.
+async fn until_kill_ordered(mut orders: watch::Receiver<Option<GroupOrders>>, step: StepState) {
+    let is_kill_ordered =
+        |orders: &Option<GroupOrders>| order_for(&step, orders.as_ref()).is_some_and(|order| order.kill);
+    if orders.wait_for(is_kill_ordered).await.is_err() {
+        // The agent is shutting down.
         std::future::pending::<()>().await;
     }
 }

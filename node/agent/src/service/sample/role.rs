@@ -1,7 +1,7 @@
-//! Whether the service is the primary, as it says itself: by a line of its health check, or in its status file.
+//! Reads whether the service is the primary, from its health check's output or its status file.
 //!
 //! # Invariants
-//! - What can't be read is never taken for "not the primary": that node would be updated first.
+//! - An unreadable role never defaults to "not the primary", because that node would be updated first.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,73 +14,75 @@ use crate::hooks::{Exit, HookEnd};
 /// BOUND: a status file holds a few labels.
 const STATUS_FILE_BYTES: u64 = 64 << 10;
 
-/// The last role of each service, by its status file. After a restart of the agent nothing is known, until something is said.
+/// The last known role of each service, keyed by its status file. Empty after an agent restart.
 static KNOWN: Mutex<BTreeMap<PathBuf, Known>> = Mutex::new(BTreeMap::new());
 
 /// The last role of a service.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Known {
     role: Option<bool>,
-    /// It was the status file that said so.
+    /// Whether the role came from the status file.
     by_file: bool,
 }
 
-/// What a source says about the role.
+/// The result of reading the role from one source.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Said {
+enum Reading {
     Role(bool),
     Nothing,
-    /// The file is empty: nobody has written yet, or somebody is about to.
+    /// The file is empty: it was never written, or is being rewritten.
     Empty,
-    /// Says why.
+    /// The source cannot be parsed, for this reason.
     Unreadable(String),
 }
 
-/// The role, and what is wrong with what the service says about it.
+/// The service's role, and any problem in reading it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Role {
     pub is_primary: bool,
     pub problem: Option<String>,
 }
 
-/// The role after a health check (none: the release has no such hook), where `file` is the status file.
+/// Reads the role from the health check's output, if there is a check, or else from the status file.
 pub(super) fn read_role(check: Option<&HookEnd>, file: &Path) -> Role {
-    let by_line = check.map_or(Said::Nothing, |end| in_lines(&end.output.stdout));
-    // A check that was cut short may not have come to its line.
-    let is_whole = check.is_none_or(|end| matches!(end.exit, Exit::Code(_)));
-    let (said, by_file) = match by_line {
-        Said::Nothing => (in_file(file), true),
-        said => (said, false),
+    let by_line = check.map_or(Reading::Nothing, |end| in_lines(&end.output.stdout));
+    // A killed check may not have printed its role yet.
+    let check_completed = check.is_none_or(|end| matches!(end.exit, Exit::Code(_)));
+    let (reading, by_file) = match by_line {
+        Reading::Nothing => (in_file(file), true),
+        reading => (reading, false),
     };
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    known.entry(file.to_owned()).or_default().hear(said, by_file, is_whole)
+    known.entry(file.to_owned()).or_default().update(reading, by_file, check_completed)
 }
 
-/// The role that is known without another look.
+/// Whether the last known role is primary.
 pub(super) fn known_role(file: &Path) -> bool {
     let known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     known.get(file).and_then(|known| known.role).unwrap_or_default()
 }
 
 impl Known {
-    fn hear(&mut self, said: Said, by_file: bool, is_whole: bool) -> Role {
-        let stays = match &said {
-            Said::Empty => self.by_file,
-            Said::Nothing => !is_whole && !self.by_file,
-            Said::Role(_) | Said::Unreadable(_) => false,
+    fn update(&mut self, reading: Reading, by_file: bool, check_completed: bool) -> Role {
+        let stays = match &reading {
+            Reading::Empty => self.by_file,
+            Reading::Nothing => !check_completed && !self.by_file,
+            Reading::Role(_) | Reading::Unreadable(_) => false,
         };
-        match said {
-            Said::Role(role) => {
+        match reading {
+            Reading::Role(role) => {
                 *self = Self { role: Some(role), by_file };
                 Role { is_primary: role, problem: None }
             }
-            Said::Nothing | Said::Empty if stays => Role { is_primary: self.role.unwrap_or_default(), problem: None },
-            Said::Nothing | Said::Empty => {
+            Reading::Nothing | Reading::Empty if stays => {
+                Role { is_primary: self.role.unwrap_or_default(), problem: None }
+            }
+            Reading::Nothing | Reading::Empty => {
                 *self = Self::default();
                 Role { is_primary: false, problem: None }
             }
-            Said::Unreadable(why) => {
-                // Where nothing is known: to be updated last without need costs nothing.
+            Reading::Unreadable(why) => {
+                // Assume primary if no role is known. Updating a replica last does no harm.
                 let is_primary = self.role.unwrap_or(true);
                 let counts = if is_primary { "counts as the primary" } else { "still doesn't count as the primary" };
                 Role { is_primary, problem: Some(format!("{why}; this node {counts}")) }
@@ -89,19 +91,19 @@ impl Known {
     }
 }
 
-/// A line `status primary=true` in what the health check prints; the last one counts.
-fn in_lines(stdout: &str) -> Said {
+/// Reads the last `status primary=...` line of the health check's output.
+fn in_lines(stdout: &str) -> Reading {
     let value = stdout.lines().rev().find_map(|line| {
         let (key, value) = line.trim().strip_prefix("status ")?.split_once('=')?;
         (key.trim() == "primary").then_some(value)
     });
-    value.map_or(Said::Nothing, |value| in_value("health-check", value))
+    value.map_or(Reading::Nothing, |value| in_value("health-check", value))
 }
 
-fn in_file(path: &Path) -> Said {
+fn in_file(path: &Path) -> Reading {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let read = || match fs::metadata(path)? {
-        // A named pipe would keep us waiting.
+        // Reading a named pipe would block.
         found if !found.is_file() => Err(std::io::Error::other("it is no regular file")),
         found if found.len() > STATUS_FILE_BYTES => {
             Err(std::io::Error::other(format!("it has {} bytes, and {STATUS_FILE_BYTES} are allowed", found.len())))
@@ -110,29 +112,29 @@ fn in_file(path: &Path) -> Said {
     };
     match read() {
         Ok(text) => in_text(&name, &text),
-        Err(error) if error.kind() == ErrorKind::NotFound => Said::Nothing,
-        Err(error) => Said::Unreadable(format!("{name}: {error}")),
+        Err(error) if error.kind() == ErrorKind::NotFound => Reading::Nothing,
+        Err(error) => Reading::Unreadable(format!("{name}: {error}")),
     }
 }
 
-/// TOML, JSON, or whatever has a line with the key.
-fn in_text(name: &str, text: &str) -> Said {
+/// Reads the role from TOML, JSON, or any text with a `primary` line.
+fn in_text(name: &str, text: &str) -> Reading {
     let text = text.trim_start_matches('\u{feff}').trim();
     if text.is_empty() {
-        return Said::Empty;
+        return Reading::Empty;
     }
     if text.starts_with('{') {
         return match serde_json::from_str::<serde_json::Map<String, serde_json::Value>>(text) {
-            Ok(table) => table.get("primary").map_or(Said::Nothing, |value| in_value(name, &value.to_string())),
-            Err(error) => Said::Unreadable(format!("{name}: not JSON: {error}")),
+            Ok(table) => table.get("primary").map_or(Reading::Nothing, |value| in_value(name, &value.to_string())),
+            Err(error) => Reading::Unreadable(format!("{name}: not JSON: {error}")),
         };
     }
     match text.parse::<toml::Table>() {
-        Ok(table) => table.get("primary").map_or(Said::Nothing, |value| in_value(name, &value.to_string())),
-        // `primary = True` isn't TOML, and neither is a file to which the role is appended each time it changes.
+        Ok(table) => table.get("primary").map_or(Reading::Nothing, |value| in_value(name, &value.to_string())),
+        // Neither `primary = True` nor a file with several appended roles is valid TOML.
         Err(error) => match last_line_with_role(text) {
             Some(value) => in_value(name, value),
-            None => Said::Unreadable(format!("{name}: not TOML: {}", error.message())),
+            None => Reading::Unreadable(format!("{name}: not TOML: {}", error.message())),
         },
     }
 }
@@ -147,12 +149,12 @@ fn last_line_with_role(text: &str) -> Option<&str> {
     values.last()
 }
 
-fn in_value(source: &str, value: &str) -> Said {
+fn in_value(source: &str, value: &str) -> Reading {
     let value = value.trim();
     match value.trim_matches(['"', '\'']).trim().to_ascii_lowercase().as_str() {
-        "true" | "1" | "yes" | "on" => Said::Role(true),
-        "false" | "0" | "no" | "off" => Said::Role(false),
-        _ => Said::Unreadable(format!("{source}: primary is {value:.20}, and should be true or false")),
+        "true" | "1" | "yes" | "on" => Reading::Role(true),
+        "false" | "0" | "no" | "off" => Reading::Role(false),
+        _ => Reading::Unreadable(format!("{source}: primary is {value:.20}, and should be true or false")),
     }
 }
 
@@ -169,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_role_is_understood_as_people_write_it() {
+    fn common_spellings_of_a_role_are_accepted() {
         for text in [
             "primary = true\n",
             "primary = True",
@@ -183,30 +185,30 @@ mod tests {
             "primary = false\nprimary = true\n",
             "primary = True # since noon\n[labels]\nprimary = False\n",
         ] {
-            assert_eq!(in_text("status.toml", text), Said::Role(true), "{text:?}");
+            assert_eq!(in_text("status.toml", text), Reading::Role(true), "{text:?}");
         }
         for text in ["primary = false", "primary = False", "primary = 0", "{\"primary\": false}"] {
-            assert_eq!(in_text("status.toml", text), Said::Role(false), "{text:?}");
+            assert_eq!(in_text("status.toml", text), Reading::Role(false), "{text:?}");
         }
         for text in ["zone = \"a\"", "{\"zone\": 1}", "[labels]\nprimary = true"] {
-            assert_eq!(in_text("status.toml", text), Said::Nothing, "{text:?}");
+            assert_eq!(in_text("status.toml", text), Reading::Nothing, "{text:?}");
         }
         for text in ["prim", "primary = tr", "primary =", "{\"primary\": tr", "{\"primary\": null}", "primary = 2"] {
-            assert!(matches!(in_text("status.toml", text), Said::Unreadable(_)), "{text:?}");
+            assert!(matches!(in_text("status.toml", text), Reading::Unreadable(_)), "{text:?}");
         }
     }
 
     #[test]
     fn the_last_status_line_tells_the_role() {
-        assert_eq!(in_lines("status primary=true\nok\n"), Said::Role(true));
-        assert_eq!(in_lines("status primary=True\r\n"), Said::Role(true));
-        assert_eq!(in_lines("status primary = true\nstatus primary = false"), Said::Role(false));
-        assert_eq!(in_lines("primary=true\nstatus zone=a"), Said::Nothing);
-        assert!(matches!(in_lines("status primary=maybe"), Said::Unreadable(_)));
+        assert_eq!(in_lines("status primary=true\nok\n"), Reading::Role(true));
+        assert_eq!(in_lines("status primary=True\r\n"), Reading::Role(true));
+        assert_eq!(in_lines("status primary = true\nstatus primary = false"), Reading::Role(false));
+        assert_eq!(in_lines("primary=true\nstatus zone=a"), Reading::Nothing);
+        assert!(matches!(in_lines("status primary=maybe"), Reading::Unreadable(_)));
     }
 
     #[test]
-    fn a_role_that_cannot_be_read_stays_as_it_was() {
+    fn unreadable_role_keeps_the_previous_role() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("status.toml");
         let ok = check(Exit::Code(0), "");
@@ -214,7 +216,7 @@ mod tests {
             fs::write(&file, text).unwrap();
             read_role(Some(&ok), &file)
         };
-        // Nothing was known before: the node is rather updated last.
+        // With no earlier role, the node counts as the primary and is updated last.
         let role = role_after("prim");
         assert!(role.is_primary && role.problem.unwrap().contains("status.toml: not TOML"));
         assert!(!role_after("primary = false").is_primary);
@@ -222,7 +224,7 @@ mod tests {
         assert!(!role.is_primary && role.problem.unwrap().contains("primary is maybe"));
         assert!(role_after("primary = true").is_primary);
         assert!(role_after("primary = fals").is_primary);
-        // It is being written at this moment.
+        // The file is empty while it is being rewritten.
         assert_eq!(role_after(""), Role { is_primary: true, problem: None });
         fs::remove_file(&file).unwrap();
         assert!(!read_role(Some(&ok), &file).is_primary);
@@ -230,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_check_that_was_cut_short_takes_no_role_away() {
+    fn timed_out_check_keeps_the_previous_role() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("status.toml");
         let read = |exit, stdout| read_role(Some(&check(exit, stdout)), &file).is_primary;

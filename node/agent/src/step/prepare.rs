@@ -1,4 +1,4 @@
-//! Before commit point B: nothing is stopped yet.
+//! The phases before commit point B: preparing and draining. The service still runs.
 
 use rollcall_steps::{FailureReason, Go, Hook, Phase};
 
@@ -8,7 +8,7 @@ use crate::disk::JournalError;
 use crate::service::fetch;
 
 impl Engine {
-    /// Sees that the target lies here, then asks the release that runs whether it may be updated.
+    /// Fetches the target if needed, then polls the running release's `ready-to-update` hook.
     pub(super) async fn prepare(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Preparing).await?;
         let opened = self.step().opened;
@@ -16,16 +16,16 @@ impl Engine {
         if let Err(error) = fetch(&self.context, &target).await {
             return self.fail(Phase::Preparing, failure(FailureReason::PackageUnavailable, error)).await;
         }
-        self.ask(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await
+        self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await
     }
 
-    /// Lets the release that runs hand over what it does.
+    /// Polls the running release's `drain` hook.
     pub(super) async fn drain(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Draining).await?;
-        self.ask(Hook::Drain, Phase::Draining, Go::Replace).await
+        self.run_polled_phase(Hook::Drain, Phase::Draining, Go::Replace).await
     }
 
-    async fn ask(&mut self, hook: Hook, phase: Phase, next: Go) -> Result<(), JournalError> {
+    async fn run_polled_phase(&mut self, hook: Hook, phase: Phase, next: Go) -> Result<(), JournalError> {
         match self.poll_hook(hook, phase, next).await? {
             Polled::Ready { hook_ran } => self.done(phase, hook_ran).await,
             Polled::Forced => self.forced(phase).await,

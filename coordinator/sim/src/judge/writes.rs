@@ -1,5 +1,4 @@
-//! What was promised: a write that was acknowledged is in the history of every peer, for ever, and nothing else stands where
-//! it stands.
+//! Checks that every acknowledged write stays in the history at its revision, and that all peers have the same history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,33 +6,33 @@ use rollcall_rollout::ChainedRecord;
 
 use super::Violation;
 
-/// What operators were told, and what the histories hold.
+/// The operator's writes, and the records in the peers' histories.
 #[derive(Default)]
-pub struct Pledges {
-    /// Who has asked for anything.
+pub struct Writes {
+    /// The actors of all requested writes. Each write has its own actor name.
     asked: BTreeSet<String>,
-    /// Acknowledged writes, by revision: who asked. Each has a name of its own.
+    /// The actor of each acknowledged write, by revision.
     acknowledged: BTreeMap<u64, String>,
-    /// The records of all peers, by revision: who caused it, its place in the chain, and who showed it first.
+    /// Each record's actor, chain hash and first peer, by revision.
     records: BTreeMap<u64, (String, String, String)>,
 }
 
-impl Pledges {
-    /// A peer's history holds this record.
+impl Writes {
+    /// Checks a record from a peer's history.
     pub fn recorded(&mut self, peer: &str, record: &ChainedRecord) -> Option<Violation> {
         let revision = record.record.revision.0;
-        let shown = (record.record.actor.0.clone(), record.hash.to_string(), peer.to_owned());
-        if shown.0.starts_with("op-") && !self.asked.contains(&shown.0) {
-            let what = format_args!("revision {revision} on {peer} is of {}, who never asked", shown.0);
+        let observed = (record.record.actor.0.clone(), record.hash.to_string(), peer.to_owned());
+        if observed.0.starts_with("op-") && !self.asked.contains(&observed.0) {
+            let what = format_args!("revision {revision} on {peer} is of {}, who never asked", observed.0);
             return Some(Violation::new("L3", what));
         }
-        let known = self.records.entry(revision).or_insert_with(|| shown.clone());
-        (known.1 != shown.1).then(|| {
+        let known = self.records.entry(revision).or_insert_with(|| observed.clone());
+        (known.1 != observed.1).then(|| {
             Violation::new("L6", format_args!("the record of revision {revision} on {peer} isn't that of {}", known.2))
         })
     }
 
-    /// Somebody asks for a write, with a name of its own.
+    /// Records that `actor` requests a write.
     pub fn asked(&mut self, actor: &str) {
         self.asked.insert(actor.to_owned());
     }
@@ -55,7 +54,7 @@ impl Pledges {
         self.acknowledged.len()
     }
 
-    /// The acknowledged writes that no history holds, once all peers are well and have applied everything.
+    /// The acknowledged writes missing from the history. Call it once all peers have caught up.
     pub fn broken(&self) -> Vec<Violation> {
         let is_kept =
             |revision: &u64, actor: &String| self.records.get(revision).is_some_and(|found| found.0 == *actor);
@@ -64,7 +63,7 @@ impl Pledges {
             let found = self.records.get(revision).map_or("nothing", |found| &found.0);
             Violation::new(
                 "L2",
-                format_args!("the write of {actor} was acknowledged at {revision}; there stands {found}"),
+                format_args!("the write of {actor} was acknowledged at {revision}; the history has {found}"),
             )
         })
         .collect()
@@ -90,23 +89,23 @@ mod tests {
     }
 
     #[test]
-    fn what_was_acknowledged_stands_where_it_was() {
-        let mut pledges = Pledges::default();
-        pledges.asked("op-1");
-        pledges.acknowledged(7, "op-1".to_owned());
-        assert_eq!(pledges.floor(), 7);
-        assert_eq!(rules(pledges.broken()), ["L2"]);
-        assert_eq!(pledges.recorded("p1", &record(7, "op-1")), None);
-        assert_eq!(pledges.broken(), []);
+    fn acknowledged_write_must_be_in_the_history() {
+        let mut writes = Writes::default();
+        writes.asked("op-1");
+        writes.acknowledged(7, "op-1".to_owned());
+        assert_eq!(writes.floor(), 7);
+        assert_eq!(rules(writes.broken()), ["L2"]);
+        assert_eq!(writes.recorded("p1", &record(7, "op-1")), None);
+        assert_eq!(writes.broken(), []);
     }
 
     #[test]
-    fn nothing_stands_there_that_nobody_asked_for_and_nothing_else_on_another_peer() {
-        let mut pledges = Pledges::default();
-        assert_eq!(rules(pledges.recorded("p1", &record(7, "op-9"))), ["L3"]);
-        assert_eq!(pledges.recorded("p1", &record(8, "rollcall")), None);
-        assert_eq!(pledges.recorded("p2", &record(8, "rollcall")), None);
-        pledges.asked("op-1");
-        assert_eq!(rules(pledges.recorded("p2", &record(8, "op-1"))), ["L6"]);
+    fn unrequested_or_divergent_records_are_violations() {
+        let mut writes = Writes::default();
+        assert_eq!(rules(writes.recorded("p1", &record(7, "op-9"))), ["L3"]);
+        assert_eq!(writes.recorded("p1", &record(8, "rollcall")), None);
+        assert_eq!(writes.recorded("p2", &record(8, "rollcall")), None);
+        writes.asked("op-1");
+        assert_eq!(rules(writes.recorded("p2", &record(8, "op-1"))), ["L6"]);
     }
 }

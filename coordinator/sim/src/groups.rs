@@ -1,0 +1,34 @@
+//! The simulated groups and their releases. Every node runs the first group, and in some runs the second one too.
+
+use rollcall_ident::ReleaseIdent;
+
+/// A service group.
+#[derive(Debug, Clone, Copy)]
+pub struct Group {
+    /// Its name.
+    pub name: &'static str,
+    /// Its package.
+    pub package: &'static str,
+}
+
+/// All groups. Other modules refer to them by index.
+pub const GROUPS: [Group; 2] =
+    [Group { name: "app.default", package: "acme/app" }, Group { name: "db.main", package: "acme/db" }];
+
+/// In runs with two groups, this release always reboots the machine, and announces it.
+pub const ANNOUNCED_REBOOT: usize = 2;
+
+/// In runs with two groups, this release always reboots the machine without announcing it.
+pub const UNANNOUNCED_REBOOT: usize = 3;
+
+/// The target of the final rollout. Nodes start on release 0.
+pub const LAST_RELEASE: usize = 4;
+
+impl Group {
+    /// The release with this index.
+    #[must_use]
+    pub fn release(self, index: usize) -> ReleaseIdent {
+        let number = index + 1;
+        format!("{}/{number}.0.0/2026{number:02}01000000", self.package).parse().expect("the ident is well-formed")
+    }
+}

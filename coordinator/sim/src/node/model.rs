@@ -1,0 +1,283 @@
+//! The model of one service on a machine: its journal, hooks and process. All of it survives an agent crash.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+use rollcall_ident::{BootId, Fence, ReleaseIdent};
+use rollcall_steps::{Baseline, Event, Hook, Instance, Report, RunToken};
+
+use crate::groups::{ANNOUNCED_REBOOT, Group, UNANNOUNCED_REBOOT};
+use crate::setup::Setup;
+
+/// The time after which a hanging hook is killed.
+pub const HOOK_TIMEOUT_MS: u64 = 10_000;
+
+/// BOUND: step reports kept for duplication, about two steps' worth.
+const REMEMBERED: usize = 16;
+
+/// How often hooks and services misbehave, per 1,000 runs.
+#[derive(Debug, Clone, Copy)]
+pub struct HookRates {
+    /// A hook fails.
+    pub fail: u32,
+    /// A hook hangs until it is killed.
+    pub hang: u32,
+    /// `ready-to-update` or `drain` asks to be retried.
+    pub again: u32,
+    /// `install` asks for a reboot.
+    pub reboot: u32,
+    /// A new process never becomes healthy.
+    pub sick: u32,
+    /// A new process crashes soon after its start.
+    pub crash: u32,
+    /// A new process is briefly unhealthy soon after it became healthy.
+    pub flap: u32,
+    /// A health check during a soak takes longer than the soak.
+    pub slow_check: u32,
+    /// The agent resends its recent step reports, as it does after losing the replies.
+    pub repeat: u32,
+    /// The longest duration of a hook that does not hang.
+    pub longest_ms: u64,
+}
+
+impl Default for HookRates {
+    fn default() -> Self {
+        Self {
+            fail: 0,
+            hang: 0,
+            again: 0,
+            reboot: 0,
+            sick: 0,
+            crash: 0,
+            flap: 0,
+            slow_check: 0,
+            repeat: 0,
+            longest_ms: 400,
+        }
+    }
+}
+
+/// How a hook ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Exit {
+    /// It succeeded.
+    Ok,
+    /// It asks to be retried.
+    Again,
+    /// It asks for a reboot.
+    Reboot,
+    /// It failed.
+    Failed,
+    /// It was killed.
+    TimedOut,
+}
+
+/// A running hook.
+#[derive(Debug, Clone, Copy)]
+pub struct Running {
+    /// When it ends.
+    pub ends_at_ms: u64,
+    /// How it will end.
+    pub exit: Exit,
+}
+
+/// The service's process.
+#[derive(Debug, Clone)]
+pub struct Process {
+    /// Its identity.
+    pub instance: Instance,
+    /// When it becomes healthy, if ever.
+    pub healthy_at_ms: Option<u64>,
+    /// When it crashes, if ever.
+    pub crashes_at_ms: Option<u64>,
+    /// A period in which it is unhealthy.
+    pub flaps_ms: Option<(u64, u64)>,
+}
+
+/// One service on a machine.
+pub struct ServiceModel {
+    /// How often its hooks and process misbehave.
+    pub rates: HookRates,
+    /// The step journal.
+    pub journal: Vec<Event>,
+    /// How many of its records are synced.
+    pub synced: usize,
+    /// The running hooks, including those started before an agent crash.
+    pub hooks: BTreeMap<RunToken, Running>,
+    /// The running process, if any.
+    pub process: Option<Process>,
+    /// How often the service has crashed.
+    pub exit_count: u64,
+    /// The last release fetched.
+    pub prefetched: Option<ReleaseIdent>,
+    /// The service is unhealthy until this time.
+    pub sick_until_ms: u64,
+    /// The longest duration of a journal sync.
+    pub sync_ms: u64,
+    /// The recent step reports, kept for duplication.
+    recent_reports: VecDeque<Report>,
+    repeats: bool,
+    /// The release that reboots the machine and announces it.
+    pub announced_reboot: Option<ReleaseIdent>,
+    unannounced_reboot: Option<ReleaseIdent>,
+    boot: u16,
+    next_pid: u32,
+    rng: StdRng,
+}
+
+impl ServiceModel {
+    /// A healthy service that runs the first release of `group`.
+    #[must_use]
+    pub fn new(group: Group, seed: u64, setup: &Setup) -> Self {
+        let (first, rates, sync_ms) = (group.release(0), setup.rates, setup.sync_ms.1);
+        let if_shared = |release| (setup.groups > 1).then(|| group.release(release));
+        let baseline = Baseline {
+            fence: Fence::default(),
+            current: Some(first.clone()),
+            previous: None,
+            installed: [first.clone()].into(),
+        };
+        let mut model = Self {
+            rates,
+            journal: vec![Event::Baseline(baseline)],
+            synced: 1,
+            hooks: BTreeMap::new(),
+            process: None,
+            exit_count: 0,
+            prefetched: None,
+            sick_until_ms: 0,
+            sync_ms,
+            recent_reports: VecDeque::new(),
+            repeats: false,
+            announced_reboot: if_shared(ANNOUNCED_REBOOT),
+            unannounced_reboot: if_shared(UNANNOUNCED_REBOOT),
+            boot: 1,
+            next_pid: 100,
+            rng: StdRng::seed_from_u64(seed),
+        };
+        model.start(&first, 0);
+        model.process.as_mut().expect("just started").healthy_at_ms = Some(0);
+        model
+    }
+
+    /// The id of the current boot.
+    #[must_use]
+    pub fn boot_id(&self) -> BootId {
+        let mut bytes = [0xb0; 16];
+        bytes[14..].copy_from_slice(&self.boot.to_be_bytes());
+        BootId(bytes)
+    }
+
+    /// A random number less than `below`.
+    pub fn draw(&mut self, below: u64) -> u64 {
+        self.rng.random_range(0..below.max(1))
+    }
+
+    fn happens(&mut self, permille: u32) -> bool {
+        self.rng.random_range(0..1_000) < permille
+    }
+
+    /// Starts a hook, and draws its duration and result.
+    pub fn start_hook(&mut self, hook: Hook, target: &ReleaseIdent, now_ms: u64) -> (RunToken, Running) {
+        let rates = self.rates;
+        self.repeats |= self.happens(rates.repeat);
+        let always_reboots = self.announced_reboot.iter().chain(&self.unannounced_reboot).any(|it| it == target);
+        let exit = match hook {
+            _ if self.happens(rates.hang) => Exit::TimedOut,
+            Hook::ReadyToUpdate | Hook::Drain if self.happens(rates.again) => Exit::Again,
+            Hook::Install if always_reboots || self.happens(rates.reboot) => Exit::Reboot,
+            Hook::Install | Hook::Init | Hook::Drain if self.happens(rates.fail) => Exit::Failed,
+            _ => Exit::Ok,
+        };
+        let takes_ms = if exit == Exit::TimedOut { HOOK_TIMEOUT_MS } else { 20 + self.draw(rates.longest_ms) };
+        let running = Running { ends_at_ms: now_ms + takes_ms, exit };
+        let token = RunToken(self.rng.random());
+        self.hooks.insert(token, running);
+        (token, running)
+    }
+
+    /// Starts the service, and draws how it will behave.
+    pub fn start(&mut self, release: &ReleaseIdent, now_ms: u64) -> Instance {
+        self.next_pid += 1;
+        let (pid, start_time) = (self.next_pid, now_ms);
+        let instance = Instance { pid, start_time, boot_id: self.boot_id(), release: release.clone() };
+        let is_sick = self.happens(self.rates.sick);
+        let healthy_at_ms = (!is_sick).then(|| now_ms + 200 + self.draw(2_000));
+        let crashes_at_ms = self.happens(self.rates.crash).then(|| now_ms + 100 + self.draw(4_000));
+        let flaps_ms = self.happens(self.rates.flap).then(|| {
+            let from_ms = healthy_at_ms.unwrap_or(now_ms) + 100 + self.draw(1_500);
+            (from_ms, from_ms + 150 + self.draw(1_500))
+        });
+        self.process = Some(Process { instance: instance.clone(), healthy_at_ms, crashes_at_ms, flaps_ms });
+        instance
+    }
+
+    /// Whether the service is really healthy, whatever the agent has reported.
+    pub fn is_well(&mut self, now_ms: u64) -> bool {
+        if self.process.as_ref().and_then(|process| process.crashes_at_ms).is_some_and(|at| at <= now_ms) {
+            self.crash_service();
+        }
+        let is_up = self.process.as_ref().and_then(|process| process.healthy_at_ms).is_some_and(|at| at <= now_ms);
+        let flaps_ms = self.process.as_ref().and_then(|process| process.flaps_ms);
+        let flaps = flaps_ms.is_some_and(|(from_ms, to_ms)| (from_ms..to_ms).contains(&now_ms));
+        is_up && !flaps && now_ms >= self.sick_until_ms
+    }
+
+    /// Draws the extra duration of a health check during a soak.
+    pub fn check_delay_ms(&mut self) -> u64 {
+        if self.happens(self.rates.slow_check) { 1_200 + self.draw(1_000) } else { 0 }
+    }
+
+    /// Keeps a step report for duplication.
+    pub fn remember_report(&mut self, report: &Report) {
+        self.recent_reports.push_back(report.clone());
+        if self.recent_reports.len() > REMEMBERED {
+            self.recent_reports.pop_front();
+        }
+    }
+
+    /// The reports to send again, if that fault is due.
+    pub fn take_repeated(&mut self) -> Vec<Report> {
+        match std::mem::take(&mut self.repeats) {
+            true => self.recent_reports.iter().cloned().collect(),
+            false => Vec::new(),
+        }
+    }
+
+    /// Crashes the process.
+    pub fn crash_service(&mut self) {
+        if self.process.take().is_some() {
+            self.exit_count += 1;
+        }
+    }
+
+    /// Cuts the power: ends all processes and loses a random tail of the unsynced records.
+    pub fn cut_power(&mut self) {
+        let kept = self.draw((self.journal.len() - self.synced) as u64 + 1);
+        self.journal.truncate(self.synced + usize::try_from(kept).unwrap_or(0));
+        self.boot_again();
+    }
+
+    /// Reboots cleanly: ends all processes and syncs the journal.
+    pub fn reboot(&mut self) {
+        self.boot_again();
+    }
+
+    fn boot_again(&mut self) {
+        self.synced = self.journal.len();
+        self.hooks.clear();
+        self.process = None;
+        self.boot += 1;
+    }
+
+    /// Turns off all random faults.
+    pub fn heal(&mut self, now_ms: u64) {
+        self.rates = HookRates::default();
+        self.sick_until_ms = 0;
+        if let Some(process) = &mut self.process {
+            process.healthy_at_ms = Some(process.healthy_at_ms.unwrap_or(now_ms));
+            (process.crashes_at_ms, process.flaps_ms) = (None, None);
+        }
+    }
+}

@@ -1,0 +1,327 @@
+//! The agent's state and background tasks for one service: journal, supervision, health sampling and prefetching.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use rollcall_ident::{BootId, Digest, Fence, GroupName};
+use rollcall_steps::{
+    Event, GroupOrders, Health, Hook, Milestone, PrefetchOutcome, Report, ServicePlan, ServiceState, ServiceStatus,
+    StepMilestone, StepOpened, StepState,
+};
+use tokio::sync::{Mutex, Notify, watch};
+use tokio::task::spawn_local;
+use tokio::time::sleep;
+
+use super::agent::{Agent, SentMilestone};
+use super::{ServiceModel, engine};
+use crate::groups::GROUPS;
+use crate::judge::{HookStart, Judge};
+use crate::planted::{Planted, is_planted};
+
+/// The time between health samples, outside a step and during verification.
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
+const VERIFYING_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The delay before the supervisor restarts a service that exited.
+const RESTART_AFTER_MS: u64 = 500;
+
+/// The agent's in-memory state for one service. Only `model` survives an agent crash.
+pub(super) struct Service {
+    pub agent: Rc<Agent>,
+    /// The group's index in [`GROUPS`].
+    pub index: usize,
+    pub group: GroupName,
+    /// The node's name.
+    pub name: String,
+    pub model: Rc<RefCell<ServiceModel>>,
+    pub judge: Judge,
+    pub boot_id: BootId,
+    pub state: RefCell<ServiceState>,
+    pub orders: watch::Sender<Option<GroupOrders>>,
+    /// Incremented when the process changes.
+    pub process: watch::Sender<u64>,
+    /// How many of the step's milestones were put into the outbox.
+    pub submitted_count: Cell<u32>,
+    pub replied_count: watch::Sender<u32>,
+    pub turned_back: Cell<Option<(Fence, u32)>>,
+    pub exits_before: Cell<u64>,
+    status_requested: Notify,
+    /// The status as of the latest sample.
+    pub status: RefCell<ServiceStatus>,
+    writing: Mutex<()>,
+}
+
+impl Service {
+    /// Recovers the service of group `index` from its journal, and spawns its tasks.
+    pub fn start(agent: &Rc<Agent>, index: usize) -> Rc<Self> {
+        let service = Rc::new(Self::recover(agent, index));
+        service.sample();
+        spawn_local(supervise(service.clone()));
+        spawn_local(watch_health(service.clone()));
+        spawn_local(prefetch(service.clone()));
+        spawn_local(engine::run(service.clone()));
+        service
+    }
+
+    fn recover(agent: &Rc<Agent>, index: usize) -> Self {
+        let (name, judge) = (agent.name.clone(), agent.judge.for_group(index));
+        let group: GroupName = GROUPS[index].name.parse().expect("the name is well-formed");
+        let model = agent.machine.borrow().services[index].clone();
+        let boot_id = model.borrow().boot_id();
+        let state = ServiceState::from_events(&model.borrow().journal)
+            .unwrap_or_else(|impossible| panic!("the journal of {name}: {impossible}"));
+        agent.fences.borrow_mut().raise(state.fence);
+        let reported = state.step.as_ref().map_or(0, |step| step.reported);
+        if let Some(step) = &state.step {
+            judge.witness(|witness, _| {
+                witness.found_marked(&name, &step.opened, &step.hooks_started);
+                if step.is_closed() {
+                    witness.found_closed(&name, &step.opened);
+                }
+                None
+            });
+        }
+        judge.note(&name, format_args!("recovers {group} with {:?}", state.step.as_ref().map(|step| &step.status)));
+        Self {
+            name,
+            model,
+            judge,
+            boot_id,
+            agent: agent.clone(),
+            index,
+            status: RefCell::new(ServiceStatus::unknown(group.clone())),
+            group,
+            state: RefCell::new(state),
+            orders: watch::Sender::new(None),
+            process: watch::Sender::new(0),
+            submitted_count: Cell::new(reported),
+            replied_count: watch::Sender::new(reported),
+            turned_back: Cell::new(None),
+            exits_before: Cell::new(0),
+            status_requested: Notify::new(),
+            writing: Mutex::new(()),
+        }
+    }
+
+    /// The step, if one is open.
+    pub fn open_step(&self) -> Option<StepState> {
+        self.state.borrow().open_step().cloned()
+    }
+
+    /// The open step. Panics if there is none.
+    pub fn step(&self) -> StepState {
+        self.open_step().expect("only called while a step is open")
+    }
+
+    /// Appends to the journal, and syncs if the event requires it. The event takes effect only after the sync.
+    pub async fn append(&self, event: Event) {
+        let _one_at_a_time = self.writing.lock().await;
+        let is_mark = matches!(event, Event::HookStarted { .. });
+        let is_synced = event.is_synced() && !(is_mark && is_planted(Planted::UnsyncedMark));
+        let (end, pause_ms) = {
+            let mut model = self.model.borrow_mut();
+            model.journal.push(event.clone());
+            let sync_ms = model.sync_ms;
+            (model.journal.len(), 1 + model.draw(sync_ms))
+        };
+        if is_synced {
+            // CRASH: the event is written but not synced. It survives an agent crash, and a power cut may lose it.
+            sleep(Duration::from_millis(pause_ms)).await;
+            self.model.borrow_mut().synced = end;
+        }
+        self.fold(&event);
+    }
+
+    /// Records the reply to the step's first `count` milestones. Skips the journal if a write is in progress.
+    pub fn record_reply(&self, key: (Fence, u32), count: u32) {
+        let is_of_step = |step: &StepState| step.opened.key() == key && step.reported < count;
+        if !self.state.borrow().step.as_ref().is_some_and(is_of_step) {
+            return;
+        }
+        if let Ok(_writing) = self.writing.try_lock() {
+            let event = Event::Reported { count };
+            self.model.borrow_mut().journal.push(event.clone());
+            self.fold(&event);
+        }
+        self.replied_count.send_replace(count);
+    }
+
+    fn fold(&self, event: &Event) {
+        let folded = self.state.borrow_mut().apply(event);
+        folded.unwrap_or_else(|impossible| panic!("{}: {impossible}", self.name));
+        if let Some(step) = self.open_step().filter(|step| step.installed) {
+            self.judge.witness(|witness, _| {
+                witness.installed(&self.name, &step.opened.to);
+                None
+            });
+        }
+        self.report_milestones();
+    }
+
+    /// Puts new milestones into the outbox.
+    pub fn report_milestones(&self) {
+        let state = self.state.borrow();
+        let Some(step) = &state.step else { return };
+        let key = step.opened.key();
+        for (index, milestone) in step.unreported().skip_while(|(index, _)| *index < self.submitted_count.get()) {
+            self.judge.witness(|witness, _| {
+                witness.milestone_reported(&self.name, step.opened.fence, milestone);
+                None
+            });
+            self.report_milestone(
+                &step.opened,
+                milestone.clone(),
+                Some(SentMilestone { group: self.index, key, count: index + 1 }),
+            );
+            self.submitted_count.set(index + 1);
+        }
+    }
+
+    /// Puts one milestone into the outbox.
+    pub fn report_milestone(&self, opened: &StepOpened, milestone: Milestone, sent: Option<SentMilestone>) {
+        let report = Report::Step(Box::new(StepMilestone::new(&self.group, opened, milestone)));
+        self.model.borrow_mut().remember_report(&report);
+        self.agent.report(report, sent);
+    }
+
+    /// Reports the status again.
+    pub fn resend_status(&self) {
+        self.status_requested.notify_one();
+    }
+
+    /// Tells the witness that a hook starts. Returns the value to pass when it ends.
+    pub fn witness_begin(&self, hook: Hook) -> HookStart {
+        let opened = self.step().opened;
+        let begin = HookStart {
+            node: self.name.clone(),
+            rollout: opened.rollout,
+            fence: opened.fence,
+            attempt: opened.attempt,
+            hook,
+            release: opened.to.bare(),
+            boot_id: self.boot_id,
+        };
+        let what = format!("begins {} {} fence {} attempt {}", hook.name(), begin.rollout, begin.fence, begin.attempt);
+        self.judge.note(&self.name, what);
+        self.judge.count("hooks begun");
+        self.judge.witness(|witness, _| witness.begin(&begin));
+        begin
+    }
+
+    /// Takes a health sample, updates `status`, and tells the judge.
+    fn sample(&self) {
+        let (mut model, mut status, state) = (self.model.borrow_mut(), self.status.borrow_mut(), self.state.borrow());
+        let is_good = model.is_well(self.judge.now_ms());
+        let instance = model.process.as_ref().map(|process| process.instance.clone());
+        if is_good && status.health == Some(Health::Healthy) && status.instance == instance {
+            let orders = self.orders.borrow();
+            let request = orders.as_ref().and_then(|orders| orders.step.as_ref()).map_or(0, |step| step.soak_request);
+            status.confirmed = status.confirmed.max(request);
+        }
+        if let Some(step) = state.step.as_ref().filter(|step| step.switched) {
+            let healthy_pid = instance.as_ref().filter(|_| is_good).map(|instance| instance.pid);
+            self.judge.sampled(&self.name, step.opened.fence, healthy_pid);
+        }
+        status.release.clone_from(&state.current);
+        status.instance = instance;
+        status.health = Some(if is_good { Health::Healthy } else { Health::Critical });
+        status.prefetched = model.prefetched.clone().filter(|release| Some(release) != state.current.as_ref());
+        status.is_pending = false;
+    }
+
+    /// Starts a process of `release`.
+    pub fn start_process(&self, release: &rollcall_ident::ReleaseIdent) -> rollcall_steps::Instance {
+        let now_ms = self.judge.now_ms();
+        let instance = self.model.borrow_mut().start(release, now_ms);
+        self.judge.note(&self.name, format_args!("starts {release} as {}", instance.pid));
+        self.process.send_modify(|count| *count += 1);
+        instance
+    }
+}
+
+/// Detects exits, and restarts the service if the journal calls for it.
+async fn supervise(service: Rc<Service>) {
+    let mut last = service.model.borrow().process.as_ref().map(|process| process.instance.clone());
+    let mut gone_at_ms = 0;
+    loop {
+        let now_ms = service.judge.now_ms();
+        let instance = {
+            let mut model = service.model.borrow_mut();
+            model.is_well(now_ms);
+            model.process.as_ref().map(|process| process.instance.clone())
+        };
+        if instance != last {
+            gone_at_ms = now_ms;
+            last.clone_from(&instance);
+            service.process.send_modify(|count| *count += 1);
+        }
+        let is_wanted = ServicePlan::of(&service.state.borrow()) == ServicePlan::KeepUp;
+        if is_wanted && instance.is_none() && now_ms >= gone_at_ms + RESTART_AFTER_MS {
+            let current = service.state.borrow().current.clone();
+            last = current.map(|release| service.start_process(&release));
+        }
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+/// Samples the service and reports each change. A start or an exit triggers a sample at once.
+async fn watch_health(service: Rc<Service>) {
+    let mut process = service.process.subscribe();
+    let mut reported = None;
+    loop {
+        let status = service.status.borrow().clone();
+        let is_good = status.health == Some(Health::Healthy);
+        if reported.as_ref() != Some(&status) {
+            reported = Some(status.clone());
+            service.agent.report(Report::Status(Box::new(status)), None);
+        }
+        let duplicates = service.model.borrow_mut().take_repeated();
+        for report in duplicates {
+            service.judge.count("reports repeated");
+            service.agent.report(report, None);
+        }
+        let delay = match service.open_step().is_some_and(|step| step.switched) {
+            true if is_good => VERIFYING_INTERVAL + Duration::from_millis(service.model.borrow_mut().check_delay_ms()),
+            true => VERIFYING_INTERVAL,
+            false => IDLE_INTERVAL,
+        };
+        tokio::select! {
+            biased;
+            () = service.status_requested.notified() => reported = None,
+            _ = process.changed() => {}
+            () = sleep(delay) => {}
+        }
+        service.sample();
+    }
+}
+
+/// Fetches the release named in the orders.
+async fn prefetch(service: Rc<Service>) {
+    let mut orders = service.orders.subscribe();
+    let mut reported = None;
+    loop {
+        let wanted = orders.borrow_and_update().as_ref().and_then(|orders| orders.prefetch.clone());
+        if let Some(release) = wanted.map(|target| target.release).filter(|release| reported.as_ref() != Some(release))
+        {
+            let takes_ms = 50 + service.model.borrow_mut().draw(1_000);
+            sleep(Duration::from_millis(takes_ms)).await;
+            service.model.borrow_mut().prefetched = Some(release.clone());
+            let outcome = PrefetchOutcome {
+                group: service.group.clone(),
+                release: release.clone(),
+                failure: String::new(),
+                detail: String::new(),
+                digest: Some(Digest([0xab; 32])),
+                rollback: true,
+                reboots: service.model.borrow().announced_reboot.as_ref() == Some(&release),
+            };
+            service.agent.report(Report::Prefetch(Box::new(outcome)), None);
+            reported = Some(release);
+            continue;
+        }
+        if orders.changed().await.is_err() {
+            return;
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! The coordinator's orders for one service, and what they mean for the open step.
+
+use rollcall_ident::{Digest, Fence, ReleaseIdent, Revision};
+
+use crate::{Go, HealthRules, Hook, Instance, Phase, StepOpened, StepState, Wanted};
+
+/// The orders for one service.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GroupOrders {
+    /// A release to fetch and verify while the service keeps running.
+    pub prefetch: Option<Target>,
+    /// The step to execute, or `None` if it is not this node's turn.
+    pub step: Option<OrderedStep>,
+    /// The group's rules for deriving health from samples.
+    pub health: HealthRules,
+    /// Whether the sender knew every grant that this node has seen. Only then does a missing step mean that the step
+    /// was withdrawn; a lagging peer may not know it yet.
+    pub are_current: bool,
+}
+
+impl GroupOrders {
+    /// Sets `are_current` for orders derived at `revision`. A fence is the revision of its grant.
+    #[must_use]
+    pub fn at_revision(self, revision: Revision, highest: Fence) -> Self {
+        Self { are_current: revision.0 >= highest.0, ..self }
+    }
+}
+
+/// A release to fetch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Target {
+    /// The release.
+    pub release: ReleaseIdent,
+    /// The required digest, or `None` to accept any.
+    pub digest: Option<Digest>,
+    /// The group's configuration for this release as TOML. `None` if there is none or it was sent earlier.
+    pub config: Option<String>,
+}
+
+/// The order for one step.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OrderedStep {
+    /// The journal record that opens the step.
+    pub opened: StepOpened,
+    /// The group's configuration for the target, as in [`Target`].
+    pub config: Option<String>,
+    /// Whether to proceed or turn back.
+    pub direction: Direction,
+    /// The step's phase in the log, or `None` before the node's first report.
+    pub logged: Option<Phase>,
+    /// The coordinator's request for a good sample to end the soak, or 0 if there is none.
+    pub soak_request: u64,
+    /// Whether to kill the process that is being stopped.
+    pub kill: bool,
+    /// Whether the machine may be rebooted.
+    pub reboot: RebootPermission,
+}
+
+/// Whether a step proceeds or turns back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Direction {
+    /// Proceed this far.
+    Proceed(Go),
+    /// Undo what was begun.
+    TurnBack {
+        /// Kill a running `drain`, because it has timed out.
+        kill_drain: bool,
+    },
+}
+
+/// Whether a step may reboot the machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum RebootPermission {
+    /// The cluster is below feature level 2 and does not decide on reboots.
+    #[default]
+    NotNeeded,
+    /// The cluster has not decided yet.
+    Awaited,
+    /// The machine may reboot.
+    Granted,
+    /// Another group cannot spare the machine.
+    Refused,
+}
+
+impl OrderedStep {
+    /// Identifies the attempt: see [`StepOpened::key`].
+    #[must_use]
+    pub fn key(&self) -> (Fence, u32) {
+        self.opened.key()
+    }
+
+    /// Whether the step is ordered to turn back.
+    #[must_use]
+    pub fn turns_back(&self) -> bool {
+        matches!(self.direction, Direction::TurnBack { .. })
+    }
+}
+
+/// The order for exactly this attempt of `step`, if there is one.
+#[must_use]
+pub fn order_for<'a>(step: &StepState, orders: Option<&'a GroupOrders>) -> Option<&'a OrderedStep> {
+    orders?.step.as_ref().filter(|ordered| ordered.key() == step.opened.key())
+}
+
+/// What `orders` want for `step`. `highest` is the highest fence across the node's services.
+#[must_use]
+pub fn wanted(step: &StepState, orders: Option<&GroupOrders>, highest: Fence) -> Wanted {
+    // A node holds at most one grant, so a later one ends this step even if it is for another service.
+    if step.opened.fence < highest { Wanted::Superseded } else { wanted_by_orders(step, orders) }
+}
+
+fn wanted_by_orders(step: &StepState, orders: Option<&GroupOrders>) -> Wanted {
+    let Some(orders) = orders else { return Wanted::NoOrders };
+    match &orders.step {
+        None if orders.are_current => Wanted::Withdrawn,
+        Some(ordered) if ordered.key() == step.opened.key() => match ordered.direction {
+            Direction::Proceed(go) => Wanted::Proceed(go),
+            Direction::TurnBack { .. } => Wanted::TurnBack,
+        },
+        Some(ordered) if ordered.key() > step.opened.key() => Wanted::Superseded,
+        // The orders are older than the step.
+        Some(_) | None => Wanted::NoOrders,
+    }
+}
+
+/// Whether the orders no longer wait for `hook`, which guards the commit point before `next`.
+///
+/// That is so if they let the step pass the commit point. If they end the step, they abandon `ready-to-update` at once,
+/// but `drain` only after its timeout.
+#[must_use]
+pub fn abandons_hook(step: &StepState, orders: Option<&GroupOrders>, hook: Hook, next: Go) -> bool {
+    let wanted = wanted_by_orders(step, orders);
+    let direction = order_for(step, orders).map(|ordered| ordered.direction);
+    let may_kill = hook == Hook::ReadyToUpdate || direction == Some(Direction::TurnBack { kill_drain: true });
+    wanted.allows(next) || (wanted.ends_step() && may_kill)
+}
+
+/// Whether the log shows more progress of `step` than the journal does. `running` is the service's process.
+#[must_use]
+pub fn journal_is_behind(step: &StepState, orders: Option<&GroupOrders>, running: Option<&Instance>) -> bool {
+    let Some(logged) = order_for(step, orders).and_then(|ordered| ordered.logged) else { return false };
+    // If the new process is running, only its own record is missing, and the step can continue.
+    let runs_target = running.is_some_and(|instance| instance.release == step.opened.to);
+    step.is_behind(logged) && !(step.switched && runs_target)
+}
+
+#[cfg(test)]
+mod tests {
+    use rollcall_ident::RolloutId;
+
+    use super::*;
+    use crate::Reason;
+
+    fn opened(fence: u64, attempt: u32) -> StepOpened {
+        StepOpened {
+            fence: Fence(fence),
+            attempt,
+            rollout: RolloutId(3),
+            from: None,
+            to: "acme/app/2.0/20260102000000".parse().expect("a literal"),
+            digest: None,
+            reason: Reason::Update,
+            max_reboots: 3,
+            reboots: 0,
+        }
+    }
+
+    fn orders(opened: StepOpened, direction: Direction) -> GroupOrders {
+        let reboot = RebootPermission::Awaited;
+        let step = OrderedStep { opened, config: None, direction, logged: None, soak_request: 0, kill: false, reboot };
+        GroupOrders { step: Some(step), ..GroupOrders::default() }
+    }
+
+    #[test]
+    fn only_orders_that_know_the_step_affect_it() {
+        let step = StepState::open(opened(7, 1));
+        let (drain, turn_back) = (Direction::Proceed(Go::Drain), Direction::TurnBack { kill_drain: false });
+        let empty_at = |revision| GroupOrders::default().at_revision(Revision(revision), Fence(7));
+        for (orders, expected) in [
+            (orders(opened(7, 1), drain), Wanted::Proceed(Go::Drain)),
+            (orders(opened(7, 1), turn_back), Wanted::TurnBack),
+            (orders(opened(7, 2), drain), Wanted::Superseded),
+            (orders(opened(6, 1), turn_back), Wanted::NoOrders),
+            (empty_at(6), Wanted::NoOrders),
+            (empty_at(7), Wanted::Withdrawn),
+        ] {
+            assert_eq!(wanted(&step, Some(&orders), Fence(7)), expected, "{orders:?}");
+            assert_eq!(wanted(&step, Some(&orders), Fence(8)), Wanted::Superseded);
+        }
+    }
+
+    #[test]
+    fn turning_back_kills_a_drain_only_after_its_timeout() {
+        let step = StepState::open(opened(7, 1));
+        let abandons = |kill_drain, hook, next| {
+            abandons_hook(&step, Some(&orders(opened(7, 1), Direction::TurnBack { kill_drain })), hook, next)
+        };
+        assert!(abandons(false, Hook::ReadyToUpdate, Go::Drain));
+        assert!(!abandons(false, Hook::Drain, Go::Replace));
+        assert!(abandons(true, Hook::Drain, Go::Replace));
+    }
+}

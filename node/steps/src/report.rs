@@ -1,0 +1,114 @@
+//! The reports that an agent sends, and the coordinator's reply.
+
+use rollcall_ident::{Digest, Fence, GroupName, ReleaseIdent, RolloutId};
+
+use crate::{Health, Instance, Milestone, StepOpened};
+
+/// A message from the agent to the coordinator.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Report {
+    /// A service's release, process and health.
+    Status(Box<ServiceStatus>),
+    /// A step's progress.
+    Step(Box<StepMilestone>),
+    /// The result of fetching a release.
+    Prefetch(Box<PrefetchOutcome>),
+}
+
+/// The status of one service, as reported to the coordinator.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServiceStatus {
+    /// The service's group.
+    pub group: GroupName,
+    /// The release that runs or would be started. `None` if the service was never provisioned.
+    pub release: Option<ReleaseIdent>,
+    /// The running process, if any.
+    pub instance: Option<Instance>,
+    /// The health, or `None` if the service was never provisioned.
+    pub health: Option<Health>,
+    /// Why the service is not healthy.
+    pub detail: String,
+    /// Whether the service reports itself as the primary.
+    pub primary: bool,
+    /// The output of the `suitability` hook.
+    pub priority: Option<u64>,
+    /// A verified release on disk, other than the current one.
+    pub prefetched: Option<ReleaseIdent>,
+    /// True before the first sample. The other fields mean nothing until then.
+    pub is_pending: bool,
+    /// The latest soak confirmation request that a good sample has satisfied.
+    pub confirmed: u64,
+    /// The last output line of a hook that asked to be retried.
+    pub hook_says: String,
+}
+
+impl ServiceStatus {
+    /// The status before the first sample.
+    #[must_use]
+    pub fn unknown(group: GroupName) -> Self {
+        Self {
+            group,
+            release: None,
+            instance: None,
+            health: None,
+            detail: String::new(),
+            primary: false,
+            priority: None,
+            prefetched: None,
+            is_pending: true,
+            confirmed: 0,
+            hook_says: String::new(),
+        }
+    }
+}
+
+/// A milestone, and the step that reached it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StepMilestone {
+    /// The service's group.
+    pub group: GroupName,
+    /// The step's rollout.
+    pub rollout: RolloutId,
+    /// The fence of the step's grant.
+    pub fence: Fence,
+    /// The attempt number.
+    pub attempt: u32,
+    /// What the step reached.
+    pub milestone: Milestone,
+}
+
+impl StepMilestone {
+    /// The report of `milestone` for the step `opened` in `group`.
+    #[must_use]
+    pub fn new(group: &GroupName, opened: &StepOpened, milestone: Milestone) -> Self {
+        Self { group: group.clone(), rollout: opened.rollout, fence: opened.fence, attempt: opened.attempt, milestone }
+    }
+}
+
+/// The result of fetching a release.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PrefetchOutcome {
+    /// The service's group.
+    pub group: GroupName,
+    /// The requested release.
+    pub release: ReleaseIdent,
+    /// The name of the failure. Empty if the release is on disk and verified.
+    pub failure: String,
+    /// The failure in words.
+    pub detail: String,
+    /// The digest of the fetched release.
+    pub digest: Option<Digest>,
+    /// Whether a node that runs this release may roll back to an earlier one.
+    pub rollback: bool,
+    /// Whether installing the release reboots the machine.
+    pub reboots: bool,
+}
+
+/// The coordinator's reply to a report.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReportReply {
+    /// Why the report was refused. Empty if it was accepted or changed nothing.
+    pub refusal: String,
+    /// The refusal in words.
+    pub message: String,
+}

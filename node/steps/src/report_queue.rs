@@ -1,0 +1,144 @@
+//! The rules of the agent's outbox. Reports are numbered, kept until the coordinator replies, and resent in order after
+//! a reconnect.
+//!
+//! The queue keeps only a service's latest status and the last unhealthy one before it. A bad sample must reach the
+//! coordinator, because it restarts the soak.
+
+use std::collections::VecDeque;
+
+use crate::{Health, Report, ReportReply, ServiceStatus};
+
+/// The refusal of a report whose session the log has already closed or replaced.
+const STALE_SESSION: &str = "stale_session";
+
+/// The reports that have no reply yet. Each can carry a `T`, which the caller gets back with the reply.
+///
+/// BOUND: per service, two statuses, one prefetch result and the milestones of one step.
+#[derive(Debug)]
+pub struct ReportQueue<T> {
+    last_number: u64,
+    entries: VecDeque<Entry<T>>,
+}
+
+#[derive(Debug)]
+struct Entry<T> {
+    number: u64,
+    report: Report,
+    is_sent: bool,
+    on_reply: Option<T>,
+}
+
+impl<T> Default for ReportQueue<T> {
+    fn default() -> Self {
+        Self { last_number: 0, entries: VecDeque::new() }
+    }
+}
+
+impl<T> ReportQueue<T> {
+    /// Adds a report, and drops the earlier ones that it makes obsolete.
+    pub fn push(&mut self, report: Report, on_reply: Option<T>) {
+        match &report {
+            Report::Status(status) => self.drop_statuses_before(status),
+            Report::Prefetch(new) => {
+                self.entries.retain(|entry| !matches!(&entry.report, Report::Prefetch(old) if old.group == new.group));
+            }
+            Report::Step(_) => {}
+        }
+        self.last_number += 1;
+        self.entries.push_back(Entry { number: self.last_number, report, is_sent: false, on_reply });
+    }
+
+    fn drop_statuses_before(&mut self, new: &ServiceStatus) {
+        let is_bad = |status: &ServiceStatus| status.health != Some(Health::Healthy);
+        let last_bad = self
+            .entries
+            .iter()
+            .rfind(|entry| matches!(&entry.report, Report::Status(old) if old.group == new.group && is_bad(old)));
+        let kept = last_bad.filter(|_| !is_bad(new)).map(|entry| entry.number);
+        self.entries.retain(|entry| {
+            Some(entry.number) == kept || !matches!(&entry.report, Report::Status(old) if old.group == new.group)
+        });
+    }
+
+    /// Returns the reports not yet sent in this session, with their numbers, and marks them as sent.
+    pub fn take_unsent(&mut self) -> Vec<(u64, Report)> {
+        let unsent = self.entries.iter_mut().filter(|entry| !entry.is_sent);
+        unsent
+            .map(|entry| {
+                entry.is_sent = true;
+                (entry.number, entry.report.clone())
+            })
+            .collect()
+    }
+
+    /// Marks every report as unsent.
+    pub fn begin_session(&mut self) {
+        self.entries.iter_mut().for_each(|entry| entry.is_sent = false);
+    }
+
+    /// Removes report `number` and returns its `T`. A report refused for a stale session was not applied, so it stays for
+    /// the next session.
+    pub fn receive_reply(&mut self, number: u64, reply: &ReportReply) -> Option<T> {
+        if reply.refusal == STALE_SESSION {
+            return None;
+        }
+        let index = self.entries.iter().position(|entry| entry.number == number)?;
+        self.entries.remove(index)?.on_reply
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Health::{Critical, Healthy, Unknown};
+
+    fn status(group: &str, health: Health) -> Report {
+        let unknown = ServiceStatus::unknown(group.parse().expect("a literal"));
+        Report::Status(Box::new(ServiceStatus { health: Some(health), ..unknown }))
+    }
+
+    fn send(queue: &mut ReportQueue<&str>) -> Vec<u64> {
+        queue.take_unsent().into_iter().map(|(number, _)| number).collect()
+    }
+
+    fn refusal(reason: &str) -> ReportReply {
+        ReportReply { refusal: reason.to_owned(), message: String::new() }
+    }
+
+    #[test]
+    fn each_service_keeps_its_latest_status_and_the_last_bad_one() {
+        let mut queue = ReportQueue::default();
+        queue.push(status("db.main", Healthy), None);
+        for health in [Critical, Healthy, Critical, Healthy, Healthy] {
+            queue.push(status("app.default", health), None);
+        }
+        assert_eq!(send(&mut queue), [1, 4, 6]);
+        queue.push(status("app.default", Unknown), None);
+        queue.begin_session();
+        assert_eq!(send(&mut queue), [1, 7]);
+    }
+
+    #[test]
+    fn only_reports_without_a_reply_are_resent() {
+        let mut queue = ReportQueue::default();
+        for group in ["a.main", "b.main", "c.main"] {
+            queue.push(status(group, Healthy), Some(group));
+        }
+        assert_eq!(send(&mut queue), [1, 2, 3]);
+        assert_eq!(queue.receive_reply(9, &refusal("")), None);
+        assert_eq!(queue.receive_reply(2, &refusal("stale_fence")), Some("b.main"));
+        queue.begin_session();
+        assert_eq!(send(&mut queue), [1, 3]);
+    }
+
+    #[test]
+    fn report_refused_for_a_stale_session_waits_for_the_next_session() {
+        let mut queue = ReportQueue::default();
+        queue.push(status("app.default", Healthy), Some("app"));
+        assert_eq!(send(&mut queue), [1]);
+        assert_eq!(queue.receive_reply(1, &refusal(STALE_SESSION)), None);
+        assert!(send(&mut queue).is_empty());
+        queue.begin_session();
+        assert_eq!(send(&mut queue), [1]);
+    }
+}

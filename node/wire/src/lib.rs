@@ -1,0 +1,10 @@
+//! Converts between the session API's messages and the types of `rollcall-steps`, for the agent and the simulator.
+//!
+//! This is a separate crate because the generated messages depend on tonic and tokio, which `rollcall-steps` must not
+//! reach.
+
+mod orders;
+mod reports;
+
+pub use orders::{OrderError, group_orders};
+pub use reports::{report, service_status};

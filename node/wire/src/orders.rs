@@ -1,0 +1,168 @@
+//! Converts and validates the orders from a peer.
+
+use rollcall_ident::{Fence, GroupName, ParseError, RolloutId};
+use rollcall_proto::v1;
+use rollcall_steps::{
+    Direction, Go, GroupOrders, HealthRules, OrderedStep, Phase, Reason, RebootPermission, StepOpened, Target,
+};
+
+/// Why orders from a peer are invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum OrderError {
+    /// A name, id or digest cannot be parsed.
+    #[error(transparent)]
+    Malformed(#[from] ParseError),
+    /// The step has an unknown reason.
+    #[error("{0:?} is not a reason that this agent knows: update, rollback, catch-up")]
+    Reason(String),
+    /// The step has an unknown `go`.
+    #[error("{0} is not a `go` that this agent knows")]
+    Go(i32),
+}
+
+/// Converts one group's orders.
+///
+/// # Errors
+/// [`OrderError`] names the invalid value.
+pub fn group_orders(wire: &v1::GroupOrders) -> Result<(GroupName, GroupOrders), OrderError> {
+    let prefetch = match wire.prefetch.as_str() {
+        "" => None,
+        release => Some(Target {
+            release: release.parse()?,
+            digest: optional(&wire.prefetch_digest)?,
+            config: non_empty(&wire.prefetch_config),
+        }),
+    };
+    let orders = GroupOrders {
+        prefetch,
+        step: wire.step.as_ref().map(ordered_step).transpose()?,
+        health: HealthRules {
+            warning_is_good: wire.on_warning == "pass",
+            success_threshold: wire.success_threshold.max(1),
+            failure_threshold: wire.failure_threshold.max(1),
+        },
+        // Set by `GroupOrders::at_revision`, which needs the node's fence.
+        are_current: false,
+    };
+    Ok((wire.group.parse()?, orders))
+}
+
+fn ordered_step(wire: &v1::StepOrder) -> Result<OrderedStep, OrderError> {
+    let opened = StepOpened {
+        fence: Fence(wire.fence),
+        attempt: wire.attempt,
+        rollout: wire.rollout_id.parse::<RolloutId>()?,
+        from: optional(&wire.from)?,
+        to: wire.to.parse()?,
+        digest: optional(&wire.digest)?,
+        reason: reason(&wire.reason)?,
+        max_reboots: wire.max_reboots,
+        reboots: wire.reboots,
+    };
+    let direction = match v1::Go::try_from(wire.go) {
+        Ok(v1::Go::Prepare) => Direction::Proceed(Go::Prepare),
+        Ok(v1::Go::Drain) => Direction::Proceed(Go::Drain),
+        Ok(v1::Go::Replace) => Direction::Proceed(Go::Replace),
+        Ok(v1::Go::Finish) => Direction::Proceed(Go::Finish),
+        Ok(v1::Go::TurnBack) => Direction::TurnBack { kill_drain: wire.cut_drain },
+        Ok(v1::Go::Unspecified) | Err(_) => return Err(OrderError::Go(wire.go)),
+    };
+    Ok(OrderedStep {
+        opened,
+        config: non_empty(&wire.config),
+        direction,
+        logged: logged(wire.phase()),
+        soak_request: wire.confirm,
+        kill: wire.kill,
+        reboot: match wire.reboot() {
+            v1::RebootLeave::Unspecified => RebootPermission::NotNeeded,
+            v1::RebootLeave::Awaited => RebootPermission::Awaited,
+            v1::RebootLeave::Granted => RebootPermission::Granted,
+            v1::RebootLeave::Refused => RebootPermission::Refused,
+        },
+    })
+}
+
+/// An empty string on the wire means that the field is not set.
+fn non_empty(text: &str) -> Option<String> {
+    Some(text.to_owned()).filter(|text| !text.is_empty())
+}
+
+/// The phase in the log, or `None` if the log does not show the node working on the step.
+fn logged(phase: v1::Phase) -> Option<Phase> {
+    match phase {
+        v1::Phase::Preparing => Some(Phase::Preparing),
+        v1::Phase::Draining => Some(Phase::Draining),
+        v1::Phase::Stopping => Some(Phase::Stopping),
+        v1::Phase::Installing => Some(Phase::Installing),
+        v1::Phase::Rebooting => Some(Phase::Rebooting),
+        v1::Phase::Starting => Some(Phase::Starting),
+        v1::Phase::Verifying => Some(Phase::Verifying),
+        v1::Phase::Unspecified
+        | v1::Phase::Queued
+        | v1::Phase::Granted
+        | v1::Phase::Succeeded
+        | v1::Phase::Failed
+        | v1::Phase::Skipped => None,
+    }
+}
+
+fn reason(text: &str) -> Result<Reason, OrderError> {
+    [Reason::Update, Reason::Rollback, Reason::CatchUp]
+        .into_iter()
+        .find(|reason| reason.name() == text)
+        .ok_or_else(|| OrderError::Reason(text.to_owned()))
+}
+
+fn optional<T: std::str::FromStr<Err = ParseError>>(text: &str) -> Result<Option<T>, ParseError> {
+    if text.is_empty() { Ok(None) } else { text.parse().map(Some) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn wire() -> v1::GroupOrders {
+        v1::GroupOrders {
+            group: "app.default".to_owned(),
+            step: Some(v1::StepOrder {
+                rollout_id: "r3".to_owned(),
+                fence: 7,
+                attempt: 1,
+                to: "acme/app/2.0/20260102000000".to_owned(),
+                go: v1::Go::Drain.into(),
+                reason: "update".to_owned(),
+                ..v1::StepOrder::default()
+            }),
+            ..v1::GroupOrders::default()
+        }
+    }
+
+    #[test]
+    fn valid_orders_are_converted() {
+        let (group, orders) = group_orders(&wire()).unwrap();
+        assert_eq!(group.as_str(), "app.default");
+        let step = orders.step.unwrap();
+        assert_eq!(
+            (step.direction, step.opened.fence, step.opened.from),
+            (Direction::Proceed(Go::Drain), Fence(7), None)
+        );
+        assert_eq!(orders.health, HealthRules::default());
+    }
+
+    #[test]
+    fn invalid_orders_are_rejected() {
+        for spoil in [
+            |step: &mut v1::StepOrder| step.to.clear(),
+            |step: &mut v1::StepOrder| step.go = 0,
+            |step: &mut v1::StepOrder| step.go = 99,
+            |step: &mut v1::StepOrder| step.reason = "why not".to_owned(),
+            |step: &mut v1::StepOrder| step.rollout_id = "3".to_owned(),
+            |step: &mut v1::StepOrder| step.digest = "abc".to_owned(),
+        ] {
+            let mut wire = wire();
+            spoil(wire.step.as_mut().unwrap());
+            assert!(group_orders(&wire).is_err());
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Converts the agent's reports for sending.
+
+use rollcall_proto::v1;
+use rollcall_proto::v1::step_report::Event;
+use rollcall_steps::{Health, Instance, Milestone, Phase, PrefetchOutcome, Report, ServiceStatus, StepMilestone};
+
+/// The message for a report. The reply refers to it by `number`.
+#[must_use]
+pub fn report(number: u64, report: Report) -> v1::AgentMessage {
+    let kind = match report {
+        Report::Status(status) => v1::report::Kind::Status(service_status(*status)),
+        Report::Step(step) => v1::report::Kind::Step(step_report(*step)),
+        Report::Prefetch(outcome) => v1::report::Kind::Prefetch(prefetch_report(*outcome)),
+    };
+    let report = v1::Report { number, kind: Some(kind) };
+    v1::AgentMessage { kind: Some(v1::agent_message::Kind::Report(report)) }
+}
+
+/// Converts a status, for a report or a hello.
+#[must_use]
+pub fn service_status(status: ServiceStatus) -> v1::ServiceStatus {
+    let health = match status.health {
+        Some(Health::Healthy) => v1::Health::Healthy,
+        Some(Health::Warning) => v1::Health::Warning,
+        Some(Health::Critical) => v1::Health::Critical,
+        Some(Health::Unknown) => v1::Health::Unknown,
+        None => v1::Health::Unprovisioned,
+    };
+    v1::ServiceStatus {
+        group: status.group.to_string(),
+        release: text(status.release),
+        instance: status.instance.map(instance),
+        health: health.into(),
+        health_detail: status.detail,
+        primary: status.primary,
+        priority: status.priority,
+        prefetched: text(status.prefetched),
+        confirmed: Some(status.confirmed),
+        hook_says: status.hook_says,
+    }
+}
+
+fn prefetch_report(outcome: PrefetchOutcome) -> v1::PrefetchReport {
+    v1::PrefetchReport {
+        group: outcome.group.to_string(),
+        release: outcome.release.to_string(),
+        failure: outcome.failure,
+        detail: outcome.detail,
+        digest: text(outcome.digest),
+        no_rollback: !outcome.rollback,
+        reboots: outcome.reboots,
+    }
+}
+
+fn step_report(step: StepMilestone) -> v1::StepReport {
+    let event = match step.milestone {
+        Milestone::Accepted => Event::Accepted(v1::Accepted {}),
+        Milestone::Prepared => Event::Prepared(v1::Prepared {}),
+        Milestone::Drained => Event::Drained(v1::Drained {}),
+        Milestone::Stopped { killed } => Event::Stopped(v1::Stopped { killed }),
+        Milestone::Installed { hook_ran } => Event::Installed(v1::Installed { hook_ran }),
+        Milestone::RebootBegun { boot_id, asked_for } => {
+            Event::RebootBegun(v1::RebootBegun { boot_id: boot_id.to_string(), asked_for, waits: asked_for })
+        }
+        Milestone::Started(started) => Event::Started(v1::Started { instance: Some(instance(started)) }),
+        Milestone::Finished(timings) => Event::Finished(v1::Finished {
+            total_us: timings.total_us,
+            hooks_us: timings.hooks_us,
+            service_us: timings.service_us,
+            soak_us: timings.soak_us,
+        }),
+        Milestone::TurnedBack => Event::TurnedBack(v1::TurnedBack {}),
+        Milestone::Failed { phase: failed, failure } => Event::Failed(v1::Failed {
+            phase: phase(failed).into(),
+            reason: failure.reason.name().to_owned(),
+            detail: failure.detail,
+            output: failure.output,
+        }),
+    };
+    v1::StepReport {
+        group: step.group.to_string(),
+        rollout_id: step.rollout.to_string(),
+        fence: step.fence.0,
+        attempt: step.attempt,
+        event: Some(event),
+    }
+}
+
+fn instance(instance: Instance) -> v1::Instance {
+    v1::Instance {
+        pid: instance.pid,
+        start_time: instance.start_time,
+        boot_id: instance.boot_id.to_string(),
+        release: instance.release.to_string(),
+    }
+}
+
+fn phase(phase: Phase) -> v1::Phase {
+    match phase {
+        Phase::Preparing => v1::Phase::Preparing,
+        Phase::Draining => v1::Phase::Draining,
+        Phase::Stopping => v1::Phase::Stopping,
+        Phase::Installing => v1::Phase::Installing,
+        Phase::Rebooting => v1::Phase::Rebooting,
+        Phase::Starting => v1::Phase::Starting,
+        Phase::Verifying => v1::Phase::Verifying,
+    }
+}
+
+fn text(value: Option<impl ToString>) -> String {
+    value.map(|value| value.to_string()).unwrap_or_default()
+}
