@@ -46,24 +46,25 @@ macro_rules! canaries {
 }
 
 canaries! {
+    // A lost write can break several rules or an assertion in openraft, so these two accept any violation.
     ack_before_sync under "amnesia" => "",
     tail_not_synced under "amnesia" => "",
-    requests_forgotten under "peer-crash" => "",
-    epoch_reused under "peer-crash" => "",
-    stale_read under "stall" => "",
-    no_budget under "service" => "",
-    unknown_is_healthy under "agent-crash" => "",
-    no_commit_point under "service" => "",
-    grant_unchecked under "planner" => "",
-    hold_ignored under "reboots" => "",
-    pause_forgotten under "service" => "",
-    soak_goes_on under "hooks,service" => "",
-    silence_counts under "hooks" => "",
-    soak_unconfirmed under "hooks" => "",
-    departed_loses_token under "agent-crash" => "",
-    no_fence under "repeats,service" => "",
-    unsynced_mark under "node-power" => "",
-    reboot_unasked under "reboots" => "",
+    requests_forgotten under "peer-crash" => "L4",
+    epoch_reused under "peer-crash" => "I-22",
+    stale_read under "stall" => "L1",
+    no_budget under "service" => "I-03",
+    unknown_is_healthy under "partition" => "I-03",
+    no_commit_point under "service" => "I-03",
+    grant_unchecked under "planner" => "R4",
+    hold_ignored under "reboots" => "R8",
+    pause_forgotten under "service" => "R8",
+    soak_goes_on under "hooks,service" => "I-05",
+    silence_counts under "hooks" => "I-05",
+    soak_unconfirmed under "hooks" => "I-05",
+    departed_loses_token under "agent-crash" => "I-07",
+    no_fence under "repeats,service" => "I-04",
+    unsynced_mark under "node-power" => "R6",
+    reboot_unasked under "reboots" => "R14",
 }
 
 #[test]

@@ -196,7 +196,7 @@ impl Witness {
         let starts = self.starts.entry((node.clone(), *rollout, *fence, *attempt, *hook)).or_default();
         starts.begun += 1;
         let repeats = !matches!(hook, Hook::ReadyToUpdate) && starts.begun > 1 + starts.excused;
-        repeats.then(|| Violation::new("R6", format_args!("{what}, for the {}th time", starts.begun)))
+        repeats.then(|| Violation::new("R6", format_args!("{what}, as start number {}", starts.begun)))
     }
 
     /// The hook starts since the last call.

@@ -43,7 +43,7 @@ impl RebootNotice {
         let mut undrained = self.undrained.subscribe();
         let are_drained = undrained.wait_for(|undrained| undrained.iter().all(|other| other == group));
         if tokio::time::timeout(DRAIN_LIMIT, are_drained).await.is_err() {
-            tracing::warn!(%group, "not every service of this machine is drained; it is rebooted all the same");
+            tracing::warn!(%group, "not every service of this machine is drained; rebooting anyway");
         }
     }
 
@@ -79,7 +79,7 @@ pub(super) async fn drain_for_reboots(
         if is_to_drain {
             if !is_drained() && process.borrow().instance.is_some() {
                 if let Err(error) = write_atomic(&context.layout.drained(), b"") {
-                    tracing::error!(group = %context.group, %error, "drained without a record of it");
+                    tracing::error!(group = %context.group, %error, "cannot write the drain marker");
                 }
                 tracing::warn!(group = %context.group, "draining: a step of another service reboots the machine");
                 run_until_done(&context, &process, Hook::Drain, DRAIN_LIMIT).await;

@@ -166,7 +166,7 @@ fn restore_current(context: &ServiceContext, journal: &mut Journal) -> Result<()
     }
     let text = read_sealed_text(&context.layout.current())?.unwrap_or_default();
     let Ok(current) = text.trim().parse::<ReleaseIdent>() else { return Ok(()) };
-    tracing::warn!(group = %context.group, release = %current, "the journal is empty; going on from the second copy");
+    tracing::warn!(group = %context.group, release = %current, "the journal is empty; restoring the current release from the second copy");
     let baseline = Baseline { installed: [current.bare()].into(), current: Some(current), ..Baseline::default() };
     journal.append(&[Event::Baseline(baseline)])?;
     Ok(())

@@ -85,13 +85,13 @@ pub(crate) async fn remove_release(context: &ServiceContext, release: &ReleaseId
     let taken_out = match context.store.take_out(release) {
         Ok(taken_out) => taken_out,
         Err(error) => {
-            tracing::warn!(group = %context.group, %release, %error, "an old release stays");
+            tracing::warn!(group = %context.group, %release, %error, "cannot remove an old release");
             return false;
         }
     };
     // Delete on another thread, so the step's last report is not delayed. The next node waits for that report.
     if let Ok(Err(error)) = spawn_blocking(move || taken_out.delete()).await {
-        tracing::warn!(group = %context.group, %release, %error, "files of it stay until the next start");
+        tracing::warn!(group = %context.group, %release, %error, "cannot delete the release; retrying at the next start");
     }
     tracing::info!(group = %context.group, %release, "an old release was removed");
     true

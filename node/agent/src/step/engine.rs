@@ -293,7 +293,7 @@ impl Engine {
 
     /// Journals that the cluster stopped waiting for the phase's hook.
     pub(super) async fn forced(&mut self, phase: Phase) -> Result<(), JournalError> {
-        tracing::warn!(group = %self.context.group, phase = phase.name(), "forced: nobody waits for the hook any more");
+        tracing::warn!(group = %self.context.group, phase = phase.name(), "forced: continuing without the hook");
         self.append(&[Event::PhaseEnded { phase, outcome: Outcome::Forced }]).await
     }
 

@@ -67,7 +67,7 @@ impl Engine {
             {
                 Ok(()) => {
                     let patience = Duration::from_millis(self.context.node.reboot_patience.0);
-                    last = format!("it is still there {patience:?} after the command has ended well");
+                    last = format!("it is still up {patience:?} after the command succeeded");
                     patience
                 }
                 Err(why) => {
@@ -98,6 +98,6 @@ async fn run_command(command: &[String]) -> Result<(), String> {
     match process.reap().map(Exit::from) {
         Some(Exit::Code(0)) => Ok(()),
         Some(exit) => Err(format!("the command {exit}")),
-        None => Err("how the command ended is lost".to_owned()),
+        None => Err("the command's exit status is unknown".to_owned()),
     }
 }

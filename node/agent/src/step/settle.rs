@@ -25,14 +25,15 @@ impl Engine {
             Some(release) => self.apply_policy(release, hook).await?,
             None => Settled::RunAgain,
         };
-        tracing::info!(group = %self.context.group, hook = hook.name(), ?settled, "its end was not seen");
+        tracing::info!(group = %self.context.group, hook = hook.name(), ?settled, "the outcome of an interrupted hook is unknown");
         match settled {
             Settled::RunAgain | Settled::AskProbe => self.run_again(hook).await,
             Settled::Done => self.continue_after(hook).await,
             // An unknown `undrain` outcome fails only a step that would otherwise succeed.
             Settled::Fail if hook == Hook::Undrain && !self.would_finish() => self.continue_after(hook).await,
             Settled::Fail => {
-                let detail = format!("hook {} was started and nobody saw its end; it isn't run again", hook.name());
+                let detail =
+                    format!("hook {} was interrupted and its outcome is unknown; it isn't run again", hook.name());
                 let phase = phase_of(hook);
                 self.fail(phase, failure(FailureReason::OutcomeUnknown, detail)).await
             }

@@ -104,7 +104,7 @@ impl Engine {
         let last = last_exit.unwrap_or("it has exited");
         Failure {
             reason: FailureReason::CrashLoop,
-            detail: format!("the service has ended {CRASH_LOOP_EXITS} times since its start; at last {last}"),
+            detail: format!("the service has ended {CRASH_LOOP_EXITS} times since its start; most recently, {last}"),
             output: last_output(&self.context.layout.log("run")),
         }
     }

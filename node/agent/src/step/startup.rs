@@ -36,7 +36,7 @@ impl Engine {
         if resumes_without_orders(&step, &facts) {
             let first_orders = self.orders.wait_for(Option::is_some);
             if tokio::time::timeout(FIRST_ORDERS_LIMIT, first_orders).await.is_err() {
-                tracing::warn!(group = %self.context.group, "nobody has answered: the step goes on as the journal says");
+                tracing::warn!(group = %self.context.group, "no orders arrived; resuming the step from the journal");
             }
         }
     }
@@ -50,8 +50,8 @@ impl Engine {
     /// ending.
     pub(super) async fn fail_as_behind(&mut self, step: &StepState) -> Result<bool, JournalError> {
         let detail = format!(
-            "the cluster was told more of this step than this node's journal knows (it stands at {}): the data folder is an \
-             older copy, or has lost what was synced. Nothing is repeated; `rollout retry` begins another attempt",
+            "the cluster has recorded more of this step than this node's journal, which ends at {}: the data folder is an \
+             older copy, or has lost synced writes. Nothing is repeated; `rollout retry` begins another attempt",
             step.phase().name()
         );
         let why = failure(FailureReason::JournalBehind, &detail);
