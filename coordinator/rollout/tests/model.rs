@@ -1,6 +1,6 @@
-//! The model check of the real state machine: no order of events within the bounds breaks anything.
+//! Model-checks the real state machine over every order of events within the bounds.
 //!
-//! `ROLLCALL_FULL=1` goes further than CI does.
+//! `ROLLCALL_FULL=1` explores more states than CI.
 
 #![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
 
@@ -14,9 +14,9 @@ use stateright::{Checker as _, Model as _};
 fn explore(bounds: Bounds, policy: PolicyPatch, states: usize) -> usize {
     let checker = Cluster::new(bounds, policy).checker().threads(2).target_state_count(states).spawn_bfs().join();
     if let Some((property, path)) = checker.discoveries().into_iter().next() {
-        let wrong = path.last_state().wrong.clone();
+        let violation = path.last_state().violation.clone();
         let actions = path.into_actions();
-        panic!("{property}: {wrong:?} after {actions:#?}");
+        panic!("{property}: {violation:?} after {actions:#?}");
     }
     checker.unique_state_count()
 }
@@ -26,22 +26,22 @@ fn states(sampled: usize, full: usize) -> usize {
 }
 
 #[test]
-fn faults_and_an_erring_planner_break_nothing() {
-    let bounds = Bounds { said: 0, faults: 2, ask_one_of: 64 };
+fn invariants_hold_under_faults_and_a_faulty_planner() {
+    let bounds = Bounds { commands: 0, faults: 2, liveness_every: 64 };
     let seen = explore(bounds, PolicyPatch::default(), states(60_000, 4_000_000));
     println!("{seen} states");
 }
 
 #[test]
-fn operators_break_nothing() {
-    let bounds = Bounds { said: 2, faults: 0, ask_one_of: 64 };
+fn invariants_hold_under_operator_commands() {
+    let bounds = Bounds { commands: 2, faults: 0, liveness_every: 64 };
     let seen = explore(bounds, PolicyPatch::default(), states(60_000, 4_000_000));
     println!("{seen} states");
 }
 
 #[test]
-fn operators_and_faults_with_rollback_break_nothing() {
-    let bounds = Bounds { said: 1, faults: 1, ask_one_of: 64 };
+fn invariants_hold_with_automatic_rollback() {
+    let bounds = Bounds { commands: 1, faults: 1, liveness_every: 64 };
     let policy = PolicyPatch { failure_action: Some(FailureAction::Rollback), ..PolicyPatch::default() };
     let seen = explore(bounds, policy, states(60_000, 4_000_000));
     println!("{seen} states");

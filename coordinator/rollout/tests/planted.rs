@@ -1,6 +1,6 @@
-//! Every planted fault is found by the very model that finds nothing in the real code.
+//! Tests that the model check detects planted faults.
 
-// A release has no room for faults.
+// Release builds have no planted faults.
 #![cfg(debug_assertions)]
 #![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
 
@@ -16,7 +16,7 @@ use strum::IntoEnumIterator as _;
 use support::group;
 use support::shared_machines::{self, REBOOTS, etcd};
 
-/// What the model has no words for is found by others: `docs/internals/testing.md` says by whom.
+/// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
 const NOT_OF_THE_MODEL: [Planted; 6] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
@@ -30,8 +30,10 @@ const NOT_OF_THE_MODEL: [Planted; 6] = [
 fn each_planted_fault_is_found() {
     for fault in Planted::iter().filter(|fault| !NOT_OF_THE_MODEL.contains(fault)) {
         let bounds = match fault {
-            Planted::HoldIgnored | Planted::PauseForgotten => Bounds { said: 1, faults: 0, ask_one_of: u64::MAX },
-            _ => Bounds { said: 0, faults: 1, ask_one_of: u64::MAX },
+            Planted::HoldIgnored | Planted::PauseForgotten => {
+                Bounds { commands: 1, faults: 0, liveness_every: u64::MAX }
+            }
+            _ => Bounds { commands: 0, faults: 1, liveness_every: u64::MAX },
         };
         let model = Cluster::new(bounds, PolicyPatch::default());
         plant(Some(fault));
@@ -41,17 +43,17 @@ fn each_planted_fault_is_found() {
             println!("{fault}: an assertion in `apply`");
             continue;
         };
-        // The path is walked again, fault and all.
+        // `discoveries` replays the path, so the fault must still be planted.
         let found = checker.discoveries().remove("nothing is wrong");
         let path = found.unwrap_or_else(|| panic!("{fault} wasn't found in {} states", checker.unique_state_count()));
-        let wrong = path.last_state().wrong.clone().unwrap();
-        println!("{fault}: {wrong} after {:?}", path.into_actions());
+        let violation = path.last_state().violation.clone().unwrap();
+        println!("{fault}: {violation} after {:?}", path.into_actions());
         plant(None);
     }
 }
 
 #[test]
-fn a_reboot_that_nobody_was_asked_about_is_found() {
+fn unapproved_reboot_is_detected() {
     let update_both = || {
         let mut world = shared_machines::world([PolicyPatch::default(), PolicyPatch::default()]);
         for group in [group(), etcd()] {
@@ -63,7 +65,7 @@ fn a_reboot_that_nobody_was_asked_about_is_found() {
     plant(Some(Planted::RebootUnasked));
     let found = catch_unwind(AssertUnwindSafe(update_both));
     plant(None);
-    let wrong = found.expect_err("two services of a group were down at once, and nobody saw it");
-    let wrong = wrong.downcast_ref::<String>().unwrap();
-    assert!(wrong.contains("are down at once"), "{wrong}");
+    let violation = found.expect_err("the check missed two services of a group that were down at once");
+    let violation = violation.downcast_ref::<String>().unwrap();
+    assert!(violation.contains("are down at once"), "{violation}");
 }

@@ -1,5 +1,5 @@
-//! The real `apply` and `plan` as a model: three nodes, operators, faults, leader changes and a planner that errs, in every
-//! order, up to small bounds. What the checks see is what machines really do, beside what the log knows.
+//! A model around the real `apply` and `plan`: three nodes, operator commands, faults, leader changes and a faulty
+//! planner, in every order up to small bounds. The checks see both the replicated state and the machines' actual state.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -17,15 +17,15 @@ mod view;
 
 pub const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// How far the model goes.
+/// The limits of the search.
 #[derive(Clone, Copy)]
 pub struct Bounds {
-    /// What operators say on one path.
-    pub said: u8,
-    /// What goes wrong on one path.
+    /// Operator commands per path.
+    pub commands: u8,
+    /// Faults per path.
     pub faults: u8,
-    /// One state of so many is asked for its way forward; that costs as much as a thousand steps.
-    pub ask_one_of: u64,
+    /// Liveness is checked in one of this many states. A check costs about a thousand steps.
+    pub liveness_every: u64,
 }
 
 pub struct Cluster {
@@ -33,34 +33,34 @@ pub struct Cluster {
     pub start: World,
 }
 
-/// One thing that may happen.
+/// One transition of the model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Action {
     /// The planner's choice is proposed.
     Plan,
-    /// A planner that errs proposes this node.
+    /// A faulty planner proposes a grant for this node.
     Grant(usize),
-    /// Cluster time comes to the next deadline.
+    /// Cluster time advances to the next deadline.
     Clock,
-    /// The agent does the next thing that its orders say.
+    /// The agent takes the next action in its orders.
     Act(usize),
-    /// A report of an attempt long gone arrives.
-    Echo(usize),
+    /// A report with a stale fence arrives.
+    StaleReport(usize),
     Connect(usize),
     Disconnect(usize),
     Reboot(usize),
-    Flip(usize),
-    /// The service of a step that verifies falls ill, and no health check has seen it yet.
-    Sour(usize),
+    ToggleHealth(usize),
+    /// A service becomes unhealthy during verification, and no health check has noticed yet.
+    FailUnnoticed(usize),
     Fail(usize),
-    /// The leader's sessions are gone with it; agents come back one by one.
+    /// The leader's sessions close. Agents reconnect one by one.
     LeaderChange,
-    Say(Word),
+    Operator(OperatorCommand),
 }
 
-/// What an operator says.
+/// An operator command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Word {
+pub enum OperatorCommand {
     Pause,
     Resume,
     Stop,
@@ -74,37 +74,37 @@ pub enum Word {
     Quarantine,
 }
 
-/// Where the model stands.
+/// One state of the model.
 #[derive(Clone)]
-pub struct Standing {
+pub struct ModelState {
     pub world: World,
-    said: u8,
+    commands: u8,
     faults: u8,
-    /// What has been seen to be wrong on the way here.
-    pub wrong: Option<String>,
+    /// The violation found in the transition to this state, if any.
+    pub violation: Option<String>,
     view: String,
 }
 
-impl Hash for Standing {
+impl Hash for ModelState {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.view.hash(hasher);
     }
 }
 
-impl PartialEq for Standing {
+impl PartialEq for ModelState {
     fn eq(&self, other: &Self) -> bool {
         self.view == other.view
     }
 }
 
-impl fmt::Debug for Standing {
+impl fmt::Debug for ModelState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.view)
     }
 }
 
 impl Cluster {
-    /// Three members, well on release 1, and a rollout to release 2 that has just been started.
+    /// Three healthy members on release 1, with a new rollout to release 2.
     pub fn new(bounds: Bounds, policy: PolicyPatch) -> Self {
         let mut world = World::new();
         world.confirms = true;
@@ -133,19 +133,19 @@ impl Cluster {
 }
 
 impl Model for Cluster {
-    type State = Standing;
+    type State = ModelState;
     type Action = Action;
 
-    fn init_states(&self) -> Vec<Standing> {
-        vec![Standing::of(self.start.clone(), 0, 0, None)]
+    fn init_states(&self) -> Vec<ModelState> {
+        vec![ModelState::of(self.start.clone(), 0, 0, None)]
     }
 
-    fn actions(&self, state: &Standing, actions: &mut Vec<Action>) {
+    fn actions(&self, state: &ModelState, actions: &mut Vec<Action>) {
         let is_up = |node: usize| state.world.machines[NAMES[node]].connected;
         actions.extend([Action::Plan, Action::Clock]);
         for node in 0..NAMES.len() {
             let free = if is_up(node) { Action::Act(node) } else { Action::Connect(node) };
-            actions.extend([free, Action::Grant(node), Action::Echo(node)]);
+            actions.extend([free, Action::Grant(node), Action::StaleReport(node)]);
         }
         if state.faults < self.bounds.faults {
             actions.push(Action::LeaderChange);
@@ -153,61 +153,73 @@ impl Model for Cluster {
                 actions.extend([
                     Action::Disconnect(node),
                     Action::Reboot(node),
-                    Action::Flip(node),
-                    Action::Sour(node),
+                    Action::ToggleHealth(node),
+                    Action::FailUnnoticed(node),
                     Action::Fail(node),
                 ]);
             }
         }
-        if state.said < self.bounds.said {
-            let everybody = [Word::Pause, Word::Resume, Word::Stop, Word::Abort, Word::Retry, Word::Quarantine];
-            actions.extend(everybody.map(Action::Say));
-            actions.extend([1, 2, 3].map(|version| Action::Say(Word::Start(version))));
+        if state.commands < self.bounds.commands {
+            let everybody = [
+                OperatorCommand::Pause,
+                OperatorCommand::Resume,
+                OperatorCommand::Stop,
+                OperatorCommand::Abort,
+                OperatorCommand::Retry,
+                OperatorCommand::Quarantine,
+            ];
+            actions.extend(everybody.map(Action::Operator));
+            actions.extend([1, 2, 3].map(|version| Action::Operator(OperatorCommand::Start(version))));
             for node in 0..NAMES.len() {
-                let words = [Word::Skip(node), Word::Hold(node), Word::Release(node), Word::Revoke(node)];
-                actions.extend(words.map(Action::Say));
+                let words = [
+                    OperatorCommand::Skip(node),
+                    OperatorCommand::Hold(node),
+                    OperatorCommand::Release(node),
+                    OperatorCommand::Revoke(node),
+                ];
+                actions.extend(words.map(Action::Operator));
             }
         }
     }
 
-    fn next_state(&self, last: &Standing, action: Action) -> Option<Standing> {
+    fn next_state(&self, last: &ModelState, action: Action) -> Option<ModelState> {
         let mut world = last.world.clone();
-        let (mut said, mut faults) = (last.said, last.faults);
+        let (mut commands, mut faults) = (last.commands, last.faults);
         match action {
-            Action::Say(_) => said += 1,
+            Action::Operator(_) => commands += 1,
             Action::Disconnect(_)
             | Action::Reboot(_)
-            | Action::Flip(_)
-            | Action::Sour(_)
+            | Action::ToggleHealth(_)
+            | Action::FailUnnoticed(_)
             | Action::Fail(_)
             | Action::LeaderChange => faults += 1,
             _ => {}
         }
         perform(&mut world, action)?;
         fetch(&mut world);
-        let wrong = wrong(&last.world, &world, action);
+        let violation = find_violation(&last.world, &world, action);
         world.log.clear();
-        let next = Standing::of(world, said, faults, wrong);
+        let next = ModelState::of(world, commands, faults, violation);
         (next.view != last.view).then_some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("nothing is wrong", |_, state: &Standing| state.wrong.is_none()),
-            Property::always("explain says something", |_, state: &Standing| {
+            Property::always("nothing is wrong", |_, state: &ModelState| state.violation.is_none()),
+            Property::always("explain says something", |_, state: &ModelState| {
                 explain(&state.world.state, &Subject::Group(group())).is_some_and(|chain| !chain.is_empty())
             }),
-            Property::always("there is a way forward", |model: &Self, state: &Standing| {
-                !state.is_sampled(model.bounds.ask_one_of) || has_way_forward(state.world.clone())
+            Property::always("there is a way forward", |model: &Self, state: &ModelState| {
+                !state.is_sampled(model.bounds.liveness_every) || can_finish(state.world.clone())
             }),
         ]
     }
 }
 
-impl Standing {
-    fn of(world: World, said: u8, faults: u8, wrong: Option<String>) -> Self {
-        let view = format!("{said} {faults} {wrong:?}\n{}", view::of(&world));
-        Self { world, said, faults, wrong, view }
+impl ModelState {
+    fn of(world: World, commands: u8, faults: u8, violation: Option<String>) -> Self {
+        let view = format!("{commands} {faults} {violation:?}\n{}", view::of(&world));
+        Self { world, commands, faults, violation, view }
     }
 
     fn is_sampled(&self, one_of: u64) -> bool {
@@ -217,7 +229,7 @@ impl Standing {
     }
 }
 
-/// Machines fetch at once whatever they are told to: when is no part of this model.
+/// Completes all prefetches at once. The model does not vary their timing.
 fn fetch(world: &mut World) {
     for name in NAMES {
         world.prefetch(name);
@@ -239,20 +251,20 @@ fn perform(world: &mut World, action: Action) -> Option<()> {
         Action::Act(node) => {
             world.act(NAMES[node], true).then_some(())?;
         }
-        Action::Echo(node) => echo(world, NAMES[node])?,
+        Action::StaleReport(node) => send_stale_report(world, NAMES[node])?,
         Action::Connect(node) => {
             let is_refused = world.connect(NAMES[node]).outcome.is_err();
             world.machine(NAMES[node]).connected = !is_refused;
         }
         Action::Disconnect(node) => drop(world.disconnect(NAMES[node], Millis(0))),
         Action::Reboot(node) => drop(world.reboot(NAMES[node])),
-        Action::Flip(node) => {
+        Action::ToggleHealth(node) => {
             let service = world.service(NAMES[node]);
             service.instance.as_ref()?;
             service.health = if service.health == Health::Healthy { Health::Critical } else { Health::Healthy };
             world.report_status(NAMES[node]).ok()?;
         }
-        Action::Sour(node) => {
+        Action::FailUnnoticed(node) => {
             let id = world.id(NAMES[node]);
             let token = world.state.tokens().get(&id)?;
             let step = world.state.rollouts().get(&token.rollout)?.steps.get(&id)?;
@@ -271,13 +283,13 @@ fn perform(world: &mut World, action: Action) -> Option<()> {
             world.propose(Command::OrphanSessions { host: PeerId(1), silent_for: Millis(0), up_to });
             world.machines.values_mut().for_each(|machine| machine.connected = false);
         }
-        Action::Say(word) => say(world, word)?,
+        Action::Operator(command) => run_command(world, command)?,
     }
     Some(())
 }
 
-/// The step's node says under the fence before its own that it has drained; nothing comes of it, as it is refused.
-fn echo(world: &mut World, name: &str) -> Option<()> {
+/// Reports `Drained` with a stale fence. Returns `None` if the report is rejected, as it must be.
+fn send_stale_report(world: &mut World, name: &str) -> Option<()> {
     let order = world.orders(name)?.step?;
     let report = rollcall_rollout::StepReport {
         group: group(),
@@ -290,79 +302,79 @@ fn echo(world: &mut World, name: &str) -> Option<()> {
     world.report(name, rollcall_rollout::Report::Step(report)).ok()
 }
 
-fn say(world: &mut World, word: Word) -> Option<()> {
+fn run_command(world: &mut World, command: OperatorCommand) -> Option<()> {
     let node = |world: &World, n: usize| world.id(NAMES[n]);
     let target = world.state.latest_rollout(&group()).map(|rollout| rollout.target.clone())?;
-    let applied = match word {
-        Word::Pause => world.steer(RolloutVerb::Pause { until: None }),
-        Word::Resume => world.steer(RolloutVerb::Resume { until: None }),
-        Word::Stop => world.steer(RolloutVerb::Stop),
-        Word::Abort => world.steer(RolloutVerb::Abort),
-        Word::Retry => world.steer(RolloutVerb::Retry { node: None }),
-        Word::Skip(n) => world.steer(RolloutVerb::Skip { node: node(world, n) }),
-        Word::Start(version) => world.start(&version.to_string()),
-        Word::Hold(n) => world.propose(Command::HoldNode { node: node(world, n), until: None }),
-        Word::Release(n) => world.propose(Command::ReleaseNode { node: node(world, n) }),
-        Word::Revoke(n) => world.propose(Command::RevokeToken { node: node(world, n), force: true }),
-        Word::Quarantine => world.propose(Command::AddQuarantine { release: target }),
+    let applied = match command {
+        OperatorCommand::Pause => world.steer(RolloutVerb::Pause { until: None }),
+        OperatorCommand::Resume => world.steer(RolloutVerb::Resume { until: None }),
+        OperatorCommand::Stop => world.steer(RolloutVerb::Stop),
+        OperatorCommand::Abort => world.steer(RolloutVerb::Abort),
+        OperatorCommand::Retry => world.steer(RolloutVerb::Retry { node: None }),
+        OperatorCommand::Skip(n) => world.steer(RolloutVerb::Skip { node: node(world, n) }),
+        OperatorCommand::Start(version) => world.start(&version.to_string()),
+        OperatorCommand::Hold(n) => world.propose(Command::HoldNode { node: node(world, n), until: None }),
+        OperatorCommand::Release(n) => world.propose(Command::ReleaseNode { node: node(world, n) }),
+        OperatorCommand::Revoke(n) => world.propose(Command::RevokeToken { node: node(world, n), force: true }),
+        OperatorCommand::Quarantine => world.propose(Command::AddQuarantine { release: target }),
     };
     applied.outcome.is_ok().then_some(())
 }
 
-/// What is wrong with a move from `before` to `after`.
-fn wrong(before: &World, after: &World, action: Action) -> Option<String> {
+/// Returns the violation, if any, in the transition from `before` to `after`.
+fn find_violation(before: &World, after: &World, action: Action) -> Option<String> {
     if let Some(violation) = check(&after.state).first() {
         return Some(violation.to_string());
     }
-    if let Action::Echo(node) = action {
-        return Some(format!("{} was believed under a fence long gone", NAMES[node]));
+    if let Action::StaleReport(node) = action {
+        return Some(format!("a report of {} with a stale fence was accepted", NAMES[node]));
     }
     if after.state.tokens().len() > 1 {
         return Some("two hold a token, and max_parallel is 1".to_owned());
     }
     let granted = after.state.tokens().keys().find(|node| !before.state.tokens().contains_key(node));
     if let Some(node) = granted.and_then(|node| before.state.nodes().get(node)).filter(|node| node.hold.is_some()) {
-        return Some(format!("{} got the token, and is held", node.name));
+        return Some(format!("{} got a token while it is held", node.name));
     }
     let stops = NAMES.iter().find(|name| {
         let id = after.id(name);
         phase(&before.state, id) < Some(Phase::Stopping) && phase(&after.state, id) == Some(Phase::Stopping)
     });
     if let Some(name) = stops
-        && let Some(wrong) = wrong_stop(before, name)
+        && let Some(violation) = stop_violation(before, name)
     {
-        return Some(format!("{action:?}: {wrong}"));
+        return Some(format!("{action:?}: {violation}"));
     }
-    wrong_end(before, after)
+    outcome_violation(before, after)
 }
 
-/// Where the step of a token's holder stands.
+/// The phase of a token holder's step.
 fn phase(state: &State, node: NodeId) -> Option<Phase> {
     let token = state.tokens().get(&node)?;
     Some(state.rollouts().get(&token.rollout)?.steps.get(&node)?.phase)
 }
 
-/// Whoever goes down must leave all others well, as the machines really are, and nobody may have said no.
-fn wrong_stop(before: &World, name: &str) -> Option<String> {
+/// A service may stop only while its rollout is moving. A healthy one also needs all others to be actually healthy.
+fn stop_violation(before: &World, name: &str) -> Option<String> {
     let token = before.state.tokens().get(&before.id(name))?;
     let rollout = before.state.rollouts().get(&token.rollout)?;
     if !rollout.status.is_moving() {
         return Some(format!("{name} goes down while its rollout is {}", rollout.status));
     }
-    let is_well = |name: &str| {
+    let is_healthy = |name: &str| {
         let machine = &before.machines[name];
         let service = &machine.services[&group()];
         machine.connected && service.instance.is_some() && service.health == Health::Healthy
     };
-    let other = NAMES
-        .iter()
-        .find(|other| **other != name && !is_well(other) && before.state.node_named(&other.parse().unwrap()).is_some());
-    other.filter(|_| is_well(name)).map(|other| format!("{name} goes down while {other} isn't well"))
+    let other = NAMES.iter().find(|other| {
+        **other != name && !is_healthy(other) && before.state.node_named(&other.parse().unwrap()).is_some()
+    });
+    other.filter(|_| is_healthy(name)).map(|other| format!("{name} goes down while {other} is unhealthy"))
 }
 
-/// A step succeeds on a machine that is well and runs its target; no rollout rises from the dead; no token changes hands
-/// while its holder may be down.
-fn wrong_end(before: &World, after: &World) -> Option<String> {
+/// Checks that a step succeeds only on a healthy machine that runs its target, that an ended or paused rollout does not
+/// restart on its own, and that no timeout takes a token from a node that may be down.
+fn outcome_violation(before: &World, after: &World) -> Option<String> {
     for (id, rollout) in after.state.rollouts().iter() {
         let earlier = before.state.rollouts().get(id)?;
         if !earlier.is_active() && earlier.status != rollout.status {
@@ -379,7 +391,7 @@ fn wrong_end(before: &World, after: &World) -> Option<String> {
                 .iter()
                 .all(|(_, entry)| !matches!(entry.proposal.command, Command::Steer { .. } | Command::AdvanceClock))
         {
-            return Some(format!("{id} goes on, and nobody said so"));
+            return Some(format!("{id} resumed without a command"));
         }
         for step in rollout.steps.values() {
             let was = earlier.steps.get(&step.node).map(|step| step.phase);
@@ -396,17 +408,18 @@ fn wrong_end(before: &World, after: &World) -> Option<String> {
     for (node, token) in before.state.tokens().iter() {
         let is_silent = before.machines.values().any(|machine| machine.id == *node && !machine.connected);
         let is_asked = after.log.iter().any(|(_, entry)| !matches!(entry.proposal.command, Command::AdvanceClock));
-        // Before A nothing is disturbed, and nothing can be without the log's leave.
+        // Before commit point A the service is undisturbed, and the node cannot pass A without the log.
         let may_be_down = phase(&before.state, *node) >= Some(Phase::Draining);
         if is_silent && may_be_down && !is_asked && after.state.tokens().get(node) != Some(token) {
-            return Some(format!("{node} is away, and lost its token to the clock"));
+            return Some(format!("{node} lost its token to a timeout while it was away"));
         }
     }
     None
 }
 
-/// Once everybody is back and well, people say yes, and a rollout to a good release is started, it gets there.
-fn has_way_forward(mut world: World) -> bool {
+/// Liveness: once all nodes are connected and healthy and the operator resumes and retries, a rollout to a good release
+/// succeeds.
+fn can_finish(mut world: World) -> bool {
     world.propose(Command::StartRollout {
         group: group(),
         target: release("9"),

@@ -1,5 +1,5 @@
-//! What two standings of the model must share to be the same: everything but the numbers that only count up. Times,
-//! fences and revisions enter by their order.
+//! The fingerprint by which the model deduplicates states. It omits counters, and includes times and fences only by
+//! their order.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -45,7 +45,7 @@ pub fn of(world: &World) -> String {
     out
 }
 
-/// Each fence's place among all that steps carry.
+/// The rank of each fence among the fences of all steps.
 fn fences(state: &State) -> BTreeMap<u64, usize> {
     let steps = state.rollouts().values().flat_map(|rollout| rollout.steps.values());
     let mut fences: Vec<u64> = steps.filter_map(|step| step.fence).map(|fence| fence.0).collect();

@@ -1,4 +1,4 @@
-//! What the doctor finds, and what it passes over.
+//! Tests which states produce `doctor` findings.
 
 use rollcall_ident::{GroupName, Millis, PeerId, WallTime};
 use rollcall_rollout::{
@@ -25,7 +25,7 @@ fn declare(world: &mut World, policy: PolicyPatch) {
     world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
 }
 
-/// Members that run release 1 and are well.
+/// Creates healthy members on release 1.
 fn world(members: &[&str], policy: PolicyPatch) -> World {
     let mut world = World::new();
     declare(&mut world, policy);
@@ -38,7 +38,7 @@ fn world(members: &[&str], policy: PolicyPatch) -> World {
     world
 }
 
-/// As a person sees it `later` than the last entry: the log of an idle cluster stands still.
+/// The findings at `later` after the last entry. An idle cluster's log does not advance.
 fn found_later(world: &World, later: Millis) -> Vec<Finding> {
     let cluster_time = world.clock + later;
     diagnose(&world.state, Stamp { cluster_time, wall_time: WallTime(support::MIDNIGHT + cluster_time.0) })
@@ -55,13 +55,13 @@ fn the_one(world: &World, later: Millis, check: &str) -> Finding {
 }
 
 #[test]
-fn a_cluster_that_is_well_has_no_findings() {
+fn healthy_cluster_has_no_findings() {
     let mut world = world(&["a", "b", "c"], PolicyPatch::default());
     world.confirms = true;
     assert_eq!(names(&world, DAY), Vec::<&str>::new());
     world.start("2").outcome.unwrap();
     world.run(true);
-    assert_eq!(names(&world, Millis(0)), Vec::<&str>::new(), "a rollout that goes on is no finding");
+    assert_eq!(names(&world, Millis(0)), Vec::<&str>::new(), "a running rollout is not a finding");
     world.run_to_end(true);
     assert_eq!(names(&world, DAY), Vec::<&str>::new());
 }
@@ -76,7 +76,7 @@ fn an_agent_that_does_not_confirm_health_at_the_end_of_a_soak_is_named() {
 }
 
 #[test]
-fn a_holder_that_is_away_for_longer_than_it_may_be_is_stuck() {
+fn token_holder_away_past_reboot_timeout_is_stuck() {
     let mut world = world(&["a", "b"], PolicyPatch::default());
     world.start("2").outcome.unwrap();
     for name in ["a", "b"] {
@@ -96,7 +96,7 @@ fn a_holder_that_is_away_for_longer_than_it_may_be_is_stuck() {
 }
 
 #[test]
-fn a_step_far_beyond_its_deadline_is_stuck_though_its_node_is_there() {
+fn connected_node_far_past_its_deadline_is_stuck() {
     let mut world = world(&["a"], PolicyPatch::default());
     world.start("2").outcome.unwrap();
     world.prefetch("a");
@@ -109,7 +109,7 @@ fn a_step_far_beyond_its_deadline_is_stuck_though_its_node_is_there() {
 }
 
 #[test]
-fn a_paused_rollout_is_told_with_its_cause_and_the_way_out() {
+fn paused_rollout_is_reported_with_cause_and_advice() {
     let mut world = world(&["a", "b"], PolicyPatch::default());
     world.start("2").outcome.unwrap();
     world.run_to_end(false);
@@ -117,11 +117,11 @@ fn a_paused_rollout_is_told_with_its_cause_and_the_way_out() {
     assert_eq!(finding.severity, Severity::Error);
     assert!(finding.text.contains("step_failed") && finding.advice.contains("rollcall rollout retry"), "{finding:?}");
     assert_eq!(found_later(&world, MINUTE)[0].severity, Severity::Error, "the worst comes first");
-    assert!(!names(&world, MINUTE).contains(&"member_unhealthy"), "its failed step is told already");
+    assert!(!names(&world, MINUTE).contains(&"member_unhealthy"), "the failed step is already reported");
 }
 
 #[test]
-fn an_operators_pause_is_told_unless_it_ends_by_itself() {
+fn operator_pause_is_reported_unless_it_expires() {
     let mut world = world(&["a"], PolicyPatch::default());
     world.start("2").outcome.unwrap();
     let rollout = world.state.active_rollout(&group()).unwrap().id;
@@ -133,7 +133,7 @@ fn an_operators_pause_is_told_unless_it_ends_by_itself() {
 }
 
 #[test]
-fn a_target_in_quarantine_and_a_release_that_cannot_be_had_are_told() {
+fn quarantined_target_and_failed_fetch_are_reported() {
     let mut world = world(&["a"], PolicyPatch::default());
     world.service("a").can_prefetch = false;
     world.start("2").outcome.unwrap();
@@ -145,7 +145,7 @@ fn a_target_in_quarantine_and_a_release_that_cannot_be_had_are_told() {
 }
 
 #[test]
-fn departed_members_that_use_up_the_budget_are_told_together_and_one_by_one() {
+fn departed_members_are_reported_per_group_and_per_node() {
     let mut world = world(&["a", "b", "c"], PolicyPatch::default());
     world.disconnect("b", Millis(0));
     assert_eq!(names(&world, Millis(0)), Vec::<&str>::new(), "away isn't departed");
@@ -158,7 +158,7 @@ fn departed_members_that_use_up_the_budget_are_told_together_and_one_by_one() {
 }
 
 #[test]
-fn a_member_that_is_unwell_is_told_and_worse_once_a_rollout_waits_for_it() {
+fn unhealthy_member_becomes_an_error_when_it_blocks_a_rollout() {
     let mut world = world(&["a", "b", "c"], PolicyPatch::default());
     world.service("c").release = Some(release("2"));
     world.start_process("c", &release("2"));
@@ -167,7 +167,7 @@ fn a_member_that_is_unwell_is_told_and_worse_once_a_rollout_waits_for_it() {
     let finding = the_one(&world, MINUTE, "member_unhealthy");
     assert_eq!((finding.severity, finding.subject.as_str()), (Severity::Warning, "node c"));
     assert!(finding.text.starts_with("redis.default is critical for 1m"), "{}", finding.text);
-    // It runs the target already, so no step mends it.
+    // The node already runs the target, so the rollout does not update it.
     world.start("2").outcome.unwrap();
     world.run(true);
     let finding = the_one(&world, Millis(0), "member_unhealthy");
@@ -176,11 +176,11 @@ fn a_member_that_is_unwell_is_told_and_worse_once_a_rollout_waits_for_it() {
     let node = world.id("c");
     world.propose(Command::SetHealth { node, is_healthy: Some(true) }).outcome.unwrap();
     world.run(true);
-    assert!(!names(&world, Millis(0)).contains(&"member_unhealthy"), "the word of a person counts");
+    assert!(!names(&world, Millis(0)).contains(&"member_unhealthy"), "the override applies");
 }
 
 #[test]
-fn a_member_that_is_being_moved_or_is_not_connected_is_not_told_as_unwell() {
+fn updating_or_disconnected_member_is_not_reported_as_unhealthy() {
     let mut world = world(&["a", "b"], PolicyPatch::default());
     world.start("2").outcome.unwrap();
     for name in ["a", "b"] {
@@ -196,17 +196,17 @@ fn a_member_that_is_being_moved_or_is_not_connected_is_not_told_as_unwell() {
 }
 
 #[test]
-fn held_nodes_are_told_and_a_group_of_them_as_one_that_can_not_move() {
+fn held_nodes_and_fully_held_groups_are_reported() {
     let mut world = world(&["a", "b"], PolicyPatch::default());
     let (a, b) = (world.id("a"), world.id("b"));
     world.propose(Command::HoldNode { node: a, until: None }).outcome.unwrap();
     assert_eq!(names(&world, Millis(0)), ["node_held"]);
     world.propose(Command::HoldNode { node: b, until: Some(WallTime(support::MIDNIGHT + DAY.0)) }).outcome.unwrap();
-    assert_eq!(names(&world, Millis(0)), ["every_member_held", "node_held"], "b is released by itself");
+    assert_eq!(names(&world, Millis(0)), ["every_member_held", "node_held"], "the hold on b expires");
 }
 
 #[test]
-fn a_word_on_health_is_told_for_as_long_as_it_counts() {
+fn health_override_is_reported_while_it_applies() {
     let mut world = world(&["a"], PolicyPatch::default());
     let node = world.id("a");
     world.propose(Command::SetHealth { node, is_healthy: Some(true) }).outcome.unwrap();
@@ -217,7 +217,7 @@ fn a_word_on_health_is_told_for_as_long_as_it_counts() {
 }
 
 #[test]
-fn an_order_that_does_not_fit_is_told_with_what_is_missing() {
+fn order_mismatch_names_the_missing_nodes_or_labels() {
     let inventory = |names: &[&str]| PolicyPatch {
         order: Some(Order::Inventory),
         inventory: Some(names.iter().map(|name| (*name).to_owned()).collect()),
@@ -234,7 +234,7 @@ fn an_order_that_does_not_fit_is_told_with_what_is_missing() {
 }
 
 #[test]
-fn a_freeze_is_told_if_it_has_no_end_and_has_begun() {
+fn active_freeze_without_an_end_is_reported() {
     let mut world = world(&["a"], PolicyPatch::default());
     let freeze = |from, until| Command::CreateFreeze { groups: vec![group()], from, until };
     world.propose(freeze(None, Some(WallTime(support::MIDNIGHT + DAY.0)))).outcome.unwrap();
@@ -245,7 +245,7 @@ fn a_freeze_is_told_if_it_has_no_end_and_has_begun() {
 }
 
 #[test]
-fn a_word_that_nobody_gives_is_told_after_an_hour() {
+fn pending_operator_action_is_reported_after_an_hour() {
     let hour = Millis::from_secs(3600);
     let gated: [PolicyPatch; 2] = [
         PolicyPatch { approval_required: Some(true), ..PolicyPatch::default() },
@@ -262,7 +262,7 @@ fn a_word_that_nobody_gives_is_told_after_an_hour() {
 }
 
 #[test]
-fn a_group_without_members_and_agents_of_two_versions_are_told() {
+fn empty_group_and_mixed_agent_versions_are_reported() {
     let mut world = World::new();
     declare(&mut world, PolicyPatch::default());
     assert_eq!(names(&world, Millis(0)), ["group_without_members"]);
@@ -277,7 +277,7 @@ fn a_group_without_members_and_agents_of_two_versions_are_told() {
 }
 
 #[test]
-fn services_that_were_left_behind_are_told_until_their_agent_does_not_say_so_any_more() {
+fn left_behind_service_is_reported_until_the_agent_stops_listing_it() {
     let mut world = world(&["a"], PolicyPatch::default());
     let former: GroupName = "redis.old".parse().unwrap();
     world.report("a", Report::LeftBehind(vec![former])).unwrap();
@@ -288,7 +288,7 @@ fn services_that_were_left_behind_are_told_until_their_agent_does_not_say_so_any
 }
 
 #[test]
-fn what_an_agent_says_of_a_healthy_service_is_told() {
+fn warning_from_a_healthy_service_is_reported() {
     let mut world = world(&["a"], PolicyPatch::default());
     let group = world.group.clone();
     let health_detail = "status.toml: primary is maybe; this node counts as the primary".to_owned();
@@ -298,7 +298,7 @@ fn what_an_agent_says_of_a_healthy_service_is_told() {
 }
 
 #[test]
-fn many_alike_are_cut_short_and_counted() {
+fn similar_findings_are_truncated_and_counted() {
     let mut world = world(&[], PolicyPatch::default());
     for i in 0..25 {
         world.connect(&format!("n{i:02}"));
@@ -311,7 +311,7 @@ fn many_alike_are_cut_short_and_counted() {
 }
 
 #[test]
-fn a_group_that_was_stopped_half_way_is_told() {
+fn group_stopped_half_way_is_reported() {
     let mut world = world(&["a", "b"], PolicyPatch::default());
     world.start("2").outcome.unwrap();
     assert!(!names(&world, Millis(0)).contains(&"stopped_half_way"));
@@ -320,7 +320,7 @@ fn a_group_that_was_stopped_half_way_is_told() {
     assert!(finding.text.contains("2 of 2") && finding.advice.contains("rollout undo"), "{finding:?}");
 }
 
-/// A peer says where it runs; what is found then.
+/// Records a peer's machine and returns the names of the findings.
 fn say(world: &mut World, peer: u64, machine: &str) -> Vec<&'static str> {
     let facts = PeerFacts { machine_id: machine.to_owned(), version: "0.1.0".to_owned(), feature_level: 1 };
     world.propose(Command::DescribePeer { peer: PeerId(peer), facts }).outcome.unwrap();
@@ -328,7 +328,7 @@ fn say(world: &mut World, peer: u64, machine: &str) -> Vec<&'static str> {
 }
 
 #[test]
-fn a_peer_that_does_not_exist_and_peers_that_share_a_machine_are_told() {
+fn unknown_hosted_peer_and_shared_peer_machines_are_reported() {
     let mut world = world(&["a"], PolicyPatch::default());
     world.machine("a").hosts_peer = Some("10.0.0.9:7400".to_owned());
     world.connect("a").outcome.unwrap();
@@ -345,7 +345,7 @@ fn a_peer_that_does_not_exist_and_peers_that_share_a_machine_are_told() {
     assert_eq!(
         say(&mut world, ids[1], "m"),
         Vec::<&str>::new(),
-        "all that have said so are on one machine: somebody's own"
+        "all known peers on one machine count as a local set-up"
     );
     assert_eq!(say(&mut world, ids[2], "n"), ["peers_share_a_machine"]);
     assert_eq!(say(&mut world, ids[1], "o"), Vec::<&str>::new());

@@ -1,5 +1,5 @@
-//! A write may say which revision its author has seen. Where what it changes has moved since, it is refused and changes
-//! nothing; where only something else has moved, it goes through.
+//! Tests conditional writes. A write with an expected revision is rejected if its own object has changed since. Changes
+//! to other objects do not affect it.
 
 use rollcall_ident::Revision;
 use rollcall_rollout::{Applied, Rejection};
@@ -7,7 +7,7 @@ use rollcall_rollout::{Applied, Rejection};
 use crate::script;
 use crate::support::World;
 
-/// What leads there, and the write; each changes what the lines before it have made or changed.
+/// Pairs of set-up lines and a write that changes the object they created or changed.
 const WRITES: &[(&[&str], &str)] = &[
     (&[], "group delay=1s"),
     (&[], "start 2"),
@@ -74,7 +74,7 @@ fn a_write_that_expects_an_older_revision_is_refused() {
 }
 
 #[test]
-fn a_freeze_never_changes_so_its_own_revision_will_do() {
+fn freeze_is_lifted_with_the_revision_that_created_it() {
     let mut world = settled();
     say(&mut world, "freeze all").outcome.unwrap();
     let freeze = *world.state.freezes().keys().next().unwrap();

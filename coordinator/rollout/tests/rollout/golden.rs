@@ -1,8 +1,8 @@
-//! Golden scripts: what a person would type and see, as text. Refactors don't touch them.
+//! Golden scripts: commands and their expected output as text, so that refactoring does not change them.
 //!
-//! A block is commands, a line `----`, and what they print: one line for a step that went as usual, or each of its events in a
-//! block with the word `every-event`. `UPDATE_GOLDEN=1 cargo test -p rollcall-rollout`
-//! writes what they print now; read the difference before you commit it.
+//! A block has commands, a line `----`, and their output. An ordinary step is printed as one line, unless the block
+//! contains `every-event`. `UPDATE_GOLDEN=1 cargo test -p rollcall-rollout` rewrites the output; review the diff before
+//! you commit it.
 
 #![allow(clippy::disallowed_methods, reason = "the test may write its scripts, the crate may not")]
 
@@ -19,7 +19,7 @@ use crate::script;
 use crate::support::{self, World, release};
 
 #[test]
-fn scripts_print_what_they_printed() {
+fn scripts_match_their_golden_output() {
     for (file, before) in scripts() {
         let (after, _) = replay(&before);
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
@@ -29,7 +29,7 @@ fn scripts_print_what_they_printed() {
             if let Some((line, (before, after))) = differs {
                 panic!("{}:{}:\n  was {before}\n  is  {after}", file.display(), line + 1);
             }
-            assert_eq!(before.len(), after.len(), "{}: one is the other's beginning", file.display());
+            assert_eq!(before.len(), after.len(), "{}: the lengths differ", file.display());
         }
     }
 }
@@ -43,7 +43,7 @@ pub fn scripts() -> Vec<(PathBuf, String)> {
     files.into_iter().map(|file| (file.clone(), std::fs::read_to_string(file).unwrap())).collect()
 }
 
-/// What a script prints, and the world behind it.
+/// Runs a script and returns its output and the final world.
 pub fn replay(script: &str) -> (String, World) {
     let mut world = World::new();
     let mut out = String::new();
@@ -66,7 +66,7 @@ pub fn replay(script: &str) -> (String, World) {
     (out, world)
 }
 
-/// One command of the script's language; returns what it prints. `in GROUP:` and `as ACTOR:` go before one.
+/// Runs one command and returns its output. A command may have the prefixes `in GROUP:` and `as ACTOR:`.
 fn run(world: &mut World, line: &str) -> String {
     if let Some((head, rest)) = line.split_once(": ") {
         if let Some(name) = head.strip_prefix("in ") {
@@ -84,7 +84,7 @@ fn run(world: &mut World, line: &str) -> String {
     if let Some(applied) = script::operator(world, &words).or_else(|| script::node(world, &words)) {
         return show(&applied);
     }
-    // What an agent says of a step that it isn't ordered to take is no part of a story.
+    // An agent cannot report on a step that it has no order for.
     if let ["fail" | "rebooting" | "report-with-fence", name, ..] = words[..]
         && world.orders(name).is_none_or(|orders| orders.step.is_none())
     {
@@ -108,7 +108,7 @@ fn run(world: &mut World, line: &str) -> String {
         ["explain", "group"] => return explained(world, &Subject::Group(world.group.clone())),
         ["explain", name] => return explained(world, &Subject::Node(world.id(name))),
         ["preview", version] => return previewed(world, version),
-        // The rest is what the world does; what came of it is shown.
+        // The remaining commands change the simulated machines and print the resulting events.
         ["primary", name, is_primary] => {
             world.service(name).primary = is_primary == "yes";
             world.report_status(name).unwrap();
@@ -155,7 +155,7 @@ fn run(world: &mut World, line: &str) -> String {
         ["prefetch", ref names @ ..] => names.iter().for_each(|name| {
             world.prefetch(name);
         }),
-        // The agent of the node takes its next so many actions.
+        // The node's agent takes its next `times` actions.
         ["act", name, times] => (0..times.parse::<u32>().unwrap()).for_each(|_| {
             world.act(name, true);
         }),
@@ -168,16 +168,16 @@ fn run(world: &mut World, line: &str) -> String {
             let boot_id = rollcall_ident::BootId([world.machine(name).boot; 16]);
             world.report_step(name, StepEvent::RebootBegun { boot_id }).unwrap();
         }
-        // Everybody does what there is to do, without the clock; with it.
+        // Run until nothing is left to do. `go` keeps the clock still; `run` advances it.
         ["go"] => world.run(true),
         ["run"] => world.run_to_end(true),
         ["run-bad"] => world.run_to_end(false),
-        // The same, and only the last lines of it.
+        // Like `run`, without output.
         ["run-quietly"] => {
             world.run_to_end(true);
             before = world.log.len();
         }
-        ref other => panic!("what is {other:?}?"),
+        ref other => panic!("unknown command {other:?}"),
     }
     shown_since(world, &mut before)
 }
@@ -197,7 +197,7 @@ fn report_with_fence(world: &mut World, name: &str, fence: &str) -> String {
     }
 }
 
-/// Everything that happened since, one event a line.
+/// Formats the events from log position `before` onwards, one per line.
 fn shown_since(world: &World, before: &mut usize) -> String {
     let mut state = World::new().state;
     let mut out = String::new();

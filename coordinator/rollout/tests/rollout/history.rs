@@ -1,4 +1,4 @@
-//! Histories: what can happen to a cluster, in any order.
+//! Generates and applies random sequences of cluster events.
 
 use proptest::prelude::*;
 use rollcall_ident::{BootId, Millis, PeerId, SessionEpoch, WallTime};
@@ -11,7 +11,7 @@ use crate::support::{World, group, release};
 
 pub const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
-/// One thing that may happen.
+/// One event in a history.
 #[derive(Debug, Clone)]
 pub enum Action {
     Connect(usize),
@@ -60,7 +60,7 @@ pub fn action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// Does it in the world, where it makes sense at all.
+/// Applies `action` to the world, or does nothing if it does not apply.
 pub fn perform(world: &mut World, action: &Action) {
     let known = |world: &World, node: usize| world.machines.contains_key(NAMES[node]);
     let up = |world: &World, node: usize| world.machines.get(NAMES[node]).is_some_and(|machine| machine.connected);
@@ -103,7 +103,7 @@ pub fn perform(world: &mut World, action: &Action) {
             };
             let is_success_claimed_early = event == 5 && order.go != Go::Finish;
             let answer = world.report_step(name, lie);
-            assert!(!is_success_claimed_early || answer.is_err(), "a success that nobody saw was believed");
+            assert!(!is_success_claimed_early || answer.is_err(), "an unverified success was accepted");
         }
         Action::Fail(node) if up(world, node) => {
             let Some(order) = world.orders(NAMES[node]).and_then(|orders| orders.step) else { return };
@@ -174,12 +174,12 @@ pub fn perform(world: &mut World, action: &Action) {
     }
 }
 
-/// A process that nobody has seen.
+/// A made-up process instance.
 fn lie(release: &rollcall_ident::ReleaseIdent) -> rollcall_rollout::Instance {
     rollcall_rollout::Instance { pid: 99, start_time: 9, boot_id: BootId([9; 16]), release: release.clone() }
 }
 
-/// One of those who hold a token, so that histories get somewhere.
+/// Picks a token holder, so that random histories make progress.
 fn token_holder(world: &World, node: usize) -> Option<&'static str> {
     let holders: Vec<_> = world.state.tokens().keys().copied().collect();
     let holder = holders.get(node % holders.len().max(1))?;
@@ -196,7 +196,7 @@ pub fn steer(world: &mut World, verb: u8) {
     world.steer(verb);
 }
 
-/// Everything else that an operator can say.
+/// Runs one of the remaining operator commands.
 fn say(world: &mut World, what: u8, name: &str) {
     let node = world.id(name);
     let soon = Some(WallTime(world.wall_time().0 + 5_000));
@@ -225,7 +225,7 @@ fn say(world: &mut World, what: u8, name: &str) {
     };
 }
 
-/// A group file that names one thing.
+/// A policy patch that sets one field.
 fn policy_change(what: u8) -> PolicyPatch {
     let mut patch = PolicyPatch::default();
     match what {
@@ -272,7 +272,7 @@ pub fn world_with_group(max_parallel: u32, max_unavailable: u32) -> World {
     world
 }
 
-/// The same, with all nodes on release 1 and well: what happens now disturbs something.
+/// Like [`world_with_group`], with all nodes healthy on release 1, so that later steps use the budget.
 pub fn settled_world(max_parallel: u32, max_unavailable: u32) -> World {
     let mut world = world_with_group(max_parallel, max_unavailable);
     for name in NAMES {

@@ -1,4 +1,4 @@
-//! One identity is one disk, also while its node is away for a moment.
+//! Tests that only one data folder can use a node's identity, even while the node is briefly away.
 
 use rollcall_ident::{Millis, PeerId};
 use rollcall_rollout::{Command, Rejection};
@@ -6,7 +6,7 @@ use rollcall_rollout::{Command, Rejection};
 use crate::support::World;
 
 #[test]
-fn a_copy_does_not_get_in_while_its_original_is_restarted() {
+fn copy_is_refused_while_the_original_restarts() {
     let mut world = World::new();
     world.connect("a").outcome.unwrap();
     let hello = world.hello("a");
@@ -14,21 +14,21 @@ fn a_copy_does_not_get_in_while_its_original_is_restarted() {
         let hello = rollcall_rollout::Hello { identity_locus: "another disk".to_owned(), ..hello.clone() };
         world.propose(Command::OpenSession { host: PeerId(2), hello }).outcome
     };
-    assert!(matches!(copy(&mut world), Err(Rejection::IdentityInUse { .. })), "it is there");
+    assert!(matches!(copy(&mut world), Err(Rejection::IdentityInUse { .. })), "the node is connected");
     world.disconnect("a", Millis(0)).outcome.unwrap();
-    assert!(matches!(copy(&mut world), Err(Rejection::IdentityInUse { .. })), "it is being restarted");
+    assert!(matches!(copy(&mut world), Err(Rejection::IdentityInUse { .. })), "the node is restarting");
     world.connect("a").outcome.unwrap();
-    // A folder that was moved: nobody else is there any more.
+    // A moved folder is accepted once the original has stayed away.
     world.disconnect("a", Millis(0)).outcome.unwrap();
     world.advance(Millis::from_secs(11)).outcome.unwrap();
     copy(&mut world).unwrap();
 }
 
 #[test]
-fn a_hello_that_was_overtaken_opens_nothing() {
+fn delayed_hello_opens_no_session() {
     let mut world = World::new();
     world.connect("a").outcome.unwrap();
-    // On its way while the agent goes elsewhere, and says how the node is by now.
+    // This hello is delayed while the agent opens a newer session.
     let (late, seen) = (world.hello("a"), world.state.revision());
     world.connect("a").outcome.unwrap();
     let latest = world.state.clone();

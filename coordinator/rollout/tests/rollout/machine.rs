@@ -1,6 +1,7 @@
 //! Two groups on the same machines, with releases that reboot them.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use rollcall_ident::{GroupName, Millis, WallTime};
 use rollcall_rollout::{Command, Health, Order, Phase, PolicyPatch, RolloutStatus, Subject, explain};
 
@@ -29,7 +30,7 @@ fn a_reboot_waits_until_the_other_group_can_spare_the_machine() {
             act(&mut world, name);
         }
     }
-    // The first one was stopped, asked, and started again; it is in the queue now.
+    // The first node stopped, was refused its reboot and restarted its old release. Its step is queued again.
     let rollout = world.state.active_rollout(&group()).unwrap().clone();
     let step = &rollout.steps[&world.id("a")];
     assert_eq!((step.phase, step.attempt, step.failures), (Phase::Queued, 1, 0));
@@ -41,7 +42,7 @@ fn a_reboot_waits_until_the_other_group_can_spare_the_machine() {
     let explained = explain(&world.state, &Subject::Node(world.id("a"))).unwrap();
     assert!(explained.iter().any(|link| link.text.contains(expected)), "{explained:#?}");
 
-    // What the other group says then is noted at once.
+    // A change in the other group updates the waiting reason at once.
     world.within(&etcd(), |world| become_well(world, "d"));
     assert_eq!(waiting_on(&world, &group()), "nothing");
     finish(&mut world);
@@ -49,7 +50,7 @@ fn a_reboot_waits_until_the_other_group_can_spare_the_machine() {
 }
 
 #[test]
-fn an_announced_reboot_is_asked_about_before_anything_stops() {
+fn announced_reboot_is_checked_before_anything_stops() {
     let mut world = world([PolicyPatch::default(), PolicyPatch::default()]);
     let until = Some(WallTime(MIDNIGHT + 3_600_000));
     world.propose(Command::CreateFreeze { groups: vec![etcd()], from: None, until }).outcome.unwrap();
@@ -62,9 +63,9 @@ fn an_announced_reboot_is_asked_about_before_anything_stops() {
         }
     }
     let rollout = world.state.active_rollout(&group()).unwrap();
-    assert_eq!(rollout.steps[&world.id("a")].attempt, 0, "it was disturbed");
+    assert_eq!(rollout.steps[&world.id("a")].attempt, 0, "the node was disturbed");
     assert!(waiting_on(&world, &group()).contains("etcd.main"), "{}", waiting_on(&world, &group()));
-    // The end of the freeze is an event of its own, although no rollout of that group waits for it.
+    // The end of the freeze sets an alarm, although the frozen group has no rollout.
     assert_eq!(world.state.next_alarm(), until);
     world.advance(Millis::from_secs(3600));
     finish(&mut world);
@@ -87,10 +88,10 @@ fn the_machine_of_another_groups_primary_is_rebooted_last() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 64, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
-    /// Both groups are updated to a release that reboots. Whoever acts when, no group has two services down at once, and both
-    /// rollouts come to their ends: the groups don't wait for each other.
+    /// Both groups move to a release that reboots. In any interleaving, no group has two services down at once, and
+    /// both rollouts finish without a deadlock.
     #[test]
     fn two_groups_share_machines_that_reboot(turns in prop::collection::vec((0..4usize, 0..2usize), 0..300), is_announced: bool) {
         let by_name = PolicyPatch { order: Some(Order::Name), ..PolicyPatch::default() };

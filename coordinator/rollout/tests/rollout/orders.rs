@@ -1,5 +1,5 @@
-//! What a node's orders say beside how far it may go: the highest fence that it is known to have stored, so that one that
-//! has lost it can tell; and whether a drain has had its time.
+//! Tests two fields of a node's orders: its highest known fence, which lets it detect lost data, and whether to cancel
+//! a running drain.
 
 use rollcall_ident::{Fence, Millis};
 use rollcall_rollout::{Command, Go, GroupPatch, PolicyPatch, RolloutVerb, StepEvent, orders_changed, orders_for};
@@ -20,7 +20,7 @@ fn granted() -> World {
 }
 
 #[test]
-fn a_drain_has_had_its_time_once_the_step_fails_by_it_or_its_token_is_taken() {
+fn drain_is_cancelled_after_a_timeout_or_a_revoked_token() {
     let ends: [fn(&mut World); 2] = [
         |world| world.advance(Millis::from_secs(3_601)).outcome.map(|_| ()).unwrap(),
         |world| {
@@ -38,7 +38,7 @@ fn a_drain_has_had_its_time_once_the_step_fails_by_it_or_its_token_is_taken() {
         world.report_step("a", StepEvent::Prepared).unwrap();
         assert_eq!(ordered(&world), (Go::Drain, false));
         world.steer(RolloutVerb::Pause { until: None }).outcome.unwrap();
-        assert_eq!(ordered(&world), (Go::TurnBack, false), "it is waited for");
+        assert_eq!(ordered(&world), (Go::TurnBack, false), "a pause waits for the drain");
         end(&mut world);
         assert_eq!(ordered(&world), (Go::TurnBack, true));
     }
@@ -50,17 +50,17 @@ fn a_fence_is_known_once_the_node_has_reported_under_it() {
     let known = |world: &World| orders_for(&world.state, world.id("a")).unwrap().highest_fence;
     let granted = world.orders("a").and_then(|orders| orders.step).unwrap().fence;
     assert!(granted > Fence::default());
-    assert_eq!(known(&world), Fence::default(), "it may not have heard of the grant");
+    assert_eq!(known(&world), Fence::default(), "the node may not have received the grant");
     world.report_step("a", StepEvent::Accepted).unwrap();
     assert_eq!(known(&world), granted);
-    // Whatever it says of itself when it comes back.
+    // A lower fence in the next hello does not lower it.
     world.disconnect("a", Millis::from_secs(1)).outcome.unwrap();
     world.connect("a").outcome.unwrap();
     assert_eq!(known(&world), granted);
 }
 
 #[test]
-fn a_policy_that_agents_follow_orders_all_members_anew() {
+fn agent_policy_change_updates_the_members_orders() {
     let mut world = granted();
     let before = world.state.clone();
     let policy = PolicyPatch { success_threshold: Some(7), ..PolicyPatch::default() };

@@ -1,6 +1,6 @@
-//! Shortens what the golden scripts print: an ordinary step is one line, and so is an ordinary join.
+//! Shortens the golden scripts' output to one line for each ordinary step or join.
 
-/// What is said of a node in a step without incident, in this order. A `*` stands for one word; `?` marks what may be missing.
+/// The events of an ordinary step, in order. `*` matches one word, and `?` marks an optional line.
 const STEP: &[&str] = &[
     "granted",
     "preparing",
@@ -17,7 +17,7 @@ const STEP: &[&str] = &[
     "succeeded",
 ];
 
-/// The same of a node that joins.
+/// The events of an ordinary join.
 const JOIN: &[&str] = &["connected to peer *", "is a member of *"];
 
 /// One event as it is printed: `11 a granted`.
@@ -29,8 +29,8 @@ struct Line<'a> {
     text: &'a str,
 }
 
-/// `output` with one line for each step and each join that went as usual. The line of a step stands where its last event
-/// stood, so the order in which steps end stays visible; its fence says where it began.
+/// Replaces each ordinary step and join with one line. A step's line takes the position of its last event, which
+/// preserves the order of completion. Its fence shows when it began.
 pub fn shorten(output: &str) -> String {
     let mut lines: Vec<Option<String>> = output.lines().map(|line| Some(line.to_owned())).collect();
     let parsed: Vec<Line> = output.lines().map(Line::parse).collect();
@@ -71,7 +71,7 @@ impl<'a> Line<'a> {
     }
 }
 
-/// What stood in place of each `*`, if `lines` say what `pattern` does and nothing else.
+/// If `lines` match `pattern` exactly, returns the words that matched each `*`.
 fn matched<'a>(pattern: &[&str], lines: &[(usize, &Line<'a>)]) -> Option<Vec<&'a str>> {
     let (mut lines, mut words) = (lines.iter().map(|(_, line)| line.text).peekable(), Vec::new());
     for expected in pattern {
@@ -92,7 +92,7 @@ fn matched<'a>(pattern: &[&str], lines: &[(usize, &Line<'a>)]) -> Option<Vec<&'a
 }
 
 #[test]
-fn only_what_went_as_usual_is_shortened() {
+fn only_ordinary_steps_and_joins_are_shortened() {
     let joined = "4 a joined\n4 a connected to peer 1\n4 a is a member of x.y\n";
     assert_eq!(shorten(joined), "4 a joined x.y through peer 1\n");
     let step = "5 a got the token of r4 with fence 5\n5 a granted\n6 a preparing\n7 a draining\n8 a stopping\n\

@@ -1,8 +1,9 @@
 //! Properties of the pure state machine over random histories: operators, nodes, time and the planner in any order.
 //!
-//! The linter runs inside `apply` after every entry; what stands here is what only a whole history can show.
+//! The linter runs inside `apply` after every entry. These tests check properties that span several entries.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use rollcall_ident::{Millis, Revision};
 use rollcall_rollout::{
     Amount, Command, GroupPatch, Health, HistoryRecord, Phase, PolicyPatch, Rollout, RolloutStatus, RolloutVerb, State,
@@ -12,11 +13,12 @@ use rollcall_rollout::{
 use crate::history::{NAMES, action, perform, settled_world, steer, world_with_group};
 use crate::support::{group, release};
 
-/// Between two entries: every edge that a step took is in the table, fences rise, ended rollouts stay as they ended.
+/// Checks one transition: fences, attempts and the clock never decrease, a step goes down only with a grant, and an
+/// ended rollout keeps its status.
 fn assert_lawful(before: &State, after: &State) {
     for rollout in after.rollouts().values() {
         let Some(earlier) = before.rollouts().get(&rollout.id) else { continue };
-        assert!(earlier.is_active() || earlier.status == rollout.status, "{} rose from the dead", rollout.id);
+        assert!(earlier.is_active() || earlier.status == rollout.status, "{} changed after it ended", rollout.id);
         assert_eq!(earlier.target, rollout.target);
         for step in rollout.steps.values() {
             let Some(was) = earlier.steps.get(&step.node) else { continue };
@@ -32,27 +34,27 @@ fn assert_lawful(before: &State, after: &State) {
     assert!(before.clock() <= after.clock());
 }
 
-/// Who has just succeeded is there and well, in the process that was proved, on the release that the step leads to.
+/// A node that has just succeeded is connected, healthy, and runs the verified process of the step's target.
 fn assert_proved(after: &State, rollout: &Rollout, step: &Step) {
     let node = after.nodes().get(&step.node).unwrap();
     let service = &node.services[&rollout.group];
     assert!(node.session().is_some(), "{} {} succeeded while it was away", rollout.id, step.node);
-    assert_eq!(service.instance, step.instance, "{} {}: another process was proved", rollout.id, step.node);
+    assert_eq!(service.instance, step.instance, "{} {}: another process was verified", rollout.id, step.node);
     assert_eq!(service.release.as_ref(), Some(rollout.target_of(step)));
     let on_warning = after.groups().get(&rollout.group).unwrap().policy.on_warning;
     assert!(node.health_of(service).is_good(on_warning), "{} {} succeeded {}", rollout.id, step.node, service.health);
 }
 
-/// Whoever isn't named as ordered anew has the orders that it had.
+/// Nodes that `orders_changed` omits keep their orders.
 fn assert_others_are_ordered_as_before(before: &State, after: &State) {
     let changed = orders_changed(before, after);
     for node in after.nodes().keys().filter(|node| !changed.contains(node)) {
         let (was, is) = (orders_for(before, *node).unwrap(), orders_for(after, *node).unwrap());
-        assert_eq!((was.groups, was.highest_fence), (is.groups, is.highest_fence), "{node} is ordered anew");
+        assert_eq!((was.groups, was.highest_fence), (is.groups, is.highest_fence), "{node} has new orders");
     }
 }
 
-/// The audit chain goes on by the record of each entry that did something, and by nothing else (I-18).
+/// Exactly the entries with events extend the audit chain (I-18).
 fn assert_chained(before: &State, record: &HistoryRecord, after: &State) {
     let expected = match record.events.as_slice() {
         [] => before.audit_head(),
@@ -61,7 +63,7 @@ fn assert_chained(before: &State, record: &HistoryRecord, after: &State) {
     assert_eq!(after.audit_head(), expected, "after {record:?}");
 }
 
-/// Whoever passes a commit point must leave everybody else within the budget, as the log knows them at that moment.
+/// A node passes commit point B only if the group stays within its budget.
 fn assert_within_budget(before: &State, after: &State, max_unavailable: usize) {
     let name = group();
     let (Some(earlier), Some(later)) = (before.groups().get(&name), after.groups().get(&name)) else { return };
@@ -78,7 +80,7 @@ fn assert_within_budget(before: &State, after: &State, max_unavailable: usize) {
     }
 }
 
-/// A choice, whatever it was based on.
+/// Clears `based_on`, so that planned commands can be compared.
 fn without_basis(mut chosen: Command) -> Command {
     if let Command::GrantToken { based_on, .. } = &mut chosen {
         *based_on = Revision::default();
@@ -87,9 +89,9 @@ fn without_basis(mut chosen: Command) -> Command {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 256, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
-    /// Any history is lawful, replays to the same bytes, and its state survives a snapshot.
+    /// Every history keeps the invariants, replays to the same state, and survives a snapshot.
     #[test]
     fn any_history_is_lawful(actions in prop::collection::vec(action(), 1..150), limits in (1..3u32, 1..3u32)) {
         let mut world = settled_world(limits.0, limits.1);
@@ -132,7 +134,7 @@ proptest! {
         prop_assert_eq!(plan(&world.state), Vec::new());
     }
 
-    /// What is planned at once is what would be planned one after the other.
+    /// `plan_ahead` chooses the same commands as repeated calls of `plan`.
     #[test]
     fn planning_ahead_is_planning_step_by_step(actions in prop::collection::vec(action(), 1..80)) {
         let mut world = settled_world(3, 3);
@@ -144,9 +146,9 @@ proptest! {
         }
     }
 
-    /// `explain` has something to say of every node, rollout and group in every state.
+    /// `explain` returns a reason for every node, rollout and group in every state.
     #[test]
-    fn explain_never_says_nothing(actions in prop::collection::vec(action(), 1..80)) {
+    fn explain_is_never_empty(actions in prop::collection::vec(action(), 1..80)) {
         let mut world = settled_world(1, 1);
         for action in &actions {
             perform(&mut world, action);
@@ -161,7 +163,7 @@ proptest! {
         }
     }
 
-    /// Whatever has happened: once everybody is back and well, a rollout to a good release reaches every member.
+    /// After any history, once all nodes are connected and healthy, a rollout to a good release reaches every member.
     #[test]
     fn a_healed_group_reaches_its_target(actions in prop::collection::vec(action(), 1..120)) {
         let mut world = world_with_group(1, 1);
@@ -187,7 +189,7 @@ proptest! {
             world.service(name).health = Health::Healthy;
             world.report_status(name).unwrap();
         }
-        // What operators do: approve, promote, resume, try again, until nothing waits for them any more.
+        // Act as the operator: approve, promote, resume and retry until the rollout ends.
         for _ in 0..40 {
             world.run_to_end(true);
             let Some(rollout) = world.state.active_rollout(&group()) else { break };
@@ -209,7 +211,7 @@ proptest! {
         }
     }
 
-    /// Targets that overtake each other, up and down, at any moment: every member ends on the last one, and no rollout
+    /// Newer and older targets supersede each other at any time. Every member ends on the last one, and no rollout
     /// stops or starts a node twice.
     #[test]
     fn targets_back_to_back_stop_and_start_once(turns in prop::collection::vec((1..9u8, 0..30usize, 0..4u64), 20)) {
@@ -239,7 +241,7 @@ proptest! {
 
     /// On a settled group without faults the executed order is the planned one.
     #[test]
-    fn the_plan_is_what_is_done(
+    fn executed_order_matches_the_preview(
         count in 1..NAMES.len(),
         primaries in prop::collection::vec(any::<bool>(), 4),
         limits in (1..3u32, 1..3u32),

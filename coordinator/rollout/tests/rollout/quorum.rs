@@ -1,7 +1,7 @@
-//! The quorum guard over random histories: three peers on the machines of three of the nodes, which fall silent, lag behind
-//! and lead by turns.
+//! Tests the quorum guard over random histories. Three nodes host peers that go silent, lag and change leader.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use rollcall_ident::{GroupName, Millis, NodeId, PeerId};
 use rollcall_rollout::{
     Command, GroupPatch, Node, PeerFacts, PeerStanding, Phase, PolicyPatch, Reply, RolloutStatus, State, plan,
@@ -11,11 +11,11 @@ use rollcall_rollout::{
 use crate::history::{Action, NAMES, action, perform, settled_world};
 use crate::support::{self, World, release};
 
-/// What may happen, with what may happen to peers.
+/// A history's action, or a change in the peers' status.
 #[derive(Debug, Clone)]
 enum Event {
     Any(Action),
-    /// Who leads, and how the others do.
+    /// The leader's index and each peer's standing.
     Peers(usize, [PeerStanding; 3]),
 }
 
@@ -52,14 +52,14 @@ fn world_with_peers() -> (World, [PeerId; 3]) {
     (world, peers)
 }
 
-/// The leader is caught up with itself.
+/// Records the leader and the standings. The leader is always caught up.
 fn note(world: &mut World, peers: [PeerId; 3], leader: usize, mut standings: [PeerStanding; 3]) {
     standings[leader] = PeerStanding::CaughtUp;
     let standings = peers.into_iter().zip(standings).collect();
     world.propose(Command::NotePeers { leader: peers[leader], standings }).outcome.unwrap();
 }
 
-/// Who passes commit point B on a peer's machine must leave two of the three peers, and isn't the leader's machine.
+/// A peer's machine passes commit point B only if two peers remain and it does not host the leader.
 fn assert_quorum_kept(before: &State, after: &State, machines: &[(NodeId, PeerId)]) {
     for (node, own) in machines {
         let Some(token) = after.tokens().get(node) else { continue };
@@ -77,9 +77,9 @@ fn assert_quorum_kept(before: &State, after: &State, machines: &[(NodeId, PeerId
     }
 }
 
-/// Both groups may have the next machine of a peer, and only one of them gets it: the other isn't proposed in vain.
+/// Two groups could each take down a peer's machine, but not both. `plan_ahead` proposes only one grant.
 #[test]
-fn what_one_group_gets_is_what_another_waits_for() {
+fn two_groups_do_not_take_down_two_peers() {
     let (mut world, _) = world_with_peers();
     let other: GroupName = "cache.default".parse().unwrap();
     let patch = GroupPatch {
@@ -108,17 +108,17 @@ fn what_one_group_gets_is_what_another_waits_for() {
         });
         granted.collect()
     };
-    assert_eq!(nodes(plan(&world.state)), [world.id("c"), world.id("b")], "each alone may");
+    assert_eq!(nodes(plan(&world.state)), [world.id("c"), world.id("b")], "each grant is valid on its own");
     let ahead = plan_ahead(&world.state);
     assert_eq!(nodes(ahead.clone()), [world.id("c")]);
     for command in ahead {
         world.propose(command).outcome.unwrap();
     }
-    assert_eq!(plan(&world.state), [], "whose turn it is waits for the quorum guard");
+    assert_eq!(plan(&world.state), [], "the other group waits for the quorum guard");
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 128, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
     fn the_peers_stay_a_majority(events in prop::collection::vec(event(), 1..150)) {
@@ -140,9 +140,9 @@ proptest! {
         }
     }
 
-    /// However the peers did meanwhile: once all are well the rollout ends, and leadership has moved out of its way.
+    /// Once all peers are healthy, leadership moves as needed and the rollout finishes.
     #[test]
-    fn the_guard_holds_nobody_for_good(leaders in prop::collection::vec((0..3usize, 0..3usize), 0..12)) {
+    fn quorum_guard_never_blocks_permanently(leaders in prop::collection::vec((0..3usize, 0..3usize), 0..12)) {
         let (mut world, peers) = world_with_peers();
         world.start("2").outcome.unwrap();
         for (leader, silent) in leaders {

@@ -1,4 +1,4 @@
-//! The words of the golden scripts that enter the log: what operators say, and what happens to machines.
+//! Parses the script commands that become log entries: operator commands and machine events.
 
 use rollcall_ident::{GroupName, Millis, PeerId, WallTime};
 use rollcall_rollout::{Applied, Command, Day, GroupPatch, PeerFacts, PeerStanding, PolicyPatch, RolloutVerb, Window};
@@ -11,7 +11,7 @@ pub fn run(world: &mut World, line: &str) -> Applied {
     operator(world, &words).or_else(|| node(world, &words)).unwrap()
 }
 
-/// What an operator says, if it is that.
+/// Runs `words` if they are an operator command.
 pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     if let Some(verb) = verb(world, words) {
         return Some(world.steer(verb));
@@ -65,7 +65,7 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     }))
 }
 
-/// What is said to the group's latest rollout.
+/// Parses a command for the group's latest rollout.
 fn verb(world: &World, words: &[&str]) -> Option<RolloutVerb> {
     Some(match *words {
         ["approve"] => RolloutVerb::Approve,
@@ -88,7 +88,7 @@ fn verb(world: &World, words: &[&str]) -> Option<RolloutVerb> {
     })
 }
 
-/// What happens to machines and to time, if it is that.
+/// Runs `words` if they are a machine, peer or clock event.
 pub fn node(world: &mut World, words: &[&str]) -> Option<Applied> {
     Some(match *words {
         ["reboot", name] => world.reboot(name),
@@ -113,26 +113,26 @@ fn peer(id: &str) -> PeerId {
     PeerId(id.parse().unwrap())
 }
 
-/// `2` is caught up, `2=silent` says what else it is.
+/// Parses a peer's standing, such as `2=silent`. A bare id means caught up.
 fn standing(words: &str) -> (PeerId, PeerStanding) {
     let (id, standing) = words.split_once('=').unwrap_or((words, "caught_up"));
     let standing = match standing {
         "caught_up" => PeerStanding::CaughtUp,
         "lagging" => PeerStanding::Lagging,
         "silent" => PeerStanding::Silent,
-        other => panic!("what is {other}?"),
+        other => panic!("unknown standing {other}"),
     };
     (peer(id), standing)
 }
 
-/// So long after the midnight with which cluster time begins.
+/// Parses a wall time given as a duration after [`MIDNIGHT`].
 fn at(after_midnight: &str) -> WallTime {
     WallTime(MIDNIGHT + after_midnight.parse::<Millis>().unwrap().0)
 }
 
-/// `mon,tue 02:00 2h Europe/Berlin`
+/// Parses a window such as `mon,tue 02:00 2h Europe/Berlin`.
 fn window(spec: &[&str]) -> Window {
-    let [days, start, length, ref zone @ ..] = *spec else { panic!("what is {spec:?}?") };
+    let [days, start, length, ref zone @ ..] = *spec else { panic!("invalid window {spec:?}") };
     let days: Vec<&str> = if days == "daily" { Vec::new() } else { days.split(',').collect() };
     let (hour, minute) = start.split_once(':').unwrap();
     Window {
@@ -159,7 +159,7 @@ fn patch(group: &GroupName, settings: &[&str]) -> GroupPatch {
         match key {
             "channel" => patch.channel = Some(Some(value.parse().unwrap())),
             "update_condition" => patch.update_condition = Some(value.parse().unwrap()),
-            // `config=` with a text, `config=none` without one.
+            // `config=VALUE` sets a configuration, and `config=none` removes it.
             "config" => patch.config = Some((value != "none").then(|| format!("setting = \"{value}\"\n"))),
             "mode" => policy.mode = Some(value.parse().unwrap()),
             "approval_required" => policy.approval_required = Some(value.parse().unwrap()),
@@ -194,7 +194,7 @@ fn patch(group: &GroupName, settings: &[&str]) -> GroupPatch {
             "catch_up" => policy.catch_up = Some(value == "auto"),
             "max_attempts" => policy.max_attempts = Some(value.parse().unwrap()),
             "revision_history_limit" => policy.revision_history_limit = Some(value.parse().unwrap()),
-            other => panic!("what is {other}?"),
+            other => panic!("unknown key {other}"),
         }
     }
     patch

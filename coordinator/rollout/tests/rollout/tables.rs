@@ -1,4 +1,4 @@
-//! The tables of `docs/internals/state-machines.md` that the code can write itself. `UPDATE_GOLDEN=1` writes them.
+//! Checks the generated tables in `docs/internals/state-machines.md`. `UPDATE_GOLDEN=1` rewrites them.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,7 @@ use strum::{IntoEnumIterator as _, VariantNames as _};
 use crate::support;
 
 #[test]
-fn the_documented_phases_are_those_of_the_code() {
+fn documented_phases_match_the_code() {
     support::docs::keep("internals/state-machines.md", "phases", &phase_table());
 }
 
@@ -19,14 +19,14 @@ fn phase_table() -> String {
             Phase::iter().filter(|next| phase.may_become(*next)).map(|next| next.to_string()).collect();
         let next = if next.is_empty() { "–".to_owned() } else { next.join(", ") };
         let token = if phase.holds_token() { "yes" } else { "no" };
-        writeln!(table, "| {phase} | {next} | {token} |").expect("a string takes all");
+        writeln!(table, "| {phase} | {next} | {token} |").expect("writing to a string cannot fail");
     }
     table
 }
 
-/// Nobody is to meet a reason that the page for the night doesn't name.
+/// An operator must be able to look up every reason.
 #[test]
-fn the_page_for_a_stuck_rollout_names_every_reason_and_cause() {
+fn troubleshooting_page_names_every_reason_and_cause() {
     let page = support::docs::read("troubleshooting.md");
     for name in WaitingOn::VARIANTS.iter().chain(PauseCause::VARIANTS) {
         assert!(page.contains(&format!("\n| `{name}` |")), "docs/troubleshooting.md has no row for {name}");

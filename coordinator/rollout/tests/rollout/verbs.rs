@@ -1,5 +1,5 @@
-//! Verb by state, and verb by phase: what each does, and what is refused and changes nothing. The tables of
-//! `docs/internals/state-machines.md` are written from here; `UPDATE_GOLDEN=1` writes them.
+//! Runs every operator command in every rollout status and step phase. A rejected command must change nothing. The
+//! results are the tables in `docs/internals/state-machines.md`; `UPDATE_GOLDEN=1` rewrites them.
 
 use std::fmt::Write as _;
 
@@ -79,7 +79,7 @@ fn in_status(status: RolloutStatus) -> World {
             world.run_to_end(true);
         }
         RolloutStatus::Superseded => {
-            // The rollout that took its place has a place of its own in this table.
+            // Commands then apply to the new rollout, which has its own row.
             say(&mut world, "start 3").unwrap();
         }
         RolloutStatus::Denied => say(&mut world, "deny").unwrap(),
@@ -87,7 +87,7 @@ fn in_status(status: RolloutStatus) -> World {
     world
 }
 
-/// What a refused command may change: nothing but the revision and what has come with time.
+/// Asserts that a rejected command changed nothing except the revision and the clock.
 fn assert_untouched(before: &State, after: &State, what: &str) {
     assert_eq!(before.groups(), after.groups(), "{what}");
     assert_eq!(before.rollouts(), after.rollouts(), "{what}");
@@ -135,7 +135,7 @@ const IN_FLIGHT: [&str; 10] = [
     "remove a --force",
 ];
 
-/// A rollout to release 2 whose first step stands in `phase`.
+/// A rollout to release 2 whose first step is in `phase`.
 fn in_phase(phase: Phase) -> World {
     let mut world = settled();
     world.start("2").outcome.unwrap();
@@ -154,7 +154,7 @@ fn in_phase(phase: Phase) -> World {
     world
 }
 
-/// Where the first step to release 2 stands, and whether it has been turned.
+/// The phase of the first step to release 2, and whether it was turned back.
 fn standing(world: &World) -> (Phase, Option<Turn>) {
     let target = support::release("2");
     let rollout = world.state.rollouts().values().rev().find(|rollout| rollout.target == target).unwrap();
@@ -188,7 +188,7 @@ fn every_verb_in_every_phase() {
     support::docs::keep("internals/state-machines.md", "verbs-by-phase", &table);
 }
 
-/// What became of the step, in a word.
+/// Describes the step's outcome for a table cell.
 fn outcome(world: &World, before: Phase) -> String {
     let (phase, turn) = standing(world);
     let has_token = world.state.tokens().len() == 1;

@@ -1,11 +1,10 @@
-//! Tables in the docs that the code writes itself.
+//! Checks and updates generated tables in the docs.
 
 #![allow(clippy::disallowed_methods, reason = "the test reads and writes the docs, the crate may not")]
 
 use std::path::{Path, PathBuf};
 
-/// Compares what stands between the marks `<!-- name -->` and `<!-- /name -->` of a page with `text`;
-/// `UPDATE_GOLDEN=1` writes it.
+/// Compares the part of a page between `<!-- name -->` and `<!-- /name -->` with `text`. `UPDATE_GOLDEN=1` rewrites it.
 pub fn keep(page: &str, name: &str, text: &str) {
     let (file, before) = (path(page), read(page));
     let (open, close) = (format!("<!-- {name} -->\n"), format!("<!-- /{name} -->"));
@@ -16,11 +15,11 @@ pub fn keep(page: &str, name: &str, text: &str) {
         // Several tests write to one page, each its own part.
         std::fs::write(&file, after).expect("the page can be written");
     } else {
-        assert_eq!(after, before, "docs/{page} says something else than the code; UPDATE_GOLDEN=1 writes it");
+        assert_eq!(after, before, "docs/{page} differs from the code; UPDATE_GOLDEN=1 rewrites it");
     }
 }
 
-/// What a page says.
+/// Reads a page.
 pub fn read(page: &str) -> String {
     std::fs::read_to_string(path(page)).expect("the page is in the tree")
 }

@@ -1,6 +1,6 @@
-//! A world around the pure state machine: a log that is applied, nodes that behave, and a clock that is moved by hand.
+//! A test environment for the pure state machine: a log, simulated nodes and a manual clock.
 //!
-//! The golden scripts and the property tests talk to it in the same words.
+//! The golden scripts and the property tests share it.
 
 #![allow(dead_code, reason = "each test binary uses its part")]
 #![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
@@ -35,7 +35,7 @@ pub fn release(version: &str) -> ReleaseIdent {
 /// The wall clock when cluster time begins: Monday, 2026-11-30T00:00:00Z.
 pub const MIDNIGHT: u64 = 1_795_996_800_000;
 
-/// One machine, as it really is; the state knows only what was reported.
+/// A machine's actual state. The replicated state has only what was reported.
 #[derive(Debug, Clone)]
 pub struct Machine {
     pub id: NodeId,
@@ -59,7 +59,7 @@ pub struct Service {
     pub primary: bool,
     pub priority: Option<u64>,
     pub can_prefetch: bool,
-    /// The latest request for a health check that a good one has answered.
+    /// The latest health check request that a passing check has answered.
     pub confirmed: Revision,
 }
 
@@ -83,15 +83,15 @@ pub struct World {
     pub clock: ClusterTime,
     pub log: Vec<(Revision, LogEntry)>,
     pub machines: BTreeMap<String, Machine>,
-    /// The group that is spoken of.
+    /// The group that commands apply to.
     pub group: GroupName,
-    /// Who speaks.
+    /// The actor of the next proposals.
     pub actor: String,
-    /// The revision that they have seen, where they say.
+    /// The expected revision of the next proposals, if any.
     pub expected_revision: Option<Revision>,
-    /// Releases whose nodes can't go back.
+    /// Releases that do not allow a rollback.
     pub one_way: Vec<ReleaseIdent>,
-    /// Whether agents answer when they are asked for another health check, as those of 0.1.0 don't.
+    /// Whether agents answer requests for a confirming health check. Agents of version 0.1.0 do not.
     pub confirms: bool,
 }
 
@@ -101,7 +101,7 @@ impl World {
         Self::at_level(known_level())
     }
 
-    /// The same at a given feature level.
+    /// Like [`Self::new`], at the given feature level.
     pub fn at_level(level: u32) -> Self {
         let mut world = Self {
             state: State::default(),
@@ -155,12 +155,12 @@ impl World {
         self.propose(Command::AdvanceClock)
     }
 
-    /// What the leader's planner proposes, until it has nothing more to say.
+    /// Applies the planner's commands until it has no more.
     pub fn plan(&mut self) -> Vec<Applied> {
         let mut done = Vec::new();
         loop {
             let mut commands = plan(&self.state);
-            // Leadership is handed over at once; the new leader says so.
+            // Leadership transfers complete at once.
             commands.extend(next_leaders(&self.state).first().map(|leader| self.led_by(*leader)));
             if commands.is_empty() {
                 return done;
@@ -174,13 +174,13 @@ impl World {
         }
     }
 
-    /// What a new leader says, to whom all do as they did.
+    /// The command that records a new leader with unchanged standings.
     fn led_by(&self, leader: PeerId) -> Command {
         let standings = self.state.peers().values().map(|peer| (peer.id, peer.standing)).collect();
         Command::NotePeers { leader, standings }
     }
 
-    /// A machine joins, or comes back.
+    /// Opens a session for a new or returning machine.
     pub fn connect(&mut self, name: &str) -> Applied {
         let fresh = u8::try_from(self.machines.len() + 1).unwrap();
         let group = self.group.clone();
@@ -234,13 +234,13 @@ impl World {
         self.machines.get_mut(name).unwrap_or_else(|| panic!("no machine {name}"))
     }
 
-    /// The machine's service of the group that is spoken of.
+    /// The machine's service in the current group.
     pub fn service(&mut self, name: &str) -> &mut Service {
         let group = self.group.clone();
         self.machine(name).services.get_mut(&group).unwrap_or_else(|| panic!("{name} has no service of {group}"))
     }
 
-    /// The machine's configuration names the group from its next hello on, or names it no more.
+    /// Adds the group to the machine's config or removes it. This takes effect with the next hello.
     pub fn configure(&mut self, name: &str, group: &GroupName, is_member: bool) {
         let services = &mut self.machine(name).services;
         if is_member {
@@ -250,7 +250,7 @@ impl World {
         }
     }
 
-    /// Speaks of another group for a while.
+    /// Runs `what` with `group` as the current group.
     pub fn within<T>(&mut self, group: &GroupName, what: impl FnOnce(&mut Self) -> T) -> T {
         let before = std::mem::replace(&mut self.group, group.clone());
         let out = what(self);
@@ -277,7 +277,7 @@ impl World {
         }
     }
 
-    /// The machine says how its service stands.
+    /// Reports the status of the machine's service.
     pub fn report_status(&mut self, name: &str) -> Result<(), Rejection> {
         let status = self.status_of(name, &self.group);
         if !self.confirms {
@@ -314,7 +314,7 @@ impl World {
         self.report(name, Report::Step(report))
     }
 
-    /// The machine fetches what it is told to.
+    /// Performs and reports the ordered prefetch. Returns false if there is none to do.
     pub fn prefetch(&mut self, name: &str) -> bool {
         let Some(wanted) = self.orders(name).and_then(|orders| orders.prefetch) else { return false };
         let wanted = wanted.release;
@@ -341,15 +341,15 @@ impl World {
         true
     }
 
-    /// A good agent takes the next thing that its orders and the log's phase let it do; `is_good` is how the new process
-    /// turns out. False where there is nothing for it to do.
+    /// Takes the next action of a correct agent. `is_good` decides whether the new process is healthy. Returns false if
+    /// there is nothing to do.
     pub fn act(&mut self, name: &str, is_good: bool) -> bool {
         use rollcall_rollout::Phase;
         if !self.machines[name].connected {
             return false;
         }
         let Some(order) = self.orders(name).and_then(|orders| orders.step) else {
-            // Health checks go on without a step.
+            // Health checks also run outside a step.
             let service = self.service(name);
             if !is_good || service.instance.is_none() || service.health != Health::Unknown {
                 return false;
@@ -374,7 +374,7 @@ impl World {
             (_, Phase::Granted) => self.report_step(name, StepEvent::Accepted),
             (_, Phase::Preparing) => self.report_step(name, StepEvent::Prepared),
             (Go::Drain, _) => self.report_step(name, StepEvent::Drained),
-            // What a crash took down is started again, as it is the step's own release.
+            // Restart the step's release after a crash.
             (Go::Finish, _) if self.service(name).instance.is_none() => {
                 self.start_process(name, &order.to);
                 Ok(())
@@ -429,7 +429,7 @@ impl World {
         self.connect(name)
     }
 
-    /// What an operator says to the group's latest rollout.
+    /// Sends an operator command to the group's latest rollout.
     pub fn steer(&mut self, verb: RolloutVerb) -> Applied {
         let rollout = self.state.latest_rollout(&self.group).map(|rollout| rollout.id).unwrap_or_default();
         self.propose(Command::Steer { rollout, verb })
@@ -453,7 +453,7 @@ impl World {
         instance
     }
 
-    /// The planner and the machines take so many turns.
+    /// Runs the planner and one machine, round-robin, `turns` times.
     pub fn run_for(&mut self, turns: usize) {
         let names: Vec<String> = self.machines.keys().cloned().collect();
         for name in names.iter().cycle().take(turns) {
@@ -464,7 +464,7 @@ impl World {
         }
     }
 
-    /// Everybody does what there is to do, the planner too, until nobody has anything left to do now.
+    /// Runs the planner and all machines until they are idle. Time does not advance.
     pub fn run(&mut self, is_good: bool) {
         for _ in 0..10_000 {
             let names: Vec<String> = self.machines.keys().cloned().collect();
@@ -479,10 +479,10 @@ impl World {
                 return;
             }
         }
-        panic!("it never comes to rest");
+        panic!("the cluster never becomes idle");
     }
 
-    /// Like [`run`](Self::run), and time passes to each next deadline until nothing changes any more.
+    /// Like [`run`](Self::run), and advances the clock to each deadline while a rollout is moving.
     pub fn run_to_end(&mut self, is_good: bool) {
         for _ in 0..1_000 {
             self.run(is_good);
@@ -499,7 +499,7 @@ impl World {
                 None => return,
             }
         }
-        panic!("it never ends");
+        panic!("the rollout never ends");
     }
 
     pub fn start(&mut self, version: &str) -> Applied {

@@ -16,7 +16,7 @@ pub fn etcd() -> GroupName {
     "etcd.main".parse().unwrap()
 }
 
-/// Four machines with a service of each group, all well on release 1.
+/// Four machines with a service of each group, all healthy on release 1.
 pub fn world(policies: [PolicyPatch; 2]) -> World {
     let mut world = World::new();
     let groups = [group(), etcd()];
@@ -51,7 +51,7 @@ pub fn become_well(world: &mut World, name: &str) {
     world.report_status(name).unwrap();
 }
 
-/// One thing that the agent of `name` has to do for the group that is spoken of. False where there is nothing.
+/// Takes the agent's next action for the current group. Returns false if there is none.
 pub fn act(world: &mut World, name: &str) -> bool {
     let order = world.orders(name).and_then(|orders| orders.step);
     if let Some(order) = order.filter(|order| order.phase == Phase::Installing && order.to == release(REBOOTS)) {
@@ -73,13 +73,13 @@ pub fn act(world: &mut World, name: &str) -> bool {
                 world.report_step(name, failed).unwrap();
                 true
             }
-            // Announced or granted before, and not back from the reboot yet.
+            // The reboot is approved and has not happened yet.
             RebootLeave::Granted if order.reboots == 0 => {
                 world.reboot(name);
                 true
             }
             RebootLeave::Granted => world.act(name, true),
-            RebootLeave::NotNeeded => panic!("this level asks"),
+            RebootLeave::NotNeeded => panic!("reboots need approval at this feature level"),
         };
     }
     if world.orders(name).and_then(|orders| orders.step).is_some_and(|order| order.phase == Phase::Rebooting) {
@@ -88,7 +88,7 @@ pub fn act(world: &mut World, name: &str) -> bool {
     }
     let service = world.service(name);
     if service.instance.is_none() && world.orders(name).is_some_and(|orders| orders.step.is_none()) {
-        // The machine is back, and its agent starts what runs there.
+        // After a reboot the agent starts the machine's other services.
         let release = world.service(name).release.clone().unwrap();
         world.start_process(name, &release);
         return true;
@@ -96,7 +96,7 @@ pub fn act(world: &mut World, name: &str) -> bool {
     world.prefetch(name) | world.act(name, true)
 }
 
-/// Every node has the release, which says that it reboots the machine.
+/// Reports from every node that the fetched release announces a reboot.
 pub fn announce(world: &mut World) {
     for group in [group(), etcd()] {
         for name in NAMES {
@@ -109,7 +109,7 @@ pub fn announce(world: &mut World) {
     }
 }
 
-/// Services of this group that don't run, or aren't well.
+/// The nodes whose service in this group is stopped or unhealthy.
 pub fn down(world: &mut World, group: &GroupName) -> Vec<&'static str> {
     let is_down = |name: &&str| {
         world.within(group, |world| {
@@ -120,7 +120,7 @@ pub fn down(world: &mut World, group: &GroupName) -> Vec<&'static str> {
     NAMES.into_iter().filter(is_down).collect()
 }
 
-/// Everybody acts until nobody can.
+/// Runs the planner and all agents until they are idle.
 pub fn run(world: &mut World) {
     for _ in 0..500 {
         let mut is_busy = !world.plan().is_empty();
@@ -134,10 +134,10 @@ pub fn run(world: &mut World) {
             return;
         }
     }
-    panic!("it never comes to rest");
+    panic!("the cluster never becomes idle");
 }
 
-/// The same, and time passes.
+/// Like [`run`], and also advances the clock.
 pub fn finish(world: &mut World) {
     for _ in 0..50 {
         run(world);

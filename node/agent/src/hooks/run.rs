@@ -153,7 +153,6 @@ mod tests {
     use super::*;
     use crate::hooks::{HookReason, wait_for_survivor};
     use crate::package::HookConfig;
-    use crate::package::hook_command;
     use crate::process::{find_by_environment, read_stat};
 
     fn hook(dir: &std::path::Path, script: &str, limit: Duration) -> HookRun {
