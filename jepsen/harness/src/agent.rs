@@ -1,4 +1,4 @@
-//! One machine: its agent as a process, and whatever that has started.
+//! Controls one node: its agent process and the processes that the agent starts.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::process::Process;
 use crate::run_dir::kill_processes_of;
 
-/// An agent: its place, and its process while it runs.
+/// An agent's folder and, while it runs, its process.
 #[derive(Debug)]
 pub struct Agent {
     /// The node's name.
@@ -22,7 +22,7 @@ pub struct Agent {
     peak_memory: u64,
 }
 
-/// Its config file, as operators write it.
+/// The agent's config file.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct AgentConfig {
     /// The node's name.
@@ -31,13 +31,13 @@ pub struct AgentConfig {
     pub endpoints: Vec<String>,
     /// Filled in by [`Agent::create`].
     pub data_dir: PathBuf,
-    /// The peer on its machine, where there is one.
+    /// The peer on the same machine, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hosts_peer: Option<String>,
-    /// What reboots its machine; empty: as the agent's default says.
+    /// The reboot command. Empty selects the agent's default.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reboot_command: Vec<String>,
-    /// What it runs.
+    /// The services to run.
     pub service: Vec<ServiceConfig>,
 }
 
@@ -48,21 +48,21 @@ pub struct ServiceConfig {
     pub group: String,
     /// `dir:…`
     pub source: String,
-    /// How often health is looked at while nothing changes.
+    /// The time between health checks outside a step.
     pub health_check_interval: String,
-    /// Handed to the hooks.
+    /// Values for the hooks.
     pub config: BTreeMap<String, toml::Value>,
 }
 
 impl AgentConfig {
-    /// Writes it as a file.
+    /// Writes the config to `path`.
     pub fn write(&self, path: &Path) -> Result<()> {
         Ok(std::fs::write(path, toml::to_string(self)?)?)
     }
 }
 
 impl Agent {
-    /// Lays out a machine in `folder`; its agent doesn't run yet.
+    /// Creates the node's files in `folder` without starting the agent.
     pub fn create(folder: PathBuf, program: PathBuf, mut config: AgentConfig) -> Result<Self> {
         config.data_dir = folder.join("data");
         std::fs::create_dir_all(&config.data_dir)?;
@@ -82,15 +82,15 @@ impl Agent {
         Ok(())
     }
 
-    /// SIGKILL to the agent alone: its service goes on.
+    /// Sends SIGKILL to the agent only. Its services keep running.
     pub fn kill(&mut self) -> Result<()> {
         self.measure();
         let mut process = self.process.take().with_context(|| format!("the agent of {} doesn't run", self.name))?;
         process.kill()
     }
 
-    /// Everything on this machine at once, as when its power goes: agent, service, hooks. Returns once nothing of it is
-    /// left; how many processes it took with it, the agent among them.
+    /// Kills the agent, its services and its hooks, and waits until they are gone. Returns the number of killed
+    /// processes, including the agent.
     pub fn cut_power(&mut self) -> Result<usize> {
         self.kill()?;
         Ok(1 + kill_processes_of(&self.folder)?)
@@ -106,12 +106,12 @@ impl Agent {
         self.process.is_some()
     }
 
-    /// The machine's folder: whatever belongs to it lies, or names a path, below.
+    /// The node's folder. It holds all of the node's files, and all of its processes refer to it.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// An error where the agent ended by itself.
+    /// Fails if the agent has exited by itself.
     pub fn ensure_alive(&mut self) -> Result<()> {
         if let Some(how) = self.process.as_mut().and_then(Process::ended) {
             bail!("the agent of {} ended by itself ({how}); its log: {}", self.name, self.log.display());
@@ -119,7 +119,7 @@ impl Agent {
         Ok(())
     }
 
-    /// As an init system does: starts the agent again where it has ended by itself; whether it had.
+    /// Restarts the agent if it has exited, as an init system would. Returns whether it had exited.
     pub fn start_again_if_ended(&mut self) -> Result<bool> {
         let has_ended = self.process.as_mut().is_some_and(|process| process.ended().is_some());
         if has_ended {
@@ -129,7 +129,7 @@ impl Agent {
         Ok(has_ended)
     }
 
-    /// Takes note of the memory that the agent uses; the most over all its lives so far, in bytes.
+    /// Samples the agent's memory. Returns the peak across all restarts, in bytes.
     pub fn measure(&mut self) -> u64 {
         let now = self.process.as_ref().map_or(0, Process::peak_memory);
         self.peak_memory = self.peak_memory.max(now);

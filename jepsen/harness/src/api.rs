@@ -1,4 +1,4 @@
-//! The public gRPC API as a client sees it: any peer will do, and one that doesn't answer is passed over.
+//! A client of the public gRPC API that skips peers which do not answer.
 
 use std::time::Duration;
 
@@ -13,20 +13,20 @@ use tokio::task::JoinHandle;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-/// BOUND: one try of one call at one peer. Longer than an election, which a call may have to wait out.
+/// BOUND: one attempt at one peer. A call may have to wait for an election.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
 
-/// BOUND: all tries of one call: a change of leader takes some seconds.
+/// BOUND: all attempts of one call. A leader change can take several seconds.
 const TRIES_WITHIN: Duration = Duration::from_secs(30);
 
-/// BOUND: an answer: a rollout comes with all of its steps.
-const LARGEST_ANSWER: usize = 64 << 20;
+/// BOUND: the size of a response. A rollout includes all of its steps.
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
-/// BOUND: states that nobody has looked at yet; the watcher waits then.
+/// BOUND: unread states. The watch task blocks when the queue is full.
 const WATCH_QUEUE: usize = 64;
 
 fn rollouts(channel: Channel) -> RolloutServiceClient<Channel> {
-    RolloutServiceClient::new(channel).max_decoding_message_size(LARGEST_ANSWER)
+    RolloutServiceClient::new(channel).max_decoding_message_size(MAX_RESPONSE_BYTES)
 }
 
 /// A client of all peers.
@@ -36,7 +36,7 @@ pub struct Api {
 }
 
 impl Api {
-    /// Connects lazily: a peer that isn't there is found out by the first call.
+    /// Connects lazily, so the first call discovers unreachable peers.
     pub fn new(endpoints: &[String]) -> Result<Self> {
         let channels = endpoints
             .iter()
@@ -99,7 +99,7 @@ impl Api {
         answer.rollout.context("the answer to a start has no rollout")
     }
 
-    /// Lets a paused rollout go on; the revision from which on it does.
+    /// Resumes a paused rollout and returns the revision of the resume.
     pub async fn resume_rollout(&self, rollout_id: &str) -> Result<u64> {
         let request = v1::RolloutVerbRequest { rollout_id: rollout_id.to_owned(), ..Default::default() };
         let answer: v1::RolloutVerbResponse =
@@ -107,27 +107,27 @@ impl Api {
         Ok(answer.revision)
     }
 
-    /// How the peers stand; `stale` asks whoever answers first for what it knows itself.
+    /// The cluster status. With `stale`, the first reachable peer answers from its local state.
     pub async fn cluster(&self, stale: bool) -> Result<v1::ClusterStatusResponse> {
         let request = v1::ClusterStatusRequest { options: Some(v1::ReadOptions { stale }) };
         self.call(async |channel| ClusterServiceClient::new(channel).status(within(request)).await).await
     }
 
-    /// What the first peer knows of the cluster itself, in one try.
+    /// The first peer's local view of the cluster, without retries.
     pub async fn cluster_now(&self) -> Option<v1::ClusterStatusResponse> {
         let request = v1::ClusterStatusRequest { options: Some(v1::ReadOptions { stale: true }) };
         let channel = self.channels.first()?.clone();
         Some(ClusterServiceClient::new(channel).status(within(request)).await.ok()?.into_inner())
     }
 
-    /// The address of the peer that leads.
+    /// The leader's address.
     pub async fn leader_address(&self) -> Result<String> {
         let status = self.cluster(false).await?;
         let leader = status.peers.iter().find(|peer| peer.leader || peer.peer_id == status.leader_peer_id);
         Ok(leader.context("no peer is said to lead")?.address.clone())
     }
 
-    /// Who may be down now.
+    /// The tokens that nodes currently hold.
     pub async fn tokens(&self) -> Result<Vec<v1::Token>> {
         let request = v1::ListTokensRequest { options: None };
         let answer: v1::ListTokensResponse =
@@ -135,14 +135,14 @@ impl Api {
         Ok(answer.tokens)
     }
 
-    /// The rollout now and after each of its changes, until it ends; goes on at another peer where one is lost.
+    /// Streams the rollout's current state and each change until it ends. Switches to another peer on failure.
     pub fn watch(&self, rollout_id: &str) -> Watch {
         let (sender, receiver) = mpsc::channel(WATCH_QUEUE);
         let task = tokio::spawn(follow(self.clone(), rollout_id.to_owned(), sender));
         Watch { receiver, task }
     }
 
-    /// Asks one peer after the other until one gives an answer that is no "not now".
+    /// Tries the peers in turn until one returns a result or a permanent error.
     async fn call<T>(&self, ask: impl AsyncFn(Channel) -> Result<tonic::Response<T>, Status>) -> Result<T> {
         let deadline = tokio::time::Instant::now() + TRIES_WITHIN;
         let mut latest = None;
@@ -190,7 +190,7 @@ async fn follow(api: Api, rollout_id: String, sender: mpsc::Sender<v1::GetRollou
             let mut stream = stream.into_inner();
             while let Ok(Some(state)) = stream.message().await {
                 let ended = state.rollout.as_ref().is_some_and(|rollout| rollout.ended_at.is_some());
-                // Another peer may begin with something older than what was seen already.
+                // Another peer may start with an older state.
                 if state.revision < revision {
                     continue;
                 }

@@ -1,4 +1,4 @@
-//! Where the released binaries are.
+//! Locates the product's programs.
 
 use std::path::{Path, PathBuf};
 
@@ -11,12 +11,12 @@ pub struct Binaries {
     pub coordinator: PathBuf,
     /// `rollcall-node`: an agent.
     pub node: PathBuf,
-    /// Where the others are, which not everybody needs.
+    /// The folder of the other programs, which are looked up on demand.
     pub folder: PathBuf,
 }
 
 impl Binaries {
-    /// In the folder that `ROLLCALL_BIN_DIR` names, else beside this program (or, in a test, beside its `deps`).
+    /// Looks in `ROLLCALL_BIN_DIR`, or else beside this program (for a test, beside its `deps` folder).
     pub fn find() -> Result<Self> {
         if let Some(folder) = std::env::var_os("ROLLCALL_BIN_DIR") {
             return Self::in_folder(Path::new(&folder));
@@ -29,18 +29,18 @@ impl Binaries {
         Self::in_folder(folder)
     }
 
-    /// The next release, in `folder`: other files, though of the same bytes. A debug build of the coordinator knows one feature
-    /// level more in that place.
+    /// Copies the programs into `folder` to act as the next release. A debug build of the coordinator supports one more
+    /// feature level when it runs from there.
     ///
     /// # Errors
-    /// When they can't be copied there, or are there already.
+    /// The copy failed or already exists.
     pub fn next_release(&self, folder: &Path) -> Result<Self> {
         let next = folder.join("next-release");
         std::fs::create_dir_all(&next)?;
         let lay = |program: &Path| {
             let copy = next.join(program.file_name().context("a program without a name")?);
             if std::fs::hard_link(program, &copy).is_err() {
-                // It may be the program itself, which a copy would empty.
+                // Copying onto a hard link of the program would truncate it.
                 anyhow::ensure!(!copy.exists(), "{} is there already", copy.display());
                 std::fs::copy(program, &copy).with_context(|| format!("can't copy a program to {}", copy.display()))?;
             }
@@ -49,10 +49,10 @@ impl Binaries {
         Ok(Self { coordinator: lay(&self.coordinator)?, node: lay(&self.node)?, folder: self.folder.clone() })
     }
 
-    /// In this folder.
+    /// Looks in `folder`.
     ///
     /// # Errors
-    /// Names the one that is missing.
+    /// A program is missing.
     pub fn in_folder(folder: &Path) -> Result<Self> {
         let find = |name| find(folder, name);
         Ok(Self { coordinator: find("rollcall-coordinator")?, node: find("rollcall-node")?, folder: folder.to_owned() })
@@ -61,7 +61,7 @@ impl Binaries {
     /// `rollcall`: the operator's CLI.
     ///
     /// # Errors
-    /// When it isn't built.
+    /// The program isn't built.
     pub fn cli(&self) -> Result<PathBuf> {
         self.other("rollcall")
     }
@@ -69,7 +69,7 @@ impl Binaries {
     /// The program of this name.
     ///
     /// # Errors
-    /// When it isn't built.
+    /// The program isn't built.
     pub fn other(&self, name: &str) -> Result<PathBuf> {
         find(&self.folder, name)
     }

@@ -16,15 +16,15 @@ const LISTENS_WITHIN: Duration = Duration::from_secs(20);
 /// All processes of the system under test. Dropping it ends them.
 #[derive(Debug)]
 pub struct Cluster {
-    /// In the order of their names.
+    /// The peers, sorted by name.
     pub peers: Vec<Peer>,
-    /// In the order of their names.
+    /// The agents, sorted by name.
     pub agents: Vec<Agent>,
     binaries: Binaries,
 }
 
 impl Cluster {
-    /// Lays out `peer_count` peers; none runs yet.
+    /// Creates `peer_count` peers without starting them.
     pub fn create(run: &RunDir, binaries: Binaries, peer_count: usize) -> Result<Self> {
         let peers = (1..=peer_count)
             .map(|number| {
@@ -36,14 +36,14 @@ impl Cluster {
         Ok(Self { peers, agents: Vec::new(), binaries })
     }
 
-    /// Lays out one more machine; its agent doesn't run yet.
+    /// Creates a node without starting its agent.
     pub fn add_agent(&mut self, run: &RunDir, config: AgentConfig) -> Result<()> {
         let folder = run.folder(&config.name)?;
         self.agents.push(Agent::create(folder, self.binaries.node.clone(), config)?);
         Ok(())
     }
 
-    /// Where the peers answer gRPC.
+    /// The peers' gRPC addresses.
     pub fn endpoints(&self) -> Vec<String> {
         self.peers.iter().map(|peer| peer.grpc.clone()).collect()
     }
@@ -69,12 +69,12 @@ impl Cluster {
         self.peers.iter_mut().find(|peer| peer.grpc == address).with_context(|| format!("no peer at {address}"))
     }
 
-    /// The machine of that name.
+    /// The agent with this name.
     pub fn agent_named(&mut self, name: &str) -> Result<&mut Agent> {
         self.agents.iter_mut().find(|agent| agent.name == name).with_context(|| format!("no machine named {name}"))
     }
 
-    /// An error where a process ended that nobody killed.
+    /// Fails if a process has exited by itself.
     pub fn ensure_alive(&mut self) -> Result<()> {
         self.peers.iter_mut().try_for_each(Peer::ensure_alive)?;
         self.agents.iter_mut().try_for_each(Agent::ensure_alive)

@@ -18,13 +18,13 @@ impl Depot {
         Ok(Self { folder })
     }
 
-    /// As the agent's config names it.
+    /// The depot as a `source` value for an agent's config.
     pub fn source(&self) -> String {
         format!("dir:{}", self.folder.display())
     }
 
-    /// Adds a release: the files of each of `layers` in turn, later ones over earlier ones, and `rollcall.toml` with
-    /// its ident and whatever else `manifest` says.
+    /// Adds a release by copying `layers` in order, so that later files replace earlier ones. Its `rollcall.toml` holds
+    /// the ident followed by `manifest`.
     pub fn add(&self, ident: &str, layers: &[&Path], manifest: &str) -> Result<()> {
         let folder = self.folder.join(ident);
         for layer in layers {
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn later_layers_lie_over_earlier_ones() {
+    fn later_layers_replace_earlier_files() {
         let folder = tempfile::tempdir().unwrap();
         let (base, over) = (folder.path().join("base"), folder.path().join("over"));
         fs::create_dir_all(base.join("hooks")).unwrap();

@@ -1,4 +1,4 @@
-//! When a person, or whoever has started this program, wants it to end.
+//! Waits for a shutdown signal.
 
 use tokio::signal::unix::{SignalKind, signal};
 

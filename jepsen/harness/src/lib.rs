@@ -1,12 +1,12 @@
-//! The released programs as real processes on this machine, each with its own data folder: what judges the whole from
-//! outside starts them with it, and so does what measures it.
+//! Runs the product's programs as local processes, each with its own data folder. End-to-end tests and benchmarks use
+//! it.
 //!
-//! * [`cluster`]: [peers](peer) and [agents](agent) that can be killed and brought back; [`binaries`] says where they are,
-//!   and [`run_dir`] where their data goes;
-//! * [`api`]: what is asked of them; [`depot`]: the releases they are to run;
-//! * [`process`], [`procfs`] and [`ports`]: what the machine knows of them, and gives them.
+//! - [`cluster`] starts and kills [peers](peer) and [agents](agent).
+//! - [`binaries`] locates the programs, and [`run_dir`] holds their data.
+//! - [`api`] calls the peers, and [`depot`] provides releases.
+//! - [`process`], [`procfs`] and [`ports`] wrap the operating system.
 //!
-//! Deliberately absent: any crate of the product but its generated API.
+//! This crate deliberately depends on no product crate except the generated API.
 
 #![forbid(unsafe_code)]
 

@@ -1,6 +1,6 @@
 //! HTML and SVG of reports.
 
-/// Text that may stand in markup.
+/// Escapes text for HTML and SVG.
 pub fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

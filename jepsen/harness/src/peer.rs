@@ -7,10 +7,10 @@ use serde::Serialize;
 
 use crate::process::Process;
 
-/// A peer: its place, and its process while it runs.
+/// A peer's folder and, while it runs, its process.
 #[derive(Debug)]
 pub struct Peer {
-    /// `peer-1`, for people.
+    /// The display name, such as `peer-1`.
     pub name: String,
     /// host:port for gRPC.
     pub grpc: String,
@@ -23,10 +23,10 @@ pub struct Peer {
     peak_memory: u64,
 }
 
-/// Its config file.
+/// The peer's config file.
 #[derive(Debug, Serialize)]
 pub struct PeerConfig<'a> {
-    /// Where its data lies.
+    /// The data folder.
     pub data_dir: &'a Path,
     /// host:port for gRPC.
     pub grpc: &'a str,
@@ -35,14 +35,14 @@ pub struct PeerConfig<'a> {
 }
 
 impl PeerConfig<'_> {
-    /// Writes it as a file.
+    /// Writes the config to `path`.
     pub fn write(&self, path: &Path) -> Result<()> {
         Ok(std::fs::write(path, toml::to_string(self)?)?)
     }
 }
 
 impl Peer {
-    /// Lays out a peer below `folder`; it doesn't run yet.
+    /// Creates the peer's files in `folder` without starting it.
     pub fn create(name: &str, folder: PathBuf, program: PathBuf, grpc_port: u16, http_port: u16) -> Result<Self> {
         let grpc = format!("127.0.0.1:{grpc_port}");
         let http = format!("127.0.0.1:{http_port}");
@@ -64,7 +64,7 @@ impl Peer {
         Ok(())
     }
 
-    /// SIGKILL.
+    /// Kills the peer with SIGKILL.
     pub fn kill(&mut self) -> Result<()> {
         self.measure();
         let mut process = self.process.take().with_context(|| format!("{} doesn't run", self.name))?;
@@ -81,7 +81,7 @@ impl Peer {
         self.process.is_some()
     }
 
-    /// An error where it ended by itself.
+    /// Fails if the peer has exited by itself.
     pub fn ensure_alive(&mut self) -> Result<()> {
         if let Some(how) = self.process.as_mut().and_then(Process::ended) {
             bail!("{} ended by itself ({how}); its log: {}", self.name, self.log.display());
@@ -89,7 +89,7 @@ impl Peer {
         Ok(())
     }
 
-    /// Takes note of the memory that it uses; the most over all its lives so far, in bytes.
+    /// Samples the peer's memory. Returns the peak across all restarts, in bytes.
     pub fn measure(&mut self) -> u64 {
         let now = self.process.as_ref().map_or(0, Process::peak_memory);
         self.peak_memory = self.peak_memory.max(now);

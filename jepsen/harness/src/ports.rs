@@ -1,7 +1,7 @@
 //! Free ports on loopback.
 //!
-//! They are drawn from below the kernel's range for outgoing connections (32768 and up): a port that was free a moment
-//! ago can't be taken by somebody's outgoing connection before our process listens on it.
+//! Ports come from below the kernel's ephemeral range (32768 and up). An outgoing connection therefore cannot take a
+//! chosen port before the process listens on it.
 
 use std::collections::BTreeSet;
 use std::net::TcpListener;
@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use anyhow::{Result, bail};
 use rand::Rng;
 
-/// The lowest and the highest port that is drawn.
+/// The range to choose from.
 const RANGE: std::ops::Range<u16> = 12_000..32_000;
 
 /// BOUND: tries before giving up; with half of the range taken, a thousand misses in a row do not happen.
@@ -28,7 +28,7 @@ pub fn free_redis_port() -> Result<u16> {
     free_ports(&[0, 10_000])
 }
 
-/// A port so that it and each of its `offsets` is free.
+/// Finds a port that is free at each of the `offsets`.
 fn free_ports(offsets: &[u16]) -> Result<u16> {
     let highest_offset = offsets.iter().copied().max().unwrap_or(0);
     let mut handed_out = HANDED_OUT.lock().unwrap_or_else(std::sync::PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! One process of the system under test, started by us and ended by its id.
+//! A child process of the system under test.
 
 use std::fs::OpenOptions;
 use std::os::unix::process::CommandExt;
@@ -18,7 +18,7 @@ pub struct Process {
 impl Process {
     /// Starts `program` with `arguments`; both its outputs are appended to `log`.
     ///
-    /// It gets a process group of its own, so that a Ctrl-C at the terminal reaches us only and we end it in order.
+    /// The child gets its own process group. Ctrl-C then reaches only the harness, which shuts the child down.
     pub fn start(program: &Path, arguments: &[&str], log: &Path) -> Result<Self> {
         let output = OpenOptions::new().create(true).append(true).open(log)?;
         let child = Command::new(program)
@@ -37,19 +37,19 @@ impl Process {
         self.child.id()
     }
 
-    /// Whether it has ended by itself; how.
+    /// The exit status, if the process has exited.
     pub fn ended(&mut self) -> Option<String> {
         self.child.try_wait().ok().flatten().map(|status| status.to_string())
     }
 
-    /// SIGKILL; returns once it's gone.
+    /// Sends SIGKILL and waits for the exit.
     pub fn kill(&mut self) -> Result<()> {
         self.child.kill()?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// The most memory it ever had resident, in bytes.
+    /// The peak resident memory in bytes.
     pub fn peak_memory(&self) -> u64 {
         procfs::peak_memory(self.id()).unwrap_or(0)
     }
@@ -57,7 +57,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may be gone already; there is nobody left to tell.
+        // The process may have exited already.
         let _ = self.kill();
     }
 }

@@ -1,4 +1,4 @@
-//! What `/proc` tells about processes: who belongs to a run, how much memory and CPU they use.
+//! Reads `/proc` to find a run's processes and their memory and CPU use.
 
 use std::fs;
 use std::path::Path;
@@ -16,12 +16,12 @@ pub fn is_alive(pid: u32) -> bool {
     stat_fields(pid).is_some_and(|fields| fields.first().is_some_and(|state| state != "Z" && state != "X"))
 }
 
-/// When the process started, in clock ticks since boot: with its id, that names it for ever.
+/// The start time in clock ticks since boot. Together with the pid, it identifies a process.
 pub fn start_time(pid: u32) -> Option<u64> {
     stat_fields(pid)?.get(19)?.parse().ok()
 }
 
-/// CPU time the process itself has used; children that it waited for are not in it.
+/// The CPU time of the process, excluding its children.
 pub fn cpu_time(pid: u32) -> Option<Duration> {
     in_user_and_system(stat_fields(pid)?.get(11..)?)
 }
@@ -54,18 +54,18 @@ pub fn all_processes() -> Vec<Pid> {
     entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).map(Pid::from_raw).collect()
 }
 
-/// The processes that this one started, and that were not waited for.
+/// The unreaped children of a process.
 pub fn children_of(pid: u32) -> Vec<Pid> {
     let text = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
     text.split_whitespace().filter_map(|word| word.parse().ok()).map(Pid::from_raw).collect()
 }
 
-/// In which of the kernel's functions the process waits; empty or `0` while it runs.
+/// The kernel function in which the process is blocked. Empty or `0` while it runs.
 pub fn waits_in(pid: u32) -> String {
     fs::read_to_string(format!("/proc/{pid}/wchan")).unwrap_or_default()
 }
 
-/// Whether it has ended, or a SIGKILL waits for it: it runs no further line of its own.
+/// Whether the process has exited or has a pending SIGKILL.
 pub fn is_dying(pid: Pid) -> bool {
     let Ok(status) = fs::read_to_string(format!("/proc/{pid}/status")) else { return true };
     let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim).unwrap_or_default();
@@ -75,7 +75,7 @@ pub fn is_dying(pid: Pid) -> bool {
 
 /// All processes but this one whose command line, environment or working folder names `path` or something below it.
 ///
-/// The working folder is what is left of a server that writes its title over both of the others, as Redis does.
+/// The working folder finds servers such as Redis, which overwrite their command line and environment with a title.
 pub fn processes_of(path: &Path) -> Vec<Pid> {
     let Some(needle) = path.to_str().map(str::as_bytes).filter(|needle| !needle.is_empty()) else { return Vec::new() };
     let own = i32::try_from(std::process::id()).unwrap_or_default();

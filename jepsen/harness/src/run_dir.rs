@@ -1,4 +1,4 @@
-//! The folder of one run. All that the run starts names it, so all of it can be found and ended.
+//! The folder of one run. Every process of the run refers to it, which lets the harness find and kill them all.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use crate::procfs;
 /// BOUND: how long killed processes may take to vanish.
 const GONE_WITHIN: Duration = Duration::from_secs(5);
 
-/// A run's folder. Dropping it ends every process that names it, then removes it unless it is to be kept.
+/// A run's folder. Dropping it kills the run's processes and removes the folder, unless [`Self::keep`] was called.
 #[derive(Debug)]
 pub struct RunDir {
     folder: Option<TempDir>,
@@ -28,19 +28,19 @@ impl RunDir {
         Ok(Self { folder: Some(folder), path })
     }
 
-    /// Where it is.
+    /// The folder's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// A folder in it, created where it doesn't exist.
+    /// Returns a subfolder, creating it if needed.
     pub fn folder(&self, name: &str) -> Result<PathBuf> {
         let path = self.path.join(name);
         std::fs::create_dir_all(&path)?;
         Ok(path)
     }
 
-    /// Leaves the folder in place for a look at its logs.
+    /// Keeps the folder so that its logs can be inspected.
     pub fn keep(&mut self) {
         if let Some(folder) = self.folder.take() {
             self.path = folder.keep();
@@ -56,29 +56,29 @@ impl Drop for RunDir {
     }
 }
 
-/// BOUND: looks in a row that find nothing. One isn't enough: what forks while we look is found by the next look only,
-/// and a process in the middle of its exec has no environment to be found by.
-const EMPTY_LOOKS: usize = 3;
+/// BOUND: consecutive scans that must find nothing. A single scan misses a process that forks or is in the middle of
+/// `exec`.
+const EMPTY_SCANS: usize = 3;
 
-/// SIGKILL to every process that names `path`, again until none is left. Returns how many there were.
+/// Kills every process that refers to `path` until none is left. Returns their number.
 pub fn kill_processes_of(path: &Path) -> Result<usize> {
     let begun = Instant::now();
-    let mut empty_looks = 0;
+    let mut empty_scans = 0;
     let mut killed = std::collections::BTreeSet::new();
     loop {
         let living: Vec<Pid> = procfs::processes_of(path)
             .into_iter()
             .filter(|pid| u32::try_from(pid.as_raw()).is_ok_and(procfs::is_alive))
             .collect();
-        empty_looks = if living.is_empty() { empty_looks + 1 } else { 0 };
-        if empty_looks == EMPTY_LOOKS {
+        empty_scans = if living.is_empty() { empty_scans + 1 } else { 0 };
+        if empty_scans == EMPTY_SCANS {
             return Ok(killed.len());
         }
         if begun.elapsed() > GONE_WITHIN {
             bail!("processes of {} outlive SIGKILL: {living:?}", path.display());
         }
         for pid in living {
-            // It may have ended by itself since.
+            // The process may have exited already.
             let _ = kill(pid, Signal::SIGKILL);
             killed.insert(pid);
         }

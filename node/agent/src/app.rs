@@ -21,48 +21,48 @@ use crate::package::PackageStore;
 use crate::service::{Configs, FenceFloor, NodeContext, RebootNotice, Service, ServiceContext, ServiceError};
 use crate::session::{Outbox, Router, run_session};
 
-/// Open requests get this long to end.
+/// How long open HTTP requests may continue at shutdown.
 const HTTP_GRACE: Duration = Duration::from_secs(1);
 
-/// Why the agent can't go on.
+/// An error that stops the agent.
 #[derive(Debug, thiserror::Error)]
 pub enum AppError {
-    /// The data folder is another agent's, or can't be locked.
+    /// Another agent holds the data folder, or locking it failed.
     #[error(transparent)]
     Lock(#[from] LockError),
     /// The data folder can't be used.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// A service's config asks for what this agent hasn't got.
+    /// A service uses a driver that this build lacks.
     #[error("service {group}: {source}")]
     Driver {
-        /// Which service.
+        /// The service's group.
         group: rollcall_ident::GroupName,
-        /// What.
+        /// The missing driver.
         source: NotBuilt,
     },
-    /// A service can't be looked after.
+    /// A service could not be set up.
     #[error("service {group}: {source}")]
     Service {
-        /// Which one.
+        /// The service's group.
         group: rollcall_ident::GroupName,
-        /// Why.
+        /// The cause.
         source: ServiceError,
     },
-    /// A part of a service ended.
+    /// One of a service's tasks failed.
     #[error(transparent)]
     Part(ServiceError),
     /// A task panicked: a bug.
-    #[error("a part of the agent has failed: {0}")]
+    #[error("a task of the agent panicked: {0}")]
     Panicked(#[from] tokio::task::JoinError),
 }
 
 /// Runs an agent until `shutdown` is cancelled. Services are left running.
 ///
 /// # Errors
-/// [`AppError`] names the thing and the way out; nothing that was stored is lost.
+/// [`AppError`] names the cause and the fix. Stored data stays intact.
 pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppError> {
-    // First of all: preparing the folder removes what interrupted writes left, and another agent may be writing.
+    // ORDER: lock first. Preparing the folder removes temporary files, which another agent may still be writing.
     create_dir(&config.data_dir)?;
     let _lock = DataDirLock::acquire(&config.data_dir)?;
     let layout = Layout::prepare(&config.data_dir)?;
@@ -106,7 +106,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     outcome
 }
 
-/// What all services of this node share.
+/// Builds the context that all services of this node share.
 ///
 /// # Errors
 /// [`DiskError`]
@@ -123,13 +123,13 @@ pub(crate) fn node_context(
     if is_from_elsewhere {
         tracing::error!(
             node_id = %identity.node_id,
-            "the data folder lay elsewhere when the cluster last knew this node: it was copied, moved or restored. Nothing \
-             is started or ended from it until a peer has given this node orders"
+            "the data folder was copied, moved or restored since this node last connected. The agent starts and \
+             stops nothing until a peer sends orders"
         );
     }
     if identity.is_new && journalled > Fence::default() {
         tracing::error!(
-            "both copies of this node's identity are lost, so it comes as a new one: `rollcall node replace {} {}` gives it \
+            "both copies of this node's identity are lost, so it joins as a new node: `rollcall node replace {} {}` gives it \
              the old one's place, `rollcall node remove {}` forgets the old one",
             config.name,
             identity.node_id,

@@ -1,4 +1,4 @@
-//! `rollcall-node check RELEASE`: what nodes would find wrong with a release, on a laptop or in CI.
+//! `rollcall-node check RELEASE`: runs the nodes' release checks on a laptop or in CI.
 
 use std::io::Write;
 use std::path::Path;
@@ -8,8 +8,8 @@ use anyhow::Result;
 
 use crate::package::check_release;
 
-/// Prints all findings, a line each; exit code 1 if there are any. Otherwise prints the release's ident and its digest. What
-/// depends on the machine goes to stderr as notes.
+/// Prints one line per finding and returns exit code 1, or prints the ident and digest of a valid release. Findings
+/// that depend on the machine go to stderr as notes.
 ///
 /// # Errors
 /// The release can't be read.

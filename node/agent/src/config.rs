@@ -1,6 +1,6 @@
 //! The agent's config: one TOML file, with a few keys that options and environment override.
 //!
-//! A wrong config is refused as a whole, and the message names the file, the line, the key and what was expected.
+//! An invalid config is refused as a whole. The error names the file, the line, the key and the expected value.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -9,37 +9,37 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use rollcall_ident::{GroupName, Millis, NodeName, refuse_shell_words, refuse_url};
+use rollcall_ident::{Endpoint, GroupName, Millis, NodeName, refuse_shell_words};
 use serde::{Deserialize, Deserializer};
 
 use crate::driver::DriverKind;
 use crate::package::Source;
 
-/// BOUND: a config is written by a person.
+/// BOUND: far larger than any hand-written config.
 const MAX_CONFIG_BYTES: u64 = 1 << 20;
 
-/// A checked config.
+/// A validated config.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The file that it was read from.
+    /// The path of the config file.
     pub file: PathBuf,
-    /// The node's name, for people.
+    /// The node's display name.
     pub name: NodeName,
-    /// gRPC addresses of peers, `host:port`; any of them will do.
+    /// The peers' gRPC addresses as `host:port`. The agent connects to any of them.
     pub endpoints: Vec<String>,
-    /// Where everything lies that the agent remembers. One agent per folder.
+    /// The folder for all of the agent's state. Only one agent may use it.
     pub data_dir: PathBuf,
-    /// Free labels, for the order of rollouts.
+    /// Free-form labels that rollouts can order nodes by.
     pub labels: BTreeMap<String, String>,
-    /// What reboots the machine.
+    /// The command that reboots the machine.
     pub reboot_command: Vec<String>,
-    /// A machine that is still there so long after it is asked again.
+    /// How long to wait for the reboot before the command runs again.
     pub reboot_patience: Millis,
-    /// Where the agent's HTTP listens; none: nowhere.
+    /// The HTTP listen address. `None` disables HTTP.
     pub http: Option<SocketAddr>,
-    /// Instead of what `/etc/machine-id` says.
+    /// Overrides `/etc/machine-id`.
     pub machine_id: Option<String>,
-    /// The peer that runs on this machine, by its id or address; none: told by the machine's id.
+    /// The id or address of the peer on this machine. With `None`, the cluster matches machine ids.
     pub hosts_peer: Option<String>,
     /// The services.
     pub services: Vec<ServiceConfig>,
@@ -52,21 +52,21 @@ pub struct ServiceConfig {
     /// `service.group`
     #[serde(deserialize_with = "parsed")]
     pub group: GroupName,
-    /// What starts and stops it.
+    /// The driver that starts and stops the service.
     #[serde(default)]
     pub driver: DriverKind,
     /// Where its releases come from.
     #[serde(deserialize_with = "parsed")]
     pub source: Source,
-    /// How often health is looked at while nothing happens.
+    /// The time between health checks outside a step.
     #[serde(default = "default_interval", deserialize_with = "parsed")]
     pub health_check_interval: Millis,
-    /// Handed to hooks as a TOML file and as environment.
+    /// Values that hooks get as a TOML file and as environment variables.
     #[serde(default)]
     pub config: toml::Table,
 }
 
-/// What options and environment say; it goes above the file.
+/// Values from options and environment variables. They override the file.
 #[derive(Debug, Clone, Default)]
 pub struct Overrides {
     /// `--name`
@@ -87,42 +87,42 @@ pub enum ConfigError {
     /// The file can't be read.
     #[error("can't read the config {}: {source}", path.display())]
     Unreadable {
-        /// Which file.
+        /// The config file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
     /// The file isn't TOML, or has a key that is unknown, missing or wrong. The source names line and key.
     #[error("{}: {source}", path.display())]
     Malformed {
-        /// Which file.
+        /// The config file.
         path: PathBuf,
-        /// Where, what, and what was expected.
+        /// The position, the key and the expected value.
         source: Box<toml::de::Error>,
     },
-    /// A key that neither the file nor an option gives.
+    /// A required key is in neither the file nor the options.
     #[error("{}: `{key}` is missing: set it in the file, with {option} or with {variable}", path.display())]
     Missing {
-        /// Which file.
+        /// The config file.
         path: PathBuf,
-        /// Which key.
+        /// The missing key.
         key: &'static str,
         /// Its option.
         option: &'static str,
         /// Its environment variable.
         variable: &'static str,
     },
-    /// Two things that don't go together.
+    /// A value is invalid or conflicts with another.
     #[error("{}: `{key}`: {problem}", path.display())]
     Wrong {
-        /// Which file.
+        /// The config file.
         path: PathBuf,
-        /// Which key.
+        /// The invalid key.
         key: &'static str,
         /// What is wrong, and what was expected.
         problem: String,
     },
-    /// An option that can't be taken as it stands.
+    /// An option has an invalid value.
     #[error("{option}: {problem}")]
     WrongOption {
         /// The option, and its environment variable.
@@ -132,7 +132,7 @@ pub enum ConfigError {
     },
 }
 
-/// The file as it is written; what an option can give instead may be absent.
+/// The config file's schema. Keys that an option can supply are optional.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
@@ -158,7 +158,7 @@ fn default_reboot_command() -> Vec<String> {
     vec!["systemctl".to_owned(), "reboot".to_owned()]
 }
 
-/// Services that shut down slowly get 90 s of systemd.
+/// Longer than the 90 s that systemd gives a service to shut down.
 fn default_reboot_patience() -> Millis {
     Millis::from_secs(120)
 }
@@ -167,7 +167,7 @@ fn default_interval() -> Millis {
     Millis::from_secs(30)
 }
 
-/// A peer by its id, as a number or as text, or by its address.
+/// Accepts a peer id, as a number or a string, or a peer's address.
 fn peer_name<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "a peer's id or its HOST:PORT")]
@@ -181,7 +181,7 @@ fn peer_name<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String
     }))
 }
 
-/// For types that parse from text, so that their errors carry the line.
+/// Deserializes with `FromStr`, so that parse errors carry the line number.
 pub(crate) fn parsed<'de, T, D>(deserializer: D) -> Result<T, D::Error>
 where
     T: FromStr<Err: Display>,
@@ -214,18 +214,21 @@ impl Config {
         let missing = |key, option, variable| ConfigError::Missing { path: path.to_owned(), key, option, variable };
         let wrong = |(key, problem)| ConfigError::Wrong { path: path.to_owned(), key, problem };
         let data_dir = match (overrides.data_dir, file.data_dir) {
-            (Some(given), _) => whole_path(&given)
+            (Some(given), _) => absolute_path(&given)
                 .map_err(|problem| ConfigError::WrongOption { option: "--data-dir (ROLLCALL_DATA_DIR)", problem })?,
-            (None, Some(written)) => whole_path(&written).map_err(|problem| wrong(("data_dir", problem)))?,
+            (None, Some(written)) => absolute_path(&written).map_err(|problem| wrong(("data_dir", problem)))?,
             (None, None) => return Err(missing("data_dir", "--data-dir", "ROLLCALL_DATA_DIR")),
+        };
+        let endpoints = match (overrides.endpoints, file.endpoints) {
+            (Some(given), _) => parse_endpoints(&given)
+                .map_err(|problem| ConfigError::WrongOption { option: "--endpoints (ROLLCALL_ENDPOINTS)", problem })?,
+            (None, Some(written)) => parse_endpoints(&written).map_err(|problem| wrong(("endpoints", problem)))?,
+            (None, None) => return Err(missing("endpoints", "--endpoints", "ROLLCALL_ENDPOINTS")),
         };
         let config = Self {
             file: path.to_owned(),
             name: overrides.name.or(file.name).ok_or_else(|| missing("name", "--name", "ROLLCALL_NAME"))?,
-            endpoints: overrides
-                .endpoints
-                .or(file.endpoints)
-                .ok_or_else(|| missing("endpoints", "--endpoints", "ROLLCALL_ENDPOINTS"))?,
+            endpoints,
             data_dir,
             labels: file.labels,
             reboot_command: file.reboot_command,
@@ -240,29 +243,19 @@ impl Config {
     }
 
     fn check(&self) -> Result<(), (&'static str, String)> {
-        if self.endpoints.is_empty() {
-            return Err(("endpoints", "it is empty: at least one peer's host:port is needed".to_owned()));
-        }
-        for endpoint in &self.endpoints {
-            refuse_url(endpoint).map_err(|problem| ("endpoints", problem))?;
-            let port = endpoint.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port);
-            if port.is_none_or(|port| port.parse::<u16>().is_err()) {
-                return Err(("endpoints", format!("{endpoint:?} is not host:port, like 10.0.0.1:7400")));
-            }
-        }
-        if let Some(peer) = &self.hosts_peer {
-            refuse_url(peer).map_err(|problem| ("hosts_peer", problem))?;
+        if let Some(address) = self.hosts_peer.as_ref().filter(|peer| peer.contains(':')) {
+            address.parse::<Endpoint>().map_err(|error| ("hosts_peer", error.to_string()))?;
         }
         if let Some(program) = self.reboot_command.first() {
-            whole_path(Path::new(program)).map_err(|problem| ("reboot_command", problem))?;
+            absolute_path(Path::new(program)).map_err(|problem| ("reboot_command", problem))?;
         }
         if self.data_dir.as_os_str().is_empty() {
-            return Err(("data_dir", "it is empty: a folder of the agent's own is needed".to_owned()));
+            return Err(("data_dir", "it is empty: the agent needs its own folder".to_owned()));
         }
         for (i, service) in self.services.iter().enumerate() {
             #[allow(irrefutable_let_patterns, reason = "only folders have a path")]
             if let Source::Dir(folder) = &service.source {
-                whole_path(folder).map_err(|problem| ("service.source", problem))?;
+                absolute_path(folder).map_err(|problem| ("service.source", problem))?;
             }
             if self.services[..i].iter().any(|other| other.group == service.group) {
                 return Err(("service.group", format!("{} is listed twice", service.group)));
@@ -278,8 +271,16 @@ impl Config {
     }
 }
 
-/// What a path means, wherever the program goes on to.
-fn whole_path(path: &Path) -> Result<PathBuf, String> {
+fn parse_endpoints(items: &[String]) -> Result<Vec<String>, String> {
+    let endpoints = Endpoint::parse_list(items).map_err(|error| error.to_string())?;
+    if endpoints.is_empty() {
+        return Err("it is empty: at least one peer's host:port is needed".to_owned());
+    }
+    Ok(endpoints.iter().map(Endpoint::to_string).collect())
+}
+
+/// Makes a path absolute, and refuses `~` and shell variables.
+fn absolute_path(path: &Path) -> Result<PathBuf, String> {
     refuse_shell_words(path, env::home_dir().as_deref())?;
     Ok(std::path::absolute(path).unwrap_or_else(|_| path.to_owned()))
 }
@@ -321,10 +322,23 @@ config = { port = 6379 }
     }
 
     #[test]
-    fn an_option_goes_above_the_file() {
+    fn option_overrides_the_file() {
         let overrides = Overrides { name: Some("other".parse().unwrap()), ..Overrides::default() };
         let config = Config::parse(Path::new("node.toml"), GOOD, overrides).unwrap();
         assert_eq!(config.name.as_str(), "other");
+    }
+
+    #[test]
+    fn endpoints_option_is_normalised_or_refused_by_its_own_name() {
+        let with_option = |text: &str| {
+            let overrides = Overrides { endpoints: Some(vec![text.to_owned()]), ..Overrides::default() };
+            Config::parse(Path::new("node.toml"), GOOD, overrides)
+        };
+        assert_eq!(with_option("a:1, [::1]:2,").unwrap().endpoints, ["a:1", "[::1]:2"]);
+        for (text, advice) in [("::1:7400", "[::1]:7400"), ("http://a:1", "\"a:1\""), (",", "empty")] {
+            let error = with_option(text).unwrap_err().to_string();
+            assert!(error.starts_with("--endpoints") && error.contains(advice), "{error}");
+        }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The agent's HTTP: how its services stand, for load balancers and Prometheus.
+//! The agent's HTTP server: service health for load balancers, and metrics for Prometheus.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,13 +18,13 @@ use tokio_util::sync::CancellationToken;
 use crate::driver::Backoff;
 use crate::service::{Health, NodeContext, ServiceStatus};
 
-/// What the handlers see.
+/// State shared by the handlers.
 struct Shared {
     node: Arc<NodeContext>,
     services: BTreeMap<String, watch::Receiver<ServiceStatus>>,
 }
 
-/// Serves until `shutdown` is cancelled. An address that can't be had yet costs no service its agent: it is tried again.
+/// Serves until `shutdown` is cancelled. A failed bind is retried and does not stop the agent.
 pub async fn serve(
     address: SocketAddr,
     services: Vec<watch::Receiver<ServiceStatus>>,
@@ -44,7 +44,7 @@ pub async fn serve(
     }
 }
 
-/// Listens, as soon as that is possible.
+/// Binds the address, retrying until that succeeds.
 async fn listen(address: SocketAddr) -> TcpListener {
     let mut backoff = Backoff::standard();
     let mut last_failure = None;
@@ -57,10 +57,10 @@ async fn listen(address: SocketAddr) -> TcpListener {
             }
             Err(error) => error,
         };
-        // The same failure again is no news.
+        // Log a repeated failure only once.
         if last_failure.replace(error.kind()) != Some(error.kind()) {
             tracing::error!(
-                "can't listen on http = {address}: {error}. {}. Until then nobody can ask this agent for health and metrics; \
+                "can't listen on http = {address}: {error}. {}. Until then this agent serves no health or metrics; \
                  its services aren't affected, and it goes on trying",
                 way_out(&error)
             );
@@ -71,7 +71,7 @@ async fn listen(address: SocketAddr) -> TcpListener {
 
 fn way_out(error: &io::Error) -> &'static str {
     match error.kind() {
-        io::ErrorKind::AddrInUse => "End the process that has the port, or set another `http` and restart the agent",
+        io::ErrorKind::AddrInUse => "Stop the process that has the port, or set another `http` and restart the agent",
         io::ErrorKind::AddrNotAvailable => "Give this machine the address, or set another `http` and restart the agent",
         _ => "Set another `http`, or leave it out, and restart the agent",
     }

@@ -1,7 +1,7 @@
-//! The first process of a container. Its kernel hands it every process whose parent has died, and expects it to reap them.
+//! A minimal init for containers, where process 1 must reap orphaned processes.
 //!
-//! The agent waits for its own children, and must find them. So process 1 is only an init: it runs the agent as a child, passes
-//! signals on to it, reaps whoever else ends, and ends with the agent.
+//! Reaping inside the agent would take away the exit statuses of its own children. Process 1 therefore runs the agent
+//! as a child, forwards signals to it, reaps all other processes, and exits when the agent does.
 
 use std::env;
 use std::io;
@@ -12,40 +12,40 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, wait};
 
-/// Process 1 gets no other signal: the kernel drops those that it doesn't handle.
-const PASSED_ON: [Signal; 6] =
+/// The signals to forward. The kernel drops signals that process 1 does not handle.
+const FORWARDED: [Signal; 6] =
     [Signal::SIGTERM, Signal::SIGINT, Signal::SIGQUIT, Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2];
 
-/// A shell's way to tell which signal has ended a process.
+/// Shells report death by a signal as this number plus the signal.
 const SIGNALLED: i32 = 128;
 
 fn signals() -> SigSet {
-    PASSED_ON.into_iter().chain([Signal::SIGCHLD]).collect()
+    FORWARDED.into_iter().chain([Signal::SIGCHLD]).collect()
 }
 
-/// Unblocks the signals again that process 1 waits for: a child inherits that they are blocked.
+/// Unblocks the signals that the agent inherits as blocked from process 1.
 ///
 /// # Errors
-/// What the system says.
+/// The system refused the change.
 pub fn unblock_signals() -> io::Result<()> {
     Ok(signals().thread_unblock()?)
 }
 
-/// Whether this process is the first one.
+/// Whether this is process 1.
 #[must_use]
 pub fn is_needed() -> bool {
     std::process::id() == 1
 }
 
-/// Runs this program once more, as a child, and gives its exit code once it has ended.
+/// Runs this program again as a child, and returns the child's exit code.
 ///
 /// # Errors
-/// It can't be started.
+/// The child can't be started.
 pub fn run() -> io::Result<ExitCode> {
     let signals = signals();
-    // ORDER: blocked before there is a child, so that its end isn't missed.
+    // ORDER: block signals before the child starts, so that its exit is not missed.
     signals.thread_block()?;
-    // In a group of its own it gets each signal once, from here, also where a terminal sends it to everybody.
+    // A separate process group keeps the agent from getting a terminal's signals twice.
     let child = Command::new(env::current_exe()?).args(env::args_os().skip(1)).process_group(0).spawn()?;
     let agent = Pid::from_raw(child.id().cast_signed());
     loop {
@@ -55,15 +55,15 @@ pub fn run() -> io::Result<ExitCode> {
                     return Ok(ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX)));
                 }
             }
-            signal => pass_on(agent, signal),
+            signal => forward(agent, signal),
         }
     }
 }
 
-/// Reaps everybody who has ended; the agent's exit code, if it is among them.
+/// Reaps all exited children. Returns the agent's exit code if it is one of them.
 fn reap(agent: Pid) -> Option<i32> {
     let mut code = None;
-    // Several ends may have been one signal.
+    // One SIGCHLD may stand for several exits.
     while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
         if pid.as_raw_nonzero().get() == agent.as_raw() {
             code = status.exit_status().or_else(|| status.terminating_signal().map(|signal| SIGNALLED + signal));
@@ -73,7 +73,7 @@ fn reap(agent: Pid) -> Option<i32> {
 }
 
 #[allow(clippy::disallowed_methods, reason = "our own child, not reaped yet")]
-fn pass_on(agent: Pid, signal: Signal) {
-    // It may have ended just now.
+fn forward(agent: Pid, signal: Signal) {
+    // The agent may have just exited.
     let _ = kill(agent, signal);
 }

@@ -1,5 +1,5 @@
-//! Services that were taken out of the agent's config. Their folders stay, and what runs of them goes on unseen: nobody starts
-//! it again, looks at its health, or updates it.
+//! Finds services that were removed from the agent's config. Their folders remain and their processes keep running, but
+//! the agent no longer restarts, checks or updates them.
 
 use rollcall_ident::GroupName;
 use rollcall_steps::Instance;
@@ -9,20 +9,20 @@ use crate::disk::{DiskError, Layout};
 use crate::driver::find_running;
 use crate::service::NodeContext;
 
-/// All of them. Each is named in the log, with what to do.
+/// Returns all such services, and logs each with advice.
 ///
 /// # Errors
-/// [`DiskError`] where the folder of services can't be read.
+/// [`DiskError`] if the services folder can't be read.
 pub fn find_all(config: &Config, layout: &Layout, node: &NodeContext) -> Result<Vec<GroupName>, DiskError> {
     let mut found = Vec::new();
-    // What runs may belong to the agent whose data folder this is a copy of.
+    // If this data folder is a copy, the processes may belong to the original's agent.
     if !*node.is_confirmed.borrow() {
         return Ok(found);
     }
     for group in layout.groups()? {
         let service = layout.service(&group);
         let is_configured = config.services.iter().any(|service| service.group == group);
-        // Of a service that was retired only its data may be here.
+        // A retired service has no journal, although its data may remain.
         if is_configured || !service.journal().exists() {
             continue;
         }
@@ -41,7 +41,7 @@ fn name(config: &Config, group: &GroupName, running: Option<&Instance>) {
     match running {
         Some(Instance { pid, release, .. }) => tracing::error!(
             %group, pid, %release,
-            "this service isn't in the config any more, but still runs, and nobody looks after it: {way_out}"
+            "this service isn't in the config any more, but still runs unsupervised: {way_out}"
         ),
         None => {
             tracing::warn!(%group, "this service isn't in the config any more, and its folder is still here: {way_out}")

@@ -1,11 +1,11 @@
 //! The agent: installs releases, runs hooks and the service, keeps the step journal.
 //!
-//! [`app::run`] is all that a program needs; the rest is public for those who embed a part of it.
+//! [`app::run`] is the entry point. The other modules are public so that programs can embed parts of the agent.
 //!
 //! # Invariants
-//! - What is about to be done is on the disk before it is done, and what came of it before it is told.
-//! - A process is only ever signalled after its pid and start time were checked.
-//! - Nothing on the path of a step polls: exits come by pidfd, orders are pushed.
+//! - The agent stores an intent before it acts, and an outcome before it reports it.
+//! - The agent checks a process's pid and start time before it sends a signal.
+//! - A step never polls: exits arrive by pidfd, and peers push orders.
 
 pub mod app;
 pub mod check;

@@ -3,8 +3,8 @@
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
-use anyhow::{Context, Result};
-use clap::Parser;
+use anyhow::{Context, Result, anyhow};
+use rollcall_ident::{escape_controls, normalize_log_filter};
 use rollcall_node::cli::{Args, Command, LogFormat};
 use rollcall_node::config::Config;
 use rollcall_node::process::raise_open_file_limit;
@@ -12,9 +12,11 @@ use rollcall_node::{app, check, init, retire};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::MakeExt;
+use tracing_subscriber::fmt::format::debug_fn;
 
 fn main() -> ExitCode {
-    let args = Args::parse();
+    let args = Args::read();
     let outcome = match args.command {
         None if init::is_needed() => init::run().context("can't start the agent below process 1"),
         _ => run(&args),
@@ -28,7 +30,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// The error and its causes, each said once: many name their cause themselves.
+/// Joins an error and its causes, skipping causes that the text already contains.
 fn explain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).fold(String::new(), |text, cause| match text.as_str() {
         "" => cause,
@@ -72,15 +74,23 @@ fn run(args: &Args) -> Result<ExitCode> {
 }
 
 fn start_logging(args: &Args) -> Result<()> {
-    let filter = EnvFilter::try_new(&args.log).with_context(|| {
+    let filter = normalize_log_filter(&args.log, "info").map_err(|error| anyhow!("--log (ROLLCALL_LOG): {error}"))?;
+    let filter = EnvFilter::try_new(filter).with_context(|| {
         format!("--log (ROLLCALL_LOG) {:?}: a level, or a filter like info,rollcall_node=debug", args.log)
     })?;
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(std::io::stderr().is_terminal())
         .with_writer(std::io::stderr);
+    // Fields may hold the output of hooks.
+    let escaped = debug_fn(|line, field, value| {
+        if field.name() != "message" {
+            write!(line, "{field}=")?;
+        }
+        line.write_str(&escape_controls(&format!("{value:?}")))
+    });
     match args.log_format {
-        LogFormat::Text => subscriber.init(),
+        LogFormat::Text => subscriber.fmt_fields(escaped.delimited(" ")).init(),
         LogFormat::Json => subscriber.json().init(),
     }
     Ok(())

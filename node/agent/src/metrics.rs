@@ -1,4 +1,4 @@
-//! What the agent tells Prometheus.
+//! The agent's Prometheus metrics.
 
 use std::sync::atomic::AtomicI64;
 
@@ -13,7 +13,7 @@ use crate::service::Health;
 
 type Labels = Vec<(&'static str, String)>;
 
-/// The agent's metrics. The registry is its own: several agents may live in one process.
+/// The metrics of one agent. Each has its own registry, because several agents may share a process.
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
@@ -37,7 +37,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// A session was opened, or has ended.
+    /// Records that a session opened or closed.
     pub fn note_session(&self, is_up: bool) {
         self.session.set(i64::from(is_up));
         if is_up {
@@ -45,7 +45,7 @@ impl Metrics {
         }
     }
 
-    /// The health of a service; none: unprovisioned.
+    /// Records a service's health. `None` means unprovisioned.
     pub fn note_health(&self, group: &GroupName, health: Option<Health>) {
         for (name, value) in [
             ("healthy", Some(Health::Healthy)),
@@ -59,16 +59,16 @@ impl Metrics {
         }
     }
 
-    /// A phase of a step failed.
+    /// Counts a failed step phase.
     pub fn note_failure(&self, group: &GroupName, reason: &str) {
         self.failures.get_or_create(&vec![("group", group.to_string()), ("reason", reason.to_owned())]).inc();
     }
 
-    /// In the text format.
+    /// Renders the metrics in the Prometheus text format.
     #[must_use]
     pub fn text(&self) -> String {
         let mut text = String::new();
-        encode(&mut text, &self.registry).expect("a string takes everything");
+        encode(&mut text, &self.registry).expect("writing to a string cannot fail");
         text
     }
 }

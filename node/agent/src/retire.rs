@@ -1,9 +1,9 @@
-//! `rollcall-node retire GROUP`: ends a service that was taken out of the agent's config, and forgets it.
+//! `rollcall-node retire GROUP`: stops and removes a service that is no longer in the agent's config.
 //!
 //! # Invariants
-//! - No agent works in the data folder meanwhile.
-//! - What the service has written itself is deleted only where that is asked for.
-//! - Cut off anywhere, it can be run again: the journal, which says what there is to do, goes last.
+//! - No agent uses the data folder at the same time.
+//! - The service's own data is deleted only on request.
+//! - An interrupted run can be repeated, because the journal is removed last.
 
 use std::fs;
 use std::path::PathBuf;
@@ -27,10 +27,10 @@ use crate::process::kill_by_environment;
 use crate::service::{Configs, NodeContext, ServiceContext, new_token};
 use crate::step::{remove_release, uninstall};
 
-/// Ends what still runs of the service, and removes its folder.
+/// Stops the service's remaining processes and removes its folder.
 ///
 /// # Errors
-/// The service is still in the config, or unknown, or can't be ended; or an agent works in the data folder.
+/// The service is still configured, is unknown or can't be stopped, or an agent is using the data folder.
 pub fn run(config: &Config, group: &GroupName, delete_data: bool) -> Result<ExitCode> {
     if config.services.iter().any(|service| service.group == *group) {
         bail!("{group} is still in {}: take its [[service]] out first", config.file.display());
@@ -43,7 +43,7 @@ pub fn run(config: &Config, group: &GroupName, delete_data: bool) -> Result<Exit
     }
     let _lock = match DataDirLock::acquire(layout.root()) {
         Err(LockError::Held { holder, .. }) => bail!(
-            "the agent ({holder}) works in {}: stop it, run this again, and start it; the other services go on meanwhile",
+            "the agent ({holder}) works in {}: stop it, run this again, and start it; the other services keep running",
             layout.root().display()
         ),
         lock => lock?,
@@ -57,7 +57,7 @@ async fn retire(config: &Config, layout: &Layout, group: &GroupName, delete_data
     let node = Arc::new(node_context(config, layout, &mut SessionMemory::load(layout)?)?);
     if !*node.is_confirmed.borrow() {
         bail!(
-            "{} was copied, moved or restored, so what runs may be another agent's. Start the agent once: it goes on when \
+            "{} was copied, moved or restored, so its processes may belong to another agent. Start the agent once: it goes on when \
              the cluster takes the folder for this node's",
             layout.root().display()
         );
@@ -70,7 +70,7 @@ async fn retire(config: &Config, layout: &Layout, group: &GroupName, delete_data
     end_hook(&state).await;
     stop(&context, running, release.as_ref()).await?;
     remove_releases(&context, layout, &state).await?;
-    // CRASH: from here on nothing but this file knows the fences of the journal.
+    // CRASH: save the highest fence before the journal that holds it is removed.
     keep_highest_fence(layout)?;
     remove_folder(&service, group, delete_data)?;
     if let Some(step) = state.open_step() {
@@ -80,7 +80,7 @@ async fn retire(config: &Config, layout: &Layout, group: &GroupName, delete_data
     Ok(())
 }
 
-/// As the agent had it, while the service was in its config.
+/// Rebuilds the context that the service had while it was configured.
 fn service_context(
     node: &Arc<NodeContext>,
     layout: &Layout,
@@ -94,14 +94,14 @@ fn service_context(
         group: group.clone(),
         configs,
         store: PackageStore::open(&layout.packages())?,
-        // Nothing is fetched any more.
+        // Unused: retiring fetches nothing.
         source: Source::Dir(layout.packages()),
         health_check_interval: rollcall_ident::Millis::from_secs(30),
         layout: service,
     })
 }
 
-/// What the hooks were given last. The agent's config doesn't have it any more.
+/// Reads the configuration that the hooks last received, since the agent's config no longer has it.
 fn last_config(service: &ServiceLayout, release: Option<&ReleaseIdent>) -> Result<toml::Table> {
     let name = match release.and_then(ReleaseIdent::config) {
         Some(id) => format!("config.{id}.toml"),
@@ -111,7 +111,7 @@ fn last_config(service: &ServiceLayout, release: Option<&ReleaseIdent>) -> Resul
     Ok(String::from_utf8_lossy(&text).parse().unwrap_or_default())
 }
 
-/// Ends a hook that outlived its agent.
+/// Kills a hook that outlived its agent.
 async fn end_hook(state: &ServiceState) {
     let Some(mark) = state.open_step().and_then(|step| step.hook).filter(|mark| !mark.ended) else { return };
     let token = mark.token.to_string();
@@ -126,7 +126,7 @@ async fn stop(context: &Arc<ServiceContext>, running: Option<Found>, release: Op
         println!("{group}: stopping pid {pid}");
         run_hook(context, release, Hook::PreStop).await;
     }
-    // Without a process, too: what it has left behind is ended.
+    // Even without a main process, the stop kills leftover children.
     let stopped = Supervisor::spawn(Arc::clone(context), running).stop().await?;
     if pid.is_some() {
         run_hook(context, release, Hook::PostStop).await;
@@ -153,7 +153,7 @@ async fn remove_releases(context: &ServiceContext, layout: &Layout, state: &Serv
     let Some(current) = &state.current else { return Ok(()) };
     let others = claims.in_use.iter().chain(&claims.installed);
     if others.into_iter().any(|release| release.package() == current.package()) {
-        // What else there is of the package may have been fetched for them: their agent removes it.
+        // Other releases of the package may be prefetched for those services. The agent removes them later.
         return Ok(());
     }
     for release in context.store.releases_of(current) {
@@ -171,10 +171,9 @@ fn remove_folder(service: &ServiceLayout, group: &GroupName, delete_data: bool) 
             println!("{group}: removed; its data was a link to {}, which is still there", linked.display());
         }
         ([], None) => println!("{group}: removed"),
-        (names, _) => println!(
-            "{group}: removed; what it has written itself is still in {}. `--delete-data` deletes that, too",
-            names.join(", ")
-        ),
+        (names, _) => {
+            println!("{group}: removed; its data is still in {}. `--delete-data` deletes that, too", names.join(", "))
+        }
     }
     Ok(())
 }

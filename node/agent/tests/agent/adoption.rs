@@ -1,4 +1,4 @@
-//! The service outlives the agent, and is never taken for another process.
+//! A service outlives its agent, and the next agent adopts the right process.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -21,7 +21,7 @@ async fn until_hello(coordinator: &Coordinator, times: usize) -> crate::support:
     coordinator.until("a hello", |said| said.hellos.len() >= times).await
 }
 
-/// What was reported since then.
+/// The health values reported since the given report.
 fn health_since(said: &crate::support::Said, before: usize) -> Vec<Health> {
     let statuses = said.reports[before..].iter().filter_map(|report| match &report.kind {
         Some(rollcall_proto::v1::report::Kind::Status(status)) => Some(status.health()),
@@ -41,7 +41,7 @@ async fn a_restarted_agent_re_adopts_the_service() {
     let hello = said.hellos.last().unwrap();
     assert_eq!((hello.highest_fence, hello.last_epoch), (10, 1));
     assert!(!hello.cluster_id.is_empty());
-    // Nobody who looks at this member sees it as anything but healthy.
+    // The member is reported as healthy throughout.
     assert_eq!(hello.services[0].health(), Health::Healthy);
     let said = coordinator.until("a report", |said| said.reports.len() > before).await;
     assert!(health_since(&said, before).iter().all(|health| *health == Health::Healthy));
@@ -50,7 +50,7 @@ async fn a_restarted_agent_re_adopts_the_service() {
 }
 
 #[tokio::test]
-async fn an_agent_that_is_asked_to_end_leaves_the_service_running() {
+async fn sigterm_leaves_the_service_running() {
     let (machine, _coordinator, agent, pid) = running().await;
     assert!(agent.terminate().await.success());
     assert!(read_stat(pid).is_some_and(|stat| !stat.is_zombie));
@@ -118,7 +118,7 @@ async fn a_service_that_dies_is_critical_at_once_and_started_again() {
 }
 
 #[tokio::test]
-async fn a_second_agent_on_the_same_folder_is_told_who_has_it() {
+async fn second_agent_on_a_folder_names_the_lock_holder() {
     let (machine, coordinator, agent, _) = running().await;
     let output = machine.command(&[coordinator.address()]).stderr(Stdio::piped()).output().unwrap();
     let error = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -129,7 +129,7 @@ async fn a_second_agent_on_the_same_folder_is_told_who_has_it() {
 }
 
 #[tokio::test]
-async fn children_of_a_script_get_their_time_to_end() {
+async fn stop_waits_for_the_children_of_a_script() {
     let child =
         "echo $$ > child; trap 'sleep 0.5; echo end graceful >> $WITNESS; exit 0' TERM; while :; do sleep 0.05; done";
     let run = format!("sh -c '{}' & wait", child.replace('\'', "'\\''"));

@@ -1,4 +1,4 @@
-//! What is wrong is named, and nothing is lost.
+//! Bad releases, configs and disks produce a clear error and lose no data.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -12,7 +12,7 @@ use rollcall_proto::v1::{Failed, Go, Phase, PrefetchReport};
 
 use crate::support::{Coordinator, Machine, Package, Said, eventually, ident};
 
-/// Lets the agent fetch version 2, and gives its report.
+/// Orders a fetch of version 2 and returns the report.
 async fn prefetch(machine: &Machine, digest: &str) -> PrefetchReport {
     let coordinator = Coordinator::start().await;
     let _agent = machine.start(&coordinator);
@@ -82,7 +82,7 @@ async fn archives_are_unpacked_and_verified() {
 }
 
 #[tokio::test]
-async fn archives_that_lead_out_are_refused_by_name() {
+async fn archive_paths_outside_the_release_are_refused() {
     for (name, link) in [("../escape", None), ("/escape", None), ("hooks/escape", Some("../../escape"))] {
         let machine = Machine::new();
         let mut builder = tar::Builder::new(Vec::new());
@@ -105,7 +105,7 @@ async fn archives_that_lead_out_are_refused_by_name() {
 }
 
 #[tokio::test]
-async fn a_hook_without_its_run_bit_is_found_before_anything_is_disturbed() {
+async fn non_executable_hook_is_refused_at_fetch() {
     let machine = Machine::with(&[Package::new(2)]);
     let hook = machine.depot().join(ident(2)).join("hooks/drain");
     fs::set_permissions(hook, fs::Permissions::from_mode(0o644)).unwrap();
@@ -115,7 +115,7 @@ async fn a_hook_without_its_run_bit_is_found_before_anything_is_disturbed() {
 }
 
 #[tokio::test]
-async fn a_release_that_is_not_what_was_promoted_is_refused() {
+async fn release_that_differs_from_the_promoted_one_is_refused() {
     let digest = "ab".repeat(32);
     let report = prefetch(&Machine::with(&[Package::new(2)]), &digest).await;
     assert_eq!(report.failure, "digest_differs");
@@ -134,7 +134,7 @@ async fn a_release_that_is_not_what_was_promoted_is_refused() {
 }
 
 #[tokio::test]
-async fn a_release_without_a_way_back_says_so_when_it_is_fetched() {
+async fn fetch_reports_that_a_release_forbids_rollback() {
     for (manifest, no_rollback) in [("", false), ("rollback = true\n", false), ("rollback = false\n", true)] {
         let report = prefetch(&Machine::with(&[Package::new(2).manifest(manifest)]), "").await;
         assert_eq!((report.failure.as_str(), report.no_rollback), ("", no_rollback), "{manifest}");
@@ -142,7 +142,7 @@ async fn a_release_without_a_way_back_says_so_when_it_is_fetched() {
 }
 
 #[tokio::test]
-async fn a_step_to_a_release_that_cannot_be_had_fails_undisturbed() {
+async fn unavailable_release_fails_the_step_before_the_stop() {
     let machine = Machine::with(&[Package::new(1)]);
     let coordinator = Coordinator::start().await;
     let _agent = machine.start(&coordinator);
@@ -172,7 +172,7 @@ async fn a_service_that_exits_at_once_is_a_crash_loop() {
 }
 
 #[tokio::test]
-async fn a_process_that_ignores_the_signal_is_killed_and_that_is_told() {
+async fn process_that_ignores_the_stop_signal_is_killed_and_reported() {
     let run = "trap '' TERM; while :; do sleep 0.05; done";
     let old = Package::new(1).hook("run", run).manifest("[service]\nstop_timeout = \"300ms\"\n");
     let machine = Machine::with(&[old, Package::new(2)]);
@@ -207,7 +207,7 @@ async fn a_drain_that_hangs_fails_the_step_and_undrain_runs() {
 }
 
 #[tokio::test]
-async fn a_failing_install_is_tried_again_as_often_as_the_release_says() {
+async fn failed_install_is_retried_as_configured() {
     let new = Package::new(2).hook("install", "echo no space; exit 1").manifest("[hooks.install]\nretries = 1\n");
     let machine = Machine::with(&[Package::new(1), new]);
     let coordinator = Coordinator::start().await;
@@ -224,7 +224,7 @@ async fn a_failing_install_is_tried_again_as_often_as_the_release_says() {
 }
 
 #[tokio::test]
-async fn a_full_disk_holds_the_step_and_costs_nothing() {
+async fn full_disk_blocks_the_step_without_damage() {
     let machine = Machine::with(&[Package::new(1)]).small_disk("1m");
     let coordinator = Coordinator::start().await;
     let agent = machine.start(&coordinator);
@@ -249,7 +249,7 @@ async fn a_full_disk_holds_the_step_and_costs_nothing() {
     coordinator.until_finished(fence).await;
     let steps = usize::try_from(fence / 10).unwrap();
     assert_eq!((machine.starts("drain", 1), machine.starts("run", 1)), (steps - 1, steps));
-    // Whatever half-written record the full disk has left, the journal on it is whole.
+    // The full disk has left no partial record in the journal.
     let journal = agent.sees(&machine.service().join("journal"));
     let copy = machine.path().join("journal");
     fs::copy(journal, &copy).unwrap();
@@ -258,7 +258,7 @@ async fn a_full_disk_holds_the_step_and_costs_nothing() {
     assert_eq!(journal.state().fence.0, fence);
 }
 
-/// Starts an agent that must refuse to run, and gives its error.
+/// Starts an agent that must refuse to run, and returns its error.
 fn refused(machine: &Machine) -> String {
     let output = machine.command(&["127.0.0.1:1".to_owned()]).stderr(Stdio::piped()).output().unwrap();
     assert!(!output.status.success());
@@ -290,7 +290,7 @@ fn a_data_folder_that_cannot_be_used_is_named() {
 }
 
 #[test]
-fn help_and_version_are_there() {
+fn help_and_version_are_printed() {
     for (option, expected) in [("--help", "rollcall-node --config"), ("--version", env!("CARGO_PKG_VERSION"))] {
         let output = Command::new(env!("CARGO_BIN_EXE_rollcall-node")).arg(option).output().unwrap();
         assert!(output.status.success());

@@ -1,10 +1,10 @@
-//! Configurations of the group: they come with a step, are kept, and are what the service is started with from then on.
+//! A step delivers the group's configuration. The agent stores it and uses it for all later starts.
 
 use rollcall_proto::v1::{Go, Health, StepOrder};
 
 use crate::support::{Coordinator, Machine, Package, Said, eventually, ident, step};
 
-/// One whose service says what it is configured with.
+/// A release whose service records its configuration.
 fn package() -> Package {
     Package::new(1)
         .hook("run", "echo \"mode $ROLLCALL_CONFIG_MODE: $(cat $ROLLCALL_CONFIG)\" >> $WITNESS; exec sleep 1000")
@@ -33,7 +33,7 @@ fn modes(machine: &Machine) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_configuration_is_moved_to_without_another_install_and_outlives_the_agent() {
+async fn config_change_skips_install_and_survives_an_agent_restart() {
     let machine = Machine::with(&[package()]);
     let coordinator = Coordinator::start().await;
     let agent = machine.start(&coordinator);
@@ -44,7 +44,7 @@ async fn a_configuration_is_moved_to_without_another_install_and_outlives_the_ag
     let status = said.status().unwrap();
     assert_eq!((status.release.as_str(), status.health()), (configured("c9").as_str(), Health::Healthy));
 
-    // Nobody is left to ask.
+    // The agent must manage without a coordinator.
     coordinator.stop().await;
     agent.kill();
     machine.kill_everything();
@@ -52,7 +52,7 @@ async fn a_configuration_is_moved_to_without_another_install_and_outlives_the_ag
     eventually("the service with its present configuration", || (modes(&machine).len() == 3).then_some(())).await;
     assert_eq!(modes(&machine)[2], "mode two: mode = \"two\"");
 
-    // Without it the service isn't started with another.
+    // If the stored configuration is lost, the service must not start with a different one.
     agent.kill();
     machine.kill_everything();
     std::fs::remove_file(machine.service().join("configs/c9.toml")).unwrap();

@@ -1,4 +1,4 @@
-//! The agent, the service and the machine die at every point of a step; the hooks' own record says what was started.
+//! Kills the agent, the service or the machine at every point of a step. The hooks record which of them ran.
 
 use rollcall_proto::v1::step_report::Event;
 use rollcall_proto::v1::{Failed, Go};
@@ -17,7 +17,7 @@ const EVERY_HOOK: [(&str, u32); 9] = [
     ("run", 1),
 ];
 
-/// A machine that runs version 1, and a version 2 to go to.
+/// A machine that runs version 1 and has version 2 in its depot.
 async fn machine(old: Package, new: Package) -> (Machine, Coordinator, crate::support::Agent) {
     let machine = Machine::with(&[old, new]);
     let coordinator = Coordinator::start().await;
@@ -33,7 +33,7 @@ fn check_starts(machine: &Machine, again: &str, times: usize) {
     }
 }
 
-/// Kills the agent while `hook` runs; everything else must have been started once.
+/// Kills the agent while `hook` runs. Every other hook must run once.
 async fn agent_dies_inside(hook: &str, expected_starts: usize) {
     let gated = |version| Package::new(version).gate(hook);
     let (old, new) = match hook {
@@ -86,7 +86,7 @@ async fn agent_dies_inside_undrain() {
     agent_dies_inside("undrain", 2).await;
 }
 
-/// Kills the agent at a boundary where it waits; then nothing at all is started twice.
+/// Kills the agent while it waits at a phase boundary. No hook may run twice.
 async fn agent_dies_at(event: &str, go: Go) {
     let (machine, coordinator, agent) = machine(Package::new(1), Package::new(2)).await;
     coordinator.order_step_up_to(2, Some(1), 20, go);
@@ -100,7 +100,7 @@ async fn agent_dies_at(event: &str, go: Go) {
 
 #[tokio::test]
 async fn agent_dies_before_commit_point_a() {
-    // Prepared is reported, not synced with the coordinator's answer: that is asked again, nothing else.
+    // The answer to `prepared` is not synced, so only that request is repeated.
     agent_dies_at("prepared", Go::Prepare).await;
 }
 
@@ -122,14 +122,14 @@ async fn orders_that_lag_behind_the_journal_change_nothing() {
     coordinator.order(|orders| orders.step.as_mut().unwrap().go = Go::Drain.into());
     let heard = format!("orders revision={}\n", coordinator.revision());
     eventually("the orders", || machine.log().contains(&heard).then_some(())).await;
-    // It still takes part in everything, and doesn't turn in circles.
+    // The agent stays responsive and does not spin.
     coordinator.until("it to be healthy", |said| said.is_healthy(2)).await;
     assert!(machine.log().matches("action=Verify").count() < 10);
     assert!(agent.terminate().await.success());
 }
 
 #[tokio::test]
-async fn after_commit_point_b_the_agent_needs_nobody() {
+async fn step_continues_without_a_coordinator_after_commit_point_b() {
     let (machine, coordinator, agent) = machine(Package::new(1), Package::new(2).gate("install")).await;
     coordinator.order_step(2, Some(1), 20, Go::Prepare);
     machine.until_started("install", 2, 1).await;
@@ -144,7 +144,7 @@ async fn after_commit_point_b_the_agent_needs_nobody() {
 }
 
 #[tokio::test]
-async fn a_service_that_dies_with_the_agent_is_started_again_and_proved_again() {
+async fn service_killed_with_the_agent_is_restarted_and_verified_again() {
     let (machine, coordinator, agent) = machine(Package::new(1), Package::new(2)).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);
     coordinator.until_event("started", 2).await;
@@ -167,7 +167,7 @@ fn check_starts_after_death(machine: &Machine) {
 }
 
 /// Kills the agent inside `install`, where version 2 has this manifest and this probe.
-async fn install_is_settled(manifest: &str, probe: Option<&str>) -> (Machine, Coordinator, crate::support::Agent) {
+async fn interrupt_install(manifest: &str, probe: Option<&str>) -> (Machine, Coordinator, crate::support::Agent) {
     let mut new = Package::new(2).gate("install").manifest(manifest);
     if let Some(body) = probe {
         new = new.hook("probe", body);
@@ -182,15 +182,15 @@ async fn install_is_settled(manifest: &str, probe: Option<&str>) -> (Machine, Co
 }
 
 #[tokio::test]
-async fn a_probe_that_says_it_happened_spares_the_install() {
-    let (machine, coordinator, _agent) = install_is_settled("", Some("exit 0")).await;
+async fn positive_probe_skips_the_install() {
+    let (machine, coordinator, _agent) = interrupt_install("", Some("exit 0")).await;
     coordinator.until_finished(20).await;
     assert_eq!((machine.starts("probe", 2), machine.starts("install", 2)), (1, 1));
 }
 
 #[tokio::test]
-async fn a_probe_that_says_it_did_not_happen_runs_the_install() {
-    let (machine, coordinator, _agent) = install_is_settled("", Some("exit 1")).await;
+async fn negative_probe_repeats_the_install() {
+    let (machine, coordinator, _agent) = interrupt_install("", Some("exit 1")).await;
     coordinator.until_finished(20).await;
     assert_eq!((machine.starts("probe", 2), machine.starts("install", 2)), (1, 2));
 }
@@ -205,7 +205,7 @@ fn last_failure(said: &crate::support::Said) -> Failed {
 
 #[tokio::test]
 async fn an_install_that_must_not_run_twice_fails_and_the_old_release_comes_back() {
-    let (machine, coordinator, _agent) = install_is_settled("[hooks.install]\nrerun = \"fail\"\n", None).await;
+    let (machine, coordinator, _agent) = interrupt_install("[hooks.install]\nrerun = \"fail\"\n", None).await;
     let said = coordinator.until_event("failed", 1).await;
     assert_eq!(last_failure(&said).reason, "outcome_unknown");
     machine.until_started("run", 1, 2).await;
@@ -229,7 +229,7 @@ async fn an_undrain_that_must_not_run_twice_fails_the_step() {
 }
 
 #[tokio::test]
-async fn a_reboot_that_install_asks_for_is_survived() {
+async fn step_continues_after_a_requested_reboot() {
     let machine = Machine::with(&[Package::new(1), Package::new(2).hook("install", "exit 35")])
         .config("reboot_command = [\"/bin/sh\", \"-c\", \"echo begin reboot >> $WITNESS\"]\n")
         .own_boot();
@@ -250,7 +250,7 @@ async fn a_reboot_that_install_asks_for_is_survived() {
 }
 
 #[tokio::test]
-async fn a_machine_that_reboots_again_and_again_fails_its_step() {
+async fn reboot_loop_fails_the_step() {
     let machine = Machine::with(&[Package::new(1), Package::new(2).gate("install")]).own_boot();
     let coordinator = Coordinator::start().await;
     let mut agent = machine.start(&coordinator);

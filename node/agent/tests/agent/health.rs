@@ -1,4 +1,4 @@
-//! What is said about the service: health, role, priority; to the coordinator and over HTTP.
+//! Reporting of health, role and priority, to the coordinator and over HTTP.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -77,7 +77,7 @@ async fn without_a_check_a_process_that_stays_up_is_healthy() {
     assert!(coordinator.said().is_healthy(1));
 }
 
-/// The words of every status since then, in order.
+/// The health details reported from index `before` on.
 fn details_since(said: &crate::support::Said, before: usize) -> Vec<String> {
     let statuses = said.reports[before..].iter().filter_map(|report| match &report.kind {
         Some(Reported::Status(status)) => Some(status.health_detail.clone()),
@@ -87,8 +87,8 @@ fn details_since(said: &crate::support::Said, before: usize) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn other_words_for_the_same_health_are_reported_but_not_each_time() {
-    // Each sample has other words, until the test lets it rest; samples are far quicker than the interval of 1 s.
+async fn reports_of_a_changed_message_are_rate_limited() {
+    // Each sample prints a new message until the file `rest` exists. Samples are much faster than the 1 s interval.
     let check = "echo x >> looks; [ -e $GATES/rest ] || echo x >> count; wc -l < count; exit 2";
     let package = Package::new(1).hook("health-check", check);
     let machine = Machine::with(&[package]);
@@ -98,14 +98,16 @@ async fn other_words_for_the_same_health_are_reported_but_not_each_time() {
     let is_critical = |said: &crate::support::Said| {
         said.status().is_some_and(|status| status.health() == Health::Critical && status.health_detail.trim() == "1")
     };
-    let before = coordinator.until("the first words", is_critical).await.reports.len();
-    let said = coordinator.until("other words", |said| details_since(said, before).len() >= 2).await;
-    let words: Vec<u32> = details_since(&said, before).iter().map(|words| words.trim().parse().unwrap()).collect();
-    assert!(words[0] > 1 && words[1] > words[0], "{words:?}");
+    let before = coordinator.until("the first messages", is_critical).await.reports.len();
+    let said = coordinator.until("other messages", |said| details_since(said, before).len() >= 2).await;
+    let messages: Vec<u32> =
+        details_since(&said, before).iter().map(|messages| messages.trim().parse().unwrap()).collect();
+    assert!(messages[0] > 1 && messages[1] > messages[0], "{messages:?}");
     say(&machine, "rest", "");
     let last = || std::fs::read_to_string(machine.service().join("count")).unwrap().lines().count().to_string();
-    let said = coordinator.until("the last words", |said| said.status().unwrap().health_detail.trim() == last()).await;
-    // Nothing changes any more, so nothing more is said.
+    let said =
+        coordinator.until("the last messages", |said| said.status().unwrap().health_detail.trim() == last()).await;
+    // An unchanged status is not reported again.
     let looks = || std::fs::read_to_string(machine.service().join("looks")).unwrap().lines().count();
     let enough = looks() + 4;
     eventually("some more looks", || (looks() >= enough).then_some(())).await;

@@ -1,4 +1,4 @@
-//! What holds whatever a hook or a service does: no wait without an end, no role that is lost, no hook without its process.
+//! Misbehaving hooks and services: waits are bounded, roles are kept, and stop hooks run only for a process.
 
 use std::fs;
 use std::path::Path;
@@ -18,7 +18,7 @@ async fn running(packages: &[Package]) -> (Machine, Coordinator, Agent) {
     (machine, coordinator, agent)
 }
 
-/// A hook that looks at what the test names, and notes each of its starts.
+/// A release whose hook records each start and accesses a path that the test chooses.
 fn looking(hook: &str) -> Package {
     let body = format!("echo x >> {hook}-starts; [ ! -e $GATES/look ] || stat $(cat $GATES/look)");
     Package::new(1).hook(hook, &body).manifest(&format!("[hooks.{hook}]\ntimeout = \"300ms\"\n"))
@@ -35,7 +35,7 @@ fn starts(machine: &Machine, hook: &str) -> usize {
 }
 
 #[tokio::test]
-async fn a_health_check_that_no_signal_ends_makes_the_health_unknown_and_gets_no_company() {
+async fn unkillable_health_check_gives_unknown_health_and_is_not_started_twice() {
     let (machine, coordinator, agent) = running(&[looking("health-check")]).await;
     let mount = DeadMount::new(&machine.path().join("mount"));
     look_at(&machine, &machine.path().join("mount"));
@@ -46,14 +46,14 @@ async fn a_health_check_that_no_signal_ends_makes_the_health_unknown_and_gets_no
     let said = coordinator.until("the health to be unknown", is_unknown).await;
     let detail = &said.status().unwrap().health_detail;
     assert!(detail.starts_with("health-check did not end within 300ms"), "{detail}");
-    // The agent looks again and again, and starts nothing.
+    // Further samples start no second check.
     let before = starts(&machine, "health-check");
     let looks = || machine.log().matches("hook=\"health-check\"").count();
     let enough = looks() + 3;
     eventually("some more looks", || (looks() >= enough).then_some(())).await;
     assert_eq!(starts(&machine, "health-check"), before);
     assert!(is_unknown(&coordinator.said()));
-    // Neither does the next agent.
+    // A restarted agent starts none either.
     agent.kill();
     let reports = coordinator.said().reports.len();
     let _agent = machine.start(&coordinator);
@@ -67,7 +67,7 @@ async fn a_health_check_that_no_signal_ends_makes_the_health_unknown_and_gets_no
 }
 
 #[tokio::test]
-async fn a_drain_that_no_signal_ends_has_timed_out_and_is_not_started_beside_itself() {
+async fn unkillable_drain_times_out_and_is_not_started_twice() {
     let (machine, coordinator, _agent) = running(&[looking("drain"), Package::new(2)]).await;
     let mount = DeadMount::new(&machine.path().join("mount"));
     look_at(&machine, &machine.path().join("mount"));
@@ -99,7 +99,7 @@ async fn post_stop_does_not_run_again_for_a_service_that_was_left_down() {
     assert_eq!((machine.starts("pre-stop", 1), machine.starts("post-stop", 1)), (1, 1));
 }
 
-/// The process ends while no agent is there; the release has no `pre-stop` that would have left a trace.
+/// The process exits while the agent is down, and the release has no `pre-stop` to leave a journal record.
 #[tokio::test]
 async fn post_stop_runs_though_the_agent_died_before_the_process() {
     let run = "trap 'echo told >> $WITNESS; while [ ! -e $GATES/end ]; do sleep 0.02; done; exit 0' TERM; \
@@ -118,7 +118,7 @@ async fn post_stop_runs_though_the_agent_died_before_the_process() {
 }
 
 #[tokio::test]
-async fn a_status_file_that_cannot_be_read_leaves_the_role_and_is_named() {
+async fn unreadable_status_file_is_reported_and_keeps_the_role() {
     let (machine, coordinator, _agent) = running(&[Package::new(1).hook("suitability", "echo 100.0")]).await;
     let say = |text: &str| fs::write(machine.service().join("status.toml"), text).unwrap();
     say("primary = True\n");

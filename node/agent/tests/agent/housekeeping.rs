@@ -1,5 +1,4 @@
-//! What is left lying about: releases that never ran, services that left the config, orphans; and what an agent does about a
-//! port, a disk or a path that it can't use.
+//! Cleanup of unused releases, removed services and orphans, and handling of unusable ports, disks and paths.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -13,7 +12,7 @@ use rollcall_proto::v1::report::Kind as Reported;
 
 use crate::support::{Coordinator, GROUP, Machine, Package, eventually, ident};
 
-/// A process that ends with the test.
+/// A process that is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -48,7 +47,7 @@ async fn releases_that_were_fetched_and_never_ran_are_removed() {
     assert!(lies_here(&machine, 2) && lies_here(&machine, 4));
     coordinator.run_step(3, Some(1), 20).await;
     eventually("the removal", || (!lies_here(&machine, 2)).then_some(())).await;
-    // The previous and the current one, and what is still ordered.
+    // The previous, current and ordered releases remain.
     assert!([1, 3, 4].into_iter().all(|version| lies_here(&machine, version)));
 }
 
@@ -106,7 +105,7 @@ async fn a_service_that_left_the_config_is_named_and_can_be_retired() {
     let left: Vec<_> = fs::read_dir(machine.service()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(left, ["data"]);
 
-    // It comes back as a service that was never here, but for its data; the fences of the past are still known.
+    // The service returns as a new one with its old data. The node still knows its highest fence.
     let agent = machine.start(&coordinator);
     coordinator.run_step(1, None, 20).await;
     assert!(!machine.log().contains("by a higher fence than its journals do"));
@@ -129,7 +128,7 @@ async fn a_service_that_is_in_the_config_is_not_retired() {
 }
 
 #[tokio::test]
-async fn a_port_in_use_costs_no_service_its_agent() {
+async fn services_run_while_the_http_port_is_taken() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let machine = Machine::with(&[Package::new(1)]).config(&format!("http = \"{address}\"\n"));
@@ -147,7 +146,7 @@ async fn a_port_in_use_costs_no_service_its_agent() {
 }
 
 #[tokio::test]
-async fn a_full_disk_is_named_with_what_to_free() {
+async fn full_disk_is_logged_with_advice() {
     let machine = Machine::with(&[Package::new(1)]).small_disk("1m");
     let coordinator = Coordinator::start().await;
     let agent = machine.start(&coordinator);
@@ -163,7 +162,7 @@ async fn a_full_disk_is_named_with_what_to_free() {
 }
 
 #[test]
-fn a_data_folder_that_only_a_shell_could_find_is_refused() {
+fn tilde_in_data_dir_is_refused() {
     let machine = Machine::new();
     let mut command = machine.command(&["127.0.0.1:1".to_owned()]);
     let config = machine.path().join("node.toml");
@@ -188,7 +187,7 @@ fn in_namespaces(command: &Command, options: &[&str], script: &str, log: &Path) 
     inside
 }
 
-/// Processes of this parent that have ended, and that it hasn't reaped.
+/// The unreaped children of a process.
 fn zombies_of(parent: u32) -> usize {
     let entries = fs::read_dir("/proc").unwrap().flatten();
     let status = entries.filter_map(|entry| fs::read_to_string(entry.path().join("status")).ok());
@@ -196,7 +195,7 @@ fn zombies_of(parent: u32) -> usize {
 }
 
 #[tokio::test]
-async fn the_first_process_of_a_container_reaps_orphans_and_finds_its_own_children() {
+async fn agent_as_process_1_reaps_orphans_and_keeps_hook_exit_codes() {
     let orphan = "(setsid sh -c 'echo > $ROLLCALL_DATA_DIR/orphan' &)\nexec sleep 1000";
     let machine = Machine::with(&[Package::new(1).hook("run", orphan)]);
     let coordinator = Coordinator::start().await;
@@ -204,21 +203,21 @@ async fn the_first_process_of_a_container_reaps_orphans_and_finds_its_own_childr
     let options = ["--pid", "--fork", "--kill-child", "--mount-proc"];
     let mut container =
         Running(in_namespaces(&command, &options, "", &machine.path().join("agent.log")).spawn().unwrap());
-    // Each hook's exit code counts here.
+    // The step succeeds only if the agent gets each hook's exit code.
     coordinator.run_step(1, None, 10).await;
     let outside = container.0.id();
     let children = fs::read_to_string(format!("/proc/{outside}/task/{outside}/children")).unwrap();
     let first: u32 = children.trim().parse().unwrap();
     eventually("the orphan", || machine.service().join("data/orphan").exists().then_some(())).await;
     eventually("the orphan's end", || (zombies_of(first) == 0).then_some(())).await;
-    // It passes signals on, and ends as the agent does.
+    // Process 1 forwards signals and exits with the agent's code.
     assert!(Command::new("kill").arg(first.to_string()).status().unwrap().success());
     let status = eventually("the container's end", || container.0.try_wait().unwrap()).await;
     assert!(status.success());
     assert!(machine.log().contains("the agent ends"));
 }
 
-/// Puts an XFS disk from a file under the data folder, each time under another device number.
+/// A script that mounts an XFS image as the data folder, with a new device number each time.
 fn xfs_script(machine: &Machine) -> String {
     let image = machine.path().join("disk");
     let last = machine.path().join("last-device");
@@ -254,9 +253,9 @@ async fn a_renumbered_xfs_disk_is_the_same_node() {
     let device = fs::read_to_string(machine.path().join("last-device")).unwrap();
     drop(agent);
     machine.kill_everything();
-    // Nobody can be asked: the service comes up because the folder is known to be this node's.
+    // No peer is reachable, so the service starts only if the agent recognises its folder.
     let _agent = start("127.0.0.1:1".to_owned());
     machine.until_started("run", 1, 2).await;
     assert_ne!(fs::read_to_string(machine.path().join("last-device")).unwrap(), device);
-    assert!(!machine.log().contains("the data folder lay elsewhere"));
+    assert!(!machine.log().contains("the data folder was copied, moved or restored"));
 }

@@ -1,4 +1,4 @@
-//! The real agent with real hooks, against a coordinator that does as it is told.
+//! Tests of the real agent with real hooks, against a scripted coordinator.
 
 #![allow(clippy::unwrap_used)]
 

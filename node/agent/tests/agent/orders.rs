@@ -1,4 +1,4 @@
-//! Orders that are of the past, withdrawn, replaced, or not heard at all.
+//! Stale, withdrawn, replaced and undelivered orders.
 
 use rollcall_proto::v1::Go;
 use rollcall_proto::v1::report::Kind as Reported;
@@ -18,8 +18,8 @@ async fn until_logged(machine: &Machine, text: &str) {
     eventually(text, || machine.log().contains(text).then_some(())).await;
 }
 
-/// The agent has heard the orders as they stand.
-async fn until_heard(machine: &Machine, coordinator: &Coordinator) {
+/// Waits until the agent has received the current orders.
+async fn until_orders_received(machine: &Machine, coordinator: &Coordinator) {
     until_logged(machine, &format!("orders revision={}\n", coordinator.revision())).await;
 }
 
@@ -28,7 +28,7 @@ async fn a_lower_fence_is_refused() {
     let (machine, coordinator, agent) = running(Package::new(1), Package::new(2)).await;
     coordinator.order_step(2, Some(1), 9, Go::Replace);
     until_logged(&machine, "is below 10").await;
-    // Also by an agent that has only its disk to know it from.
+    // A restarted agent reads the fence from disk and refuses too.
     agent.kill();
     let _agent = machine.start(&coordinator);
     coordinator.until("the second hello", |said| said.hellos.len() >= 2).await;
@@ -46,10 +46,10 @@ async fn a_step_that_vanishes_before_the_stop_is_undone() {
     machine.until_started("undrain", 1, 2).await;
     until_logged(&machine, "ending=Withdrawn").await;
     assert_eq!((machine.starts("pre-stop", 1), machine.starts("run", 1)), (0, 1));
-    // A coordinator that waits for it to be turned back is told that nothing is left to undo.
+    // If the coordinator still orders a turn back, the agent confirms it.
     coordinator.order_step(2, Some(1), 20, Go::TurnBack);
     coordinator.until_event("turned_back", 1).await;
-    // The next grant finds a node that is free.
+    // The node accepts the next grant.
     coordinator.run_step(2, Some(1), 30).await;
 }
 
@@ -60,7 +60,7 @@ async fn a_higher_fence_takes_over_at_the_next_boundary() {
     machine.until_started("install", 2, 1).await;
     coordinator.drive(true);
     coordinator.order(|orders| orders.step = Some(step(1, Some(2), 21, Go::Prepare)));
-    until_heard(&machine, &coordinator).await;
+    until_orders_received(&machine, &coordinator).await;
     machine.open("install");
     let said = coordinator.until_finished(21).await;
     assert_eq!(said.status().unwrap().release, ident(1));
@@ -79,7 +79,7 @@ async fn a_service_that_is_not_ready_is_asked_again() {
 }
 
 #[tokio::test]
-async fn a_drain_that_wants_to_be_called_again_can_be_forced() {
+async fn waiting_drain_can_be_forced() {
     let (machine, coordinator, _agent) = running(Package::new(1).hook("drain", "exit 75"), Package::new(2)).await;
     coordinator.order_step(2, Some(1), 20, Go::Drain);
     machine.until_started("drain", 1, 2).await;
@@ -89,13 +89,13 @@ async fn a_drain_that_wants_to_be_called_again_can_be_forced() {
 }
 
 #[tokio::test]
-async fn a_drain_that_has_had_its_time_is_ended_and_one_that_has_not_is_waited_for() {
+async fn running_drain_is_killed_only_after_its_timeout() {
     let old = Package::new(1).hook("drain", "trap 'exit 0' TERM; while :; do sleep 0.1; done");
     let (machine, coordinator, _agent) = running(old, Package::new(2)).await;
     coordinator.order_step(2, Some(1), 20, Go::Drain);
     machine.until_started("drain", 1, 1).await;
     coordinator.go(Go::TurnBack);
-    until_heard(&machine, &coordinator).await;
+    until_orders_received(&machine, &coordinator).await;
     assert!(!coordinator.said().events().contains(&"turned_back"), "{:?}", coordinator.said().events());
     coordinator.order(|orders| orders.step.as_mut().unwrap().cut_drain = true);
     coordinator.until_event("turned_back", 1).await;
@@ -103,7 +103,7 @@ async fn a_drain_that_has_had_its_time_is_ended_and_one_that_has_not_is_waited_f
 }
 
 #[tokio::test]
-async fn a_question_whose_step_is_over_is_not_waited_for() {
+async fn ready_to_update_is_killed_when_its_step_ends() {
     let old = Package::new(1).hook("ready-to-update", "sleep 600");
     let (machine, coordinator, _agent) = running(old, Package::new(2)).await;
     coordinator.order_step(2, Some(1), 20, Go::Prepare);
@@ -114,12 +114,12 @@ async fn a_question_whose_step_is_over_is_not_waited_for() {
 }
 
 #[tokio::test]
-async fn what_was_not_answered_is_reported_again() {
+async fn unacknowledged_reports_are_resent() {
     let (machine, coordinator, agent) = running(Package::new(1), Package::new(2)).await;
     coordinator.mute(true);
     coordinator.order_step_up_to(2, Some(1), 20, Go::Drain);
     coordinator.until_event("drained", 2).await;
-    // By the same agent in a new session, …
+    // The same agent repeats the reports in a new session.
     coordinator.stop().await;
     coordinator.restart().await;
     coordinator.until_event("drained", 3).await;
@@ -130,7 +130,7 @@ async fn what_was_not_answered_is_reported_again() {
     let sent = numbers(coordinator.said());
     let (first, again) = sent[7..].split_at(3);
     assert_eq!(first, again, "in the same order, under the same numbers");
-    // … and by the next agent, from its journal. What was answered isn't said again.
+    // A restarted agent repeats them from its journal, except those that were acknowledged.
     agent.kill();
     coordinator.mute(false);
     let agent = machine.start(&coordinator);
@@ -155,7 +155,7 @@ async fn another_endpoint_is_tried_when_one_fails() {
 }
 
 #[tokio::test]
-async fn a_refusal_that_only_a_person_can_lift_is_named_and_not_hammered() {
+async fn permanent_refusal_is_logged_and_retried_slowly() {
     let machine = Machine::with(&[Package::new(1)]);
     let coordinator = Coordinator::start().await;
     coordinator.refuse("identity_in_use", false);
@@ -165,7 +165,7 @@ async fn a_refusal_that_only_a_person_can_lift_is_named_and_not_hammered() {
 }
 
 #[tokio::test]
-async fn a_hello_that_names_too_little_is_said_again_at_once() {
+async fn stale_hello_is_retried_at_once() {
     let machine = Machine::with(&[Package::new(1)]);
     let coordinator = Coordinator::start().await;
     coordinator.know_something_newer(41);
@@ -176,7 +176,7 @@ async fn a_hello_that_names_too_little_is_said_again_at_once() {
 }
 
 #[tokio::test]
-async fn a_copied_data_folder_says_the_same_node_at_another_place() {
+async fn copied_data_folder_reports_the_same_id_with_another_locus() {
     let (machine, coordinator, agent) = running(Package::new(1), Package::new(2)).await;
     agent.kill();
     let copy = Machine::with(&[Package::new(1)]);
@@ -189,7 +189,7 @@ async fn a_copied_data_folder_says_the_same_node_at_another_place() {
 }
 
 #[tokio::test]
-async fn how_fetching_went_is_told_once_in_each_session() {
+async fn fetch_result_is_reported_once_per_session() {
     let (_machine, coordinator, _agent) = running(Package::new(1), Package::new(2)).await;
     let told = |said: &crate::support::Said| {
         let fetched = said.reports.iter().filter(|it| matches!(it.kind, Some(Reported::Prefetch(_))));
@@ -197,17 +197,17 @@ async fn how_fetching_went_is_told_once_in_each_session() {
     };
     coordinator.order(|orders| orders.prefetch = ident(2));
     coordinator.until("it is told", |said| told(said) == 1).await;
-    // With each phase of a step the orders change, and what is to be fetched stays.
+    // The orders change with each phase, but the release to fetch does not.
     coordinator.run_step(2, Some(1), 20).await;
     assert_eq!(told(&coordinator.said()), 1);
-    // Another peer, or another cluster, may not have heard it.
+    // Another peer or cluster may not have received the report.
     coordinator.stop().await;
     coordinator.restart().await;
     coordinator.until("it is told again", |said| told(said) == 2).await;
 }
 
 #[tokio::test]
-async fn a_question_that_outlived_its_agent_does_not_outlive_its_step() {
+async fn orphaned_ready_to_update_is_killed_when_its_step_ends() {
     let (machine, coordinator, agent) = running(Package::new(1).gate("ready-to-update"), Package::new(2)).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Prepare);
     machine.until_started("ready-to-update", 1, 1).await;
@@ -215,7 +215,7 @@ async fn a_question_that_outlived_its_agent_does_not_outlive_its_step() {
     coordinator.order(|orders| orders.step = None);
     let _agent = machine.start(&coordinator);
     until_logged(&machine, "ending=Withdrawn").await;
-    // What had lived on would go on now, and say so.
+    // A surviving hook would now finish and record that.
     machine.open("ready-to-update");
     coordinator.drive(true);
     coordinator.run_step(2, Some(1), 30).await;

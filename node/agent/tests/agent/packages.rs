@@ -1,4 +1,4 @@
-//! What can be known about a release is known before anybody is disturbed, and archives are read as people make them.
+//! Release checks at fetch time, and the archive formats that common tools produce.
 
 use std::fs::{self, File, Permissions};
 use std::io::Write;
@@ -23,7 +23,7 @@ fn reports(said: &Said) -> Vec<PrefetchReport> {
     reports.collect()
 }
 
-/// Has the agent fetch version 2, and gives its first report.
+/// Orders a fetch of version 2 and returns the first report.
 async fn fetched(coordinator: &Coordinator) -> PrefetchReport {
     coordinator.order(|orders| orders.prefetch = ident(2));
     let said = coordinator.until("the report of the fetch", |said| !reports(said).is_empty()).await;
@@ -36,7 +36,7 @@ async fn prefetch(machine: &Machine) -> PrefetchReport {
     fetched(&coordinator).await
 }
 
-/// Version 2 as it lies in the depot.
+/// The depot folder of version 2.
 fn release(machine: &Machine) -> PathBuf {
     machine.depot().join(ident(2))
 }
@@ -47,17 +47,17 @@ fn write_hook(release: &Path, name: &str, content: impl AsRef<[u8]>) {
     fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
 }
 
-/// The header of a program for a processor that this machine hasn't got.
+/// The ELF header of a program for another processor.
 fn foreign_program() -> Vec<u8> {
     let mut bytes = vec![0; 64];
     bytes[..6].copy_from_slice(b"\x7fELF\x02\x01");
-    // An old one of Fujitsu's, which nothing emulates.
+    // An old Fujitsu processor that no emulator supports.
     bytes[18] = 54;
     bytes
 }
 
 #[tokio::test]
-async fn what_would_fail_after_the_stop_is_refused_before_it() {
+async fn release_that_cannot_start_is_refused_at_fetch() {
     type Spoil = fn(&Path);
     let cases: [(Spoil, &[&str]); 8] = [
         (|release| write_hook(release, "run", "#!/bin/sh\r\nexec sleep 1000\r\n"), &["hooks/run", "CRLF"]),
@@ -93,7 +93,7 @@ async fn what_would_fail_after_the_stop_is_refused_before_it() {
 }
 
 #[tokio::test]
-async fn a_step_to_a_release_that_could_not_run_disturbs_nobody() {
+async fn step_to_an_unrunnable_release_leaves_the_service_running() {
     let machine = Machine::with(&[Package::new(1), Package::new(2)]);
     write_hook(&release(&machine), "run", "#!/bin/sh\r\nexec sleep 1000\r\n");
     let coordinator = Coordinator::start().await;
@@ -113,7 +113,7 @@ async fn a_step_to_a_release_that_could_not_run_disturbs_nobody() {
 }
 
 #[tokio::test]
-async fn a_configuration_that_no_hook_can_be_given_is_refused() {
+async fn config_that_does_not_fit_the_environment_is_refused() {
     let machine = Machine::with(&[Package::new(2)]);
     let coordinator = Coordinator::start().await;
     let _agent = machine.start(&coordinator);
@@ -142,7 +142,7 @@ async fn a_release_without_room_is_refused_before_anything_is_written() {
 }
 
 #[tokio::test]
-async fn a_disk_that_nothing_can_be_started_from_is_named() {
+async fn noexec_disk_is_reported() {
     let machine = Machine::with(&[Package::new(2)]).small_disk("1m,noexec");
     let report = prefetch(&machine).await;
     assert_eq!(report.failure, "unfit");
@@ -150,7 +150,7 @@ async fn a_disk_that_nothing_can_be_started_from_is_named() {
 }
 
 #[tokio::test]
-async fn a_user_that_install_makes_may_be_missing_before_it() {
+async fn user_created_by_install_may_be_missing_at_fetch() {
     let package = Package::new(2).manifest("[service]\nuser = \"no-such-user\"\n");
     let machine = Machine::with(&[package.hook("install", "useradd --system no-such-user")]);
     let report = prefetch(&machine).await;
@@ -160,7 +160,7 @@ async fn a_user_that_install_makes_may_be_missing_before_it() {
 #[tokio::test]
 async fn a_release_that_is_too_large_is_refused_at_once() {
     let machine = Machine::with(&[Package::new(2)]);
-    // It takes no room in the depot.
+    // The file is sparse, so it uses no disk space.
     File::create(release(&machine).join("seed.db")).unwrap().set_len(17 << 30).unwrap();
     let report = prefetch(&machine).await;
     assert_eq!(report.failure, "damaged");
@@ -194,7 +194,7 @@ fn append(builder: &mut tar::Builder<Vec<u8>>, path: &str, content: &[u8]) {
     builder.append_data(&mut header(tar::EntryType::Regular, content.len()), path, content).unwrap();
 }
 
-/// Installs the archive, and gives the folder of the release on the node.
+/// Installs the archive and returns the release's folder on the node.
 async fn installed(machine: &Machine, archive: &[u8]) -> PathBuf {
     let path = machine.depot().join(format!("{}.tar.gz", ident(2)));
     fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -206,7 +206,7 @@ async fn installed(machine: &Machine, archive: &[u8]) -> PathBuf {
 
 #[tokio::test]
 async fn all_members_of_a_gzip_file_are_read() {
-    // Cut anywhere, as pigz does, and two whole archives behind each other.
+    // Two cases: one archive split at an arbitrary byte, and two concatenated archives.
     let mut builder = entries(".");
     append(&mut builder, "data/seed.db", b"seed");
     let tar = builder.into_inner().unwrap();
@@ -223,7 +223,7 @@ async fn all_members_of_a_gzip_file_are_read() {
 }
 
 #[tokio::test]
-async fn a_folder_on_top_is_left_out_and_the_last_of_two_entries_counts() {
+async fn top_folder_is_stripped_and_the_last_duplicate_entry_wins() {
     let mut builder = entries("app-2.0");
     append(&mut builder, "app-2.0/seed.db", b"old");
     append(&mut builder, "app-2.0/seed.db", b"new");
@@ -239,8 +239,8 @@ async fn a_folder_on_top_is_left_out_and_the_last_of_two_entries_counts() {
 }
 
 #[tokio::test]
-async fn files_with_holes_are_restored_whole() {
-    // As macOS's tar and `tar --sparse --format=posix` write them: a map, then what lies between the holes.
+async fn sparse_files_are_restored() {
+    // The format of macOS's tar and `tar --sparse --format=posix`: a map, followed by the data between the holes.
     let mut builder = entries(".");
     let size = (1 << 20) + 9;
     let real_size = size.to_string();
@@ -267,7 +267,7 @@ async fn files_with_holes_are_restored_whole() {
     assert!(!folder.join("data/GNUSparseFile.0").exists());
 }
 
-/// An agent that is ended with the test.
+/// An agent that is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -277,7 +277,7 @@ impl Drop for Running {
     }
 }
 
-/// Starts the agent with a umask that lets nobody else read anything.
+/// Starts the agent with umask 077.
 fn start_with_strict_umask(machine: &Machine, coordinator: &Coordinator) -> Running {
     let agent = machine.command(&[coordinator.address()]);
     let mut command = Command::new("sh");
@@ -291,7 +291,7 @@ fn start_with_strict_umask(machine: &Machine, coordinator: &Coordinator) -> Runn
 #[tokio::test]
 async fn the_services_user_reaches_its_release_whatever_the_umask_is() {
     let machine = Machine::with(&[Package::new(2).manifest("[service]\nuser = \"nobody\"\n")]);
-    // What isn't the agent's own it leaves closed.
+    // The agent does not change the mode of folders outside its own.
     fs::set_permissions(machine.path(), Permissions::from_mode(0o700)).unwrap();
     let coordinator = Coordinator::start().await;
     let _agent = start_with_strict_umask(&machine, &coordinator);
@@ -358,7 +358,7 @@ fn an_archive_is_checked_as_a_folder_is() {
     fs::write(&archive, gzip(&builder.into_inner().unwrap())).unwrap();
     let output = check(&archive);
     let found = String::from_utf8(output.stdout).unwrap();
-    // The hook that is there is the one that runs; a second one beside it is its own affair.
+    // An extra file is allowed if the correctly named hook exists too.
     assert!(found.starts_with("hooks/probe: it is a link to gone") && found.lines().count() == 1, "{found}");
     assert_eq!(output.status.code(), Some(1));
 

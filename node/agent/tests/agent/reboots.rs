@@ -1,4 +1,4 @@
-//! Machines that reboot inside a step, or should and don't. A reboot is proved by the boot id alone.
+//! Reboots during a step, and reboot commands that fail. Only a new boot id proves a reboot.
 
 use rollcall_proto::v1::step_report::Event;
 use rollcall_proto::v1::{Failed, Go};
@@ -12,8 +12,8 @@ async fn running(machine: Machine) -> (Machine, Coordinator, Agent) {
     (machine, coordinator, agent)
 }
 
-/// A machine whose `reboot_command` is this, and a release that wants a reboot.
-async fn asked_by(command: &str) -> (Machine, Coordinator, Agent) {
+/// Orders a rebooting release on a machine with this `reboot_command`.
+async fn with_reboot_command(command: &str) -> (Machine, Coordinator, Agent) {
     let packages = [Package::new(1), Package::new(2).hook("install", "exit 35")];
     let config = format!("reboot_command = [\"/bin/sh\", \"-c\", {command:?}]\nreboot_patience = \"200ms\"\n");
     let (machine, coordinator, agent) = running(Machine::with(&packages).config(&config)).await;
@@ -30,7 +30,7 @@ async fn failure_of_step_20(coordinator: &Coordinator) -> Failed {
     failed.unwrap()
 }
 
-/// The step fails by name, and the old release is up again.
+/// Asserts that the step fails with `reboot_failed` and the old release runs again.
 async fn check_given_up(machine: &Machine, coordinator: &Coordinator, why: &str) {
     let failed = failure_of_step_20(coordinator).await;
     assert_eq!(failed.reason, "reboot_failed");
@@ -42,19 +42,19 @@ async fn check_given_up(machine: &Machine, coordinator: &Coordinator, why: &str)
 }
 
 #[tokio::test]
-async fn a_reboot_command_that_does_nothing_is_asked_again_and_then_given_up() {
-    let (machine, coordinator, _agent) = asked_by("echo begin reboot >> $WITNESS").await;
+async fn ineffective_reboot_command_is_retried_then_fails_the_step() {
+    let (machine, coordinator, _agent) = with_reboot_command("echo begin reboot >> $WITNESS").await;
     check_given_up(&machine, &coordinator, "still there").await;
 }
 
 #[tokio::test]
-async fn a_reboot_command_that_fails_is_tried_again_and_then_given_up() {
-    let (machine, coordinator, _agent) = asked_by("echo begin reboot >> $WITNESS; exit 4").await;
+async fn failing_reboot_command_is_retried_then_fails_the_step() {
+    let (machine, coordinator, _agent) = with_reboot_command("echo begin reboot >> $WITNESS; exit 4").await;
     check_given_up(&machine, &coordinator, "exited with 4").await;
 }
 
 #[tokio::test]
-async fn an_agent_that_is_restarted_instead_of_the_machine_asks_again() {
+async fn agent_restart_does_not_count_as_a_reboot() {
     let packages = [Package::new(1), Package::new(2).hook("install", "exit 35")];
     let config = "reboot_command = [\"/bin/sh\", \"-c\", \"echo begin reboot >> $WITNESS\"]\n";
     let (machine, coordinator, agent) = running(Machine::with(&packages).config(config).own_boot()).await;
@@ -77,9 +77,9 @@ async fn an_agent_that_is_restarted_instead_of_the_machine_asks_again() {
     assert_eq!((machine.starts("install", 2), machine.starts("init", 2)), (1, 1));
 }
 
-/// Hooks that reboot by themselves are told which reboot it is.
+/// `ROLLCALL_REBOOTS` tells the hook how often the machine has rebooted.
 #[tokio::test]
-async fn a_hook_that_reboots_by_itself_is_told_and_goes_on() {
+async fn self_rebooting_hook_runs_again_with_the_reboot_count() {
     let install = "echo \"saw $ROLLCALL_ATTEMPT $ROLLCALL_REBOOTS\" >> $WITNESS; \
                    [ $ROLLCALL_REBOOTS -ge 2 ] || while :; do sleep 0.05; done";
     let packages = [Package::new(1), Package::new(2).hook("install", install)];
@@ -97,7 +97,7 @@ async fn a_hook_that_reboots_by_itself_is_told_and_goes_on() {
         Event::RebootBegun(begun) => Some((begun.boot_id, begun.asked_for)),
         _ => None,
     });
-    // What wasn't answered before the power went is said again.
+    // Reports that were unacknowledged at the power cut are sent again.
     let mut begun: Vec<_> = begun.collect();
     begun.dedup();
     assert_eq!(begun.iter().map(|(_, asked_for)| *asked_for).collect::<Vec<_>>(), [false, false]);
@@ -105,7 +105,7 @@ async fn a_hook_that_reboots_by_itself_is_told_and_goes_on() {
     assert!(agent.terminate().await.success());
 }
 
-/// Reboots that nobody asked for, in the phases where nothing is installed.
+/// Unrequested reboots outside the install phase.
 #[tokio::test]
 async fn a_reboot_in_any_other_phase_loses_and_repeats_nothing() {
     for (hook, version, starts) in [
@@ -117,7 +117,7 @@ async fn a_reboot_in_any_other_phase_loses_and_repeats_nothing() {
         ("undrain", 2, 2),
     ] {
         let gated = |n| if n == version { Package::new(n).gate(hook) } else { Package::new(n) };
-        // The old release is slow to be up again: whoever is asked again is waited for.
+        // The old release restarts slowly, and repeated hooks must wait for it.
         let machine = Machine::with(&[gated(1).hook("init", "sleep 0.3"), gated(2)]).own_boot();
         let (machine, coordinator, agent) = running(machine).await;
         coordinator.order_step(2, Some(1), 20, Go::Prepare);

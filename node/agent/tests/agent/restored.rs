@@ -1,5 +1,5 @@
-//! A data folder that is older than what the cluster knows: restored from a backup, copied, or damaged. Old orders aren't
-//! acted on, and no step is repeated.
+//! Restored, copied or damaged data folders that lag behind the cluster. The agent follows no old order and repeats no
+//! step.
 
 use std::fs;
 use std::process::Command;
@@ -28,7 +28,8 @@ fn failed(said: &Said, fence: u64) -> Option<Failed> {
     })
 }
 
-/// A backup was taken inside `install` of a step that is long over. As files (`is_copy`), or as blocks, which nobody can see.
+/// Restores a backup taken during `install` of a finished step. It is a file copy (`is_copy`) or a disk image, which
+/// the agent cannot detect locally.
 async fn a_step_of_the_past_is_not_gone_on_with(is_copy: bool) {
     let (machine, coordinator, agent) = running().await;
     coordinator.order_step(2, Some(1), 20, Go::Prepare);
@@ -56,26 +57,26 @@ async fn a_step_of_the_past_is_not_gone_on_with(is_copy: bool) {
     until_logged(&machine, "by a higher fence than its journals do").await;
     until_logged(&machine, "step closed group=app.default ending=Withdrawn").await;
     assert_eq!(coordinator.said().hellos.last().unwrap().highest_fence, 20);
-    assert_eq!(machine.log().contains("the data folder lay elsewhere"), is_copy);
+    assert_eq!(machine.log().contains("the data folder was copied, moved or restored"), is_copy);
     let begun: Vec<String> = machine.witness()[before..].to_vec();
     assert!(begun.is_empty(), "{begun:?}");
-    // The next grant finds a node that is free.
+    // The node accepts the next grant.
     coordinator.run_step(2, Some(1), 40).await;
 }
 
 #[tokio::test]
-async fn a_restored_data_folder_does_not_go_on_with_a_step_of_the_past() {
+async fn restored_data_folder_does_not_resume_a_finished_step() {
     a_step_of_the_past_is_not_gone_on_with(true).await;
 }
 
 #[tokio::test]
-async fn an_older_disk_image_does_not_go_on_with_a_step_of_the_past() {
+async fn restored_disk_image_does_not_resume_a_finished_step() {
     a_step_of_the_past_is_not_gone_on_with(false).await;
 }
 
 /// The backup is older than the step that is still in flight.
 #[tokio::test]
-async fn a_step_that_the_backup_does_not_know_is_not_repeated() {
+async fn step_newer_than_the_backup_is_not_repeated() {
     let (machine, coordinator, agent) = running().await;
     let backup = machine.back_up("backup");
     machine.open("install");
@@ -99,24 +100,24 @@ async fn a_step_that_the_backup_does_not_know_is_not_repeated() {
     }
     assert_eq!(machine.starts("undrain", 1), undrained + 1, "what was drained is undrained");
     coordinator.until("version 1 to be healthy", |said| said.is_healthy(1)).await;
-    // Another attempt is another grant.
+    // A new attempt has a new grant.
     coordinator.run_step(2, Some(1), 30).await;
 }
 
-/// A disk that has lost what it had synced: the log knows more of the step than the journal.
+/// The disk lost synced data, so the log is ahead of the journal.
 #[tokio::test]
-async fn a_step_that_the_log_knows_more_of_is_not_repeated() {
+async fn step_is_not_repeated_when_the_journal_lags_behind_the_log() {
     let (machine, coordinator, agent) = running().await;
     coordinator.order_step(2, Some(1), 20, Go::Prepare);
     machine.until_started("install", 2, 1).await;
-    // Everything up to the intent to install.
+    // Save the journal up to the intent to install.
     let journal = machine.service().join("journal");
     let early = fs::read(&journal).unwrap();
     machine.open("install");
     coordinator.until_event("started", 2).await;
     coordinator.until_finished(20).await;
     agent.kill();
-    // As if the step were still being verified, as far as the log has heard.
+    // The log still has the step in `verifying`.
     fs::write(&journal, early).unwrap();
     machine.kill_everything();
     coordinator.drive(false);
@@ -128,7 +129,7 @@ async fn a_step_that_the_log_knows_more_of_is_not_repeated() {
 }
 
 #[tokio::test]
-async fn a_moved_data_folder_waits_for_a_word_of_the_cluster() {
+async fn moved_data_folder_waits_for_orders() {
     let (machine, coordinator, agent) = running().await;
     agent.kill();
     machine.kill_everything();
@@ -142,7 +143,7 @@ async fn a_moved_data_folder_waits_for_a_word_of_the_cluster() {
     machine.until_started("run", 1, 2).await;
     until_logged(&machine, "takes this data folder for the node's").await;
     coordinator.until("version 1 to be healthy", |said| said.is_healthy(1)).await;
-    // The place is known from now on.
+    // The agent now remembers the new location.
     drop(_agent);
     machine.kill_everything();
     coordinator.stop().await;
@@ -150,7 +151,7 @@ async fn a_moved_data_folder_waits_for_a_word_of_the_cluster() {
     machine.until_started("run", 1, 3).await;
 }
 
-/// A copied disk on the same machine: what the original runs is none of the copy's business.
+/// The copy runs on the same machine and must ignore the original's processes.
 #[tokio::test]
 async fn a_copied_data_folder_touches_nothing_of_the_original() {
     let (machine, coordinator, _agent) = running().await;
@@ -166,15 +167,15 @@ async fn a_copied_data_folder_touches_nothing_of_the_original() {
     until_logged(&copy, "the service has ended by itself").await;
     let again = eventually("the record", || machine.recorded_pid().filter(|again| *again != pid)).await;
     assert!(copied.terminate().await.success());
-    // Neither was another one started by the copy, nor was the new one ended by it.
+    // The copy neither started a process nor killed the original's new one.
     assert!(copy.witness().is_empty(), "{:?}", copy.witness());
     assert_eq!(machine.starts("run", 1), 2);
     assert!(rollcall_node::process::read_stat(again).is_some_and(|stat| !stat.is_zombie));
 }
 
-/// Damage in the middle of a step's journal, with whole records behind it.
+/// The damaged record is followed by intact ones.
 #[tokio::test]
-async fn a_journal_damaged_in_its_middle_fails_the_step_by_name() {
+async fn damage_inside_the_journal_fails_the_step() {
     let (machine, coordinator, agent) = running().await;
     coordinator.order_step(2, Some(1), 20, Go::Prepare);
     machine.until_started("install", 2, 1).await;
@@ -196,7 +197,7 @@ async fn a_journal_damaged_in_its_middle_fails_the_step_by_name() {
 }
 
 #[tokio::test]
-async fn a_lost_identity_is_named_with_the_command_that_heals_it() {
+async fn lost_identity_is_logged_with_the_repair_command() {
     let (machine, coordinator, agent) = running().await;
     let before = coordinator.said().hellos[0].node_id.clone();
     agent.kill();
@@ -209,6 +210,6 @@ async fn a_lost_identity_is_named_with_the_command_that_heals_it() {
     assert_ne!(new, before);
     assert!(machine.log().contains(&format!("`rollcall node replace node-1 {new}`")));
     assert!(machine.log().contains("`rollcall node remove node-1`"));
-    // The service goes on meanwhile: it is this machine's.
+    // The service keeps running meanwhile.
     assert_eq!(machine.starts("run", 1), 1);
 }

@@ -1,16 +1,16 @@
-//! A node comes back to a rollout that was paused, stopped, superseded, finished or aborted meanwhile: to the agent those are
-//! orders that stand, are turned back, have another step, or none. Nothing is skipped, nothing is done twice.
+//! A node reconnects after its rollout was paused, stopped, superseded, finished or aborted. The agent sees unchanged
+//! orders, a turn back, another step or no step. It must neither skip nor repeat work.
 
 use rollcall_proto::v1::Go;
 
 use crate::support::{Agent, Coordinator, Machine, Package, eventually, step};
 
-/// What became of the rollout while the node was away.
+/// What happened to the rollout while the node was away.
 #[derive(Debug, Clone, Copy)]
 enum Meanwhile {
-    /// It runs, or was paused or stopped behind commit point B: the step goes on.
-    Stands,
-    /// Paused or stopped before commit point B, aborted behind it.
+    /// Running, or paused or stopped after commit point B. The step continues.
+    Unchanged,
+    /// Paused or stopped before commit point B, or aborted after it.
     TurnedBack,
     /// It has ended without the node: skipped, revoked, finished, removed.
     Gone,
@@ -18,7 +18,7 @@ enum Meanwhile {
     Superseded,
 }
 
-const ALL: [Meanwhile; 4] = [Meanwhile::Stands, Meanwhile::TurnedBack, Meanwhile::Gone, Meanwhile::Superseded];
+const ALL: [Meanwhile; 4] = [Meanwhile::Unchanged, Meanwhile::TurnedBack, Meanwhile::Gone, Meanwhile::Superseded];
 
 async fn running(old: Package, new: Package) -> (Machine, Coordinator, Agent) {
     let machine = Machine::with(&[old, new]);
@@ -34,7 +34,7 @@ async fn until_logged(machine: &Machine, text: &str) {
 
 fn goes_on(coordinator: &Coordinator, meanwhile: Meanwhile) {
     match meanwhile {
-        Meanwhile::Stands => {}
+        Meanwhile::Unchanged => {}
         Meanwhile::TurnedBack => coordinator.go(Go::TurnBack),
         Meanwhile::Gone => coordinator.order(|orders| orders.step = None),
         Meanwhile::Superseded => {
@@ -44,9 +44,9 @@ fn goes_on(coordinator: &Coordinator, meanwhile: Meanwhile) {
     }
 }
 
-/// The node goes away at commit point B, drained.
+/// The node disconnects at commit point B, after its drain.
 #[tokio::test]
-async fn back_from_before_the_stop() {
+async fn node_returns_after_leaving_before_the_stop() {
     for meanwhile in ALL {
         let (machine, coordinator, agent) = running(Package::new(1), Package::new(2)).await;
         coordinator.order_step_up_to(2, Some(1), 20, Go::Drain);
@@ -56,7 +56,7 @@ async fn back_from_before_the_stop() {
         goes_on(&coordinator, meanwhile);
         let _agent = machine.start(&coordinator);
         match meanwhile {
-            Meanwhile::Stands => {
+            Meanwhile::Unchanged => {
                 coordinator.drive(true);
                 coordinator.until_finished(20).await;
             }
@@ -68,8 +68,8 @@ async fn back_from_before_the_stop() {
                 coordinator.until_finished(21).await;
             }
         }
-        let goes_on = matches!(meanwhile, Meanwhile::Stands);
-        // A step of its own of the first release has drained it once more, and brought it up again.
+        let goes_on = matches!(meanwhile, Meanwhile::Unchanged);
+        // A separate step to the first release drained and restarted the service once more.
         let again = usize::from(matches!(meanwhile, Meanwhile::Superseded));
         assert_eq!(machine.starts("drain", 1), 1 + again, "{meanwhile:?}");
         assert_eq!(machine.starts("run", 1), 1 + again, "{meanwhile:?}");
@@ -80,9 +80,9 @@ async fn back_from_before_the_stop() {
     }
 }
 
-/// The machine goes away inside `install`, with everything that runs on it.
+/// The machine loses power during `install`.
 #[tokio::test]
-async fn back_from_after_the_stop() {
+async fn node_returns_after_leaving_during_install() {
     for meanwhile in ALL {
         let (machine, coordinator, agent) = running(Package::new(1), Package::new(2).gate("install")).await;
         coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);
@@ -94,7 +94,7 @@ async fn back_from_after_the_stop() {
         goes_on(&coordinator, meanwhile);
         let _agent = machine.start(&coordinator);
         match meanwhile {
-            Meanwhile::Stands => {
+            Meanwhile::Unchanged => {
                 coordinator.drive(true);
                 coordinator.until_finished(20).await;
             }
@@ -106,9 +106,9 @@ async fn back_from_after_the_stop() {
                 coordinator.until_finished(21).await;
             }
         }
-        // The install that was cut off is settled where the step goes on, and not even begun where it doesn't.
+        // The interrupted install is recovered only if the step continues.
         let (installs, runs) = match meanwhile {
-            Meanwhile::Stands => (2, 1),
+            Meanwhile::Unchanged => (2, 1),
             Meanwhile::TurnedBack | Meanwhile::Gone | Meanwhile::Superseded => (1, 0),
         };
         assert_eq!((machine.starts("install", 2), machine.starts("run", 2)), (installs, runs), "{meanwhile:?}");
@@ -118,9 +118,9 @@ async fn back_from_after_the_stop() {
     }
 }
 
-/// The node's own part was done; what it has reported nobody has answered.
+/// The node finished its step, but its reports were never acknowledged.
 #[tokio::test]
-async fn back_to_a_rollout_that_has_ended_without_an_answer() {
+async fn node_returns_to_an_ended_rollout_with_unacknowledged_reports() {
     let (machine, coordinator, agent) = running(Package::new(1), Package::new(2)).await;
     coordinator.mute(true);
     coordinator.run_step(2, Some(1), 20).await;

@@ -1,4 +1,4 @@
-//! A service and its hooks as a user of their own, started by an agent that was itself started with `nohup`.
+//! Services and hooks that run as their own user, under an agent started with `nohup`.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
@@ -11,13 +11,13 @@ use crate::support::{Coordinator, Machine, Package, Said, eventually};
 
 const UID: u32 = 4711;
 
-/// The user is in this group beside its own.
+/// The user's supplementary group.
 const KEY_GROUP: u32 = 4712;
 
-/// Signals 32 and 33, which the C library has ignored in some of what it starts.
-const OF_THE_C_LIBRARY: u64 = 3 << 31;
+/// Signals 32 and 33. The C library ignores them in some processes that it spawns.
+const LIBC_SIGNALS: u64 = 3 << 31;
 
-/// Ends with the test.
+/// A process that is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -27,7 +27,7 @@ impl Drop for Running {
     }
 }
 
-/// A machine with a user `svc`, and a key that only a group of it may read.
+/// A machine with the user `svc` and a key that only its supplementary group can read.
 fn machine(package: Package) -> Machine {
     assert!(rustix::process::geteuid().is_root(), "this test switches users: run it as root");
     let machine = Machine::with(&[package.manifest("[service]\nuser = \"svc\"\n")]);
@@ -46,7 +46,7 @@ fn machine(package: Package) -> Machine {
     machine
 }
 
-/// Starts the agent where `svc` is known, with a signal ignored and another blocked.
+/// Starts the agent in a namespace that has the user `svc`, with one signal ignored and one blocked.
 fn start(machine: &Machine, coordinator: &Coordinator) -> Running {
     let agent = machine.command(&[coordinator.address()]);
     let script = format!(
@@ -61,7 +61,7 @@ fn start(machine: &Machine, coordinator: &Coordinator) -> Running {
     Running(command.spawn().unwrap())
 }
 
-/// What a hook of the service says about itself.
+/// A script that prints its user, groups, environment and signal masks.
 const FACTS: &str = "echo \"user $(id -un) groups $(id -G) home $HOME $USER $LOGNAME $SHELL\"; cat $GATES/key; \
                      grep -E 'Sig(Ign|Blk)' /proc/self/status; [ -r $ROLLCALL_CONFIG ] && echo configured";
 
@@ -71,13 +71,13 @@ fn check_facts(said: &str) {
     }
     for name in ["SigIgn:", "SigBlk:"] {
         let mask = said.lines().find_map(|line| line.strip_prefix(name)).unwrap();
-        let signals = u64::from_str_radix(mask.trim(), 16).unwrap() & !OF_THE_C_LIBRARY;
+        let signals = u64::from_str_radix(mask.trim(), 16).unwrap() & !LIBC_SIGNALS;
         assert_eq!(signals, 0, "{name} {signals:x}");
     }
 }
 
 #[tokio::test]
-async fn a_service_and_its_hooks_have_what_a_login_of_their_user_has() {
+async fn service_and_hooks_get_the_groups_and_environment_of_their_user() {
     let run = format!("{FACTS}; echo to stderr > /dev/stderr; echo to stdout > /dev/stdout; exec sleep 1000");
     let machine = machine(Package::new(1).hook("run", &run).hook("init", FACTS));
     let coordinator = Coordinator::start().await;
@@ -89,13 +89,13 @@ async fn a_service_and_its_hooks_have_what_a_login_of_their_user_has() {
     check_facts(&said);
     assert!(said.ends_with("to stderr\nto stdout\n"), "{said}");
     check_facts(&log("init.log"));
-    // What prepares the machine runs as the agent's user; the config is for the service alone.
+    // Only the service's user can read the config.
     let config = fs::metadata(machine.service().join("config.toml")).unwrap();
     assert_eq!((config.mode() & 0o777, config.uid()), (0o600, UID));
 }
 
 #[tokio::test]
-async fn what_a_hook_writes_to_dev_stderr_is_heard() {
+async fn hook_output_to_dev_stderr_is_captured() {
     let machine =
         machine(Package::new(1).hook("health-check", "echo starting > /dev/stdout; echo lag > /dev/stderr; exit 2"));
     let coordinator = Coordinator::start().await;

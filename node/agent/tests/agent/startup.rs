@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Coordinator, Machine, Package, eventually, ident};
+use crate::support::{Agent, Coordinator, Machine, Package, eventually, ident};
 
 /// The soft and the hard limit of open files of a process.
 fn open_file_limits(pid: u32) -> Vec<u32> {
@@ -42,4 +42,27 @@ async fn hooks_without_a_shebang_are_run_by_the_shell() {
     let _agent = machine.start(&coordinator);
     assert!(coordinator.run_step(1, None, 10).await.is_healthy(1));
     assert_eq!(machine.starts("install", 1), 1);
+}
+
+#[tokio::test]
+async fn empty_variables_count_as_unset() {
+    let (machine, coordinator) = (Machine::new(), Coordinator::start().await);
+    let names = ["NAME", "ENDPOINTS", "DATA_DIR", "HTTP", "MACHINE_ID", "LOG", "LOG_FORMAT"];
+    let variables = names.map(|name| (format!("ROLLCALL_{name}"), ""));
+    let _agent = Agent::spawn(machine.command(&[coordinator.address()]).envs(variables));
+    let said = coordinator.until("a hello", |said| !said.hellos.is_empty()).await;
+    assert_eq!(said.hellos[0].node_name, "node-1");
+    assert!(machine.log().contains(" INFO "));
+}
+
+#[tokio::test]
+async fn log_level_warning_shows_hook_output_with_control_characters_escaped() {
+    let noisy = Package::new(1).hook("pre-stop", r"printf '\033[31mfirst\rsecond\nthird'; exit 1");
+    let (machine, coordinator) = (Machine::with(&[noisy, Package::new(2)]), Coordinator::start().await);
+    let _agent = Agent::spawn(machine.command(&[coordinator.address()]).env("ROLLCALL_LOG", "warning"));
+    coordinator.run_step(1, None, 10).await;
+    coordinator.run_step(2, Some(1), 20).await;
+    let log = machine.log();
+    assert!(log.contains(r"first\rsecond\nthird"));
+    assert!(!log.contains(['\x1b', '\r']) && !log.contains(" INFO "));
 }

@@ -1,11 +1,11 @@
-//! State files may be missing, empty, cut off anywhere, changed, or half renamed: the agent starts, and nothing is done twice.
+//! The agent starts and repeats no work when state files are missing, empty, truncated, corrupt or half renamed.
 
 use std::fs;
 
 use crate::support::{Coordinator, Machine, Package};
 
 #[tokio::test]
-async fn the_agent_starts_whatever_was_lost_cut_off_or_changed() {
+async fn agent_starts_with_damaged_state_files() {
     let machine = Machine::with(&[Package::new(1)]);
     let coordinator = Coordinator::start().await;
     let agent = machine.start(&coordinator);
@@ -47,6 +47,6 @@ async fn the_agent_starts_whatever_was_lost_cut_off_or_changed() {
             fs::write(path, &whole).unwrap();
         }
     }
-    // A journal that has lost synced records can't know that install has succeeded; the process is known all the same.
+    // A journal without its synced records no longer shows the install. The agent still finds the process.
     assert_eq!(machine.starts("run", 1), 1);
 }

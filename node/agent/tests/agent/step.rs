@@ -1,4 +1,4 @@
-//! Whole steps.
+//! Complete steps without faults.
 
 use rollcall_proto::v1::step_report::Event;
 use rollcall_proto::v1::{Go, Health};

@@ -1,4 +1,4 @@
-//! Who the service is: never another process, never an old one, never one that it has left behind.
+//! The agent never mistakes an unrelated process, an old instance or a leftover child for the service.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -27,7 +27,7 @@ fn kill(pid: u32) {
     assert!(Command::new("kill").args(["-9", &pid.to_string()]).status().unwrap().success());
 }
 
-/// A process of somebody else that leads its group, as the service would.
+/// An unrelated process that leads its own group, as a service does.
 fn stranger() -> Child {
     Command::new("sleep").arg("1000").stdin(Stdio::null()).process_group(0).spawn().unwrap()
 }
@@ -63,13 +63,13 @@ async fn a_process_that_has_pid_and_start_time_in_another_boot_is_left_alone() {
 }
 
 #[tokio::test]
-async fn a_record_that_names_nobody_of_ours_is_not_believed() {
+async fn invalid_process_record_is_ignored() {
     let (machine, coordinator, mut agent) = running(Machine::with(&[Package::new(1)]).own_boot()).await;
     let boot_id = machine.boot_id();
     let whole = fs::read_to_string(machine.service().join("instance")).unwrap();
     let flipped = whole.replace("acme/app/1.0", "acme/app/3.0");
     let zero = seal_text(&format!("pid = 0\nstart_time = 0\nboot_id = \"{boot_id}\"\nrelease = \"{}\"\n", ident(1)));
-    // The first process has led its group since the boot.
+    // Process 1 also leads its group.
     let records = ["", "pid = ", "\0\0\0\0", &zero, &flipped, &record(1, &boot_id)];
     for (round, record) in (2..).zip(records) {
         agent.kill();
@@ -96,9 +96,9 @@ async fn a_flipped_bit_in_the_record_does_not_change_what_runs() {
     assert_eq!((instance.pid, instance.release), (pid, ident(1)));
 }
 
-/// The old process takes its time to die, and what it serves still answers: the step waits for its end.
+/// The old process exits slowly and keeps answering health checks. The step waits for its exit.
 #[tokio::test]
-async fn an_old_process_that_is_slow_to_die_proves_nothing() {
+async fn slowly_exiting_old_process_does_not_verify_the_step() {
     let slow = "trap 'sleep 3; rm -f $ROLLCALL_DATA_DIR/port; exit 0' TERM; touch $ROLLCALL_DATA_DIR/port; \
                 while :; do sleep 0.05; done";
     let answers = "[ -e $ROLLCALL_DATA_DIR/port ]";
@@ -110,7 +110,7 @@ async fn an_old_process_that_is_slow_to_die_proves_nothing() {
     let old = machine.recorded_pid().unwrap();
     coordinator.order_step(2, Some(1), 20, Go::Prepare);
     machine.until_started("pre-stop", 1, 1).await;
-    // What is reported when the old one has just gone, and before that.
+    // Check the reports up to the old process's exit.
     let said = coordinator.until_event("stopped", 2).await;
     assert!(!is_alive(old), "stopped was reported while it lived");
     let stopped_at = position(&said, |event| matches!(event, Event::Stopped(_)));
@@ -137,7 +137,7 @@ fn position(said: &Said, is_it: impl Fn(&Event) -> bool) -> usize {
 }
 
 #[tokio::test]
-async fn an_old_process_that_never_dies_is_killed_and_the_step_says_so() {
+async fn old_process_that_never_exits_is_killed_and_reported() {
     let stubborn = "trap '' TERM; while :; do sleep 0.05; done";
     let old = Package::new(1).hook("run", stubborn).manifest("[service]\nstop_timeout = \"300ms\"\n");
     let (machine, coordinator, _agent) = running(Machine::with(&[old, Package::new(2)])).await;
@@ -147,7 +147,7 @@ async fn an_old_process_that_never_dies_is_killed_and_the_step_says_so() {
     assert!(!is_alive(pid));
 }
 
-/// A service that puts itself into the background has no process that could prove anything.
+/// A service that daemonizes leaves no process to verify.
 #[tokio::test]
 async fn a_service_that_double_forks_fails_its_step_and_leaks_nothing() {
     let daemon = "setsid sleep 1000 & echo $! >> $ROLLCALL_DATA_DIR/daemons; exit 0";
@@ -162,7 +162,7 @@ async fn a_service_that_double_forks_fails_its_step_and_leaks_nothing() {
     let pids = fs::read_to_string(machine.service().join("data/daemons")).unwrap();
     let pids: Vec<u32> = pids.lines().map(|pid| pid.parse().unwrap()).collect();
     assert!(pids.len() >= 5);
-    // All but one that was started as the agent died.
+    // At most one survives: the one that started as the agent died.
     let alive = pids.iter().filter(|pid| is_alive(**pid)).count();
     assert!(alive <= 1, "{alive} daemons of {} were left", pids.len());
     // The next agent doesn't take that one for the service either.
@@ -173,9 +173,9 @@ async fn a_service_that_double_forks_fails_its_step_and_leaks_nothing() {
     eventually("the end of every earlier daemon", is_gone).await;
 }
 
-/// The service died while no agent was there; what it had started lives on and carries its mark.
+/// The service died while the agent was down. Its child survives with the instance marker in its environment.
 #[tokio::test]
-async fn what_a_dead_service_has_left_behind_is_not_the_service() {
+async fn child_of_a_dead_service_is_not_adopted() {
     let run = "setsid sleep 1000 & echo $! > $ROLLCALL_DATA_DIR/child; exec sleep 1000";
     let (machine, coordinator, agent) = running(Machine::with(&[Package::new(1).hook("run", run)])).await;
     let main = machine.recorded_pid().unwrap();
@@ -194,7 +194,7 @@ async fn what_a_dead_service_has_left_behind_is_not_the_service() {
 }
 
 #[tokio::test]
-async fn a_process_killed_while_it_is_verified_has_to_prove_itself_again() {
+async fn crash_during_verification_restarts_verification() {
     let (machine, coordinator, _agent) = running(Machine::with(&[Package::new(1), Package::new(2)])).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);
     let said = coordinator.until("version 2 to be healthy", |said| said.is_healthy(2)).await;
@@ -223,7 +223,7 @@ async fn a_process_killed_while_it_is_verified_has_to_prove_itself_again() {
 }
 
 #[tokio::test]
-async fn a_release_that_crashes_again_and_again_never_succeeds() {
+async fn crash_looping_release_never_succeeds() {
     let (machine, coordinator, _agent) =
         running(Machine::with(&[Package::new(1), Package::new(2).hook("run", "sleep 0.2; exit 7")])).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);

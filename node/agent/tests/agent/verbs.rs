@@ -1,4 +1,4 @@
-//! What operators do to a step in flight: it is turned back, forced on, or loses its grant.
+//! Operator commands on a running step: turning it back, forcing it, and revoking its grant.
 
 use std::fs;
 
@@ -16,7 +16,7 @@ async fn running(old: Package, new: Package) -> (Machine, Coordinator, Agent) {
     (machine, coordinator, agent)
 }
 
-/// A step to version 2 whose `hook` runs, after commit point B, until its gate is opened.
+/// Starts a step to version 2 that blocks in `hook`, after commit point B, until the gate opens.
 async fn inside(hook: &str) -> (Machine, Coordinator, Agent) {
     let (machine, coordinator, agent) = running(Package::new(1), Package::new(2).gate(hook)).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);
@@ -28,8 +28,8 @@ async fn until_logged(machine: &Machine, text: &str) {
     eventually(text, || machine.log().contains(text).then_some(())).await;
 }
 
-/// The agent has heard the orders as they stand.
-async fn until_heard(machine: &Machine, coordinator: &Coordinator) {
+/// Waits until the agent has received the current orders.
+async fn until_orders_received(machine: &Machine, coordinator: &Coordinator) {
     until_logged(machine, &format!("orders revision={}\n", coordinator.revision())).await;
 }
 
@@ -43,7 +43,7 @@ async fn withdraw(machine: &Machine, coordinator: &Coordinator) {
     until_logged(machine, "ends at its next boundary, by order ending=Withdrawn").await;
 }
 
-/// Neither release was started by the step, and the coordinator knows how things stand.
+/// Asserts that the step started neither release and reported the service as down.
 async fn check_left_down(machine: &Machine, coordinator: &Coordinator, release: u32) {
     let is_down = |said: &crate::support::Said| {
         said.status().is_some_and(|status| {
@@ -54,35 +54,35 @@ async fn check_left_down(machine: &Machine, coordinator: &Coordinator, release: 
     assert_eq!((machine.starts("run", 1), machine.starts("run", 2)), (1, 0));
 }
 
-/// What an operator would see in the environment of a hook.
-fn telling(version: u32) -> Package {
+/// A release whose hooks record their environment.
+fn recording_environment(version: u32) -> Package {
     let body = "echo \"because $ROLLCALL_REASON $ROLLCALL_FROM $ROLLCALL_TO\" >> $WITNESS";
     Package::new(version).hook("init", body)
 }
 
 #[tokio::test]
 async fn turned_back_after_the_stop_the_service_waits_for_its_next_step() {
-    let (machine, coordinator, agent) = running(telling(1), Package::new(2).gate("install")).await;
+    let (machine, coordinator, agent) = running(recording_environment(1), Package::new(2).gate("install")).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);
     machine.until_started("install", 2, 1).await;
     turn_back(&machine, &coordinator).await;
     machine.open("install");
     let said = coordinator.until_event("turned_back", 1).await;
-    // What ran was seen through, and that is told too.
+    // The running hook finished, and that is reported too.
     assert!(said.events().ends_with(&["stopped", "installed", "turned_back"]), "{:?}", said.events());
     check_left_down(&machine, &coordinator, 1).await;
     assert_eq!((machine.starts("undrain", 1), machine.starts("init", 2)), (2, 0));
 
     assert_eq!(coordinator.said().events().iter().filter(|event| **event == "turned_back").count(), 1);
 
-    // The agent that comes after it starts nothing either, …
+    // A restarted agent starts nothing either.
     agent.kill();
     let _agent = machine.start(&coordinator);
     coordinator.until("the second hello", |said| said.hellos.len() >= 2).await;
     until_logged(&machine, "left down").await;
     check_left_down(&machine, &coordinator, 1).await;
 
-    // … until the way back, which finds the old release on the disk, installed.
+    // The rollback starts the old release, which is still installed.
     fs::remove_dir_all(machine.depot()).unwrap();
     coordinator.drive(true);
     let mut back = step(1, Some(1), 30, Go::Prepare);
@@ -95,7 +95,7 @@ async fn turned_back_after_the_stop_the_service_waits_for_its_next_step() {
 }
 
 #[tokio::test]
-async fn a_turn_is_remembered_by_an_agent_that_hears_nobody() {
+async fn turn_back_survives_a_restart_without_a_coordinator() {
     let (machine, coordinator, agent) = inside("install").await;
     turn_back(&machine, &coordinator).await;
     agent.kill();
@@ -127,12 +127,12 @@ async fn a_machine_whose_step_is_turned_back_is_not_rebooted() {
 }
 
 #[tokio::test]
-async fn a_turn_that_comes_too_late_changes_nothing() {
+async fn late_turn_back_is_ignored() {
     let (machine, coordinator, _agent) = running(Package::new(1), Package::new(2)).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);
     coordinator.until_event("started", 2).await;
     coordinator.go(Go::TurnBack);
-    until_heard(&machine, &coordinator).await;
+    until_orders_received(&machine, &coordinator).await;
     coordinator.until("version 2 to be healthy", |said| said.is_healthy(2)).await;
     coordinator.go(Go::Finish);
     coordinator.until_finished(20).await;
@@ -148,7 +148,7 @@ async fn child_of(machine: &Machine) -> u32 {
     eventually("the hook's child", pid).await
 }
 
-/// `hook` hangs in version 1; the log goes on without it, whether the agent dies in between or not.
+/// `hook` hangs in version 1 and the coordinator forces the step, optionally across an agent crash.
 async fn forced_past(hook: &str, at: Go, next: Go, dies: bool) {
     let (machine, coordinator, mut agent) = running(hanging(hook), Package::new(2)).await;
     coordinator.order_step_up_to(2, Some(1), 20, at);
@@ -194,14 +194,14 @@ async fn a_drain_that_never_ends_is_forced_after_a_crash() {
 }
 
 #[tokio::test]
-async fn a_grant_that_is_lost_after_the_stop_starts_nothing_any_more() {
+async fn nothing_starts_when_the_grant_is_lost_after_the_stop() {
     for (hook, release) in [("install", 1), ("init", 2)] {
         let (machine, coordinator, agent) = inside(hook).await;
         withdraw(&machine, &coordinator).await;
         machine.open(hook);
         until_logged(&machine, "ending=Withdrawn timings").await;
         check_left_down(&machine, &coordinator, release).await;
-        // Not even `undrain`, which a drained step that still holds its grant is owed.
+        // Without a grant, even `undrain` does not run.
         assert_eq!(machine.starts("undrain", 1) + machine.starts("undrain", 2), 1);
         agent.kill();
         let _agent = machine.start(&coordinator);
@@ -215,18 +215,18 @@ async fn a_grant_that_is_lost_after_the_stop_starts_nothing_any_more() {
 }
 
 #[tokio::test]
-async fn orders_of_the_past_take_no_grant_away() {
+async fn stale_orders_do_not_revoke_a_grant() {
     let (machine, coordinator, agent) = inside("install").await;
     agent.kill();
-    // A peer that hasn't heard of the grant yet: it orders nothing.
+    // A lagging peer does not know the grant and orders no step.
     let ordered = coordinator.orders().step;
     coordinator.order_of_the_past(19, |orders| orders.step = None);
     let _agent = machine.start(&coordinator);
-    until_heard(&machine, &coordinator).await;
+    until_orders_received(&machine, &coordinator).await;
     machine.open("install");
     machine.until_started("run", 2, 1).await;
     coordinator.order(|orders| orders.step = ordered);
-    // What the agent has reported by now is answered at once, the rest as it comes.
+    // Drive the step from the reports so far and from later ones.
     coordinator.drive(true);
     coordinator.until_finished(20).await;
 }

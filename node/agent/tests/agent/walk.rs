@@ -1,8 +1,8 @@
-//! The recovery table, walked with real processes: the agent is killed at every write and every sync of its journal, then
-//! the service and the hooks too, then the machine with everything that wasn't synced.
+//! Tests the recovery table with real processes. At every journal write and sync it kills the agent, or also the
+//! service and hooks, or the whole machine with its unsynced data.
 //!
-//! Needs `strace` (`apt-get install strace`), which kills the agent as it enters a system call. All points with
-//! `ROLLCALL_FULL=1`, else a sample.
+//! Needs `strace` (`apt-get install strace`), which kills the agent as it enters a system call. `ROLLCALL_FULL=1` tests
+//! all points; the default is a sample.
 
 use std::fs;
 use std::path::Path;
@@ -24,17 +24,17 @@ enum Cause {
 
 const CAUSES: [Cause; 3] = [Cause::Agent, Cause::Both, Cause::PowerCut];
 
-/// A sampled walk takes each so-manyth point, another one for each cause.
+/// A sampled run tests every nth point, with a different offset for each cause.
 const STRIDE: usize = 5;
 
-/// `install` and `drain` of a release whose `probe` says the truth: what the witness has seen end isn't to be run again.
+/// A release with an accurate `probe`, so a completed `install` or `drain` must not run again.
 fn package(version: u32) -> Package {
     let hook = "case $ROLLCALL_PHASE in draining) hook=drain;; *) hook=install;; esac";
     let probe = format!("{hook}; grep -q \"^end $hook $ROLLCALL_PHASE $ROLLCALL_ATTEMPT $ROLLCALL_FENCE\" $WITNESS");
     Package::new(version).hook("probe", &format!("{probe} || exit 1"))
 }
 
-/// Cuts the journal back to what was synced: a record that isn't synced itself is, once a later one has been.
+/// Truncates the journal to its last synced record. A sync also covers all earlier records.
 fn lose_unsynced(journal: &Path) {
     let bytes = fs::read(journal).unwrap();
     let copy = journal.with_extension("read");
@@ -56,7 +56,7 @@ fn lose_volatile(machine: &Machine) {
     }
 }
 
-/// Kills the agent when it enters its `nth` write or sync of the journal. Gives whether it came to that.
+/// Kills the agent when it enters its `nth` write or sync of the journal.
 struct Killer(std::process::Child);
 
 impl Killer {
@@ -89,7 +89,7 @@ impl Drop for Killer {
     }
 }
 
-/// One point, one cause. Gives whether the agent came to the point before the step was over.
+/// Tests one point with one cause. Returns whether the agent reached the point before the step ended.
 async fn die_at(nth: usize, cause: Cause) -> bool {
     let machine = Machine::with(&[package(1), package(2)]).own_boot();
     let coordinator = Coordinator::start().await;
@@ -140,7 +140,7 @@ fn check(machine: &Machine, coordinator: &Coordinator, what: &str) {
         assert!((1..=2).contains(&count(&format!("begin {hook} "))), "{what}: {hook}\n{witness:#?}");
     }
     assert!((1..=2).contains(&machine.starts("run", 2)), "{what}: run\n{witness:#?}");
-    // Hooks of a later phase never began before one of an earlier.
+    // Hooks started in phase order.
     let phases = ["preparing", "draining", "stopping", "installing", "starting", "verifying"];
     let order: Vec<usize> = witness
         .iter()
@@ -148,7 +148,7 @@ fn check(machine: &Machine, coordinator: &Coordinator, what: &str) {
         .filter_map(|line| phases.iter().position(|phase| line.contains(phase)))
         .collect();
     assert!(order.is_sorted(), "{what}\n{witness:#?}");
-    // One recorded outcome, however often it was said.
+    // The step has one outcome, even if it was reported several times.
     let ends: Vec<&str> = coordinator
         .said()
         .events_of(20)

@@ -1,4 +1,4 @@
-//! A coordinator that does as it is told: it pushes orders, keeps and answers reports, and drives a step if asked to.
+//! A scripted coordinator. It pushes orders, records and acknowledges reports, and can drive a step.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -23,21 +23,21 @@ use super::{ident, within};
 /// The group that the tests' agents belong to.
 pub const GROUP: &str = "app.default";
 
-/// Everything that was said so far, and what is ordered.
+/// All messages from the agent so far, and the current orders.
 #[derive(Default, Clone)]
 pub struct Said {
     pub hellos: Vec<Hello>,
     pub reports: Vec<Report>,
     revision: u64,
     orders: GroupOrders,
-    /// Drive the step by itself: each report lets it go on.
+    /// Whether each report advances the step.
     auto: bool,
-    /// But no further than this.
+    /// The furthest point to advance to.
     limit: Option<Go>,
     refusal: Option<Refused>,
     /// Reports aren't answered.
     is_mute: bool,
-    /// Sessions of an earlier life are over.
+    /// Counts restarts. Sessions from before a restart end.
     life: u64,
 }
 
@@ -104,7 +104,7 @@ impl Said {
         steps.filter(|step| step.fence == fence).filter_map(|step| step.event.clone()).collect()
     }
 
-    /// What a coordinator would order next.
+    /// Advances the orders as a real coordinator would.
     fn drive(&mut self) {
         let Some(fence) = self.orders.step.as_ref().map(|step| step.fence) else { return };
         let events = self.events_of(fence);
@@ -131,7 +131,7 @@ impl Said {
         fences.max().unwrap_or_default()
     }
 
-    /// Where the log has the step that is ordered.
+    /// The phase that the log would hold for the ordered step.
     fn logged(&self) -> Phase {
         let Some(step) = &self.orders.step else { return Phase::Unspecified };
         match self.events_of(step.fence).last().map(name) {
@@ -176,7 +176,7 @@ pub fn name(event: &Event) -> &'static str {
 }
 
 impl Coordinator {
-    /// Starts one on a free port.
+    /// Starts a coordinator on a free port.
     pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -193,7 +193,7 @@ impl Coordinator {
         *self.server.lock().unwrap() = Some(tokio::spawn(async move { server.await.unwrap() }));
     }
 
-    /// As if the peer had died: connections break.
+    /// Breaks all connections, as a crashed peer does.
     pub async fn stop(&self) {
         let server = self.server.lock().unwrap().take().unwrap();
         server.abort();
@@ -201,7 +201,7 @@ impl Coordinator {
         self.said.send_modify(|said| said.life += 1);
     }
 
-    /// Comes back at the same address.
+    /// Restarts at the same address.
     pub async fn restart(&self) {
         self.serve(TcpListener::bind(&self.address).await.unwrap());
     }
@@ -210,30 +210,30 @@ impl Coordinator {
         self.address.clone()
     }
 
-    /// What was said so far.
+    /// The messages so far.
     pub fn said(&self) -> Said {
         self.said.borrow().clone()
     }
 
-    /// Waits until what was said is as wanted.
-    pub async fn until(&self, what: &str, is_so: impl Fn(&Said) -> bool) -> Said {
+    /// Waits until the messages satisfy a condition.
+    pub async fn until(&self, what: &str, condition: impl Fn(&Said) -> bool) -> Said {
         let mut said = self.said.subscribe();
-        let waiting = async { said.wait_for(|said| is_so(said)).await.unwrap().clone() };
+        let waiting = async { said.wait_for(|said| condition(said)).await.unwrap().clone() };
         within(what, waiting).await
     }
 
-    /// Waits until this step event has come so often.
+    /// Waits until this step event has arrived `times` times.
     pub async fn until_event(&self, event: &str, times: usize) -> Said {
         let what = format!("event {event} ({times})");
         self.until(&what, |said| said.events().iter().filter(|name| **name == event).count() >= times).await
     }
 
-    /// The orders as they stand.
+    /// The current orders.
     pub fn orders(&self) -> GroupOrders {
         self.said.borrow().orders.clone()
     }
 
-    /// The revision of the orders as they stand.
+    /// The revision of the current orders.
     pub fn revision(&self) -> u64 {
         self.said.borrow().revision
     }
@@ -272,7 +272,7 @@ impl Coordinator {
         self.order(|orders| orders.step.as_mut().unwrap().go = go.into());
     }
 
-    /// Drives steps by itself from now on.
+    /// Turns automatic driving of steps on or off.
     pub fn drive(&self, auto: bool) {
         self.said.send_modify(|said| {
             (said.auto, said.limit) = (auto, None);
@@ -327,7 +327,7 @@ impl Coordinator {
     }
 }
 
-/// No orders but the group's rules.
+/// Orders with the group's rules and no step.
 fn orders() -> GroupOrders {
     GroupOrders {
         group: GROUP.to_owned(),

@@ -1,5 +1,5 @@
-//! A mount that never answers, as a network mount whose server is gone: what looks at it hangs in the kernel, and no signal
-//! ends it.
+//! A mount that never answers, like a network mount with a dead server. A process that accesses it hangs in the kernel
+//! and cannot be killed.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -15,10 +15,10 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 /// fuse(4): the first request, which asks for the version.
 const INIT: u32 = 26;
 
-/// What the kernel needs room for in a read.
+/// The buffer size that the kernel requires for a read.
 const REQUEST_BYTES: usize = 1 << 17;
 
-/// The mount. When it is dropped, whoever hangs gets an error.
+/// The mount. Dropping it makes all blocked calls fail.
 pub struct DeadMount {
     path: PathBuf,
     is_over: Arc<AtomicBool>,
@@ -43,7 +43,7 @@ impl DeadMount {
     }
 }
 
-/// Takes every request and answers the first alone: only what was taken can't be given up by who waits for it.
+/// Reads every request and answers only the first. A caller can no longer abandon a request that was read.
 fn serve(mut device: File, is_over: &AtomicBool) {
     let mut request = vec![0; REQUEST_BYTES];
     while !is_over.load(Ordering::Relaxed) {
@@ -53,13 +53,13 @@ fn serve(mut device: File, is_over: &AtomicBool) {
         }
         let Ok(_) = device.read(&mut request) else { return };
         if request[4..8] == INIT.to_le_bytes() {
-            device.write_all(&welcome(&request[8..16])).unwrap();
+            device.write_all(&init_reply(&request[8..16])).unwrap();
         }
     }
 }
 
 /// The answer to the first request: length, no error, the request's number; then version 7.31 and no features.
-fn welcome(number: &[u8]) -> Vec<u8> {
+fn init_reply(number: &[u8]) -> Vec<u8> {
     let mut answer = [80u32.to_le_bytes(), 0u32.to_le_bytes()].concat();
     answer.extend_from_slice(number);
     for field in [7u32, 31, 0, 0, 0, 4096, 1] {

@@ -13,7 +13,7 @@ use super::{Coordinator, GROUP, Package, eventually};
 pub struct Machine {
     dir: TempDir,
     extra: String,
-    /// What is done in a mount namespace of the agent's own before it starts.
+    /// Shell commands that run in the agent's mount namespace before it starts.
     setup: Vec<String>,
 }
 
@@ -23,7 +23,7 @@ pub struct Agent {
 }
 
 impl Machine {
-    /// With nothing on it.
+    /// An empty machine.
     pub fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         for name in ["depot", "gates"] {
@@ -33,20 +33,20 @@ impl Machine {
         Self { dir, extra: String::new(), setup: Vec::new() }
     }
 
-    /// With these releases in its depot.
+    /// A machine with these releases in its depot.
     pub fn with(packages: &[Package]) -> Self {
         let machine = Self::new();
         packages.iter().for_each(|package| package.write(&machine.depot()));
         machine
     }
 
-    /// More for the agent's config.
+    /// Appends to the agent's config.
     pub fn config(mut self, text: &str) -> Self {
         self.extra.push_str(text);
         self
     }
 
-    /// With a boot id of its own, which ends with [`Self::cut_power`].
+    /// Gives the machine its own boot id, which [`Self::cut_power`] changes.
     pub fn own_boot(mut self) -> Self {
         let boot_id = self.dir.path().join("boot_id");
         self.setup.push(format!("mount --bind {} /proc/sys/kernel/random/boot_id", boot_id.display()));
@@ -54,7 +54,7 @@ impl Machine {
         self
     }
 
-    /// With a data folder on a disk of its own, of this size.
+    /// Puts the data folder on a separate disk of this size.
     pub fn small_disk(mut self, size: &str) -> Self {
         fs::create_dir(self.data()).unwrap();
         self.setup.push(format!("mount -t tmpfs -o size={size} tmpfs {}", self.data().display()));
@@ -76,19 +76,19 @@ impl Machine {
         fs::read_to_string(self.dir.path().join("boot_id")).unwrap().trim().to_owned()
     }
 
-    /// Everything that runs on the machine dies; the next start is another boot.
+    /// Kills all of the machine's processes and changes its boot id.
     pub fn cut_power(&self, agent: Agent) {
         agent.kill();
         self.kill_everything();
         self.boot();
     }
 
-    /// The next start is another boot.
+    /// Changes the boot id.
     pub fn reboot(&self) {
         self.boot();
     }
 
-    /// Copies the data folder, as a backup would: other inodes.
+    /// Copies the data folder as a file backup does, with new inodes.
     pub fn back_up(&self, name: &str) -> PathBuf {
         let backup = self.dir.path().join(name);
         copy(&self.data(), &backup);
@@ -101,7 +101,7 @@ impl Machine {
         copy(backup, &self.data());
     }
 
-    /// Hooks and the service die; the agent must be dead already.
+    /// Kills hooks and the service. The agent must be dead already.
     pub fn kill_everything(&self) {
         let witness = self.dir.path().join("witness").display().to_string();
         while !find_by_environment("WITNESS", &witness).is_empty() {
@@ -163,7 +163,7 @@ impl Machine {
         command
     }
 
-    /// Starts the agent, which knows these peers.
+    /// Starts the agent with these endpoints.
     pub fn start_with(&self, endpoints: &[String]) -> Agent {
         Agent::spawn(&mut self.command(endpoints))
     }
@@ -178,7 +178,7 @@ impl Machine {
         fs::read_to_string(self.dir.path().join("agent.log")).unwrap_or_default()
     }
 
-    /// What hooks have written down: `begin|end HOOK PHASE ATTEMPT FENCE VERSION`.
+    /// The lines that hooks have recorded: `begin|end HOOK PHASE ATTEMPT FENCE VERSION`.
     pub fn witness(&self) -> Vec<String> {
         fs::read_to_string(self.dir.path().join("witness")).unwrap().lines().map(str::to_owned).collect()
     }
@@ -190,7 +190,7 @@ impl Machine {
         self.witness().iter().filter(is_start).count()
     }
 
-    /// Waits until a hook of a version was started so often.
+    /// Waits until a hook of a version has started `times` times.
     pub async fn until_started(&self, hook: &str, version: u32, times: usize) {
         let what = format!("start {times} of {hook} in version {version}");
         eventually(&what, || (self.starts(hook, version) >= times).then_some(())).await;
@@ -232,7 +232,7 @@ impl Agent {
         self.child.id()
     }
 
-    /// Whether it has died by itself.
+    /// Whether the agent has exited.
     pub fn is_gone(&mut self) -> bool {
         self.child.try_wait().unwrap().is_some()
     }
@@ -242,13 +242,13 @@ impl Agent {
         Path::new("/proc").join(self.pid().to_string()).join("root").join(path.strip_prefix("/").unwrap())
     }
 
-    /// As a crash would: only the agent dies.
+    /// Kills only the agent.
     pub fn kill(mut self) {
         let _ = self.child.kill();
         self.child.wait().unwrap();
     }
 
-    /// Asks it to end, and waits.
+    /// Sends SIGTERM and waits for the exit.
     #[allow(clippy::disallowed_methods, reason = "our own child, not reaped yet")]
     pub async fn terminate(mut self) -> ExitStatus {
         let pid = rustix::process::Pid::from_child(&self.child);

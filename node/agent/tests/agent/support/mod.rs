@@ -12,10 +12,10 @@ pub use coordinator::{Coordinator, GROUP, Said, name, step};
 pub use machine::{Agent, Machine};
 pub use package::{Package, ident};
 
-/// Nothing that is waited for takes longer, on a busy machine too.
+/// BOUND: any wait, even on a busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(20);
 
-/// Waits until `probe` gives something; what it watches can't be waited for otherwise (a file, a process).
+/// Polls `probe` until it returns a value. For files and processes, which send no notification.
 pub async fn eventually<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let waiting = async {
         loop {

@@ -1,4 +1,4 @@
-//! Releases whose hooks write down what they do, synced, before and after they do it.
+//! Test releases whose hooks record when they begin and end.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -9,7 +9,7 @@ pub fn ident(version: u32) -> String {
     format!("acme/app/{version}.0/2026010{version}000000")
 }
 
-/// A release that is being written.
+/// A release builder.
 pub struct Package {
     version: u32,
     hooks: Vec<(String, String)>,
@@ -17,7 +17,7 @@ pub struct Package {
 }
 
 impl Package {
-    /// With every hook; each does nothing but say so, and `run` sleeps.
+    /// A release with every hook. Each only records its call, and `run` sleeps.
     pub fn new(version: u32) -> Self {
         let names = ["ready-to-update", "drain", "undrain", "pre-stop", "post-stop", "install", "init", "post-run"];
         let mut package = Self { version, hooks: Vec::new(), manifest: String::new() };
@@ -41,7 +41,7 @@ impl Package {
         self
     }
 
-    /// The hook waits until the test lets it go on.
+    /// Makes the hook wait until the test opens its gate.
     pub fn gate(self, name: &str) -> Self {
         let body = format!("while [ ! -e $GATES/{name} ]; do sleep 0.02; done");
         self.hook(name, &body)
@@ -52,13 +52,13 @@ impl Package {
         self.hooks.iter().any(|(_, script)| script.contains("$GATES/"))
     }
 
-    /// Without this hook.
+    /// Removes a hook.
     pub fn without(mut self, name: &str) -> Self {
         self.hooks.retain(|(other, _)| other != name);
         self
     }
 
-    /// More for its `rollcall.toml`.
+    /// Appends to `rollcall.toml`.
     pub fn manifest(mut self, text: &str) -> Self {
         self.manifest.push_str(text);
         self
