@@ -1,5 +1,4 @@
-//! The agents are upgraded as a package that they roll themselves, one after the other, there and back; what they look after
-//! goes on.
+//! Agents upgrade and downgrade themselves as an ordinary package while their services keep running.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,7 +11,7 @@ use crate::support::{Peers, done, eventually};
 
 const NODES: [&str; 2] = ["node-1", "node-2"];
 
-/// The depot, the machines, and whoever starts an agent again that has ended.
+/// A depot and nodes. It restarts agents that exit, as an init system would.
 struct Site {
     peers: Peers,
     depot: PathBuf,
@@ -58,7 +57,7 @@ impl Site {
         done(&self.peers.rollcall(&["group", "apply", "-f", file.to_str().unwrap()]));
     }
 
-    /// Rolls `group` to `ident`, and sees it succeed.
+    /// Rolls `group` to `ident` and waits for success.
     fn roll(&mut self, group: &str, ident: &str) {
         done(&self.peers.rollcall(&["rollout", "start", group, "--to", ident]));
         let (peers, agents, restarts) = (&self.peers, &mut self.agents, &mut self.restarts);
@@ -72,7 +71,7 @@ impl Site {
         });
     }
 
-    /// Which process of the web service each node has.
+    /// The pid of the web service on each node.
     fn web(&self) -> Vec<u64> {
         let pid = |name: &&str| fs::read_to_string(self.peers.path().join(name).join("data/svc/web.default/data/pid"));
         NODES.iter().map(|name| pid(name).unwrap().trim().parse().unwrap()).collect()
@@ -96,7 +95,7 @@ fn package(binary: &Path, depot: &Path, version: &str) -> String {
     done(&output).trim().to_owned()
 }
 
-/// A service that notes its process, and does nothing.
+/// An idle service that records its pid.
 fn web_release(depot: &Path) -> String {
     let ident = "acme/web/1/20260101000000";
     let hooks = depot.join(ident).join("hooks");
@@ -111,9 +110,9 @@ fn web_release(depot: &Path) -> String {
 }
 
 #[test]
-fn agents_are_rolled_like_any_package_and_their_services_go_on() {
+fn agents_upgrade_themselves_without_restarting_services() {
     let folder = tempfile::tempdir().unwrap();
-    // Two releases of one build: what stands behind the end of a program changes nothing of what it does.
+    // Appending bytes to a program gives a second release with the same behaviour.
     let built = rollcall_jepsen::binaries::Binaries::find().unwrap().node;
     let other = folder.path().join("rollcall-node");
     let mut bytes = fs::read(&built).unwrap();

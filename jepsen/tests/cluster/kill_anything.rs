@@ -1,8 +1,8 @@
-//! SIGKILL of any one process, or of all peers, at any phase boundary of a rollout: it never makes two members unhealthy at once, never
-//! repeats or skips a step, and the rollout still ends.
+//! Kills one process, or all peers, at each phase boundary of a rollout. The rollout must finish without repeating or
+//! skipping a step, and without two unhealthy members at once.
 //!
-//! In CI a sample that has each phase and each kind of process once; with `ROLLCALL_FULL=1` all of them. Needs the
-//! product's binaries in the target folder, as `scripts/test` builds them.
+//! By default a sample covers each phase and each kind of process once. `ROLLCALL_FULL=1` runs all pairs. Needs the
+//! product's programs in the target folder; `scripts/test` builds them.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -27,8 +27,8 @@ use rollcall_proto::v1::{self, Phase, RolloutStatus};
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 
-/// The fault comes in the second node's step: there is one before it and one after it.
-const STRICKEN_STEP: usize = 1;
+/// The fault hits the second of three steps.
+const FAULTED_STEP: usize = 1;
 
 /// BOUND: three steps, and a change of leader.
 const ENDS_WITHIN: Duration = Duration::from_secs(60);
@@ -74,7 +74,7 @@ fn scenarios() -> Vec<(Phase, Victim)> {
             }
         }
     }
-    // One victim more than there are phases, and one pair that doesn't exist: each dies in each sample.
+    // Add the victims that the pairing above missed.
     for victim in VICTIMS {
         if !chosen.iter().any(|(_, chosen)| *chosen == victim) {
             chosen.push((if victim == Victim::Service { Phase::Verifying } else { Phase::Installing }, victim));
@@ -132,18 +132,18 @@ impl Stage {
         }
     }
 
-    /// The last one may have been taken for up while the sampler looked away: until each was looked at from here on.
-    async fn look_once_more(&self) {
+    /// Waits for a fresh sample of every member, because the sampler may have missed the last recovery.
+    async fn await_fresh_samples(&self) {
         let before = self.seen.ask(|seen| seen.looks.clone());
         let deadline = tokio::time::Instant::now() + Duration::from_secs(30);
-        // The next look may have begun already.
+        // The next sample may have started already.
         while !self.seen.ask(|seen| before.iter().all(|(member, looks)| seen.looks[member] >= looks + 2)) {
             assert!(tokio::time::Instant::now() < deadline, "nobody looks any more");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 
-    /// A rollout to a new release; `fault` is done once when its phase is entered.
+    /// Rolls out a new release and injects `fault` once, when its phase begins.
     async fn roll(&mut self, number: usize, fault: Option<(Phase, Victim)>) -> (String, v1::Rollout) {
         let target = sample::add_release(&self.depot, number).unwrap();
         let id = self.api.start_rollout(GROUP, &target, &format!("kill-{number}")).await.unwrap().rollout_id;
@@ -159,10 +159,10 @@ impl Stage {
             let rollout = state.and_then(|state| state.rollout).expect("the watch lasts until the end");
             if let Some((phase, victim)) = fault
                 && !struck
-                && rollout.steps.get(STRICKEN_STEP).is_some_and(|step| has_reached(step.phase(), phase))
+                && rollout.steps.get(FAULTED_STEP).is_some_and(|step| has_reached(step.phase(), phase))
             {
                 struck = true;
-                self.strike(victim, &rollout.steps[STRICKEN_STEP].node_name).await;
+                self.kill_and_restart(victim, &rollout.steps[FAULTED_STEP].node_name).await;
             }
             if rollout.ended_at.is_some() || rollout.status() == RolloutStatus::Paused {
                 assert_eq!(struck, fault.is_some(), "{fault:?} never came to be");
@@ -171,8 +171,8 @@ impl Stage {
         }
     }
 
-    /// SIGKILL, a moment of absence, and back.
-    async fn strike(&mut self, victim: Victim, stepping: &str) {
+    /// Kills the victim and restarts it after a short pause.
+    async fn kill_and_restart(&mut self, victim: Victim, stepping: &str) {
         let away = Duration::from_millis(300);
         match victim {
             Victim::Leader | Victim::FirstFollower | Victim::SecondFollower => {
@@ -201,7 +201,7 @@ impl Stage {
             }
             Victim::Service => {
                 let pid = self.seen.ask(|seen| seen.latest[stepping].pid).expect("the service has told its pid");
-                // In `starting` the process may not have said yet that it is up: the old one is gone then.
+                // In `starting`, the recorded pid may still be that of the old, exited process.
                 let _ = kill(Pid::from_raw(i32::try_from(pid).unwrap()), Signal::SIGKILL);
                 self.witness.killed(stepping, "service").unwrap();
             }
@@ -240,7 +240,7 @@ fn group() -> v1::GroupSpec {
     }
 }
 
-/// How a rollout stands, for a failure's message.
+/// Summarises a rollout for a failure message.
 fn brief(rollout: &v1::Rollout) -> String {
     let mut lines = vec![format!("{} {:?} {:?}", rollout.rollout_id, rollout.status(), rollout.pause_causes)];
     lines.extend(rollout.steps.iter().map(|step| {
@@ -250,7 +250,7 @@ fn brief(rollout: &v1::Rollout) -> String {
     lines.join("\n")
 }
 
-/// Whether a step stands in the phase or after it: short ones may be over when we hear of them.
+/// Whether a step is in or past the phase. A short phase may end before the watch reports it.
 fn has_reached(phase: Phase, wanted: Phase) -> bool {
     phase != Phase::Unspecified && i32::from(phase) >= i32::from(wanted)
 }
@@ -266,7 +266,7 @@ async fn any_one_process_and_all_peers_may_die_at_any_phase_boundary() {
     for (number, (phase, victim)) in scenarios().into_iter().enumerate() {
         let since = stage.clock.now();
         let (target, rollout) = stage.roll(number + 1, Some((phase, victim))).await;
-        stage.look_once_more().await;
+        stage.await_fresh_samples().await;
         println!("{phase:?} {victim:?}: {:?} after {:?}", rollout.status(), stage.clock.now() - since);
         let broken: Vec<Verdict> = stage
             .judge(&target, &rollout, since)

@@ -4,7 +4,7 @@
 
 mod agent_upgrade;
 mod databases;
-mod departures;
+mod identity;
 mod kill_anything;
 mod peers_disks;
 mod peers_lost;
@@ -13,6 +13,11 @@ mod peers_under_load;
 mod peers_upgrade;
 mod power_disk;
 mod power_machine;
+mod reboots;
 mod redis_hooks;
+mod site;
+mod stops;
 mod stored_data;
+mod stuck;
 mod support;
+mod verification;

@@ -1,4 +1,4 @@
-//! The disk that forgets, mounted, with real programs on it. Needs root and `/dev/fuse`.
+//! Mounts the file system that loses unsynced data, and runs real programs on it. Needs root and `/dev/fuse`.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read, Write};
@@ -32,7 +32,7 @@ impl Mounted {
         self.disk.place().join(path)
     }
 
-    /// Nobody uses it at that moment.
+    /// Cuts the power while no process uses the disk.
     fn cut(&mut self) {
         self.disk.silence();
         self.disk.lose();
@@ -46,7 +46,7 @@ fn sync(path: &Path) {
 }
 
 #[test]
-fn an_ill_disk_refuses_and_what_its_failed_syncs_left_is_lost_with_the_power() {
+fn data_of_a_failed_sync_is_lost_in_a_power_cut() {
     let mut mounted = Mounted::new(Durability::Journaled);
     let file = File::create(mounted.at("a")).unwrap();
     file.write_all_at(b"kept", 0).unwrap();
@@ -61,7 +61,7 @@ fn an_ill_disk_refuses_and_what_its_failed_syncs_left_is_lost_with_the_power() {
     file.sync_all().unwrap_err();
     mounted.disk.ailment().set(None);
     assert_eq!(mounted.disk.ailment().refused_count(), 3);
-    // As with Linux: once it has failed, the next one says that all is well.
+    // As on Linux, the sync after a failed one reports success.
     file.sync_all().unwrap();
     posix_fadvise(&file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED).unwrap();
     assert_eq!(
@@ -75,7 +75,7 @@ fn an_ill_disk_refuses_and_what_its_failed_syncs_left_is_lost_with_the_power() {
 }
 
 #[test]
-fn files_do_what_programs_ask_of_them() {
+fn ordinary_file_operations_work() {
     let mounted = Mounted::new(Durability::Journaled);
     let (file, folder) = (mounted.at("a"), mounted.at("d"));
     fs::write(&file, "hello").unwrap();
@@ -129,7 +129,7 @@ fn programs_run_from_it_and_locks_exclude_each_other() {
 }
 
 #[test]
-fn a_cut_takes_what_was_not_synced_and_nothing_else() {
+fn power_cut_loses_only_unsynced_data() {
     for durability in [Durability::Journaled, Durability::Strict] {
         let mut mounted = Mounted::new(durability);
         let path = mounted.at("a");
@@ -159,7 +159,7 @@ fn a_cut_takes_what_was_not_synced_and_nothing_else() {
 }
 
 #[test]
-fn a_silent_disk_answers_nobody_until_it_has_lost() {
+fn stalled_disk_blocks_requests_until_unsynced_data_is_dropped() {
     let mut mounted = Mounted::new(Durability::Journaled);
     let path = mounted.at("a");
     let script = format!("echo begun; echo x >{0}; sync {0}; echo synced", path.display());

@@ -1,4 +1,4 @@
-//! A machine with a disk that forgets, real processes in it. Needs root, `/dev/fuse`, iproute2 and util-linux.
+//! Runs real processes on a simulated machine that can lose power. Needs root, `/dev/fuse`, iproute2 and util-linux.
 
 use std::fs;
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 const LAUNCHER: &str = env!("CARGO_BIN_EXE_rollcall-powercut");
 
-/// One at a time, where the tests share a process; whether the bridge is there.
+/// Serialises tests that share a process. Holds whether the bridge exists.
 static ALONE: Mutex<bool> = Mutex::new(false);
 
 struct Bench {
@@ -47,7 +47,7 @@ impl Bench {
         Self { machine, ends, _folder: folder, _alone: alone }
     }
 
-    /// What its program has said so far, once it has said `word` so many times.
+    /// Waits until the log contains `word` this many times, and returns the log.
     async fn log_with(&self, word: &str, times: usize) -> String {
         let deadline = tokio::time::Instant::now() + Duration::from_secs(20);
         loop {
@@ -99,7 +99,7 @@ async fn a_machine_reboots_itself() {
 }
 
 #[tokio::test]
-async fn a_dead_machine_says_nothing_to_those_it_was_connected_to() {
+async fn power_cut_sends_nothing_on_open_connections() {
     use tokio::io::AsyncReadExt;
     let port = 7_000;
     let mut bench = Bench::new(3, &format!("exec 3<>/dev/tcp/{}/{port}; echo hello >&3; sleep 1000", network::HARNESS));

@@ -1,5 +1,5 @@
-//! The hooks of the demo's Redis package against real Redis servers, without Rollcall: what an agent does with them is
-//! done by hand here. Needs `redis-server` (apt-get install redis-server).
+//! Runs the hooks of the demo's Redis package against real Redis servers. The test calls the hooks in place of an
+//! agent. Needs `redis-server` (apt-get install redis-server).
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ use rollcall_jepsen::run_dir::RunDir;
 use rollcall_jepsen::witness::Witness;
 
 /// Stands in for the agents of six machines.
-struct Hands {
+struct HookRunner {
     run: RunDir,
     witness: Witness,
     releases: Releases,
@@ -31,7 +31,7 @@ struct Hands {
     seen: SharedAvailability,
 }
 
-impl Hands {
+impl HookRunner {
     async fn new(clock: Clock) -> Self {
         let run = RunDir::create("rollcall-hooks-").unwrap();
         let depot = Depot::create(run.path().join("depot")).unwrap();
@@ -94,7 +94,7 @@ impl Hands {
         }
     }
 
-    /// Looks at the health until it is critical for the reason that `why` is part of.
+    /// Waits until the health check is critical and its output contains `why`.
     async fn until_critical(&self, member: &Member, release: &str, from: &str, why: &str) {
         let begun = Instant::now();
         loop {
@@ -116,7 +116,7 @@ impl Hands {
         self.until_done(member, release, from, "post-run", &[1]).await;
     }
 
-    /// What an agent does in one step.
+    /// Runs the hooks of one step.
     async fn step(&self, member: &Member, release: &str, from: &str) {
         self.until_done(member, release, from, "ready-to-update", &[75]).await;
         self.until_done(member, release, from, "drain", &[75]).await;
@@ -135,7 +135,7 @@ impl Hands {
         }
     }
 
-    /// Which replica a primary has: `redis-cli` pairs servers of one machine as it likes.
+    /// Finds a primary's replica. `redis-cli` pairs servers on one machine arbitrarily.
     fn replica_of(&self, primary: &Member) -> &Member {
         let asked =
             Command::new("redis-cli").args(["-p", &primary.address.port().to_string(), "INFO", "replication"]).output();
@@ -154,54 +154,58 @@ impl Hands {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shard_is_moved_to_release_two_by_its_hooks_and_loses_nothing() {
     let clock = Clock::start();
-    let hands = Hands::new(clock).await;
-    let Releases { first, second, failing } = hands.releases.clone();
+    let runner = HookRunner::new(clock).await;
+    let Releases { first, second, failing } = runner.releases.clone();
 
-    for member in &hands.members {
-        hands.start(member, &first, "").await;
-        let (code, text) = hands.hook(member, &first, "", "health-check").await;
+    for member in &runner.members {
+        runner.start(member, &first, "").await;
+        let (code, text) = runner.hook(member, &first, "", "health-check").await;
         assert_eq!((code, text.trim()), (0, "alone: no cluster has been formed yet"));
     }
-    let members: Vec<SocketAddr> = hands.members.iter().map(|member| member.address).collect();
+    let members: Vec<SocketAddr> = runner.members.iter().map(|member| member.address).collect();
     form::form(&form::arguments(&members)).await.unwrap();
-    let _samplers = Samplers::start(&hands.members, &hands.seen, clock);
-    form::wait_until_healthy(&hands.seen, 6).await.unwrap();
+    let _samplers = Samplers::start(&runner.members, &runner.seen, clock);
+    form::wait_until_healthy(&runner.seen, 6).await.unwrap();
 
     let topology = Topology::new(members);
     let ledger = Ledger::default();
     let load = Load::start(&topology, &ledger, clock).await.unwrap();
     let begun_at = clock.now();
-    let primary = &hands.members[0];
-    let replica = hands.replica_of(primary);
-    hands.must(primary, &first, "", "health-check").await;
-    assert_eq!(hands.status(primary), "primary = true\n");
-    hands.must(replica, &first, "", "health-check").await;
-    assert_eq!(hands.status(replica), "primary = false\n");
+    let primary = &runner.members[0];
+    let replica = runner.replica_of(primary);
+    runner.must(primary, &first, "", "health-check").await;
+    assert_eq!(runner.status(primary), "primary = true\n");
+    runner.must(replica, &first, "", "health-check").await;
+    assert_eq!(runner.status(replica), "primary = false\n");
 
     for member in [replica, primary] {
-        hands.step(member, &second, &first).await;
-        hands.until_done(member, &second, &first, "health-check", &[2, 3]).await;
-        hands.must(member, &second, &first, "undrain").await;
-        form::wait_until_healthy(&hands.seen, 6).await.unwrap();
+        runner.step(member, &second, &first).await;
+        runner.until_done(member, &second, &first, "health-check", &[2, 3]).await;
+        runner.must(member, &second, &first, "undrain").await;
+        form::wait_until_healthy(&runner.seen, 6).await.unwrap();
     }
-    assert_eq!(hands.seen.ask(|seen| seen.latest[&replica.name].primary), Some(true), "the drain handed the role over");
+    assert_eq!(
+        runner.seen.ask(|seen| seen.latest[&replica.name].primary),
+        Some(true),
+        "the drain handed the role over"
+    );
 
     // The bad release: alive, and never healthy.
-    let above = &hands.members[1];
-    let victim = hands.replica_of(above);
-    hands.step(victim, &failing, &first).await;
-    hands.until_critical(victim, &failing, &first, "link is down").await;
-    assert_eq!(hands.hook(above, &first, "", "health-check").await.0, 1, "its primary warns only");
+    let above = &runner.members[1];
+    let victim = runner.replica_of(above);
+    runner.step(victim, &failing, &first).await;
+    runner.until_critical(victim, &failing, &first, "link is down").await;
+    assert_eq!(runner.hook(above, &first, "", "health-check").await.0, 1, "its primary warns only");
 
     load.stop().await;
     let writes = ledger.writes();
     let found = read_back(&topology, &writes).await.unwrap();
-    let history = hands.witness.history();
+    let history = runner.witness.history();
     let names = [primary.name.clone(), replica.name.clone()];
-    let turns = order::turns(&history, &second, |node, at| hands.seen.ask(|seen| seen.was_primary(node, at)));
+    let turns = order::turns(&history, &second, |node, at| runner.seen.ask(|seen| seen.was_primary(node, at)));
     for verdict in [
         lost_writes::check(&writes, &found, &ledger.missed()),
-        width::check(&hands.seen.ask(|seen| seen.outages_since(begun_at)), 100, 1),
+        width::check(&runner.seen.ask(|seen| seen.outages_since(begun_at)), 100, 1),
         installs::check(&history, &second, &names),
         runs::check(&history, &second, &names),
         serial::check(&history, &second),

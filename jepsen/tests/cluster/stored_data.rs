@@ -1,8 +1,7 @@
-//! A cluster's folders as version 0.1.0 left them when its power went: this build opens them whole, and ends the rollout that was
-//! under way.
+//! Opens the data of a version 0.1.0 cluster that was killed during a rollout, and finishes that rollout.
 //!
-//! `RECORD_DATA=FOLDER cargo test -p rollcall-jepsen --test stored_data` writes such data for the release whose programs are in
-//! the folder: `docs/internals/formats.md` says when.
+//! `RECORD_DATA=FOLDER cargo test -p rollcall-jepsen --test cluster stored_rollout` records such data with the programs
+//! in that folder. See `docs/internals/formats.md`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,13 +10,13 @@ use std::process::Command;
 
 use rollcall_jepsen::agent::{Agent, AgentConfig, ServiceConfig};
 use rollcall_jepsen::binaries::Binaries;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::{Peers, done, eventually};
 
 const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/0.1.0.tar.gz");
 
-/// The data names its peers' addresses. Nobody else listens in this part of loopback.
+/// The stored membership fixes these addresses. No other test uses this part of loopback.
 const PEERS: [&str; 3] = ["127.86.19.1:7400", "127.86.19.2:7400", "127.86.19.3:7400"];
 const ALONE: &str = "127.86.19.4:7400";
 
@@ -26,15 +25,15 @@ const GROUP: &str = "web.default";
 const FIRST: &str = "acme/web/1.0.0/20260101000000";
 const SECOND: &str = "acme/web/1.1.0/20260201000000";
 
-/// What the recorded cluster answered, by the name of the file that has it.
-const ANSWERS: [(&str, &[&str]); 3] = [
+/// Commands whose output is recorded, by file name.
+const QUERIES: [(&str, &[&str]); 3] = [
     ("group", &["group", "get", GROUP]),
     ("events", &["events", "--limit", "1000"]),
     ("status", &["rollout", "status", GROUP]),
 ];
 
 #[test]
-fn the_data_of_version_0_1_0_opens_whole_and_its_rollout_goes_on() {
+fn stored_rollout_of_version_0_1_0_continues() {
     if let Some(programs) = std::env::var_os("RECORD_DATA") {
         return record(Binaries::in_folder(Path::new(&programs)).unwrap());
     }
@@ -43,7 +42,7 @@ fn the_data_of_version_0_1_0_opens_whole_and_its_rollout_goes_on() {
     let recorded = |name: &str| -> Value {
         serde_json::from_slice(&fs::read(peers.path().join(format!("{name}.json"))).unwrap()).unwrap()
     };
-    let [group, events, status] = ANSWERS.map(|(name, _)| recorded(name));
+    let [group, events, status] = QUERIES.map(|(name, _)| recorded(name));
     for index in 0..PEERS.len() {
         peers.start(index);
     }
@@ -53,12 +52,20 @@ fn the_data_of_version_0_1_0_opens_whole_and_its_rollout_goes_on() {
     let id = status["rollout_id"].as_str().unwrap();
     assert_eq!(peers.ask(&["rollout", "status", GROUP])["rollout_id"], id);
 
-    // The installation of web-2 had ended, and its `init` hadn't.
+    // web-2 had finished `install` and was running `init`.
     let _agents = NODES.map(|name| {
         fs::write(service_data(peers.path(), name).join("go"), "").unwrap();
         start_agent(&peers, name)
     });
-    eventually("the rollout ends", || (peers.ask(&["rollout", "status", id])["status"] == "succeeded").then_some(()));
+    eventually("the rollout ends", || {
+        let status = peers.ask(&["rollout", "status", id]);
+        if status["status"] == "paused" {
+            // The updated service on web-1 was killed too, and is down when its agent reconnects.
+            assert_eq!(status["pause_causes"], json!(["member_unhealthy"]));
+            eventually("web-1 recovers", || peers.rollcall(&["rollout", "resume", id]).status.success().then_some(()));
+        }
+        (status["status"] == "succeeded").then_some(())
+    });
     for name in NODES {
         let installs = fs::read_to_string(service_data(peers.path(), name).join("installs")).unwrap();
         assert_eq!(installs, format!("{FIRST}\n{SECOND}\n"), "{name}");
@@ -80,7 +87,7 @@ fn a_snapshot_that_version_0_1_0_saved_is_restored() {
     assert_same_policy(&group, &peers.ask(&["group", "get", GROUP]));
 }
 
-/// What later releases have added doesn't count.
+/// Ignores keys that later releases added.
 fn assert_same_policy(before: &Value, now: &Value) {
     for key in ["package", "target", "windows"] {
         assert_eq!(now[key], before[key], "{key}");
@@ -121,7 +128,7 @@ fn start_agent(peers: &Peers, name: &str) -> Agent {
     agent
 }
 
-/// Makes a new cluster of the saved snapshot, whose only peer is this one.
+/// Restores the saved snapshot as a cluster of one peer.
 fn restore(peers: &Peers, index: usize) {
     let Binaries { coordinator, .. } = &peers.programs;
     let machine = &peers.machines[index];
@@ -134,7 +141,7 @@ fn run(command: &mut Command) {
     done(&command.output().unwrap());
 }
 
-/// Three peers, each with a snapshot and a log behind it, three agents, and a rollout whose second step has installed its release.
+/// Records three peers with snapshot and log, three agents, and a rollout whose second step has installed its release.
 fn record(programs: Binaries) {
     let mut peers = Peers::placed(programs, &PEERS);
     let folder = peers.path().to_owned();
@@ -152,7 +159,7 @@ fn record(programs: Binaries) {
     let saved = folder.join("saved.snapshot");
     first(&["snapshot", "save", saved.to_str().unwrap()]);
 
-    // The others get a snapshot only from a peer whose log doesn't go back to the beginning.
+    // New peers receive a snapshot only if the leader's log has been truncated.
     peers.machines[0].stop();
     peers.machines[0].lose_disk();
     restore(&peers, 0);
@@ -181,6 +188,9 @@ fn record(programs: Binaries) {
     }
     let mut agents = NODES.map(|name| start_agent(&peers, name));
     let status = || peers.ask(&["rollout", "status", GROUP]);
+    eventually("all nodes join", || {
+        (peers.ask(&["node", "list"])["items"].as_array()?.len() == NODES.len()).then_some(())
+    });
     first(&["package", "promote", FIRST, "stable"]);
     eventually("the first release", || (status()["status"] == "succeeded").then_some(()));
     fs::write(service_data(&folder, NODES[0]).join("go"), "").unwrap();
@@ -188,11 +198,11 @@ fn record(programs: Binaries) {
     eventually("the open step", || {
         let status = status();
         let steps = status["steps"].as_array()?;
-        steps.iter().any(|step| step["node"] == NODES[1] && step["phase"] == "starting").then_some(())
+        steps.iter().any(|step| step["node_name"] == NODES[1] && step["phase"] == "starting").then_some(())
     });
     fs::remove_file(&saved).unwrap();
     first(&["snapshot", "save", saved.to_str().unwrap()]);
-    for (name, question) in ANSWERS {
+    for (name, question) in QUERIES {
         fs::write(folder.join(format!("{name}.json")), serde_json::to_vec(&peers.ask(question)).unwrap()).unwrap();
     }
     for agent in &mut agents {
@@ -203,7 +213,7 @@ fn record(programs: Binaries) {
     run(Command::new("tar")
         .arg("-czf")
         .arg(&archive)
-        .args(["--no-wildcards-match-slash", "--exclude=./*/log", "--exclude=./*/agent.toml", "-C"])
+        .args(["--numeric-owner", "--no-wildcards-match-slash", "--exclude=./*/log", "--exclude=./*/agent.toml", "-C"])
         .arg(&folder)
         .arg("."));
     println!("{}", archive.display());

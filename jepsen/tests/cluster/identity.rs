@@ -1,4 +1,4 @@
-//! Real agents that come twice, and come back, to real peers.
+//! Node identity: copied disks, cloned machines and machine ids.
 
 use std::fs;
 use std::process::Command;
@@ -6,9 +6,10 @@ use std::process::Command;
 use rollcall_jepsen::agent::{Agent, AgentConfig};
 use serde_json::Value;
 
+use crate::site::Site;
 use crate::support::{Peers, done, eventually};
 
-/// The node as the cluster knows it, once it is what it should be.
+/// Waits until the node has this presence, and returns it.
 fn node(peers: &Peers, name: &str, presence: &str) -> Value {
     eventually(&format!("{name} is {presence}"), || {
         let nodes = peers.ask(&["node", "list"])["items"].clone();
@@ -17,7 +18,7 @@ fn node(peers: &Peers, name: &str, presence: &str) -> Value {
     })
 }
 
-/// A machine whose disk is a copy of the one that is named, as it lies there now.
+/// Creates an agent with a copy of the named node's data folder.
 fn twin_of(peers: &Peers, name: &str) -> Agent {
     let endpoints = peers.machines.iter().map(|machine| machine.grpc.clone()).collect();
     let config = AgentConfig { name: name.to_owned(), endpoints, ..AgentConfig::default() };
@@ -34,7 +35,7 @@ fn log_of(agent: &Agent) -> String {
 }
 
 #[test]
-fn a_copied_disk_is_refused_while_the_original_is_there_and_both_are_named() {
+fn copied_disk_is_refused_while_the_original_is_connected() {
     let peers = Peers::of(3);
     peers.await_leader();
     let mut original = peers.start_agent("node-1");
@@ -46,12 +47,12 @@ fn a_copied_disk_is_refused_while_the_original_is_there_and_both_are_named() {
     });
     let id = known["node_id"].as_str().unwrap();
     assert!(said.contains(id) && said.contains("node-1"), "{said}");
-    // The original goes on, in the session that it had.
+    // The original keeps its session.
     assert_eq!(node(&peers, "node-1", "present")["session_epoch"], known["session_epoch"]);
     original.ensure_alive().unwrap();
     twin.ensure_alive().unwrap();
 
-    // It doesn't take over in the moment in which the original is restarted either.
+    // The copy does not take over while the original restarts.
     original.kill().unwrap();
     original.start().unwrap();
     let back = eventually("the original is back", || {
@@ -63,4 +64,39 @@ fn a_copied_disk_is_refused_while_the_original_is_there_and_both_are_named() {
         log_of(&original).matches("rollcall_node::session::client: session").nth(1).map(|_| ())
     });
     assert!(!log_of(&twin).contains("rollcall_node::session::client: session"), "{}", log_of(&twin));
+}
+
+#[test]
+fn cloned_machines_stop_taking_the_session_from_each_other() {
+    let mut site = Site::new();
+    site.add_machine(&[], "");
+    // A hard link has the original's inode and file system id, like a file on a cloned disk.
+    let clone = "ln ../node-1/data/identity ../node-1/data/identity.copy data; export ROLLCALL_NAME=node-1";
+    for clone_count in [1, 2] {
+        site.start_machine(&[], clone);
+        let refusals = |site: &Site| -> Vec<String> {
+            let refusal = |number| {
+                let log = fs::read_to_string(site.path(&format!("node-{number}/log"))).ok()?;
+                log.lines().find(|line| line.contains("identity_in_use")).map(str::to_owned)
+            };
+            (1..=3).filter_map(refusal).collect()
+        };
+        site.until("all machines but one are refused", |site| refusals(site).len() == clone_count);
+        for refusal in refusals(&site) {
+            assert_eq!(refusal.matches("node-1 at 127.0.0.1:").count(), 2, "both must be named: {refusal}");
+        }
+    }
+    // Each clone looks like a reboot once.
+    assert_eq!(site.events("node_rebooted").len(), 2);
+}
+
+#[test]
+fn system_machine_id_is_hashed_and_an_explicit_one_is_kept() {
+    const ID: &str = "0123456789abcdef0123456789abcdef";
+    let mut site = Site::new();
+    site.add_machine(&[], &format!("mount -t tmpfs tmpfs /etc; echo {ID} > /etc/machine-id"));
+    site.add_machine(&[], &format!("export ROLLCALL_MACHINE_ID={ID}"));
+    let hashed = site.json("node get node-1")["machine_id"].as_str().unwrap().to_owned();
+    assert!(!hashed.is_empty() && !hashed.contains(ID), "{hashed}");
+    assert_eq!(site.json("node get node-2")["machine_id"], ID);
 }

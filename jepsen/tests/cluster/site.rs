@@ -1,0 +1,266 @@
+//! A test site: one peer, a depot, and nodes whose hooks append to a shared trace.
+//!
+//! Service `web` has the group `web.default` and the package `acme/web`. Nodes are numbered from 1.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use rollcall_jepsen::agent::{Agent, AgentConfig, ServiceConfig};
+use serde_json::Value;
+
+use crate::support::{Peers, done, eventually};
+
+/// A hook body that reboots the node's simulated machine and never returns.
+pub const REBOOT: &str = "touch $SITE/$ROLLCALL_NODE/reboot; exec sleep 1000";
+
+pub struct Site {
+    agents: Vec<Agent>,
+    peers: Peers,
+}
+
+pub fn ident(service: &str, version: u32) -> String {
+    format!("acme/{service}/1.{version}/20260101000000")
+}
+
+/// One field of every step of a rollout, in the order of node names.
+pub fn steps(status: &Value, field: &str) -> Vec<Value> {
+    let mut steps: Vec<_> = status["steps"].as_array().unwrap().iter().collect();
+    steps.sort_by_key(|step| step["node_name"].as_str());
+    steps.into_iter().map(|step| step[field].clone()).collect()
+}
+
+/// Asserts that `text` contains each phrase, ignoring line wrapping.
+#[track_caller]
+pub fn assert_mentions(text: &str, phrases: &[&str]) {
+    let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    for phrase in phrases {
+        assert!(unwrapped.contains(phrase), "{phrase:?} is missing from:\n{text}");
+    }
+}
+
+impl Site {
+    /// A cluster at feature level 2 or higher, without nodes.
+    pub fn new() -> Self {
+        let site = Self { agents: Vec::new(), peers: Peers::of(1) };
+        eventually("feature level 2", || (site.peers.status()["feature_level"].as_u64()? >= 2).then_some(()));
+        // Hooks may run as another user.
+        set_mode(site.peers.path(), 0o755);
+        site.touch("trace");
+        set_mode(&site.path("trace"), 0o666);
+        site
+    }
+
+    /// A site whose nodes run release 1 of `web`.
+    pub fn running(node_count: usize, policy: &str, manifest: &str, hooks: &[(&str, &str)]) -> Self {
+        let mut site = Self::new();
+        site.group("web", policy);
+        site.release("web", 1, manifest, hooks);
+        for _ in 0..node_count {
+            site.add_node(&["web"]);
+        }
+        site.roll("web", 1);
+        site
+    }
+
+    /// A path in the site's folder, which hooks know as `$SITE`.
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.peers.path().join(name)
+    }
+
+    pub fn touch(&self, name: &str) {
+        fs::write(self.path(name), "").unwrap();
+    }
+
+    pub fn remove(&self, name: &str) {
+        fs::remove_file(self.path(name)).unwrap();
+    }
+
+    /// Applies a group. Its soak is short unless `policy` sets one.
+    pub fn group(&self, service: &str, policy: &str) {
+        let soak = if policy.contains("min_healthy_time") { "" } else { "min_healthy_time = '100ms'" };
+        let text =
+            format!("[group]\nname = '{service}.default'\npackage = 'acme/{service}'\n[policy]\n{soak}\n{policy}\n");
+        let file = self.path("group.toml");
+        fs::write(&file, text).unwrap();
+        done(&self.peers.rollcall(&["group", "apply", "-f", file.to_str().unwrap()]));
+    }
+
+    /// Adds a release to the depot atomically. `hooks` are shell scripts that replace the default ones.
+    pub fn release(&self, service: &str, version: u32, manifest: &str, hooks: &[(&str, &str)]) {
+        let (ident, staging) = (ident(service, version), self.path("staging"));
+        fs::create_dir_all(staging.join("hooks")).unwrap();
+        fs::write(staging.join("rollcall.toml"), format!("ident = '{ident}'\n{manifest}\n")).unwrap();
+        let defaults = ["health-check", "drain", "pre-stop", "init", "undrain"].map(|hook| (hook, ""));
+        for (hook, body) in defaults.iter().chain(&[("run", "exec sleep 1000")]).chain(hooks) {
+            let trace = format!("echo $ROLLCALL_NODE {service} {hook} {version} $ROLLCALL_REASON >> $SITE/trace");
+            let script = format!("SITE={}\n{trace}\n{body}", self.peers.path().display());
+            write_script(&staging.join("hooks").join(hook), &script);
+        }
+        let folder = self.path("depot").join(ident);
+        fs::create_dir_all(folder.parent().unwrap()).unwrap();
+        fs::rename(staging, folder).unwrap();
+    }
+
+    /// Starts the next node and waits until it has joined.
+    pub fn add_node(&mut self, services: &[&str]) {
+        self.start_agent(services, self.peers.programs.node.clone());
+        self.await_last_node();
+    }
+
+    /// Starts the next node on a simulated machine and waits until it has joined.
+    pub fn add_machine(&mut self, services: &[&str], setup: &str) {
+        self.start_machine(services, setup);
+        self.await_last_node();
+    }
+
+    /// Starts an agent in a mount namespace with its own boot id. The shell command `setup` runs first, in the node's folder.
+    pub fn start_machine(&mut self, services: &[&str], setup: &str) {
+        let program = self.path(&format!("boot-{}", self.agents.len() + 1));
+        let user = if nix::unistd::geteuid().is_root() { "" } else { "--map-root-user" };
+        let script = format!(
+            "cd \"$(dirname \"$2\")\"\n\
+             exec unshare {user} --mount sh -ec '\n\
+             cat /proc/sys/kernel/random/uuid > boot_id\n\
+             mount --bind boot_id /proc/sys/kernel/random/boot_id\n\
+             {setup}\n\
+             exec \"$0\" \"$@\"' '{}' \"$@\"",
+            self.peers.programs.node.display()
+        );
+        write_script(&program, &script);
+        self.start_agent(services, program);
+    }
+
+    fn start_agent(&mut self, services: &[&str], program: PathBuf) {
+        let name = format!("node-{}", self.agents.len() + 1);
+        let folder = self.path(&name);
+        let service = |service| ServiceConfig {
+            group: format!("{service}.default"),
+            source: format!("dir:{}", self.path("depot").display()),
+            health_check_interval: "500ms".to_owned(),
+            config: BTreeMap::new(),
+        };
+        let config = AgentConfig {
+            name,
+            endpoints: vec![self.peers.endpoints()],
+            reboot_command: vec!["touch".to_owned(), folder.join("reboot").display().to_string()],
+            service: services.iter().map(service).collect(),
+            ..AgentConfig::default()
+        };
+        let mut agent = Agent::create(folder, program, config).unwrap();
+        agent.start().unwrap();
+        self.agents.push(agent);
+    }
+
+    fn await_last_node(&mut self) {
+        self.until("the node joins", |site| site.items("node list").len() == site.agents.len());
+    }
+
+    pub fn agent(&mut self, node: usize) -> &mut Agent {
+        &mut self.agents[node - 1]
+    }
+
+    /// Runs a `rollcall` command line that must succeed, and returns its output.
+    pub fn cli(&self, line: &str) -> String {
+        done(&self.peers.rollcall(&line.split(' ').collect::<Vec<_>>()))
+    }
+
+    pub fn json(&self, line: &str) -> Value {
+        self.peers.ask(&line.split(' ').collect::<Vec<_>>())
+    }
+
+    pub fn items(&self, line: &str) -> Vec<Value> {
+        self.json(line)["items"].as_array().unwrap().clone()
+    }
+
+    /// The text of `explain`, without line wrapping.
+    pub fn explain(&self, subject: &str) -> String {
+        self.json(&format!("explain {subject}")).to_string()
+    }
+
+    /// The findings of `doctor`, whatever its exit code is.
+    pub fn doctor(&self) -> String {
+        String::from_utf8(self.peers.rollcall(&["-o", "json", "doctor"]).stdout).unwrap()
+    }
+
+    pub fn events(&self, kind: &str) -> Vec<Value> {
+        self.items("events --limit 1000").into_iter().filter(|event| event["kind"] == kind).collect()
+    }
+
+    /// Starts a rollout and returns its id.
+    pub fn start(&self, service: &str, version: u32) -> String {
+        self.cli(&format!("rollout start {service}.default --to {}", ident(service, version))).trim().to_owned()
+    }
+
+    /// Runs a rollout until it has succeeded.
+    pub fn roll(&mut self, service: &str, version: u32) -> Value {
+        let id = self.start(service, version);
+        self.until_status(&id, "succeeded")
+    }
+
+    pub fn status(&self, id: &str) -> Value {
+        self.json(&format!("rollout status {id}"))
+    }
+
+    /// Waits until the rollout pauses or ends, and asserts its status.
+    #[track_caller]
+    pub fn until_status(&mut self, id: &str, expected: &str) -> Value {
+        self.until(&format!("{id} is {expected}"), |site| {
+            !matches!(site.status(id)["status"].as_str(), Some("pending" | "running" | "rolling_back"))
+        });
+        let status = self.status(id);
+        assert_eq!(status["status"], expected, "{status}");
+        status
+    }
+
+    /// Waits until the cluster knows that a node runs this release with this health.
+    pub fn until_member(&mut self, node: usize, service: &str, version: u32, health: &str) {
+        self.until(&format!("release {version} of {service} is {health} on node-{node}"), |site| {
+            site.json(&format!("group get {service}.default"))["members"].as_array().unwrap().iter().any(|member| {
+                member["node_name"] == format!("node-{node}")
+                    && member["release"] == ident(service, version)
+                    && member["health"] == health
+            })
+        });
+    }
+
+    /// Waits for a condition. Meanwhile it reboots the simulated machines that ask for it.
+    pub fn until(&mut self, what: &str, condition: impl Fn(&Self) -> bool) {
+        eventually(what, || {
+            for agent in &mut self.agents {
+                agent.ensure_alive().unwrap();
+                if fs::remove_file(agent.folder().join("reboot")).is_ok() {
+                    agent.cut_power().unwrap();
+                    agent.start().unwrap();
+                }
+            }
+            condition(self).then_some(())
+        });
+    }
+
+    /// The hook calls that contain `pattern`, oldest first. Each is `NODE SERVICE HOOK VERSION REASON`.
+    pub fn trace(&self, pattern: &str) -> Vec<String> {
+        let trace = fs::read_to_string(self.path("trace")).unwrap();
+        trace.lines().filter(|line| line.contains(pattern)).map(str::to_owned).collect()
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            for arguments in [["explain", "web.default"], ["events", "--limit=1000"]] {
+                eprintln!("{}", String::from_utf8_lossy(&self.peers.rollcall(&arguments).stdout));
+            }
+        }
+    }
+}
+
+fn write_script(path: &Path, body: &str) {
+    fs::write(path, format!("#!/bin/sh\n{body}\n")).unwrap();
+    set_mode(path, 0o755);
+}
+
+fn set_mode(path: &Path, mode: u32) {
+    fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+}

@@ -1,0 +1,54 @@
+//! Services that do not end when they get their stop signal.
+
+use serde_json::json;
+
+use crate::site::{Site, assert_mentions, steps};
+
+/// Two nodes whose service ignores SIGTERM, with release 2 in the depot.
+fn site_ignoring_sigterm(policy: &str, stop_timeout: &str) -> Site {
+    let hooks = [("run", "trap '' TERM; touch up; exec sleep 1000"), ("health-check", "test -e up")];
+    let site = Site::running(2, policy, &format!("[service]\nstop_timeout = '{stop_timeout}'"), &hooks);
+    site.release("web", 2, "", &[]);
+    site
+}
+
+#[test]
+fn killed_service_is_reported_and_pauses_the_rollout_after_its_step() {
+    let mut site = site_ignoring_sigterm("", "200ms");
+    let id = site.start("web", 2);
+    let status = site.until_status(&id, "paused");
+    assert_eq!(status["pause_causes"], json!(["service_killed"]));
+    assert_eq!(steps(&status, "phase"), ["succeeded", "queued"]);
+    assert_eq!(steps(&status, "service_killed"), [true, false]);
+    assert_eq!(site.events("service_killed").len(), 1);
+    assert_mentions(&site.explain(&id), &["service_killed", "node-1", "resume"]);
+    assert_mentions(&site.explain("node-1"), &["killed"]);
+    assert_mentions(&site.cli("node get node-1"), &["killed"]);
+    assert!(!site.cli("node get node-2").contains("killed"));
+
+    site.cli(&format!("rollout resume {id}"));
+    site.until_status(&id, "succeeded");
+}
+
+#[test]
+fn kill_action_continue_reports_the_kill_without_pausing() {
+    let mut site = site_ignoring_sigterm("kill_action = 'continue'", "200ms");
+    assert_eq!(steps(&site.roll("web", 2), "service_killed"), [true, true]);
+}
+
+#[test]
+fn infinite_stop_timeout_pauses_the_rollout_until_retry_kill() {
+    let mut site = site_ignoring_sigterm("", "infinity");
+    site.group("web", "healthy_deadline = '5s'\nprogress_deadline = '6s'");
+    let id = site.start("web", 2);
+    let status = site.until_status(&id, "paused");
+    assert_eq!(steps(&status, "phase"), ["stopping", "queued"]);
+    assert!(site.events("service_killed").is_empty());
+    let explanation = site.explain(&id);
+
+    site.cli(&format!("rollout retry {id} --kill --reason cache-only"));
+    site.until("the step succeeds", |site| steps(&site.status(&id), "phase")[0] == "succeeded");
+    assert_eq!(steps(&site.status(&id), "service_killed"), [true, false]);
+    assert_mentions(&site.json("audit").to_string(), &["cache-only"]);
+    assert_mentions(&explanation, &["--kill"]);
+}
