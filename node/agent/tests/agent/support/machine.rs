@@ -97,8 +97,11 @@ impl Machine {
 
     /// Puts a backup in the place of the data folder.
     pub fn restore(&self, backup: &Path) {
+        // ORDER: copy first, or the file system may give the restored files their old inodes.
+        let restored = self.dir.path().join("restored");
+        copy(backup, &restored);
         fs::remove_dir_all(self.data()).unwrap();
-        copy(backup, &self.data());
+        fs::rename(restored, self.data()).unwrap();
     }
 
     /// Kills hooks and the service. The agent must be dead already.
