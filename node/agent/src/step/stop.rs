@@ -1,7 +1,7 @@
 //! The stopping phase: runs `pre-stop`, signals the process, waits for its exit, and runs `post-stop`.
 //!
-//! Neither hook runs if this attempt found no process, as when an earlier step left the service down. The `pre-stop`
-//! record shows that there was a process. It is synced before the signal is sent.
+//! `pre-stop` runs only if there is a process. `post-stop` also cleans up after a process that had crashed. It is skipped
+//! if an earlier step left the service down, because that step already ran it.
 
 use std::pin::pin;
 use std::time::Instant;
@@ -9,12 +9,11 @@ use std::time::Instant;
 use rollcall_steps::{Event, FailureReason, GroupOrders, Hook, Phase, StepState, order_for};
 use tokio::sync::watch;
 
-use super::engine::{Engine, failure};
+use super::engine::{Engine, failure, lock};
 use crate::disk::JournalError;
 use crate::driver::{StopFailed, Stopped, Supervisor};
 use crate::hooks::Exit;
 use crate::package::Release;
-use crate::service::new_token;
 
 impl Engine {
     /// Stops the service. After a crash, skips the parts that are already done.
@@ -22,8 +21,8 @@ impl Engine {
         self.begin(Phase::Stopping).await?;
         let old = self.current_release();
         let is_running = self.process.borrow().instance.is_some();
-        if is_running {
-            self.pre_stop(old.as_deref()).await?;
+        if let (Some(release), true) = (&old, is_running) {
+            self.run_once(release, Hook::PreStop).await?;
         }
         let begun = Instant::now();
         let stop = stop_or_kill(self.supervisor.clone(), until_kill_ordered(self.orders.clone(), self.step()));
@@ -37,22 +36,11 @@ impl Engine {
             }
             Err(error) => return self.fail(Phase::Stopping, failure(FailureReason::StopFailed, error)).await,
         }
-        if let (Some(release), true) = (&old, self.step().hooks_started.contains(&Hook::PreStop)) {
+        let was_left_down = lock(&self.journal).state().is_left_down;
+        if let (Some(release), true) = (&old, is_running || !was_left_down) {
             self.run_once(release, Hook::PostStop).await?;
         }
         self.done(Phase::Stopping, true).await
-    }
-
-    /// Runs the old release's `pre-stop`. Writes the journal record even if there is no such hook.
-    async fn pre_stop(&mut self, old: Option<&Release>) -> Result<(), JournalError> {
-        if let Some(release) = old.filter(|release| release.hook(Hook::PreStop).is_some()) {
-            return self.run_once(release, Hook::PreStop).await;
-        }
-        if !self.step().hooks_started.contains(&Hook::PreStop) {
-            let hook = Hook::PreStop;
-            self.append(&[Event::HookStarted { hook, token: new_token() }, Event::HookEnded { hook }]).await?;
-        }
-        Ok(())
     }
 
     /// Runs a hook at most once per attempt. A failure is only logged.

@@ -131,3 +131,18 @@ async fn unreadable_status_file_is_reported_and_keeps_the_role() {
     say("{\"primary\": false}");
     coordinator.until("the end of the role", |said| !said.status().unwrap().primary).await;
 }
+
+#[tokio::test]
+async fn post_stop_runs_for_a_service_that_crashed_before_the_stop() {
+    let crashing = Package::new(1)
+        .hook("run", "until [ -e $GATES/crash ]; do sleep 0.02; done")
+        .hook("init", "[ ! -e $GATES/crash ] || exit 1");
+    let machine = Machine::with(&[crashing, Package::new(2)]);
+    let coordinator = Coordinator::start().await;
+    let _agent = machine.start(&coordinator);
+    coordinator.run_step(1, None, 10).await;
+    machine.open("crash");
+    coordinator.until("the crash", |said| said.status().unwrap().instance.is_none()).await;
+    coordinator.run_step(2, Some(1), 20).await;
+    assert_eq!((machine.starts("pre-stop", 1), machine.starts("post-stop", 1)), (0, 1));
+}
