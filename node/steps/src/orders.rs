@@ -52,6 +52,8 @@ pub struct OrderedStep {
     pub soak_request: u64,
     /// Whether to kill the process that is being stopped.
     pub kill: bool,
+    /// An operator skips `ready-to-update` and `drain`, so the agent must not start them.
+    pub skip_hooks: bool,
     /// Whether the machine may be rebooted.
     pub reboot: RebootPermission,
 }
@@ -167,7 +169,16 @@ mod tests {
 
     fn orders(opened: StepOpened, direction: Direction) -> GroupOrders {
         let reboot = RebootPermission::Awaited;
-        let step = OrderedStep { opened, config: None, direction, logged: None, soak_request: 0, kill: false, reboot };
+        let step = OrderedStep {
+            opened,
+            config: None,
+            direction,
+            logged: None,
+            soak_request: 0,
+            kill: false,
+            skip_hooks: false,
+            reboot,
+        };
         GroupOrders { step: Some(step), ..GroupOrders::default() }
     }
 

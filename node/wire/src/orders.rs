@@ -74,6 +74,7 @@ fn ordered_step(wire: &v1::StepOrder) -> Result<OrderedStep, OrderError> {
         logged: logged(wire.phase()),
         soak_request: wire.confirm,
         kill: wire.kill,
+        skip_hooks: wire.skip_hooks,
         reboot: match wire.reboot() {
             v1::RebootLeave::Unspecified => RebootPermission::NotNeeded,
             v1::RebootLeave::Awaited => RebootPermission::Awaited,

@@ -86,6 +86,8 @@ pub struct StepOrder {
     pub confirm: Option<Revision>,
     /// Kill the stopping process.
     pub kill: bool,
+    /// An operator skips `ready-to-update` and `drain`, so the agent must not start them.
+    pub skip_hooks: bool,
     /// Whether it may reboot the machine.
     pub reboot: RebootLeave,
 }
@@ -204,6 +206,7 @@ fn step_order(state: &State, rollout: &Rollout, step: &Step, max_reboots: u32) -
         reboots: step.reboots,
         confirm: notes.and_then(|notes| notes.confirmation_asked),
         kill: notes.is_some_and(|notes| notes.kill_asked),
+        skip_hooks: notes.is_some_and(|notes| notes.skips_hooks),
         reboot: match notes.and_then(|notes| notes.reboot) {
             Some(RebootAnswer::Granted) => RebootLeave::Granted,
             Some(RebootAnswer::Refused) => RebootLeave::Refused,

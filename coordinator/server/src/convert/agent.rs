@@ -260,7 +260,7 @@ fn group_orders(orders: &GroupOrders) -> v1::GroupOrders {
 
 fn step_order(order: &StepOrder) -> v1::StepOrder {
     let StepOrder { rollout, kind, fence, attempt, from, to, digest, config, go, .. } = order;
-    let StepOrder { cut_drain, phase: at, max_reboots, reboots, confirm, kill, reboot, .. } = order;
+    let StepOrder { cut_drain, phase: at, max_reboots, reboots, confirm, kill, skip_hooks, reboot, .. } = order;
     let go = match go {
         Go::Prepare => v1::Go::Prepare,
         Go::Drain => v1::Go::Drain,
@@ -289,6 +289,7 @@ fn step_order(order: &StepOrder) -> v1::StepOrder {
         cut_drain: *cut_drain,
         confirm: confirm.map_or(0, |asked| asked.0),
         kill: *kill,
+        skip_hooks: *skip_hooks,
         reboot: match reboot {
             RebootLeave::NotNeeded => v1::RebootLeave::Unspecified,
             RebootLeave::ToBeAsked => v1::RebootLeave::Awaited,

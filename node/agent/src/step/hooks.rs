@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_steps::{Event, Failure, FailureReason, Go, Hook, Phase, RunToken, StepState, Wanted};
+use rollcall_steps::{Event, Failure, FailureReason, Go, Hook, Phase, RunToken, StepState, Wanted, order_for};
 
 use super::engine::{Engine, lock, until_abandoned};
 use crate::disk::JournalError;
@@ -168,8 +168,11 @@ impl Engine {
     /// The result that the orders impose, or `None` if they still wait for the hook.
     fn override_by_orders(&mut self, next: Go) -> Option<Polled> {
         let step = self.step();
+        let is_skipped = order_for(&step, self.orders.borrow().as_ref()).is_some_and(|ordered| ordered.skip_hooks);
         match self.wanted(&step) {
             wanted if wanted.allows(next) => Some(Polled::Forced),
+            // Otherwise the hook could fail the step before the order to move on arrives.
+            Wanted::Proceed(_) if is_skipped => Some(Polled::Forced),
             Wanted::Proceed(_) | Wanted::NoOrders => None,
             Wanted::TurnBack | Wanted::Withdrawn | Wanted::Superseded => Some(Polled::Interrupted),
         }
