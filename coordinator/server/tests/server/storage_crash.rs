@@ -19,6 +19,9 @@ const SEED: &str = "ROLLCALL_CRASH_SEED";
 /// BOUND: how long a child may take to acknowledge its first entry, on a machine that is busy with other tests.
 const FIRST_ACK_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// BOUND: on a busy machine the children need extra rounds to reach their first purge.
+const MAX_ROUNDS: u64 = 100;
+
 #[test]
 #[ignore = "the child of the crash test: it runs until it is killed"]
 fn child_process() {
@@ -92,7 +95,10 @@ fn nothing_acknowledged_is_lost_when_the_process_is_killed() {
     let mut rng = SmallRng::seed_from_u64(20);
     let folder = tempfile::tempdir().unwrap();
     let (dir, mut progress) = (folder.path().join("data"), Progress::default());
-    for round in 0..rounds {
+    for round in 0..MAX_ROUNDS {
+        if round >= rounds && progress.purged > 0 {
+            break;
+        }
         let before = progress.acked;
         // Early kills hit start-up or the first snapshot. Late kills hit purges.
         let life = Duration::from_micros(1 << rng.random_range(6..21));
