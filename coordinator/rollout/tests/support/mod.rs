@@ -6,12 +6,13 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
 
 pub mod docs;
+mod machine;
 pub mod shared_machines;
 
 use std::collections::BTreeMap;
 
 use rollcall_ident::{
-    BootId, ClusterId, ClusterTime, Digest, Fence, GroupName, Millis, NodeId, NodeName, PeerId, ReleaseIdent, Revision,
+    BootId, ClusterId, ClusterTime, Digest, GroupName, Millis, NodeId, NodeName, PeerId, ReleaseIdent, Revision,
     SessionEpoch, WallTime,
 };
 use rollcall_rollout::{
@@ -19,6 +20,8 @@ use rollcall_rollout::{
     PrefetchReport, Proposal, Rejection, Reply, Report, RolloutKind, RolloutVerb, ServiceStatus, Stamp, State,
     StepEvent, StepReport, known_level, next_leaders, orders_for, plan,
 };
+
+use self::machine::{Machine, Service};
 
 pub const GROUP: &str = "redis.default";
 
@@ -34,48 +37,6 @@ pub fn release(version: &str) -> ReleaseIdent {
 
 /// The wall clock when cluster time begins: Monday, 2026-11-30T00:00:00Z.
 pub const MIDNIGHT: u64 = 1_795_996_800_000;
-
-/// A machine's actual state. The replicated state has only what was reported.
-#[derive(Debug, Clone)]
-pub struct Machine {
-    pub id: NodeId,
-    pub epoch: SessionEpoch,
-    pub boot: u8,
-    pub zone: Option<String>,
-    pub hosts_peer: Option<String>,
-    pub connected: bool,
-    pub services: BTreeMap<GroupName, Service>,
-    next_pid: u32,
-    /// The step whose last hook has ended.
-    pub finished: Option<Fence>,
-}
-
-/// One service of a machine.
-#[derive(Debug, Clone)]
-pub struct Service {
-    pub release: Option<ReleaseIdent>,
-    pub instance: Option<Instance>,
-    pub health: Health,
-    pub primary: bool,
-    pub priority: Option<u64>,
-    pub can_prefetch: bool,
-    /// The latest health check request that a passing check has answered.
-    pub confirmed: Revision,
-}
-
-impl Service {
-    fn fresh() -> Self {
-        Self {
-            release: None,
-            instance: None,
-            health: Health::Unprovisioned,
-            primary: false,
-            priority: None,
-            can_prefetch: true,
-            confirmed: Revision(0),
-        }
-    }
-}
 
 #[derive(Clone)]
 pub struct World {
