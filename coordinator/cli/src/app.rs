@@ -1,4 +1,4 @@
-//! The composition root: from the process's arguments to its exit code.
+//! The composition root: parses the arguments, runs the command and returns the exit code.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -13,7 +13,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::logging;
 use crate::output::{Output, escape_lines, wrap};
 
-/// What commands work with.
+/// The client, output and settings that commands use.
 pub struct App {
     pub client: Client,
     pub output: Output,
@@ -25,7 +25,7 @@ impl App {
         Self { client: Client::new(&config), output: Output::new(&config), config }
     }
 
-    /// The same for other peers than the options name.
+    /// Returns a copy that uses another client.
     pub fn with_client(&self, client: Client) -> Self {
         Self { client, output: Output::new(&self.config), config: self.config.clone() }
     }
@@ -43,7 +43,7 @@ pub fn run() -> ExitCode {
         Err(failure) => {
             let text = escape_lines(&failure.to_string());
             if !text.is_empty() {
-                // Nobody is left to be told where stderr is closed.
+                // If stderr is closed, there is nowhere to report that.
                 drop(writeln!(std::io::stderr(), "{}", for_stderr(&text)));
             }
             ExitCode::from(failure.code())
@@ -51,7 +51,7 @@ pub fn run() -> ExitCode {
     }
 }
 
-/// A terminal breaks long lines within words, so that commands can't be copied: they are broken between them.
+/// Wraps text between words. A terminal would break inside words, which makes commands hard to copy.
 fn for_stderr(text: &str) -> String {
     let Some((_, columns)) = console::Term::stderr().size_checked() else { return text.to_owned() };
     let room = usize::from(columns).saturating_sub(2).max(20);
@@ -82,7 +82,7 @@ fn start(cli: Cli, matches: &ArgMatches) -> Outcome {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().map_err(Failure::failed)?;
     let outcome = runtime.block_on(dispatch(cli.command, &app));
-    // What still runs is a connection or a read of stdin: nothing that is worth waiting for.
+    // Only connections or a read of stdin can still be running, so do not wait.
     runtime.shutdown_background();
     outcome
 }

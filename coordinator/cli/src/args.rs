@@ -1,5 +1,4 @@
-//! The command line: what is global, and the command families. Each family lives in its own file under
-//! [`commands`].
+//! The global options and the list of commands. Each command has its own file in [`commands`].
 //!
 //! Precedence of a setting: option, environment, config file, default.
 
@@ -14,16 +13,16 @@ use crate::release_arg::ReleaseArg;
 
 const AFTER_HELP: &str = "\
 Examples:
-  rollcall dev                                        try all of it on this machine
-  rollcall --endpoints 10.0.0.1:7400 cluster status   how the peers stand
+  rollcall dev                                        try Rollcall on this machine
+  rollcall --endpoints 10.0.0.1:7400 cluster status   show the peers
   rollcall group apply -f redis.toml                  declare a service group
   rollcall rollout start redis.default --to acme/redis/7.2.1/20261130101500
   rollcall rollout status redis.default --watch       watch it, node by node
-  rollcall explain redis.default                      why it does or doesn't move
+  rollcall explain redis.default                      see what it is waiting for
 
 Exit codes: 0 done, 1 refused or failed, 2 usage, 3 unreachable or no leader, 4 timed out.";
 
-/// Rolls a new release over the machines of a service group, one healthy node after the other.
+/// Rolls out a release to the nodes of a service group, checking each node's health before the next.
 #[derive(Debug, Parser)]
 #[command(name = "rollcall", version, after_help = AFTER_HELP, max_term_width = 100)]
 pub struct Cli {
@@ -33,11 +32,11 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// What every command takes.
+/// The options of every command.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct GlobalArgs {
-    /// The peers to ask, tried in turn [default: 127.0.0.1:7400]
+    /// Peer addresses, tried in order [default: 127.0.0.1:7400]
     #[arg(long, global = true, env = "ROLLCALL_ENDPOINTS", hide_env_values = true, value_name = "HOST:PORT,…")]
     pub endpoints: Vec<String>,
 
@@ -46,12 +45,12 @@ pub struct GlobalArgs {
     #[arg(value_parser = clap::builder::BoolishValueParser::new())]
     pub wait_for_peers: bool,
 
-    /// How to print answers; json is a stable contract [default: table]
+    /// Output format; wide shows all columns, json is stable for scripts [default: table]
     #[arg(long, short, global = true, env = "ROLLCALL_OUTPUT", hide_env_values = true)]
     #[arg(value_name = "table|wide|json|yaml", hide_possible_values = true)]
     pub output: Option<OutputChoice>,
 
-    /// How long to wait for an answer, over all peers and retries; with --watch, how long to watch [default: 10s; no end]
+    /// Time limit for a request, including retries; with --watch, for the watch [default: 10s; no limit for a watch]
     #[arg(long, global = true, env = "ROLLCALL_TIMEOUT", hide_env_values = true, value_name = "DURATION")]
     pub timeout: Option<Millis>,
 
@@ -71,13 +70,13 @@ pub struct GlobalArgs {
     #[arg(long, global = true, env = "ROLLCALL_CONFIG", hide_env_values = true, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
-    /// How to write logs to stderr; what is logged says ROLLCALL_LOG [default: text]
+    /// Format of the logs on stderr; ROLLCALL_LOG sets the level [default: text]
     #[arg(long, global = true, env = "ROLLCALL_LOG_FORMAT", hide_env_values = true)]
     #[arg(value_name = "text|json", hide_possible_values = true)]
     pub log_format: Option<LogFormat>,
 }
 
-/// How answers are printed.
+/// The values of `--output`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OutputChoice {
@@ -115,37 +114,37 @@ pub enum Command {
     /// Declare service groups: the nodes that run one package under one policy
     #[command(subcommand)]
     Group(commands::group::GroupCommand),
-    /// Move a group to a release, and watch, steer, stop or undo that
+    /// Start, watch, pause, stop or undo the update of a group
     #[command(subcommand)]
     Rollout(commands::rollout::RolloutCommand),
-    /// See, hold and remove the machines that run the agent
+    /// List, hold and remove the machines that run the agent
     #[command(subcommand)]
     Node(commands::node::NodeCommand),
-    /// See who may be down, and take that from them
+    /// List and revoke tokens, which allow nodes to be down
     #[command(subcommand)]
     Token(commands::token::TokenCommand),
     /// Manage channels: named sets of releases that groups follow
     #[command(subcommand)]
     Channel(commands::channel::ChannelCommand),
-    /// Put releases into channels and take them out
+    /// List releases, and add them to or remove them from channels
     #[command(subcommand)]
     Package(commands::package::PackageCommand),
     /// Keep releases from being started
     #[command(subcommand)]
     Quarantine(commands::quarantine::QuarantineCommand),
-    /// Say when groups may be disturbed: maintenance windows
+    /// Manage maintenance windows, in which groups may be updated
     #[command(subcommand)]
     Window(commands::window::WindowCommand),
-    /// Forbid changes for a while: change freezes
+    /// Manage change freezes, which block updates for a period
     #[command(subcommand)]
     Freeze(commands::freeze::FreezeCommand),
     Explain(commands::explain::ExplainArgs),
     Events(commands::events::EventsArgs),
     Audit(commands::audit::AuditArgs),
-    /// Care for the peers
+    /// Create a cluster and manage its peers
     #[command(subcommand)]
     Cluster(commands::cluster::ClusterCommand),
-    /// Save, look into, and restore snapshots of the cluster
+    /// Save, inspect and restore snapshots of the cluster
     #[command(subcommand)]
     Snapshot(commands::snapshot::SnapshotCommand),
     Doctor(commands::doctor::DoctorArgs),
@@ -154,18 +153,18 @@ pub enum Command {
     Man(commands::man::ManArgs),
 }
 
-/// What every command that changes something takes.
+/// The options of every write.
 #[derive(Debug, Clone, Default, Args)]
 pub struct WriteArgs {
-    /// Why, for the audit trail
+    /// Reason, for the audit trail
     #[arg(long, env = "ROLLCALL_REASON", hide_env_values = true, value_name = "TEXT")]
     pub reason: Option<String>,
 
-    /// Who you are, for the audit trail and for approvals; unless it is said, this user at this host
+    /// Your name, for the audit trail and approvals [default: user@host]
     #[arg(long, env = "ROLLCALL_ACTOR", hide_env_values = true, value_name = "NAME")]
     pub actor: Option<String>,
 
-    /// Names this request: the same id again is answered with the first outcome [default: a new id]
+    /// Request id; repeating it within ten minutes returns the first outcome [default: a new id]
     #[arg(long, value_name = "ID")]
     pub request_id: Option<RequestId>,
 
@@ -174,41 +173,41 @@ pub struct WriteArgs {
     pub expected_revision: Option<u64>,
 }
 
-/// What every command that only reads takes.
+/// The options of every read.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ReadArgs {
-    /// Take what the asked peer has, without asking the others: works without a leader, may be old
+    /// Read one peer's local state; works without a leader, but may be out of date
     #[arg(long)]
     pub stale: bool,
 }
 
-/// What every command that lists takes.
+/// The options of every list.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ListArgs {
     #[command(flatten)]
     pub read: ReadArgs,
 
-    /// Print at most so many
+    /// Print at most N items
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
 }
 
-/// What makes a new cluster of one peer's files on this machine.
+/// The options for creating a new cluster from one peer's local files.
 #[derive(Debug, Clone, Args)]
 pub struct RefoundArgs {
-    /// The peer's own folder
+    /// The peer's data folder
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
 
-    /// How others reach the peer [default: as before; of a snapshot: to be said here or when it is started]
+    /// Address at which others reach the peer [default: unchanged; after a restore, set it here or at start]
     #[arg(long, value_name = "HOST:PORT")]
     pub advertise: Option<String>,
 
-    /// Why, for the audit trail
+    /// Reason, for the audit trail
     #[arg(long, env = "ROLLCALL_REASON", hide_env_values = true, value_name = "TEXT")]
     pub reason: Option<String>,
 
-    /// Who you are, for the audit trail; unless it is said, this user at this host
+    /// Your name, for the audit trail [default: user@host]
     #[arg(long, env = "ROLLCALL_ACTOR", hide_env_values = true, value_name = "NAME")]
     pub actor: Option<String>,
 }
@@ -216,7 +215,7 @@ pub struct RefoundArgs {
 /// The target of a rollout.
 #[derive(Debug, Clone, Args)]
 pub struct TargetArgs {
-    /// The group to move
+    /// The group to update
     #[arg(value_name = "GROUP")]
     pub group: GroupName,
 
@@ -234,7 +233,7 @@ pub struct DigestArgs {
 }
 
 impl RefoundArgs {
-    /// As the coordinator's binary takes them.
+    /// Converts them to arguments of `rollcall-coordinator`.
     pub fn into_arguments(self) -> Vec<OsString> {
         let mut arguments = vec!["--data-dir".into(), self.data_dir.into_os_string()];
         let actor = self.actor.filter(|actor| !actor.is_empty()).unwrap_or_else(crate::client::operator);
@@ -248,7 +247,7 @@ impl RefoundArgs {
 }
 
 impl DigestArgs {
-    /// As requests carry it: empty where it isn't checked.
+    /// Returns the digest, or an empty string if it is not checked.
     pub fn into_wire(self) -> String {
         self.digest.map(|digest| digest.to_string()).unwrap_or_default()
     }
@@ -262,7 +261,7 @@ pub enum RolloutSubject {
 }
 
 impl RolloutSubject {
-    /// Id and group, as requests carry them: one of them empty.
+    /// Returns the id and the group for a request. One of them is empty.
     pub fn to_wire(&self) -> (String, String) {
         match self {
             Self::Id(id) => (id.to_string(), String::new()),

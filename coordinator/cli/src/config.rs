@@ -1,4 +1,4 @@
-//! What a run of the command goes by: options, environment, config file and defaults put together.
+//! Merges options, environment, config file and defaults.
 
 use std::ffi::OsStr;
 use std::io::IsTerminal;
@@ -18,7 +18,7 @@ use crate::toml_error::TomlSource;
 const DEFAULT_ENDPOINT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7400);
 const DEFAULT_TIMEOUT: Millis = Millis::from_secs(10);
 
-/// Everything that is settled before a command runs.
+/// The settings of one run.
 #[derive(Debug, Clone)]
 pub struct Config {
     pub endpoints: Vec<Endpoint>,
@@ -27,9 +27,9 @@ pub struct Config {
     pub has_request_id: bool,
     pub format: Format,
     pub is_wide: bool,
-    /// Of one call, over all peers and retries.
+    /// The limit for one call, including all retries.
     pub timeout: Duration,
-    /// Of a watch; only ever the option's.
+    /// The limit for a watch. Only the command line sets it.
     pub watch_timeout: Option<Duration>,
     pub log_format: LogFormat,
     pub colour: bool,
@@ -119,12 +119,12 @@ fn is_on_command_line(matches: &ArgMatches, id: &str) -> bool {
 }
 
 fn config_path(args: &GlobalArgs) -> Option<PathBuf> {
-    args.config.clone().filter(|path| !is_of_hook("ROLLCALL_CONFIG", path.as_os_str()))
+    args.config.clone().filter(|path| !is_hook_variable("ROLLCALL_CONFIG", path.as_os_str()))
 }
 
-/// Whether a value comes from a variable that this command's hook was given: those are about the service and its step, and
-/// none of ours.
-pub fn is_of_hook(variable: &str, value: &OsStr) -> bool {
+/// Whether a value comes from a variable that the agent set for a hook. Such variables describe the service, not the
+/// CLI.
+pub fn is_hook_variable(variable: &str, value: &OsStr) -> bool {
     std::env::var_os("ROLLCALL_PKG_PATH").is_some() && std::env::var_os(variable).is_some_and(|found| found == value)
 }
 
@@ -148,7 +148,7 @@ fn refuse_tls(args: &GlobalArgs, file: &File) -> Result<(), Failure> {
     }
 }
 
-/// Only a terminal gets colour, and only where nobody objects (<https://no-color.org>).
+/// Only a terminal gets colour, and `NO_COLOR` turns it off (<https://no-color.org>).
 fn is_colour_wanted() -> bool {
     let objects = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     let is_dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");

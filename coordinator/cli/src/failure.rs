@@ -1,4 +1,4 @@
-//! How a command ends when it doesn't do what it was asked: the exit code, and what the operator reads.
+//! Exit codes and error messages.
 //!
 //! | code | meaning |
 //! | --- | --- |
@@ -11,16 +11,16 @@
 use std::fmt;
 use std::io;
 
-/// A command's result: its exit code when it did what it was asked.
+/// The result of a command.
 pub type Outcome = Result<Exit, Failure>;
 
-/// How a command that worked tells what it found.
+/// The exit code of a command that ran to completion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
     /// 0.
     Done,
-    /// 1: it worked, and what it was to report on isn't well. What is wrong has been printed.
-    NotWell,
+    /// 1: the command found a problem and has printed it.
+    ProblemFound,
     /// 3: it worked, and found the cluster without a leader.
     NoLeader,
     /// 10: a plan that would change something.
@@ -32,17 +32,17 @@ impl Exit {
     pub fn code(self) -> u8 {
         match self {
             Self::Done => 0,
-            Self::NotWell => 1,
+            Self::ProblemFound => 1,
             Self::NoLeader => 3,
             Self::Changes => 10,
         }
     }
 }
 
-/// Why a command didn't do what it was asked.
+/// Why a command failed.
 #[derive(Debug)]
 pub enum Failure {
-    /// The cluster's answer is no, and why.
+    /// The cluster refused the request.
     Refused {
         /// The enum's name, as `google.rpc.ErrorInfo` carries it; else the gRPC code's.
         reason: String,
@@ -51,15 +51,15 @@ pub enum Failure {
         /// What to do next.
         hint: Option<String>,
     },
-    /// Something went wrong on this side, or a peer's answer makes no sense.
+    /// A local error, or an invalid response.
     Failed(String),
     /// The call or an input file can't be used. Nothing was sent.
     Usage(String),
     /// No peer can be reached, or none has a leader.
     Unreachable(String),
-    /// Nothing came in the time that was given.
+    /// No response arrived in time.
     TimedOut(String),
-    /// Whoever read the output is gone: no news for anybody.
+    /// The reader closed the pipe. This is not an error.
     OutputClosed,
 }
 
@@ -80,15 +80,15 @@ impl Failure {
         matches!(self, Self::Refused { reason, .. } if reason == expected)
     }
 
-    /// A failure on this side, with its chain of causes.
+    /// Wraps a local error with its causes.
     pub fn failed(error: impl Into<anyhow::Error>) -> Self {
         Self::Failed(format!("{:#}", error.into()))
     }
 
-    /// A peer's answer lacks what the API promises.
+    /// A response lacks a required field.
     pub fn incomplete_answer(what: &str) -> Self {
         Self::Failed(format!(
-            "the peer's answer lacks {what}; do it and this command have the same version? see `rollcall cluster status`"
+            "the peer's answer lacks {what}; it may run another version than this command, see `rollcall cluster status`"
         ))
     }
 }

@@ -1,4 +1,4 @@
-//! Logs, by `tracing`, to stderr. They are for whoever looks for a fault: what an operator must know is printed.
+//! Debug logs on stderr. Messages for the operator are printed, not logged.
 
 use std::io::{self, IsTerminal as _};
 
@@ -10,7 +10,7 @@ use crate::failure::Failure;
 
 const VARIABLE: &str = "ROLLCALL_LOG";
 
-/// Starts logging for the rest of the process. `ROLLCALL_LOG` says what is logged; without it only warnings are.
+/// Starts logging. `ROLLCALL_LOG` sets the filter; the default is `warn`.
 pub fn start(format: LogFormat) -> Result<(), Failure> {
     let directives = normalize_log_filter(&std::env::var(VARIABLE).unwrap_or_default(), "warn")
         .map_err(|error| Failure::Usage(format!("{VARIABLE}: {error}")))?;

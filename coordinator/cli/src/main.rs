@@ -1,8 +1,7 @@
 //! The operator's command: `rollcall`.
 //!
-//! It parses its arguments ([`args`]), asks any peer over gRPC ([`client`]), turns answers into views ([`view`]) and
-//! prints them as tables, JSON or YAML ([`output`]). It keeps no state and decides nothing: whether something may
-//! happen is the cluster's business, and its refusal is shown with what to do next.
+//! It parses arguments ([`args`]), calls a peer over gRPC ([`client`]), converts responses to views ([`view`]) and
+//! prints them as tables, JSON or YAML ([`output`]). It keeps no state. The cluster decides what is allowed.
 
 mod app;
 mod args;

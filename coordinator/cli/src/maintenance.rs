@@ -1,6 +1,6 @@
-//! A maintenance window as people declare it, in a group file and by `window add`.
+//! Maintenance windows in group files and in `window add`.
 //!
-//! Time zones are the coordinator's business: it knows them, and which rules of theirs count.
+//! The coordinator validates time zones, because it has the zone database.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,10 +11,10 @@ use rollcall_proto::v1;
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// A window that comes again every week.
+/// A weekly window.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Window {
-    /// On which it begins; none: every day.
+    /// The days on which it opens. Empty means every day.
     pub days: Vec<Day>,
     pub start_time: StartTime,
     pub length: Millis,
@@ -31,7 +31,7 @@ pub struct Day(usize);
 pub struct StartTime(u32);
 
 impl Window {
-    /// What is wrong with it: the key in the group file, and the problem with what would be right.
+    /// Validates the window. The error has the group file's key and the problem.
     pub fn check(&self) -> Result<(), (&'static str, String)> {
         let mut days = self.days.clone();
         days.sort_unstable();
@@ -45,13 +45,13 @@ impl Window {
         if self.length.0 == 0 {
             Err(("length", "0s is no window: expected a duration like 2h".to_owned()))
         } else if self.length > gap {
-            Err(("length", format!("{} is too long: the window comes again after {gap}", self.length)))
+            Err(("length", format!("{} is too long: the window opens again after {gap}", self.length)))
         } else {
             Ok(())
         }
     }
 
-    /// As requests carry it; the coordinator gives it its id.
+    /// Converts the window. The coordinator assigns the id.
     pub fn into_wire(self) -> v1::Window {
         v1::Window {
             window_id: String::new(),
@@ -78,7 +78,7 @@ pub fn time_zone_warning(zone: &str) -> Option<String> {
     Some(format!("warning: time zone {zone:?} {problem}; for local time, name a place, like {place:?}"))
 }
 
-/// From one beginning to the next, on `days` in their order.
+/// Returns the shortest time between two openings. `days` must be sorted.
 fn shortest_gap(days: &[Day]) -> Millis {
     let next_week = days.first().map(|first| Day(first.0 + DAYS.len()));
     let beginnings: Vec<_> = days.iter().copied().chain(next_week).collect();
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_ends_before_it_begins_again() {
+    fn window_must_not_overlap_itself() {
         for (days, longest, too_long) in
             [("", "1d", "1d1s"), ("mon", "7d", "7d1s"), ("sun,mon", "1d", "1d1s"), ("mon,thu", "3d", "3d1s")]
         {

@@ -31,7 +31,7 @@ impl<'a> TomlSource<'a> {
         })
     }
 
-    /// An error about what stands at a span.
+    /// Builds an error for the value at a span.
     pub fn error_at(&self, span: &Range<usize>, message: &str) -> Failure {
         Failure::Usage(self.describe(span, message))
     }
@@ -44,7 +44,7 @@ impl<'a> TomlSource<'a> {
         format!("{}:{line}: {key}{message}", self.path.display())
     }
 
-    /// The dotted path of the key that a span belongs to; `None` where the text is no TOML.
+    /// Returns the dotted key at a span, or `None` if the text is not valid TOML.
     fn key_at(&self, span: &Range<usize>) -> Option<String> {
         let table = DeTable::parse(self.text).ok()?;
         let mut path = Vec::new();
@@ -53,7 +53,7 @@ impl<'a> TomlSource<'a> {
     }
 }
 
-/// Descends to the key or value that holds a span's start, and leaves the way there in `path`.
+/// Finds the key or value at a span's start, and stores its keys in `path`.
 fn find_key(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -> bool {
     for (key, value) in table.iter() {
         path.push(key.get_ref().to_string());
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn text_that_is_no_toml_is_named_with_its_line() {
+    fn syntax_error_is_named_with_its_line() {
         assert!(error_of("[policy]\ncanary = = 1\n").starts_with("error: x.toml:2: "));
     }
 }

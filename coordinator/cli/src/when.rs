@@ -1,7 +1,7 @@
-//! Moments that an operator names: `2026-12-01T02:00:00Z`, or `2h` for two hours from now.
+//! Times on the command line: `2026-12-01T02:00:00Z`, or a duration such as `2h`.
 //!
-//! A duration is reckoned from this machine's clock, once per command, so that all tries of a call name the same moment.
-//! Whether the moment is still to come the leader judges again, by its own clock.
+//! A duration is resolved once with this machine's clock, so all attempts send the same time. The leader checks a
+//! future time again with its own clock.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -9,15 +9,15 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rollcall_ident::Millis;
 
-const EXPECTED: &str = "expected a moment to come, like 2026-12-01T02:00:00Z or 2026-12-01T02:00:00+01:00, \
+const EXPECTED: &str = "expected a future time, like 2026-12-01T02:00:00Z or 2026-12-01T02:00:00+01:00, \
                         or a duration from now, like 90m or 2h";
 
-/// A moment to come.
+/// A future time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct When(Timestamp);
 
 impl When {
-    /// As requests carry it.
+    /// Converts it for a request.
     pub fn into_wire(self) -> prost_types::Timestamp {
         prost_types::Timestamp { seconds: self.0.as_second(), nanos: self.0.subsec_nanosecond() }
     }
@@ -60,7 +60,7 @@ impl FromStr for Since {
     }
 }
 
-/// What `text` means at `now`.
+/// Parses `text` relative to `now`.
 fn parse(text: &str, now: Timestamp) -> Result<Timestamp, String> {
     if let Ok(Millis(ms)) = text.parse() {
         if ms == 0 {
@@ -70,9 +70,9 @@ fn parse(text: &str, now: Timestamp) -> Result<Timestamp, String> {
     }
     let at: Timestamp = text.parse().map_err(|_| {
         if text.contains(':') && text.parse::<jiff::civil::DateTime>().is_ok() {
-            format!("{text:?} doesn't say in which offset: append Z for UTC, or one like +01:00")
+            format!("{text:?} has no UTC offset: append Z for UTC, or one like +01:00")
         } else {
-            format!("{text:?} is no moment; {EXPECTED}")
+            format!("{text:?} is not a time; {EXPECTED}")
         }
     })?;
     if at <= now { Err(format!("{text:?} is over: it is {now:.0} now; {EXPECTED}")) } else { Ok(at) }
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_over_is_refused_with_both_moments() {
+    fn past_time_is_refused_with_the_current_time() {
         for text in ["2026-11-30T12:00:00Z", "2026-11-30T12:30:00+01:00", "1999-12-31T23:59:59Z"] {
             let error = at_noon(text).unwrap_err();
             assert!(error.contains(text) && error.contains("it is 2026-11-30T12:00:00Z now"), "{error}");

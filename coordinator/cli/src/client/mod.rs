@@ -1,8 +1,7 @@
-//! How this command reaches the cluster: any peer takes any request, so peers are tried in turn until one answers or
-//! the time is over.
+//! The cluster client. Any peer takes any request, so it tries the peers in turn until one answers or time runs out.
 //!
-//! A call that got no answer is sent again, to the next peer and with the same request id: the cluster answers a
-//! request id that it has seen with the first outcome. Refusals are answers and are never tried again.
+//! An unanswered call is retried at the next peer with the same request id, for which the cluster returns the first
+//! outcome. Refusals are not retried.
 
 mod request;
 mod services;
@@ -25,21 +24,21 @@ use crate::args::ReadArgs;
 use crate::config::Config;
 use crate::failure::Failure;
 use request::ApiRequest;
-use status::{COMPACTED, Missing, Verdict, judge};
+use status::{AttemptError, AttemptResult, COMPACTED, classify};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// BOUND: a peer that takes a call and says nothing costs so much of the time before the next one is asked.
+/// BOUND: the wait for a silent peer before the next one is tried.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
-/// What is left of the time when an attempt ends with it, give or take.
-const LAST_MOMENT: Duration = Duration::from_millis(20);
+/// With less time left than this, the deadline counts as reached.
+const DEADLINE_TOLERANCE: Duration = Duration::from_millis(20);
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(1);
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
-/// A stream that ended is opened again after so long.
+/// The delay before a broken stream is reopened.
 pub const RECONNECT_AFTER: Duration = Duration::from_millis(250);
 
-/// So much longer than its calls a watch may take: where no peer answers in the same time, the call says why.
-pub const LAST_WORD: Duration = Duration::from_millis(250);
+/// Extra time for a watch, so that a call with the same timeout fails first and reports its cause.
+pub const WATCH_GRACE: Duration = Duration::from_millis(250);
 
 /// A client of the cluster.
 pub struct Client {
@@ -49,7 +48,7 @@ pub struct Client {
     wait_for_peers: bool,
     /// Whether the user chose the request id. It must then never be replaced.
     has_request_id: bool,
-    /// The peer that answered last: asked first.
+    /// The peer that answered last. It is tried first.
     preferred: Mutex<usize>,
 }
 
@@ -59,12 +58,12 @@ struct Peer {
     channel: Mutex<Option<Channel>>,
 }
 
-/// The time that a call has left, and what became of each peer that was asked.
+/// A call's deadline and its last error at each peer.
 struct Attempts {
     deadline: Instant,
-    last: Vec<Option<Missing>>,
-    /// Whether a peer may have done what it was asked, and couldn't say so.
-    may_be_done: bool,
+    last: Vec<Option<AttemptError>>,
+    /// Whether an unanswered attempt may have taken effect.
+    may_have_applied: bool,
 }
 
 impl Client {
@@ -76,7 +75,7 @@ impl Client {
         }
     }
 
-    /// The same, for peers that are known by other means than the options.
+    /// Creates a client for the given peers. It waits for peers that are still starting.
     pub fn with_endpoints(endpoints: &[Endpoint], timeout: Duration) -> Self {
         let peer = |address: &Endpoint| Peer { address: address.clone(), channel: Mutex::new(None) };
         Self {
@@ -109,28 +108,28 @@ impl Client {
             let first = self.preferred();
             for index in (0..self.peers.len()).map(|offset| (first + offset) % self.peers.len()) {
                 match self.attempt(index, &attempts, request.clone(), &send).await {
-                    Verdict::Answer(answer) => {
+                    AttemptResult::Final(answer) => {
                         self.prefer(index);
                         return answer;
                     }
                     // This machine's clock is behind. A new id is safe only if no earlier attempt can have been applied.
-                    Verdict::IdTooOld(leader_time, refusal) => match request.request_id() {
-                        Some(id) if may_renew_id && !attempts.may_be_done => {
+                    AttemptResult::IdTooOld(leader_time, refusal) => match request.request_id() {
+                        Some(id) if may_renew_id && !attempts.may_have_applied => {
                             *id = write::new_request_id(leader_time);
                             may_renew_id = false;
                         }
                         _ => return Err(refusal),
                     },
-                    Verdict::NoAnswer(missing) => {
-                        debug!(peer = %self.peers[index].address, ?missing, "no answer");
-                        attempts.note(index, missing);
+                    AttemptResult::Retry(error) => {
+                        debug!(peer = %self.peers[index].address, ?error, "no answer");
+                        attempts.note(index, error);
                     }
                 }
                 if attempts.remaining().is_zero() {
                     return Err(self.give_up(&attempts, request.request_id().map(|id| id.as_str())));
                 }
             }
-            if attempts.last.iter().all(|missing| missing.as_ref().is_some_and(|missing| self.is_final(missing))) {
+            if attempts.last.iter().all(|error| error.as_ref().is_some_and(|error| self.is_final(error))) {
                 return Err(self.give_up(&attempts, request.request_id().map(|id| id.as_str())));
             }
             if let Some(refusal) = attempts.all_blank() {
@@ -141,8 +140,8 @@ impl Client {
         }
     }
 
-    /// Sends a request to the first peer that was named and to no other, for what only that peer can do. Tries again
-    /// only while the peer can't be reached, so that nothing is ever sent twice.
+    /// Sends a request to the first endpoint only. Retries only while it cannot connect, so the request is never sent
+    /// twice.
     pub async fn call_first<Req, Res>(
         &self,
         request: Req,
@@ -153,20 +152,22 @@ impl Client {
     {
         let mut attempts = self.attempts();
         loop {
-            let missing = match self.attempt(0, &attempts, request.clone(), &send).await {
-                Verdict::Answer(answer) => return answer,
-                // Nobody else is asked, so it is the answer.
-                Verdict::NoAnswer(Missing::Blank(refusal)) | Verdict::IdTooOld(_, refusal) => return Err(refusal),
-                Verdict::NoAnswer(missing) => missing,
+            let error = match self.attempt(0, &attempts, request.clone(), &send).await {
+                AttemptResult::Final(answer) => return answer,
+                // No other peer is tried, so this refusal is final.
+                AttemptResult::Retry(AttemptError::Blank(refusal)) | AttemptResult::IdTooOld(_, refusal) => {
+                    return Err(refusal);
+                }
+                AttemptResult::Retry(error) => error,
             };
-            let is_certainly_unsent = matches!(missing, Missing::Unreachable(_) | Missing::ConnectFailed(_));
+            let is_certainly_unsent = matches!(error, AttemptError::Unreachable(_) | AttemptError::ConnectFailed(_));
             if is_certainly_unsent && attempts.last[0].is_none() {
                 crate::output::print_note(&format!(
-                    "{}: {missing}; waiting for the peer to start",
+                    "{}: {error}; waiting for the peer to start",
                     self.peers[0].address
                 ));
             }
-            attempts.note(0, missing);
+            attempts.note(0, error);
             if !is_certainly_unsent || attempts.remaining().is_zero() {
                 return Err(self.give_up(&attempts, None));
             }
@@ -174,7 +175,7 @@ impl Client {
         }
     }
 
-    /// Makes the next call begin with another peer: the one that answered last has gone.
+    /// Makes the next call start with the next peer.
     pub fn prefer_another(&self) {
         self.prefer((self.preferred() + 1) % self.peers.len());
     }
@@ -185,7 +186,7 @@ impl Client {
         attempts: &Attempts,
         request: Req,
         send: &impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
-    ) -> Verdict<Res>
+    ) -> AttemptResult<Res>
     where
         Req: ApiRequest,
     {
@@ -195,45 +196,50 @@ impl Client {
         let limit = limit.min(attempts.remaining());
         let channel = match peer.connect(limit).await {
             Ok(channel) => channel,
-            Err(missing) => return Verdict::NoAnswer(missing),
+            Err(error) => return AttemptResult::Retry(error),
         };
         let mut request = Request::new(request);
         request.set_timeout(limit);
         match tokio::time::timeout(limit, send(channel, request)).await {
-            Ok(Ok(response)) => Verdict::Answer(Ok(response.into_inner())),
-            Ok(Err(status)) => judge(status),
-            Err(_) => Verdict::NoAnswer(Missing::Silent),
+            Ok(Ok(response)) => AttemptResult::Final(Ok(response.into_inner())),
+            Ok(Err(status)) => classify(status),
+            Err(_) => AttemptResult::Retry(AttemptError::Silent),
         }
     }
 
     /// Whether another attempt at the same endpoint is pointless.
-    fn is_final(&self, missing: &Missing) -> bool {
-        matches!(missing, Missing::NotGrpc) || (matches!(missing, Missing::ConnectFailed(_)) && !self.wait_for_peers)
+    fn is_final(&self, error: &AttemptError) -> bool {
+        matches!(error, AttemptError::NotGrpc)
+            || (matches!(error, AttemptError::ConnectFailed(_)) && !self.wait_for_peers)
     }
 
     fn attempts(&self) -> Attempts {
         let last = self.peers.iter().map(|_| None).collect();
-        Attempts { deadline: Instant::now() + self.timeout, last, may_be_done: false }
+        Attempts { deadline: Instant::now() + self.timeout, last, may_have_applied: false }
     }
 
     fn give_up(&self, attempts: &Attempts, request_id: Option<&str>) -> Failure {
         let mut text = "no peer answered".to_owned();
-        if attempts.remaining() < LAST_MOMENT {
+        if attempts.remaining() < DEADLINE_TOLERANCE {
             text.push_str(&format!(" within {}", crate::output::duration(self.timeout)));
         }
-        for (peer, missing) in self.peers.iter().zip(&attempts.last) {
-            if let Some(missing) = missing {
-                text.push_str(&format!("\n  {}: {missing}", peer.address));
+        for (peer, error) in self.peers.iter().zip(&attempts.last) {
+            if let Some(error) = error {
+                text.push_str(&format!("\n  {}: {error}", peer.address));
             }
         }
-        if let Some(id) = request_id.filter(|_| attempts.may_be_done) {
-            text.push_str(&format!("\n  it may have been done: the same command with --request-id {id} tells"));
+        if let Some(id) = request_id.filter(|_| attempts.may_have_applied) {
+            text.push_str(&format!(
+                "\n  it may have been done: for ten minutes, the same command with --request-id {id} tells you the outcome"
+            ));
         }
-        let has = |is: fn(&Missing) -> bool| attempts.last.iter().flatten().any(is);
-        if has(|missing| matches!(missing, Missing::Silent | Missing::OutcomeUnknown(_) | Missing::NotNow(_))) {
+        let has = |is: fn(&AttemptError) -> bool| attempts.last.iter().flatten().any(is);
+        if has(|error| {
+            matches!(error, AttemptError::Silent | AttemptError::OutcomeUnknown(_) | AttemptError::Unavailable(_))
+        }) {
             return Failure::TimedOut(text);
         }
-        text.push_str(if has(|missing| matches!(missing, Missing::NoLeader(_))) {
+        text.push_str(if has(|error| matches!(error, AttemptError::NoLeader(_))) {
             "\n  a majority of the peers must run and see each other: `rollcall cluster status --stale` shows which do"
         } else {
             "\n  check --endpoints or ROLLCALL_ENDPOINTS; --wait-for-peers waits for peers that are starting"
@@ -251,24 +257,23 @@ impl Client {
 }
 
 impl Attempts {
-    /// Remembers why a peer gave no answer. Silence says nothing of a peer where the end of the time cut it short: then
-    /// what it said before counts.
-    fn note(&mut self, index: usize, missing: Missing) {
-        self.may_be_done |= matches!(missing, Missing::Silent | Missing::OutcomeUnknown(_));
-        let is_cut_short = matches!(missing, Missing::Silent) && self.remaining() < LAST_MOMENT;
+    /// Records why a peer did not answer. If the deadline cut the attempt short, the peer's earlier error is kept.
+    fn note(&mut self, index: usize, error: AttemptError) {
+        self.may_have_applied |= matches!(error, AttemptError::Silent | AttemptError::OutcomeUnknown(_));
+        let is_cut_short = matches!(error, AttemptError::Silent) && self.remaining() < DEADLINE_TOLERANCE;
         if self.last[index].is_none() || !is_cut_short {
-            self.last[index] = Some(missing);
+            self.last[index] = Some(error);
         }
     }
 
-    /// The refusal of the peers, where all of them were asked and none belongs to a cluster: nobody is left who might.
+    /// Returns the refusal if every peer has said that it has no cluster.
     fn all_blank(&mut self) -> Option<Failure> {
-        let is_blank = |missing: &Option<Missing>| matches!(missing, Some(Missing::Blank(_)));
+        let is_blank = |error: &Option<AttemptError>| matches!(error, Some(AttemptError::Blank(_)));
         if !self.last.iter().all(is_blank) {
             return None;
         }
-        self.last.drain(..).flatten().find_map(|missing| match missing {
-            Missing::Blank(refusal) => Some(refusal),
+        self.last.drain(..).flatten().find_map(|error| match error {
+            AttemptError::Blank(refusal) => Some(refusal),
             _ => None,
         })
     }
@@ -279,12 +284,12 @@ impl Attempts {
 }
 
 impl Peer {
-    async fn connect(&self, limit: Duration) -> Result<Channel, Missing> {
+    async fn connect(&self, limit: Duration) -> Result<Channel, AttemptError> {
         if let Some(channel) = self.channel.lock().expect("no holder of this lock panics").clone() {
             return Ok(channel);
         }
         let endpoint = Channel::from_shared(format!("http://{}", self.address))
-            .map_err(|error| Missing::Unreachable(error.to_string()))?
+            .map_err(|error| AttemptError::Unreachable(error.to_string()))?
             .connect_timeout(CONNECT_TIMEOUT.min(limit))
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE)
@@ -293,34 +298,34 @@ impl Peer {
         let channel = match tokio::time::timeout(limit, endpoint.connect()).await {
             Ok(Ok(channel)) => channel,
             Ok(Err(error)) if started_at.elapsed() < CONNECT_TIMEOUT.min(limit) => {
-                return Err(Missing::ConnectFailed(status::root_cause(&error)));
+                return Err(AttemptError::ConnectFailed(status::root_cause(&error)));
             }
-            Ok(Err(error)) => return Err(Missing::Unreachable(status::root_cause(&error))),
-            Err(_) => return Err(Missing::Unreachable("no connection in the time that was left".to_owned())),
+            Ok(Err(error)) => return Err(AttemptError::Unreachable(status::root_cause(&error))),
+            Err(_) => return Err(AttemptError::Unreachable("timed out while connecting".to_owned())),
         };
         *self.channel.lock().expect("no holder of this lock panics") = Some(channel.clone());
         Ok(channel)
     }
 }
 
-/// Options of a read, as requests carry them.
+/// Converts the options of a read.
 #[allow(clippy::unnecessary_wraps, reason = "the field is optional on the wire")]
 pub fn read_options(args: &ReadArgs) -> Option<v1::ReadOptions> {
     Some(v1::ReadOptions { stale: args.stale })
 }
 
-/// Whether a peer refused because it keeps less than was asked for; another one may keep more.
+/// Whether the peer has compacted the requested revisions. Another peer may still have them.
 pub fn is_compacted(failure: &Failure) -> bool {
     failure.is_refusal(COMPACTED)
 }
 
-/// What a stream's end means: a refusal is final, and everything else is gone on with at another peer.
+/// Classifies a stream error. A refusal is final; `Ok` means that another peer should be tried.
 pub fn refusal_of_stream(status: Status) -> Result<(), Failure> {
-    match judge::<()>(status) {
-        Verdict::Answer(answer) => answer,
-        Verdict::NoAnswer(Missing::Blank(refusal)) | Verdict::IdTooOld(_, refusal) => Err(refusal),
-        Verdict::NoAnswer(missing) => {
-            debug!(?missing, "a stream broke");
+    match classify::<()>(status) {
+        AttemptResult::Final(answer) => answer,
+        AttemptResult::Retry(AttemptError::Blank(refusal)) | AttemptResult::IdTooOld(_, refusal) => Err(refusal),
+        AttemptResult::Retry(error) => {
+            debug!(?error, "a stream broke");
             Ok(())
         }
     }

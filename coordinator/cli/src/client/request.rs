@@ -1,4 +1,4 @@
-//! What a request says of itself: the id by which a write is known when it is sent again.
+//! The properties of each request type that retries depend on.
 
 use rollcall_proto::v1;
 

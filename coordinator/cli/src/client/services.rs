@@ -1,4 +1,4 @@
-//! The API's services over one channel, with the bounds that all calls share.
+//! Creates the service clients with a common size limit.
 
 use rollcall_proto::v1::channel_service_client::ChannelServiceClient;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
@@ -38,7 +38,7 @@ services! {
     packages: PackageServiceClient,
     /// Maintenance windows and change freezes.
     windows: WindowServiceClient,
-    /// The log for people and programs.
+    /// Events and the audit trail.
     events: EventServiceClient,
     /// The peers.
     clusters: ClusterServiceClient,

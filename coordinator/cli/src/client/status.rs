@@ -1,4 +1,4 @@
-//! What a gRPC status means for whoever called: an answer, or a reason to ask another peer.
+//! Classifies a gRPC status as a final answer or as a reason to try another peer.
 
 use std::error::Error;
 use std::fmt;
@@ -9,44 +9,44 @@ use tonic_types::StatusExt as _;
 
 use crate::failure::Failure;
 
-/// The reason of a refusal to show what a peer doesn't keep any more.
+/// The refusal reason for revisions that a peer no longer keeps.
 pub const COMPACTED: &str = "compacted";
 
-/// What became of one call to one peer.
-pub enum Verdict<T> {
-    /// The cluster's answer, be it yes or no.
-    Answer(Result<T, Failure>),
+/// The result of one attempt at one peer.
+pub enum AttemptResult<T> {
+    /// The cluster's response or refusal.
+    Final(Result<T, Failure>),
     /// Another peer, or the same one later, may answer.
-    NoAnswer(Missing),
+    Retry(AttemptError),
     /// The request id is too old by the leader's clock, which shows this time. The call had no effect.
     IdTooOld(WallTime, Failure),
 }
 
 /// Why there is no answer.
 #[derive(Debug)]
-pub enum Missing {
+pub enum AttemptError {
     /// Nothing was sent.
     Unreachable(String),
     /// The connection failed at once, for example because nothing listens or the host is unknown.
     ConnectFailed(String),
     /// The port answers, but does not speak gRPC.
     NotGrpc,
-    /// The peer certainly didn't put it into the log.
+    /// The request did not enter the log.
     NoLeader(String),
-    /// The peer belongs to no cluster: what it was started for hasn't happened yet. Another one may belong to one.
+    /// The peer has not joined a cluster yet. Another peer may have.
     Blank(Failure),
-    /// The peer can't do it yet, and will soon.
-    NotNow(String),
-    /// The connection broke, or the peer can't tell what became of it.
+    /// The peer is temporarily unavailable.
+    Unavailable(String),
+    /// The connection broke, or the peer does not know the outcome.
     OutcomeUnknown(String),
-    /// The peer took the call and said nothing in time.
+    /// The peer accepted the call but did not answer in time.
     Silent,
 }
 
-impl fmt::Display for Missing {
+impl fmt::Display for AttemptError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unreachable(why) | Self::ConnectFailed(why) | Self::NoLeader(why) | Self::NotNow(why) => {
+            Self::Unreachable(why) | Self::ConnectFailed(why) | Self::NoLeader(why) | Self::Unavailable(why) => {
                 f.write_str(why)
             }
             Self::NotGrpc => f.write_str(
@@ -54,38 +54,40 @@ impl fmt::Display for Missing {
             ),
             Self::Blank(refusal) => refusal.fmt(f),
             Self::OutcomeUnknown(why) => write!(f, "outcome unknown: {why}"),
-            Self::Silent => f.write_str("took the call and gave no answer in time"),
+            Self::Silent => f.write_str("accepted the connection, but gave no answer in time"),
         }
     }
 }
 
-/// Sorts a failed call's status.
-pub fn judge<T>(status: Status) -> Verdict<T> {
-    // Both sides watch the deadline.
+/// Classifies the status of a failed call.
+pub fn classify<T>(status: Status) -> AttemptResult<T> {
+    // Either side may report the deadline.
     if matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled) {
-        return Verdict::NoAnswer(Missing::Silent);
+        return AttemptResult::Retry(AttemptError::Silent);
     }
     // tonic reports a plain HTTP/2 answer and an HTTP/1 answer only by these texts.
     if status.message().ends_with("HTTP status code 404") || root_cause(&status).contains("frame with invalid size") {
-        return Verdict::NoAnswer(Missing::NotGrpc);
+        return AttemptResult::Retry(AttemptError::NotGrpc);
     }
-    // A status that this side made of a broken connection has a source; one that a peer sent has none.
+    // Only a status that was created locally, from a connection error, has a source.
     if status.source().is_some() {
-        return Verdict::NoAnswer(Missing::OutcomeUnknown(root_cause(&status)));
+        return AttemptResult::Retry(AttemptError::OutcomeUnknown(root_cause(&status)));
     }
     let reason = status.get_details_error_info().map(|info| info.reason).unwrap_or_default();
     match (status.code(), snake_case(&reason).as_str()) {
-        (_, "unknown") => Verdict::NoAnswer(Missing::OutcomeUnknown(message_of(&status))),
+        (_, "unknown") => AttemptResult::Retry(AttemptError::OutcomeUnknown(message_of(&status))),
         (_, "not_proposed" | "no_leader" | "not_confirmed") | (Code::Unavailable, "") => {
-            Verdict::NoAnswer(Missing::NoLeader(message_of(&status)))
+            AttemptResult::Retry(AttemptError::NoLeader(message_of(&status)))
         }
-        (Code::Unavailable, _) => Verdict::NoAnswer(Missing::NotNow(message_of(&status))),
-        (code, "not_initialized") => Verdict::NoAnswer(Missing::Blank(refusal(code, reason, message_of(&status)))),
+        (Code::Unavailable, _) => AttemptResult::Retry(AttemptError::Unavailable(message_of(&status))),
+        (code, "not_initialized") => {
+            AttemptResult::Retry(AttemptError::Blank(refusal(code, reason, message_of(&status))))
+        }
         (code, "request_too_old") if let Some(now) = leader_time(&status) => {
-            Verdict::IdTooOld(now, refusal(code, reason, message_of(&status)))
+            AttemptResult::IdTooOld(now, refusal(code, reason, message_of(&status)))
         }
-        (_, COMPACTED) => Verdict::Answer(Err(compacted(&status, reason))),
-        (code, _) => Verdict::Answer(Err(refusal(code, reason, message_of(&status)))),
+        (_, COMPACTED) => AttemptResult::Final(Err(compacted(&status, reason))),
+        (code, _) => AttemptResult::Final(Err(refusal(code, reason, message_of(&status)))),
     }
 }
 
@@ -93,7 +95,7 @@ fn leader_time(status: &Status) -> Option<WallTime> {
     status.get_details_error_info()?.metadata.get("leader_time_ms")?.parse().ok().map(WallTime)
 }
 
-/// What was asked for isn't kept any more.
+/// Builds the refusal for compacted revisions, with a hint on where to restart.
 fn compacted(status: &Status, reason: String) -> Failure {
     let floor = status.get_details_error_info().and_then(|mut info| info.metadata.remove("floor_revision"));
     let hint = floor.map(|floor| {
@@ -113,7 +115,7 @@ fn refusal(code: Code, reason: String, message: String) -> Failure {
     Failure::Refused { reason, message, hint }
 }
 
-/// What an operator does next. Refusals of the log say it themselves.
+/// Suggests the next step. The state machine's refusals include their own.
 fn hint_for(code: Code) -> Option<&'static str> {
     match code {
         Code::Unimplemented => {
@@ -165,7 +167,8 @@ mod tests {
 
     #[test]
     fn refusals_are_answers() {
-        let Verdict::Answer(Err(failure)) = judge::<()>(status(Code::FailedPrecondition, "BudgetExhausted")) else {
+        let AttemptResult::Final(Err(failure)) = classify::<()>(status(Code::FailedPrecondition, "BudgetExhausted"))
+        else {
             panic!("expected an answer");
         };
         assert_eq!(failure.to_string(), "refused: BudgetExhausted: why");
@@ -174,16 +177,19 @@ mod tests {
 
     #[test]
     fn unavailable_is_tried_elsewhere() {
-        assert!(matches!(judge::<()>(Status::unavailable("x")), Verdict::NoAnswer(Missing::NoLeader(_))));
+        assert!(matches!(classify::<()>(Status::unavailable("x")), AttemptResult::Retry(AttemptError::NoLeader(_))));
         assert!(matches!(
-            judge::<()>(status(Code::Unavailable, "NotProposed")),
-            Verdict::NoAnswer(Missing::NoLeader(_))
+            classify::<()>(status(Code::Unavailable, "NotProposed")),
+            AttemptResult::Retry(AttemptError::NoLeader(_))
         ));
-        assert!(matches!(judge::<()>(status(Code::Unknown, "unknown")), Verdict::NoAnswer(Missing::OutcomeUnknown(_))));
+        assert!(matches!(
+            classify::<()>(status(Code::Unknown, "unknown")),
+            AttemptResult::Retry(AttemptError::OutcomeUnknown(_))
+        ));
     }
 
     #[test]
-    fn reasons_are_one_however_they_are_written() {
+    fn reasons_are_normalized_to_snake_case() {
         for name in ["StaleFence", "STALE_FENCE", "stale_fence"] {
             assert_eq!(snake_case(name), "stale_fence");
         }

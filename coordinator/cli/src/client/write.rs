@@ -1,4 +1,4 @@
-//! What goes with every request that changes something.
+//! The actor, reason and request id of a write.
 
 use std::ffi::OsStr;
 
@@ -8,17 +8,20 @@ use rollcall_proto::v1::WriteOptions;
 use uuid::Uuid;
 
 use crate::args::WriteArgs;
-use crate::config::is_of_hook;
+use crate::config::is_hook_variable;
 
-/// Why somebody asks; in a hook, why it runs.
-const WHY: &str = "ROLLCALL_REASON";
+/// The variable for `--reason`. The agent sets it for hooks with another meaning.
+const REASON_VARIABLE: &str = "ROLLCALL_REASON";
 
 impl WriteArgs {
-    /// As requests carry it. Made once per command, so that all its tries have one request id.
+    /// Converts the options. Call it once per command, so all attempts share one request id.
     pub fn into_wire(self) -> WriteOptions {
         let now = WallTime(u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default());
         WriteOptions {
-            reason: self.reason.filter(|reason| !is_of_hook(WHY, OsStr::new(reason))).unwrap_or_default(),
+            reason: self
+                .reason
+                .filter(|reason| !is_hook_variable(REASON_VARIABLE, OsStr::new(reason)))
+                .unwrap_or_default(),
             request_id: self
                 .request_id
                 .map_or_else(|| new_request_id(now), |request_id| request_id.as_str().to_owned()),
@@ -33,7 +36,7 @@ pub fn new_request_id(now: WallTime) -> String {
     RequestId::timed(now, Uuid::new_v4().as_u128()).to_string()
 }
 
-/// Who asks, unless they say so: `user@host`, as the operating system knows them.
+/// Returns the default actor, `user@host`.
 pub fn operator() -> String {
     let uid = geteuid();
     let user = match User::from_uid(uid) {

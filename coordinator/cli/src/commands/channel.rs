@@ -11,7 +11,7 @@ use crate::commands::pages::in_natural_order;
 use crate::failure::{Exit, Outcome};
 use crate::view::{Changed, ChannelView, List};
 
-/// What can be done to channels.
+/// The `channel` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ChannelCommand {
     /// Show all channels and the releases in them
@@ -40,7 +40,7 @@ pub enum ChannelCommand {
     },
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: ChannelCommand, app: &App) -> Outcome {
     match command {
         ChannelCommand::List { list } => {

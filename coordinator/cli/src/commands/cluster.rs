@@ -1,4 +1,4 @@
-//! `rollcall cluster`: care for the peers.
+//! `rollcall cluster`: manages the peers.
 
 use std::ffi::{OsStr, OsString};
 
@@ -14,10 +14,10 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::View as _;
 use crate::view::{At, ClusterView, PeerView, PeersView, RefoundedView};
 
-/// What can be done to the peers.
+/// The `cluster` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Make a new cluster of the first endpoint and the blank peers that are named, or the other endpoints
+    /// Form a cluster from the first endpoint and the given blank peers, or from all endpoints
     #[command(after_help = "\
 Example:
   rollcall --endpoints 10.0.0.1:7400 cluster init 10.0.0.2:7400 10.0.0.3:7400")]
@@ -28,13 +28,13 @@ Example:
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Show the peers; exit code 3 where there is no leader, 1 where there is no cluster yet
+    /// Show the peers; exit code 3 without a leader, 1 without a cluster
     #[command(after_help = "Example:\n  rollcall cluster status")]
     Status {
         #[command(flatten)]
         read: ReadArgs,
     },
-    /// Add a blank peer: it learns, catches up, and then votes
+    /// Add a blank peer; it becomes a voter once it has caught up
     #[command(after_help = "Example:\n  rollcall cluster add-peer 10.0.0.4:7400 --timeout 2m")]
     AddPeer {
         /// Its address
@@ -43,7 +43,7 @@ Example:
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Remove a peer for good; its id is never used again
+    /// Remove a peer permanently; its id is never reused
     #[command(after_help = "Example:\n  rollcall cluster remove-peer 3 --reason 'disk lost'")]
     RemovePeer {
         /// Its id, as `cluster status` shows it
@@ -52,16 +52,16 @@ Example:
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// A majority is lost for good: make a new cluster of one stopped peer's data, on its machine
+    /// Recover from the permanent loss of a majority, using one stopped peer's data on this machine
     #[command(after_help = "\
 Example:
-  rollcall cluster recover --data-dir /var/lib/rollcall            what the peer has, and what would be made of it
+  rollcall cluster recover --data-dir /var/lib/rollcall            preview the recovery
   rollcall cluster recover --data-dir /var/lib/rollcall --force
   … then start rollcall-coordinator there, and `cluster add-peer` for the others")]
     Recover {
         #[command(flatten)]
         refound: RefoundArgs,
-        /// Do it: the other peers' data counts for nothing from then on
+        /// Perform the recovery; the other peers' data can no longer be used
         #[arg(long)]
         force: bool,
     },
@@ -74,7 +74,7 @@ Example:
     },
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: ClusterCommand, app: &App) -> Outcome {
     match command {
         ClusterCommand::Init { peers, write } => init(&peers, write, app).await,
@@ -113,8 +113,9 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
             Exit::NoLeader
         }
         "uninitialized" => {
-            app.output.note("no cluster yet: `rollcall cluster init PEER…` makes one of this peer and blank ones");
-            Exit::NotWell
+            app.output
+                .note("no cluster yet: `rollcall cluster init PEER…` forms one from this peer and other blank peers");
+            Exit::ProblemFound
         }
         _ => Exit::Done,
     })

@@ -1,4 +1,4 @@
-//! `rollcall doctor`: what keeps the cluster from doing its work.
+//! `rollcall doctor`: checks the cluster for problems.
 
 use clap::Args;
 use rollcall_proto::v1;
@@ -9,7 +9,7 @@ use crate::client::{clusters, read_options};
 use crate::failure::{Exit, Outcome};
 use crate::view::{At, DoctorView};
 
-/// Look for what keeps the cluster from doing its work, and say what to do; exit code 1 where there is an error
+/// Check the cluster for problems and suggest fixes; exit code 1 if it finds an error
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -26,5 +26,5 @@ pub async fn run(args: DoctorArgs, app: &App) -> Outcome {
     let response = app.client.call(request, async |channel, request| clusters(channel).doctor(request).await).await?;
     let view = At { revision: response.revision, item: DoctorView::from(response) };
     app.output.show(&view)?;
-    Ok(if view.item.error_count() > 0 { Exit::NotWell } else { Exit::Done })
+    Ok(if view.item.error_count() > 0 { Exit::ProblemFound } else { Exit::Done })
 }

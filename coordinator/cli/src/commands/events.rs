@@ -1,4 +1,4 @@
-//! `rollcall events`: the log for people and programs.
+//! `rollcall events`: lists and follows events.
 //!
 //! Peers select events by revision and group. This file applies the other filters, so they work with every peer version.
 
@@ -12,7 +12,7 @@ use tracing::debug;
 
 use crate::app::App;
 use crate::args::Format;
-use crate::client::{LAST_WORD, clusters, events, is_compacted};
+use crate::client::{WATCH_GRACE, clusters, events, is_compacted};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{EventView, List};
 use crate::when::Since;
@@ -23,7 +23,7 @@ const PAGE: u32 = 500;
 /// How many revisions the search for recent events goes back at first. Each further try goes back eight times as far.
 const FIRST_LOOKBACK: u64 = 256;
 
-/// Show what has changed, oldest first
+/// Show events, oldest first
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -32,7 +32,7 @@ Examples:
   rollcall events --group redis.default
   rollcall events --follow --since 1042 -o json")]
 pub struct EventsArgs {
-    /// Go on with each event as it happens
+    /// Keep printing new events
     #[arg(long, short)]
     pub follow: bool,
     /// Start after a revision (1042), a duration ago (10m), or at a time (2026-12-01T02:00:00Z; UTC without an offset)
@@ -102,7 +102,7 @@ pub async fn run(args: EventsArgs, app: &App) -> Outcome {
     let watching = follow(list.revision, filter, app);
     match app.config.watch_timeout {
         // The user asked for the events of this period, so reaching its end is a success.
-        Some(limit) => tokio::time::timeout(limit + LAST_WORD, watching).await.unwrap_or(Ok(Exit::Done)),
+        Some(limit) => tokio::time::timeout(limit + WATCH_GRACE, watching).await.unwrap_or(Ok(Exit::Done)),
         None => watching.await,
     }
 }
@@ -156,9 +156,8 @@ fn truncate(list: &mut List<EventView>, limit: usize, format: Format) {
     }
 }
 
-/// Prints events as they come, and goes on at another peer where a stream breaks: without a gap or a duplicate, since
-/// each message says up to where everything has been sent. A peer that doesn't keep what comes next is passed over for
-/// one that does.
+/// Prints events as they arrive. If a stream breaks, it resumes at another peer from the last complete revision, so no
+/// event is lost or repeated. It skips peers that have compacted that revision.
 pub async fn follow(mut since: u64, filter: Filter, app: &App) -> Outcome {
     let peer_count = app.client.addresses().count();
     let mut refused_in_a_row = 0;
@@ -179,7 +178,7 @@ pub async fn follow(mut since: u64, filter: Filter, app: &App) -> Outcome {
     }
 }
 
-/// Follows at one peer until its stream breaks, and moves `since` on.
+/// Follows one peer until its stream breaks, and advances `since`.
 async fn follow_one(since: &mut u64, filter: &Filter, app: &App) -> Result<(), Failure> {
     let request = v1::WatchEventsRequest { since_revision: *since, group: filter.group.clone() };
     let mut stream: Streaming<v1::WatchEventsResponse> =

@@ -9,7 +9,7 @@ use crate::client::{read_options, rollouts};
 use crate::failure::{Exit, Outcome};
 use crate::view::{At, ExplainView};
 
-/// Show the chain of reasons why a node, group or rollout does or doesn't move now
+/// Explain what a node, group or rollout is doing or waiting for
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

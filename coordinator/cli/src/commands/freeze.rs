@@ -1,4 +1,4 @@
-//! `rollcall freeze`: times at which nothing is disturbed.
+//! `rollcall freeze`: manages change freezes.
 
 use clap::Subcommand;
 use rollcall_ident::{FreezeId, GroupName};
@@ -11,35 +11,35 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, Changed, FreezeCreatedView, FreezeView, List};
 use crate::when::When;
 
-/// What can be done to change freezes.
+/// The `freeze` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum FreezeCommand {
-    /// Forbid changes for a while; what hasn't passed its commit point goes back
+    /// Block updates for a period; steps before their commit point turn back
     #[command(after_help = "\
 Examples:
   rollcall freeze create --until 12h --reason 'incident 4711'
   rollcall freeze create --group redis.default --group web.default \\
     --from 2026-12-23T17:00:00Z --until 2027-01-02T08:00:00Z --reason holidays")]
     Create {
-        /// Only this group, and others by more of this option [default: all groups]
+        /// Freeze only this group; can be repeated [default: all groups]
         #[arg(long = "group", value_name = "GROUP")]
         groups: Vec<GroupName>,
-        /// From when on: 2026-12-23T17:00:00Z, or a duration from now like 2h [default: now]
+        /// Start time: 2026-12-23T17:00:00Z, or a duration from now like 2h [default: now]
         #[arg(long, value_name = "T")]
         from: Option<When>,
-        /// Until when, in the same form [default: until it is lifted]
+        /// End time, in the same form [default: until it is lifted]
         #[arg(long, value_name = "T")]
         until: Option<When>,
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Show all freezes, those that hold and those to come
+    /// Show current and future freezes
     #[command(after_help = "Example:\n  rollcall freeze list")]
     List {
         #[command(flatten)]
         list: ListArgs,
     },
-    /// End a freeze before its time
+    /// End a freeze now
     #[command(after_help = "Example:\n  rollcall freeze lift f42 --reason 'the incident is over'")]
     Lift {
         /// Its id, as `freeze list` shows it
@@ -50,7 +50,7 @@ Examples:
     },
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: FreezeCommand, app: &App) -> Outcome {
     match command {
         FreezeCommand::Create { groups, from, until, write } => create(&groups, from, until, write, app).await?,
@@ -77,7 +77,7 @@ async fn create(
         && end <= begin
     {
         let (begin, end) = (begin.in_words(), end.in_words());
-        return Err(Failure::Usage(format!("--until {end}: expected a moment after --from, {begin}")));
+        return Err(Failure::Usage(format!("--until {end}: expected a time after --from, {begin}")));
     }
     let request = v1::CreateFreezeRequest {
         groups: groups.iter().map(ToString::to_string).collect(),

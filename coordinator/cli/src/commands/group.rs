@@ -13,10 +13,10 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::group_file;
 use crate::view::{At, Changed, GroupView};
 
-/// What can be done to groups.
+/// The `group` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
-    /// Declare a group, or change of it what the file names
+    /// Create a group, or update the keys that the file sets
     #[command(after_help = "\
 Examples:
   rollcall group apply -f redis.toml --reason 'soak for longer'
@@ -41,7 +41,7 @@ Examples:
         /// The group
         #[arg(value_name = "GROUP")]
         name: GroupName,
-        /// Print what is declared as a group file, for `group apply -f`
+        /// Print the group as a file for `group apply -f`
         #[arg(long)]
         as_file: bool,
         #[command(flatten)]
@@ -53,7 +53,7 @@ Examples:
         #[command(flatten)]
         list: ListArgs,
     },
-    /// Delete a group; refused while a rollout of it runs or nodes still declare it
+    /// Delete a group that has no active rollout and no members
     #[command(after_help = "Example:\n  rollcall group delete redis.default --reason 'moved to cell 2'")]
     Delete {
         /// The group
@@ -64,7 +64,7 @@ Examples:
     },
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: GroupCommand, app: &App) -> Outcome {
     match command {
         GroupCommand::Apply(args) => group_apply::run(args, app).await,
@@ -96,7 +96,7 @@ async fn get(name: &GroupName, as_file: bool, read: &ReadArgs, app: &App) -> Out
     Ok(Exit::Done)
 }
 
-/// All groups, page by page.
+/// Fetches all groups.
 pub async fn fetch_all(list: &ListArgs, app: &App) -> Result<crate::view::List<GroupView>, Failure> {
     let all = all_pages(None, async |page_size, page_token| {
         let request = v1::ListGroupsRequest { options: read_options(&list.read), page_size, page_token };

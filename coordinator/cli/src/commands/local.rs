@@ -1,5 +1,5 @@
-//! What is done to files of a peer on this machine: they are the coordinator's, so its binary does it; it is found beside
-//! this command, or in the PATH.
+//! Runs `rollcall-coordinator` for commands that work on a peer's local files. It is looked up next to this program,
+//! then in the PATH.
 
 use std::ffi::OsStr;
 
@@ -12,10 +12,10 @@ use crate::failure::Failure;
 /// The program that knows the formats.
 const PROGRAM: &str = "rollcall-coordinator";
 
-/// Has the coordinator's binary do it, and reads what it says.
+/// Runs the coordinator program and parses its JSON output.
 pub async fn ask<T: DeserializeOwned>(arguments: &[&OsStr]) -> Result<T, Failure> {
     let program = find_program(PROGRAM)?;
-    // Nothing of this command's environment is meant for the peer's.
+    // The CLI's variables would mean something else to the coordinator.
     let output = Command::new(&program).env_clear().args(arguments).output().await;
     let output = output.map_err(|error| Failure::Failed(format!("{}: {error}", program.display())))?;
     if !output.status.success() {
@@ -24,6 +24,6 @@ pub async fn ask<T: DeserializeOwned>(arguments: &[&OsStr]) -> Result<T, Failure
         return Err(Failure::Failed(text.strip_prefix("rollcall-coordinator: ").unwrap_or(text).to_owned()));
     }
     serde_json::from_slice(&output.stdout).map_err(|error| {
-        Failure::Failed(format!("{} speaks another version than this command: {error}", program.display()))
+        Failure::Failed(format!("{} has another version than this command: {error}", program.display()))
     })
 }

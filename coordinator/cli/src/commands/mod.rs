@@ -1,4 +1,4 @@
-//! The command families, one per file: what each takes, asks and prints.
+//! The commands, one file each.
 
 pub mod audit;
 pub mod channel;

@@ -12,7 +12,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, Changed, List, NodeView};
 use crate::when::When;
 
-/// What can be done to nodes.
+/// The `node` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     /// Show all nodes and what runs on them
@@ -27,52 +27,52 @@ pub enum NodeCommand {
     /// Show one node
     #[command(after_help = "Example:\n  rollcall node get redis-1")]
     Get {
-        /// Its name or id
+        /// The node's name or id
         #[arg(value_name = "NODE")]
         node: String,
         #[command(flatten)]
         read: ReadArgs,
     },
-    /// Take a node that is gone out of the registry: the only way it leaves
+    /// Remove a node that is gone; nodes are never removed automatically
     #[command(after_help = "Example:\n  rollcall node remove redis-7 --reason 'hardware returned'")]
     Remove {
-        /// Its name or id
+        /// The node's name or id
         #[arg(value_name = "NODE")]
         node: String,
-        /// Also while it holds a token past its commit point: its service may come up once more
+        /// Remove it even if it holds a token past its commit point; its service may still start again
         #[arg(long)]
         force: bool,
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Let a new machine take the place of one that is gone for good, under its name or in its place of the inventory
+    /// Give the name or inventory position of a lost node to a new machine
     #[command(after_help = "\
 Examples:
   rollcall node replace redis-3 5f0c1d2e-8a6b-4c3d-9e1f-0a2b4c6d8e0f --reason 'new disk'
   rollcall node replace redis-3 redis-7")]
     Replace {
-        /// Name or id of the one that is gone
+        /// Name or id of the lost node
         #[arg(value_name = "OLD")]
         old: String,
-        /// Name or id of the new one; its id where it hasn't joined yet, as its agent logs it when it is refused
+        /// Name or id of the new node; if it has not joined yet, the id from its agent's log
         #[arg(value_name = "NEW")]
         new: String,
-        /// Also while the old one holds a token past its commit point: its service may come up once more
+        /// Replace it even if it holds a token past its commit point; its service may still start again
         #[arg(long)]
         force: bool,
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Keep a node from being updated, from its next step on; it uses its groups' budget meanwhile
+    /// Keep a node from starting another update; a held node counts against max_unavailable
     #[command(after_help = "\
 Examples:
   rollcall node hold redis-3 --reason 'memory is being replaced'
   rollcall node hold redis-3 --until 2h")]
     Hold {
-        /// Its name or id
+        /// The node's name or id
         #[arg(value_name = "NODE")]
         node: String,
-        /// Release it by itself then: 2026-12-01T02:00:00Z, or a duration from now like 2h [default: never]
+        /// Release it at this time: 2026-12-01T02:00:00Z, or a duration from now like 2h [default: never]
         #[arg(long, value_name = "T")]
         until: Option<When>,
         #[command(flatten)]
@@ -81,41 +81,41 @@ Examples:
     /// Let a held node be updated again
     #[command(after_help = "Example:\n  rollcall node release redis-3")]
     Release {
-        /// Its name or id
+        /// The node's name or id
         #[arg(value_name = "NODE")]
         node: String,
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Say how a node's services are, whatever their health checks say
+    /// Override the health of a node's services
     #[command(after_help = "\
 Examples:
   rollcall node set-health redis-3 unhealthy --reason 'answers, but with old data'
   rollcall node set-health redis-3 auto")]
     SetHealth {
-        /// Its name or id
+        /// The node's name or id
         #[arg(value_name = "NODE")]
         node: String,
-        /// How they are
+        /// The health to assume; auto uses the health checks again
         #[arg(value_name = "healthy|unhealthy|auto", hide_possible_values = true)]
-        health: Word,
+        health: HealthChoice,
         #[command(flatten)]
         write: WriteArgs,
     },
 }
 
-/// An operator's word on health.
+/// The values of `node set-health`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Word {
-    /// They are healthy.
+pub enum HealthChoice {
+    /// Treat the services as healthy.
     Healthy,
-    /// They aren't.
+    /// Treat the services as unhealthy.
     Unhealthy,
-    /// What the health checks say.
+    /// Use the health checks.
     Auto,
 }
 
-impl Word {
+impl HealthChoice {
     fn as_wire(self) -> &'static str {
         match self {
             Self::Healthy => "healthy",
@@ -125,7 +125,7 @@ impl Word {
     }
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: NodeCommand, app: &App) -> Outcome {
     match command {
         NodeCommand::List { group, list } => {
@@ -192,12 +192,12 @@ async fn release(node: String, write: WriteArgs, app: &App) -> Outcome {
     show_changed(response, "is released", app)
 }
 
-async fn set_health(node: String, health: Word, write: WriteArgs, app: &App) -> Outcome {
+async fn set_health(node: String, health: HealthChoice, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::SetHealthRequest { node, health: health.as_wire().to_owned(), options: Some(write.into_wire()) };
     let response = app.client.call(request, async |channel, request| nodes(channel).set_health(request).await).await?;
     let done = match health {
-        Word::Auto => "is as its health checks say".to_owned(),
-        word => format!("is {} whatever its health checks say", word.as_wire()),
+        HealthChoice::Auto => "uses its health checks again".to_owned(),
+        health => format!("is {} regardless of its health checks", health.as_wire()),
     };
     show_changed(response, &done, app)
 }

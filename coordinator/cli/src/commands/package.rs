@@ -1,4 +1,4 @@
-//! `rollcall package`: releases in channels.
+//! `rollcall package`: lists, promotes and demotes releases.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::output::View as _;
 use crate::release_arg::ReleaseArg;
 use crate::view::{At, FollowerView, List, PromotionView, ReleaseView};
 
-/// What can be done to releases.
+/// The `package` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum PackageCommand {
     /// List the releases that nodes can fetch, newest first
@@ -26,7 +26,7 @@ pub enum PackageCommand {
         #[command(flatten)]
         list: ListArgs,
     },
-    /// Put releases into a channel, all or none; groups that follow it start a rollout
+    /// Add releases to a channel atomically; groups that follow it may start a rollout
     #[command(after_help = "\
 Examples:
   rollcall package promote acme/redis/7.2.1/20261130101500 stable
@@ -39,7 +39,7 @@ Examples:
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Take releases out of a channel, all or none; a rollout to one of them ends as its group's on_demote says
+    /// Remove releases from a channel atomically; on_demote decides how a rollout to one of them ends
     #[command(after_help = "\
 Example:
   rollcall package demote acme/redis/7.2.1/20261130101500 stable --reason 'leaks memory'")]
@@ -63,7 +63,7 @@ pub struct ReleasesArgs {
 }
 
 impl ReleasesArgs {
-    /// The first release, and the others.
+    /// Returns the first release, the other releases and the channel.
     async fn resolve(self, app: &App) -> Result<(String, Vec<String>, String), Failure> {
         let mut idents = Vec::new();
         for ident in &self.idents {
@@ -74,7 +74,7 @@ impl ReleasesArgs {
     }
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: PackageCommand, app: &App) -> Outcome {
     match command {
         PackageCommand::List { group, list } => {
@@ -103,7 +103,7 @@ pub async fn fetch(group: Option<&GroupName>, read: &ReadArgs, app: &App) -> Res
 
 async fn promote(releases: ReleasesArgs, digest: DigestArgs, write: WriteArgs, app: &App) -> Outcome {
     if releases.idents.len() > 1 && digest.digest.is_some() {
-        return Err(Failure::Usage("--digest is that of one release: promote it by a command of its own".to_owned()));
+        return Err(Failure::Usage("--digest applies to one release: promote each release separately".to_owned()));
     }
     let (ident, more_idents, channel) = releases.resolve(app).await?;
     let request = v1::PromoteRequest {

@@ -1,11 +1,11 @@
-//! Lists that come in pages: all of them are fetched, up to a limit.
+//! Fetches and sorts paginated lists.
 
 use rollcall_ident::natural_key;
 
 use crate::failure::Failure;
 use crate::view::List;
 
-/// BOUND: one page; far below what a message may hold.
+/// BOUND: items per page, well below the message size limit.
 const LARGEST_PAGE: usize = 500;
 
 /// One page, as a service gave it.
@@ -29,7 +29,7 @@ pub async fn all_pages<T>(
         let page = fetch(u32::try_from(wanted).unwrap_or(u32::MAX), token.clone()).await?;
         list.revision = page.revision;
         list.items.extend(page.items);
-        // A token that doesn't move would never end.
+        // Stop at a repeated token, which would loop forever.
         if page.next_token.is_empty() || page.next_token == token || list.items.len() >= limit {
             list.items.truncate(limit);
             return Ok(list);

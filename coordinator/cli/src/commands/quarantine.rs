@@ -10,16 +10,16 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::release_arg::ReleaseArg;
 use crate::view::{Changed, List, QuarantineView};
 
-/// What can be done to the quarantine.
+/// The `quarantine` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum QuarantineCommand {
-    /// Show the releases that aren't started again: those that failed, and those that somebody put there
+    /// Show the releases that failed or that an operator quarantined
     #[command(after_help = "Example:\n  rollcall quarantine list")]
     List {
         #[command(flatten)]
         list: ListArgs,
     },
-    /// Put a release into quarantine; a rollout to it doesn't go on
+    /// Quarantine a release; rollouts to it start no more steps
     #[command(after_help = "\
 Example:
   rollcall quarantine add acme/redis/7.2.1/20261130101500 --reason 'loses writes'")]
@@ -47,7 +47,7 @@ impl ReleaseArgs {
     }
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: QuarantineCommand, app: &App) -> Outcome {
     match command {
         QuarantineCommand::List { list } => {

@@ -1,5 +1,5 @@
-//! `rollcall rollout`: move a group to a release. What shows a rollout is in [`rollout_status`], what starts one in
-//! [`rollout_start`](super::rollout_start), and what is done to one that there is in [`rollout_verb`](super::rollout_verb).
+//! `rollcall rollout`: the subcommands. See also [`rollout_status`], [`rollout_start`](super::rollout_start) and
+//! [`rollout_verb`](super::rollout_verb).
 
 use clap::Subcommand;
 use rollcall_ident::GroupName;
@@ -16,10 +16,10 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, History, List, PlanView, RolloutView};
 use crate::when::When;
 
-/// What can be done to rollouts.
+/// The `rollout` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum RolloutCommand {
-    /// Show what a rollout would do, by the code that does it; exit code 10 where there are changes
+    /// Preview a rollout; exit code 10 if it would change something
     #[command(after_help = "\
 Example:
   rollcall rollout plan redis.default --to acme/redis/7.2.1/20261130101500")]
@@ -68,28 +68,28 @@ Examples:
         /// The group
         #[arg(value_name = "GROUP")]
         group: GroupName,
-        /// To the target of this rollout, as `rollout history` shows it [default: where it was before the latest]
+        /// Return to the target of this rollout from `rollout history` [default: the previous target]
         #[arg(long, value_name = "ROLLOUT")]
         to_revision: Option<EarlierRollout>,
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Let no new step begin; one past its commit point runs to its end
+    /// Start no new steps; a step past its commit point finishes
     #[command(after_help = "\
 Examples:
   rollcall rollout pause r42 --reason 'latency alarm'
   rollcall rollout pause redis.default --until 2h")]
     Pause {
-        /// Go on by itself then: 2026-12-01T02:00:00Z, or a duration from now like 2h [default: never]
+        /// Resume at this time: 2026-12-01T02:00:00Z, or a duration from now like 2h [default: never]
         #[arg(long, value_name = "T")]
         until: Option<When>,
         #[command(flatten)]
         verb: VerbArgs,
     },
-    /// Go on with a paused rollout
+    /// Resume a paused rollout
     #[command(after_help = "Example:\n  rollcall rollout resume r42")]
     Resume {
-        /// Pause again by itself then: 2026-12-01T02:00:00Z, or a duration from now like 2h [default: never]
+        /// Pause again at this time: 2026-12-01T02:00:00Z, or a duration from now like 2h [default: never]
         #[arg(long, value_name = "T")]
         until: Option<When>,
         #[command(flatten)]
@@ -98,25 +98,25 @@ Examples:
     /// End a rollout here and leave the nodes as they are
     #[command(after_help = "Example:\n  rollcall rollout stop r42 --reason 'wrong release'")]
     Stop(VerbArgs),
-    /// Return the updated nodes to where they were, in reverse order, through the same gates
+    /// Roll the updated nodes back in reverse order, with the same safety checks
     #[command(after_help = "Example:\n  rollcall rollout abort r42 --reason 'loses writes'")]
     Abort(VerbArgs),
     /// Let the next batch begin
     #[command(after_help = "Examples:\n  rollcall rollout promote r42\n  rollcall rollout promote r42 --full")]
     Promote {
-        /// All later batches too
+        /// Also promote all later batches
         #[arg(long)]
         full: bool,
         #[command(flatten)]
         verb: VerbArgs,
     },
-    /// Let one step begin, where the group's mode is manual
+    /// Start one step of a group in manual mode
     #[command(after_help = "Example:\n  rollcall rollout next r42")]
     Next(VerbArgs),
-    /// Give the second person's word, where approval_required; who started it can't
+    /// Approve a rollout that somebody else started
     #[command(after_help = "Example:\n  rollcall rollout approve r42 --reason 'read the diff'")]
     Approve(VerbArgs),
-    /// Refuse the second person's word: the rollout ends before it begins
+    /// Deny approval, which ends the rollout before it begins
     #[command(after_help = "Example:\n  rollcall rollout deny r42 --reason 'not on a Friday'")]
     Deny(VerbArgs),
     /// Try failed steps again
@@ -124,22 +124,22 @@ Examples:
         after_help = "Example:\n  rollcall rollout retry r42 --node redis-3\n  rollcall rollout retry r42 --skip-drain --reason 'its drain hook is broken'"
     )]
     Retry {
-        /// Only this node's step: its name or id
+        /// Retry only this node, by name or id
         #[arg(long, value_name = "NODE")]
         node: Option<String>,
-        /// Go on without the service's ready-to-update and drain hooks
+        /// Skip the service's ready-to-update and drain hooks
         #[arg(long)]
         skip_drain: bool,
-        /// Kill the process whose end is waited for; what it hasn't saved is lost
+        /// Kill the process that the step is waiting for; unsaved data is lost
         #[arg(long)]
         kill: bool,
         #[command(flatten)]
         verb: VerbArgs,
     },
-    /// Leave a node out, on record
+    /// Skip a node in this rollout
     #[command(after_help = "Example:\n  rollcall rollout skip r42 --node redis-3 --reason 'waits for a disk'")]
     Skip {
-        /// Its name or id
+        /// The node's name or id
         #[arg(long, value_name = "NODE")]
         node: String,
         #[command(flatten)]
@@ -147,7 +147,7 @@ Examples:
     },
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
     match command {
         RolloutCommand::Plan { target, read } => plan(&target, &read, app).await,
@@ -164,18 +164,18 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
             Ok(Exit::Done)
         }
         RolloutCommand::Undo { group, to_revision, write } => undo(&group, to_revision, write, app).await,
-        RolloutCommand::Pause { until, verb } => Verb::Pause { until }.say(verb, app).await,
-        RolloutCommand::Resume { until, verb } => Verb::Resume { until }.say(verb, app).await,
-        RolloutCommand::Stop(verb) => Verb::Stop.say(verb, app).await,
-        RolloutCommand::Abort(verb) => Verb::Abort.say(verb, app).await,
-        RolloutCommand::Promote { full, verb } => Verb::Promote { full }.say(verb, app).await,
-        RolloutCommand::Next(verb) => Verb::Next.say(verb, app).await,
-        RolloutCommand::Approve(verb) => Verb::Approve.say(verb, app).await,
-        RolloutCommand::Deny(verb) => Verb::Deny.say(verb, app).await,
+        RolloutCommand::Pause { until, verb } => Verb::Pause { until }.run(verb, app).await,
+        RolloutCommand::Resume { until, verb } => Verb::Resume { until }.run(verb, app).await,
+        RolloutCommand::Stop(verb) => Verb::Stop.run(verb, app).await,
+        RolloutCommand::Abort(verb) => Verb::Abort.run(verb, app).await,
+        RolloutCommand::Promote { full, verb } => Verb::Promote { full }.run(verb, app).await,
+        RolloutCommand::Next(verb) => Verb::Next.run(verb, app).await,
+        RolloutCommand::Approve(verb) => Verb::Approve.run(verb, app).await,
+        RolloutCommand::Deny(verb) => Verb::Deny.run(verb, app).await,
         RolloutCommand::Retry { node, skip_drain, kill, verb } => {
-            Verb::Retry { node, skip_drain, kill }.say(verb, app).await
+            Verb::Retry { node, skip_drain, kill }.run(verb, app).await
         }
-        RolloutCommand::Skip { node, verb } => Verb::Skip { node }.say(verb, app).await,
+        RolloutCommand::Skip { node, verb } => Verb::Skip { node }.run(verb, app).await,
     }
 }
 
@@ -191,7 +191,7 @@ async fn plan(target: &TargetArgs, read: &ReadArgs, app: &App) -> Outcome {
     Ok(if view.item.changes { Exit::Changes } else { Exit::Done })
 }
 
-/// Rollouts of one group or of all, page by page.
+/// Fetches the rollouts of one group or of all.
 pub async fn fetch_all(group: Option<&GroupName>, list: &ListArgs, app: &App) -> Result<List<RolloutView>, Failure> {
     let group = group.map(ToString::to_string).unwrap_or_default();
     all_pages(list.limit, async |page_size, page_token| {

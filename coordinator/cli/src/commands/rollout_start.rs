@@ -1,4 +1,4 @@
-//! `rollcall rollout start` and `undo`: what makes a new rollout.
+//! `rollcall rollout start` and `undo`.
 
 use std::str::FromStr;
 
@@ -11,7 +11,7 @@ use crate::client::rollouts;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, RolloutView, StartedView};
 
-/// A rollout whose target is gone back to: `r42`, or `42`.
+/// The rollout whose target `undo` returns to: `r42` or `42`.
 #[derive(Debug, Clone, Copy)]
 pub struct EarlierRollout(RolloutId);
 
@@ -55,7 +55,7 @@ pub async fn undo(group: &GroupName, to: Option<EarlierRollout>, write: WriteArg
     Ok(Exit::Done)
 }
 
-/// The id alone, for `id=$(rollcall rollout start …)`; what it waits for goes beside it.
+/// Prints only the id on stdout, for `id=$(rollcall rollout start …)`. Details go to stderr.
 fn show(response: v1::StartRolloutResponse, app: &App) -> Result<RolloutView, Failure> {
     let rollout = response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?;
     let item = StartedView { rollout: rollout.into(), start: response.started.into() };
@@ -65,7 +65,7 @@ fn show(response: v1::StartRolloutResponse, app: &App) -> Result<RolloutView, Fa
     for note in start.notes(&rollout.rollout_id) {
         app.output.note(&note);
     }
-    if let Some(ask) = rollout.asks_for().filter(|_| app.output.format() == Format::Table) {
+    if let Some(ask) = rollout.next_command().filter(|_| app.output.format() == Format::Table) {
         app.output.note(&ask);
     }
     Ok(rollout)

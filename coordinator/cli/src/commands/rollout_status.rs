@@ -12,7 +12,7 @@ use crate::live;
 use crate::output::{Page, View};
 use crate::view::{At, List, RolloutView};
 
-/// Show a rollout, node by node; without a name: each group's active or else latest one
+/// Show a rollout node by node; by default, each group's active or latest rollout
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -20,10 +20,10 @@ Examples:
   rollcall rollout status redis.default --watch
   rollcall rollout status r42 --watch --fail-on-pause --timeout 30m && echo rolled out")]
 pub struct StatusArgs {
-    /// A rollout, or a group for its active or else latest one
+    /// A rollout, or a group for its active or latest rollout
     #[arg(value_name = "ID|GROUP")]
     pub subject: Option<RolloutSubject>,
-    /// Watch it to its end: exit code 0 only when it has succeeded, 4 when --timeout is over
+    /// Watch until it ends; exit code 0 only on success, 4 after --timeout
     #[arg(long, short)]
     pub watch: bool,
 
@@ -55,7 +55,7 @@ pub async fn run(args: StatusArgs, app: &App) -> Outcome {
     }
 }
 
-/// One rollout, with the cluster's clock.
+/// Fetches one rollout and the cluster time.
 pub async fn fetch(subject: &RolloutSubject, read: &ReadArgs, app: &App) -> Result<At<RolloutView>, Failure> {
     let (rollout_id, group) = subject.to_wire();
     let request = v1::GetRolloutRequest { rollout_id, group, options: read_options(read) };
@@ -89,7 +89,7 @@ async fn fetch_overview(read: ReadArgs, app: &App) -> Result<Overview, Failure> 
                 list.revision = list.revision.max(view.revision);
                 list.items.push(view.item);
             }
-            // A group that was declared and never moved.
+            // The group has never had a rollout.
             Err(Failure::Refused { .. }) if group.active_rollout_id.is_none() => {}
             Err(failure) => return Err(failure),
         }

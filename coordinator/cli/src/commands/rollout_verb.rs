@@ -1,4 +1,4 @@
-//! What an operator says to a rollout that there is already: one verb, one command.
+//! The commands that control an existing rollout, such as `pause` and `resume`.
 
 use clap::Args;
 use rollcall_proto::v1;
@@ -13,7 +13,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, RolloutView};
 use crate::when::When;
 
-/// What each verb takes.
+/// The arguments of every verb.
 #[derive(Debug, Args)]
 pub struct VerbArgs {
     /// The rollout, or a group for its active one
@@ -23,7 +23,7 @@ pub struct VerbArgs {
     pub write: WriteArgs,
 }
 
-/// What is said.
+/// A command for an existing rollout.
 #[derive(Debug, Clone)]
 pub enum Verb {
     Approve,
@@ -39,8 +39,8 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// Says it, and shows what became of the rollout.
-    pub async fn say(self, args: VerbArgs, app: &App) -> Outcome {
+    /// Sends the verb and prints the result.
+    pub async fn run(self, args: VerbArgs, app: &App) -> Outcome {
         let rollout_id = id_of(&args.subject, app).await?;
         let request = v1::RolloutVerbRequest {
             rollout_id,
@@ -108,8 +108,8 @@ impl Verb {
             Self::Next => "may take its next step",
             Self::Stop => "stopped",
             Self::Abort => "aborted",
-            Self::Retry { .. } => "tries again",
-            Self::Skip { .. } => "goes on without it",
+            Self::Retry { .. } => "retried",
+            Self::Skip { node } => &format!("skipped {node}"),
         };
         let rollout = &view.item;
         let until = self.until().map(|until| format!(", until {}", until.in_words())).unwrap_or_default();
@@ -121,21 +121,21 @@ impl Verb {
         format!("{} {done} at revision {}{until}{now}", rollout.rollout_id, view.revision)
     }
 
-    /// What a person has to do next, where it isn't what was asked for.
+    /// Returns the operator's next step, if the rollout needs one.
     fn note(&self, rollout: &RolloutView) -> Option<String> {
         match self {
             Self::Pause { .. } => None,
             Self::Resume { .. } if rollout.status == "paused" => {
                 let id = &rollout.rollout_id;
-                Some(format!("what paused it still holds; `rollcall explain {id}` says what"))
+                Some(format!("the cause of the pause remains; see `rollcall explain {id}`"))
             }
-            _ => rollout.asks_for(),
+            _ => rollout.next_command(),
         }
     }
 }
 
-/// Of a group, its active rollout. Where that has ended meanwhile the coordinator refuses the verb, and a repeated
-/// request is answered with its first outcome.
+/// Resolves a group to its active or latest rollout. If that has ended, the coordinator refuses the verb, or returns
+/// the first outcome for a repeated request.
 async fn id_of(subject: &RolloutSubject, app: &App) -> Result<String, Failure> {
     match subject {
         RolloutSubject::Id(id) => Ok(id.to_string()),

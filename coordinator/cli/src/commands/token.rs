@@ -1,4 +1,4 @@
-//! `rollcall token`: who may be down.
+//! `rollcall token`: lists and revokes tokens.
 
 use clap::Subcommand;
 use rollcall_proto::v1;
@@ -10,28 +10,28 @@ use crate::commands::pages::in_natural_order;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, List, RevokedView, TokenView};
 
-/// What the server calls a revocation that wasn't forced.
+/// The refusal reason for a revocation without `--force`.
 const NEEDS_FORCE: &str = "revoke_needs_force";
 
-/// What can be done to tokens.
+/// The `token` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum TokenCommand {
-    /// Show who may be down, since when, and what expires when
+    /// Show which nodes may be down, for how long, and their next deadlines
     #[command(after_help = "Example:\n  rollcall token list")]
     List {
         #[command(flatten)]
         list: ListArgs,
     },
-    /// Take the token from a node, whatever it is doing; without --force, say what that risks
+    /// Revoke a node's token; without --force, only explain the risk
     #[command(after_help = "\
 Examples:
   rollcall token revoke redis-3
   rollcall token revoke redis-3 --force --reason 'its disk is dead'")]
     Revoke {
-        /// Its name or id
+        /// The node's name or id
         #[arg(value_name = "NODE")]
         node: String,
-        /// You know how the node is, or that it never comes back
+        /// Confirm that you have checked the node, or that it is gone for good
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -39,7 +39,7 @@ Examples:
     },
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: TokenCommand, app: &App) -> Outcome {
     match command {
         TokenCommand::List { list } => show_all(&list, app).await,
@@ -59,14 +59,14 @@ async fn show_all(list: &ListArgs, app: &App) -> Outcome {
 async fn revoke(node: String, force: bool, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::RevokeTokenRequest { node: node.clone(), force, options: Some(write.into_wire()) };
     let answer = app.client.call(request, async |channel, request| tokens(channel).revoke(request).await).await;
-    let response = answer.map_err(|failure| with_what_to_look_at(failure, &node))?;
+    let response = answer.map_err(|failure| with_explain_hint(failure, &node))?;
     let rollout_id = Some(response.rollout_id).filter(|id| !id.is_empty());
     app.output.show(&At { revision: response.revision, item: RevokedView { node, rollout_id } })?;
     Ok(Exit::Done)
 }
 
-/// The refusal says what is risked; how the node is, `explain` says.
-fn with_what_to_look_at(failure: Failure, node: &str) -> Failure {
+/// Adds a hint to check the node with `explain` before forcing.
+fn with_explain_hint(failure: Failure, node: &str) -> Failure {
     match failure {
         Failure::Refused { reason, message, .. } if reason == NEEDS_FORCE => {
             let hint = format!("look first: `rollcall explain {node}`; then: `rollcall token revoke {node} --force`");

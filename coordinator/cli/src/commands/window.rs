@@ -1,4 +1,4 @@
-//! `rollcall window`: when groups may be disturbed.
+//! `rollcall window`: manages maintenance windows.
 
 use clap::{Args, Subcommand};
 use rollcall_ident::{GroupName, Millis, WindowId};
@@ -11,10 +11,10 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::maintenance::{Day, StartTime, Window, time_zone_warning};
 use crate::view::{At, Changed, GroupWindowsView, List, WindowAddedView};
 
-/// What can be done to maintenance windows.
+/// The `window` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum WindowCommand {
-    /// Give a group one more window; with the first one it is no longer always open
+    /// Add a window; a group with windows is only updated inside them
     #[command(after_help = "\
 Examples:
   rollcall window add redis.default --days mon,tue --start 02:00 --length 2h
@@ -31,13 +31,13 @@ Examples:
     /// Show windows, whether groups are open now, and when that changes
     #[command(after_help = "Example:\n  rollcall window list redis.default")]
     List {
-        /// Only this group's [default: of all groups that have any]
+        /// Show only this group [default: all groups with windows]
         #[arg(value_name = "GROUP")]
         group: Option<GroupName>,
         #[command(flatten)]
         list: ListArgs,
     },
-    /// Take a window from a group; without any it is always open
+    /// Remove a window; a group without windows can be updated at any time
     #[command(after_help = "Example:\n  rollcall window remove redis.default w1")]
     Remove {
         /// The group
@@ -54,19 +54,19 @@ Examples:
 /// One window.
 #[derive(Debug, Args)]
 pub struct WindowArgs {
-    /// On which days it begins: mon, tue, wed, thu, fri, sat, sun [default: every day]
+    /// Days on which it opens: mon, tue, wed, thu, fri, sat, sun [default: every day]
     #[arg(long, value_name = "DAY,…", value_delimiter = ',')]
     pub days: Vec<Day>,
 
-    /// When it begins: HH:MM in the time zone
+    /// Start time in the window's time zone
     #[arg(long, value_name = "HH:MM")]
     pub start: StartTime,
 
-    /// How long it is, like 2h
+    /// Length, like 2h
     #[arg(long, value_name = "DURATION")]
     pub length: Millis,
 
-    /// In which zone days and start are meant, like Europe/Berlin [default: UTC]
+    /// Time zone of the days and start time, like Europe/Berlin [default: UTC]
     #[arg(long, value_name = "ZONE")]
     pub time_zone: Option<String>,
 }
@@ -82,7 +82,7 @@ impl WindowArgs {
     }
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: WindowCommand, app: &App) -> Outcome {
     match command {
         WindowCommand::Add { group, window, write } => add(&group, window.into_window()?, write, app).await?,

@@ -1,4 +1,4 @@
-//! Where the peer and the agent are: beside this command, or in the PATH.
+//! Finds the peer and agent programs, next to this program or in the PATH.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +19,7 @@ impl Binaries {
     }
 }
 
-/// A program of the product, by its name.
+/// Finds one of Rollcall's programs by name.
 pub fn find(name: &str) -> Result<PathBuf, Failure> {
     let own = std::env::current_exe().map_err(Failure::failed)?;
     let beside = own.parent().map(Path::to_path_buf);

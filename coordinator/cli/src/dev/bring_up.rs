@@ -1,4 +1,4 @@
-//! From started processes to a service that runs on every node.
+//! Forms the cluster and rolls out the sample service.
 
 use std::time::{Duration, Instant};
 
@@ -13,9 +13,9 @@ use crate::failure::{Failure, Outcome};
 use crate::view::GroupView;
 use crate::{group_file, live};
 
-/// Agents and peers need seconds at most; a debug build on a busy machine a few more.
-const PATIENCE: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Start-up takes seconds. This allows for a debug build on a busy machine.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Makes a cluster of the peers, unless they are one already.
 pub async fn form_cluster(folder: &Folder, dev: &App) -> Result<(), Failure> {
@@ -31,7 +31,7 @@ pub async fn form_cluster(folder: &Folder, dev: &App) -> Result<(), Failure> {
     .await
 }
 
-/// Brings the sample service to every node; leaves alone what a kept folder has already.
+/// Rolls out the sample service. Skips the steps that a kept folder has already done.
 pub async fn provide_service(folder: &Folder, dev: &App) -> Result<(), Failure> {
     if group(dev).await?.is_none() {
         let spec = group_file::load(&folder.path().join("hello.toml"))?;
@@ -39,7 +39,7 @@ pub async fn provide_service(folder: &Folder, dev: &App) -> Result<(), Failure> 
         dev.client.call(request, async |channel, request| groups(channel).apply(request).await).await?;
     }
     let count = folder.nodes.len();
-    until("not every agent has said hello", async || {
+    until("not every agent has connected", async || {
         let members = group(dev).await?.map(|group| group.members).unwrap_or_default();
         Ok((members.iter().filter(|member| member.presence == "present").count() >= count).then_some(()))
     })
@@ -56,7 +56,7 @@ pub async fn provide_service(folder: &Folder, dev: &App) -> Result<(), Failure> 
     .await
 }
 
-/// Where the log stands.
+/// Returns the current revision.
 pub async fn revision(dev: &App) -> Result<u64, Failure> {
     Ok(status(dev).await?.revision)
 }
@@ -106,8 +106,8 @@ async fn watch_first_rollout(dev: &App) -> Result<(), Failure> {
     let group = sample::GROUP.parse().map_err(|_| Failure::Failed("the sample's group has no name".into()))?;
     let subject = RolloutSubject::Group(group);
     let watching = live::watch(&subject, true, dev);
-    let outcome: Outcome = tokio::time::timeout(PATIENCE, watching).await.unwrap_or_else(|_| {
-        Err(Failure::TimedOut(format!("the first rollout didn't end within {} s", PATIENCE.as_secs())))
+    let outcome: Outcome = tokio::time::timeout(START_TIMEOUT, watching).await.unwrap_or_else(|_| {
+        Err(Failure::TimedOut(format!("the first rollout didn't end within {} s", START_TIMEOUT.as_secs())))
     });
     outcome.map(|_| ())
 }
@@ -116,16 +116,16 @@ fn options(reason: &str) -> Option<v1::WriteOptions> {
     Some(WriteArgs { reason: Some(format!("rollcall dev: {reason}")), ..WriteArgs::default() }.into_wire())
 }
 
-/// Looks again and again until there is something, or patience ends: then `what` hasn't come about.
+/// Polls until `look` returns a value. Fails with the message `what` after the timeout.
 async fn until<T>(what: &str, look: impl AsyncFn() -> Result<Option<T>, Failure>) -> Result<T, Failure> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + START_TIMEOUT;
     loop {
         if let Some(found) = look().await? {
             return Ok(found);
         }
         if Instant::now() >= deadline {
-            return Err(Failure::TimedOut(format!("{what} within {} s", PATIENCE.as_secs())));
+            return Err(Failure::TimedOut(format!("{what} within {} s", START_TIMEOUT.as_secs())));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

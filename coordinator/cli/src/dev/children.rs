@@ -1,4 +1,4 @@
-//! The processes that `dev` starts, until they end.
+//! Starts, watches and stops the child processes of `dev`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,13 +9,13 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use tokio::process::{Child, Command};
 
-use super::{LOOK_EVERY, orphans};
+use super::{POLL_INTERVAL, orphans};
 use crate::failure::Failure;
 use crate::output::Output;
 
 /// How long a process may take to end before it is killed.
-pub const PATIENCE: Duration = Duration::from_secs(10);
-/// As much of a log as tells why a process died.
+pub const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// How many log lines to show when a process dies.
 const LAST_LINES: usize = 8;
 
 /// All children, in the order in which they were started: peers, then agents.
@@ -40,7 +40,7 @@ impl Children {
         let context = |error: std::io::Error| Failure::Failed(format!("{}: {error}", program.display()));
         let out = fs::OpenOptions::new().create(true).append(true).open(log).map_err(context)?;
         let mut command = Command::new(program);
-        // What is set for this command isn't meant for its children.
+        // The CLI's variables would mean something else to its children.
         for (variable, _) in std::env::vars_os() {
             let is_ours = variable.to_string_lossy().starts_with("ROLLCALL_");
             if is_ours && variable != "ROLLCALL_LOG" {
@@ -61,25 +61,25 @@ impl Children {
         Ok(())
     }
 
-    /// Waits for something that needs all children: the first death is its failure.
+    /// Runs `work`, and fails if any child dies first.
     pub async fn while_alive<T>(&mut self, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
         tokio::pin!(work);
         loop {
             tokio::select! {
                 done = &mut work => return done,
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
             }
-            if let Some(death) = self.look().into_iter().next() {
+            if let Some(death) = self.new_deaths().into_iter().next() {
                 return Err(Failure::Failed(death));
             }
         }
     }
 
-    /// Says so when a child dies; the others go on. Returns when none is left.
-    pub async fn tell_deaths(&mut self, output: &Output) {
+    /// Reports each child that dies. Returns when none is left.
+    pub async fn report_deaths(&mut self, output: &Output) {
         while self.all.iter().any(|running| !running.is_dead) {
-            tokio::time::sleep(LOOK_EVERY).await;
-            for death in self.look() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            for death in self.new_deaths() {
                 output.note(&death);
             }
         }
@@ -91,9 +91,9 @@ impl Children {
             self.all.iter_mut().partition(|running| running.name.starts_with("peer"));
         end(agents, output).await;
         let peer_pids = peers.iter().filter_map(|peer| peer.pid()).collect::<Vec<_>>();
-        orphans::end_all(&peer_pids, PATIENCE).await;
+        orphans::end_all(&peer_pids, STOP_TIMEOUT).await;
         end(peers, output).await;
-        orphans::end_all(&[], PATIENCE).await;
+        orphans::end_all(&[], STOP_TIMEOUT).await;
     }
 
     /// Kills everything at once.
@@ -104,10 +104,10 @@ impl Children {
         orphans::kill_all();
     }
 
-    /// Children that have died since the last look, with what is known of it.
-    fn look(&mut self) -> Vec<String> {
+    /// Describes the children that have died since the last call.
+    fn new_deaths(&mut self) -> Vec<String> {
         let own: Vec<_> = self.all.iter().filter_map(Running::pid).collect();
-        orphans::lay_to_rest(&own);
+        orphans::reap(&own);
         let newly_dead = self.all.iter_mut().filter(|running| !running.is_dead);
         newly_dead.filter_map(Running::death).collect()
     }
@@ -117,13 +117,13 @@ async fn end(mut children: Vec<&mut Running>, output: &Output) {
     for running in &children {
         running.signal(Signal::SIGTERM);
     }
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + STOP_TIMEOUT;
     for running in &mut children {
         let left = deadline.saturating_duration_since(Instant::now());
         if tokio::time::timeout(left, running.child.wait()).await.is_err() {
-            output.note(&format!("{} didn't end within {} s; killing it", running.name, PATIENCE.as_secs()));
+            output.note(&format!("{} didn't end within {} s; killing it", running.name, STOP_TIMEOUT.as_secs()));
             running.signal(Signal::SIGKILL);
-            // A killed process ends; what fails here is only that it was waited for before.
+            // This fails only if the process was already reaped.
             drop(running.child.wait().await);
         }
     }
@@ -136,7 +136,7 @@ impl Running {
 
     fn signal(&self, signal: Signal) {
         if let Some(pid) = self.pid() {
-            // It may just have ended: then there is nobody left to tell.
+            // The process may have ended meanwhile.
             let _ = nix::sys::signal::kill(pid, signal);
         }
     }

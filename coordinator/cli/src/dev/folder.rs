@@ -1,6 +1,7 @@
-//! What `dev` keeps on disk: who there is and on which ports, their configs and data, the depot.
+//! The folder of `dev`: ports, configs, data and the depot.
 //!
-//! A given folder is gone on with at the next start. Its peers know each other by address, so ports are kept too.
+//! A folder given with `--data-dir` is reused at the next start. Peers know each other by address, so the ports are
+//! stored too.
 
 use std::fs;
 use std::io::Write as _;
@@ -48,7 +49,7 @@ pub struct Ports {
     pub http: SocketAddr,
 }
 
-/// The record of who there is.
+/// The stored ports of all peers and nodes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Record {
@@ -59,7 +60,7 @@ struct Record {
 }
 
 impl Folder {
-    /// Opens the folder, or a new one, for so many peers and nodes.
+    /// Opens or creates the folder for the given number of peers and nodes.
     pub fn open(kept: Option<&Path>, peers: Option<usize>, nodes: Option<usize>) -> Result<Self, Failure> {
         let temporary = match kept {
             Some(_) => None,
@@ -123,7 +124,7 @@ fn process(path: &Path, kind: &str, index: usize, ports: Ports) -> Process {
     Process { name, config, log, ports }
 }
 
-/// One `dev` at a time works in a folder.
+/// Locks the folder against a second `dev`.
 fn lock(path: &Path) -> Result<Flock<fs::File>, Failure> {
     for folder in ["config", "logs", "data"] {
         let folder = path.join(folder);
@@ -136,7 +137,7 @@ fn lock(path: &Path) -> Result<Flock<fs::File>, Failure> {
     })
 }
 
-/// Reads the record, or makes one; grows it where more nodes are asked for.
+/// Reads or creates the record, and adds nodes if more are requested.
 fn open_record(path: &Path, peers: Option<usize>, nodes: Option<usize>) -> Result<Record, Failure> {
     let file = path.join(RECORD);
     let mut record = match fs::read_to_string(&file) {
@@ -169,12 +170,12 @@ fn open_record(path: &Path, peers: Option<usize>, nodes: Option<usize>) -> Resul
         record.node.push(Ports { grpc: None, http: free.take()? });
     }
     let text = toml::to_string(&record).map_err(Failure::failed)?;
-    let head = "# Made by `rollcall dev`: who there is, and on which ports.\n\n";
+    let head = "# Made by `rollcall dev`: the ports of its peers and nodes.\n\n";
     write_file(&file, format!("{head}{text}").as_bytes())?;
     Ok(record)
 }
 
-/// What an earlier `dev` that was killed left running still has its ports.
+/// Fails if a port is in use, for example by processes that a killed `dev` left running.
 fn refuse_taken_ports(record: &Record) -> Result<(), Failure> {
     let all = record.peer.iter().chain(&record.node).flat_map(|ports| ports.grpc.into_iter().chain([ports.http]));
     for address in all {
@@ -187,7 +188,7 @@ fn refuse_taken_ports(record: &Record) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Ports that were free a moment ago; all held until the last one is found, so that none is given twice.
+/// Finds free ports. It keeps them bound until dropped, so no port is returned twice.
 #[derive(Default)]
 struct FreePorts(Vec<TcpListener>);
 
@@ -200,7 +201,7 @@ impl FreePorts {
     }
 }
 
-/// Writes a file whole or not at all.
+/// Writes a file atomically.
 pub fn write_file(path: &Path, content: &[u8]) -> Result<(), Failure> {
     let write = || -> std::io::Result<()> {
         let folder = path.parent().unwrap_or(Path::new("."));

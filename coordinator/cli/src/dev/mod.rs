@@ -1,11 +1,11 @@
 //! `rollcall dev`: peers, agents and a sample service on this machine, in one process tree.
 //!
-//! The peers and agents are the real binaries with real data folders on loopback: what works here works on machines.
+//! The peers and agents are the real programs, with real data folders, on loopback.
 //!
 //! # How it ends cleanly
-//! An agent leaves its services running when it ends, as it should. So this process makes itself the *subreaper* of its
-//! tree: whatever loses its parent becomes its child. After the agents have ended, every child that is no peer is a
-//! service or what a hook left, and is ended too ([`orphans`]). Nothing is ever looked up by name.
+//! An agent leaves its services running when it exits. This process therefore becomes a *subreaper* and adopts every
+//! orphan in its tree. After stopping the agents, it stops the orphans ([`orphans`]), the peers, and the processes that
+//! the user restarted by hand ([`restarted`]).
 
 mod binaries;
 mod bring_up;
@@ -31,17 +31,17 @@ pub use binaries::find as find_program;
 use children::Children;
 use folder::Folder;
 
-/// How long one call to the peers may take: they run on this machine, and elections take half a second or so.
+/// The time limit for one call. It allows for start-up and an election.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// How often it is looked whether a child has died, and processes that lost their parent are laid to rest.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How often to check for dead children and reap orphans.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Run peers, agents and a sample service on this machine, to try everything out; Ctrl-C ends it all
+/// Run peers, agents and a sample service on this machine until Ctrl-C
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   rollcall dev
-  rollcall dev --nodes 5 --data-dir ./rollcall-dev    kept, and gone on with at the next start")]
+  rollcall dev --nodes 5 --data-dir ./rollcall-dev    keep the data for the next start")]
 pub struct DevArgs {
     /// How many peers: 1, 3 or 5 [default: 3, or as many as DIR has]
     #[arg(long, value_name = "N", value_parser = parse_peer_count)]
@@ -49,7 +49,7 @@ pub struct DevArgs {
     /// How many nodes, 1 to 50 [default: 3, or as many as DIR has]
     #[arg(long, value_name = "N", value_parser = parse_node_count)]
     pub nodes: Option<usize>,
-    /// Where everything is kept [default: a folder that is removed at the end]
+    /// Folder to keep the data in [default: a temporary folder]
     #[arg(long, value_name = "DIR", env = "ROLLCALL_DEV_DATA_DIR", hide_env_values = true)]
     pub data_dir: Option<PathBuf>,
 }
@@ -70,13 +70,13 @@ pub async fn run(args: DevArgs, app: &App) -> Outcome {
     let mut interrupts = Interrupts::listen()?;
     let mut children = Children::default();
     let worked = tokio::select! {
-        outcome = play(&folder, &binaries, &mut children, app) => outcome,
+        outcome = start_and_follow(&folder, &binaries, &mut children, app) => outcome,
         () = interrupts.next() => Ok(Exit::Done),
     };
-    app.output.note("ending the agents, the services and the peers; once more to kill them");
+    app.output.note("ending the agents, the services and the peers; press Ctrl-C again to kill them");
     let end_all = async {
         children.end_all(&app.output).await;
-        restarted::end_all(&folder, children::PATIENCE).await;
+        restarted::end_all(&folder, children::STOP_TIMEOUT).await;
     };
     tokio::select! {
         () = end_all => {}
@@ -89,8 +89,8 @@ pub async fn run(args: DevArgs, app: &App) -> Outcome {
     worked
 }
 
-/// Brings everything up and follows it, until a child that is needed dies.
-async fn play(folder: &Folder, binaries: &Binaries, children: &mut Children, app: &App) -> Outcome {
+/// Starts everything and prints events. Fails if a child dies during start-up.
+async fn start_and_follow(folder: &Folder, binaries: &Binaries, children: &mut Children, app: &App) -> Outcome {
     let client = Client::with_endpoints(&folder.endpoints(), CALL_TIMEOUT);
     let dev = app.with_client(client);
     dev.output.note(&format!(
@@ -111,11 +111,11 @@ async fn play(folder: &Folder, binaries: &Binaries, children: &mut Children, app
     let follow = events::follow(bring_up::revision(&dev).await?, events::Filter::default(), &dev);
     tokio::select! {
         outcome = follow => outcome,
-        () = children.tell_deaths(&dev.output) => Ok(Exit::Done),
+        () = children.report_deaths(&dev.output) => Ok(Exit::Done),
     }
 }
 
-/// Whatever asks this process to end.
+/// The signals that stop this process.
 struct Interrupts {
     signals: [Signal; 3],
 }

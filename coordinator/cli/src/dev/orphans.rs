@@ -11,19 +11,19 @@ use nix::unistd::{Pid, getpgrp, getpid};
 
 use crate::failure::Failure;
 
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Makes this process the parent of every process of its tree that loses its own.
 pub fn adopt_all() -> Result<(), Failure> {
     prctl::set_child_subreaper(true).map_err(|error| Failure::Failed(format!("becoming a subreaper: {error}")))
 }
 
-/// Ends every child that isn't one of `own`, and what they leave in turn; kills what hasn't ended in time.
+/// Stops all children except `own`, and their orphans. Kills those that do not exit in time.
 pub async fn end_all(own: &[Pid], patience: Duration) {
     let deadline = Instant::now() + patience;
     let mut told = Vec::new();
     loop {
-        lay_to_rest(own);
+        reap(own);
         let orphans = find(own);
         if orphans.is_empty() {
             return;
@@ -37,7 +37,7 @@ pub async fn end_all(own: &[Pid], patience: Duration) {
                 signal(pid, Signal::SIGTERM);
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -48,16 +48,15 @@ pub fn kill_all() {
     }
 }
 
-/// Waits for adopted children that have ended, so that nobody takes them for alive. `own` are left to whoever
-/// started them.
-pub fn lay_to_rest(own: &[Pid]) {
+/// Reaps adopted children that have exited. The caller reaps `own`.
+pub fn reap(own: &[Pid]) {
     for pid in find(own) {
         // Still running, or gone: both are fine.
         let _ = waitpid(pid, Some(WaitPidFlag::WNOHANG));
     }
 }
 
-/// To its whole group where it leads one; never to this process's own.
+/// Signals the process, or its group if it leads one. Never signals this process's group.
 fn signal(pid: Pid, signal: Signal) {
     let group = nix::unistd::getpgid(Some(pid));
     let sent = match group {
@@ -67,7 +66,7 @@ fn signal(pid: Pid, signal: Signal) {
     debug_assert!(matches!(sent, Ok(()) | Err(Errno::ESRCH | Errno::EPERM)), "{sent:?}");
 }
 
-/// Children of this process but `own`.
+/// Lists this process's children, except `own`.
 fn find(own: &[Pid]) -> Vec<Pid> {
     let this = getpid();
     all_processes().filter(|pid| !own.contains(pid) && parent_of(*pid) == Some(this)).collect()
@@ -91,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_knows_its_parent() {
+    fn parent_is_read_from_proc() {
         assert_eq!(parent_of(getpid()), Some(nix::unistd::getppid()));
     }
 }

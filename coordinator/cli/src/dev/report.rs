@@ -1,4 +1,4 @@
-//! What `dev` says when everything runs: where it is, and what to try.
+//! Prints the addresses and example commands once `dev` is ready.
 
 use serde::Serialize;
 
@@ -9,7 +9,7 @@ use crate::args::Format;
 use crate::failure::Failure;
 use crate::output::{Page, Tone, View, key_values};
 
-/// How to reach it all.
+/// The addresses and names of the running cluster.
 #[derive(Debug, Serialize)]
 struct DevView {
     endpoints: Vec<String>,
@@ -39,9 +39,9 @@ impl View for DevView {
              \n  {}\n  rollcall cluster status\n  rollcall group get {GROUP}\n\
              \n  {}\n  rollcall package promote {SECOND} {CHANNEL}\n  rollcall rollout status {GROUP} --watch\n\
              \n  {}\n  rollcall rollout start {GROUP} --to {BROKEN}\n  rollcall explain {GROUP}\n\
-             \nCtrl-C ends it all. What happens from now on:\n",
+             \nCtrl-C stops everything. New events:\n",
             self.endpoints.join(","),
-            hint("how it stands"),
+            hint("show the cluster and the group"),
             hint("roll release 1.1.0 out"),
             hint("a release that never becomes healthy: the rollout halts at its first node"),
         )

@@ -1,8 +1,7 @@
-//! The group file: what a person declares of a group, as TOML.
+//! Reads and writes group files.
 //!
-//! Only what the file names is sent, so a file with three lines changes three things. Errors name the file, the line,
-//! the key and what was expected. The server judges the merged policy; what is wrong in the file by itself is said
-//! here, with its line.
+//! Only the keys in the file are sent. This module checks the file on its own, and names the line and key of an error.
+//! The server validates the merged policy.
 
 mod diff;
 mod policy;
@@ -36,7 +35,7 @@ struct File {
     policy: PolicyTable,
     /// All windows of the group; absent: they stay as they are. `window = []` takes them away.
     window: Option<Vec<Spanned<WindowTable>>>,
-    /// What its hooks are given; absent: as it stands, empty: nothing any more.
+    /// The configuration for hooks. An empty table removes it; an absent one keeps it.
     config: Option<toml::Table>,
 }
 
@@ -45,7 +44,7 @@ struct File {
 struct GroupTable {
     name: FromText<GroupName>,
     package: Option<FromText<PackageName>>,
-    /// Empty: follow none any more.
+    /// An empty string stops following a channel.
     channel: Option<OrEmpty<ChannelName>>,
     update_condition: Option<UpdateCondition>,
 }
@@ -71,7 +70,7 @@ pub fn load(path: &Path) -> Result<v1::GroupSpec, Failure> {
     parse(path, &text)
 }
 
-/// The same for a text that is at hand.
+/// Parses the text of a group file.
 pub fn parse(path: &Path, text: &str) -> Result<v1::GroupSpec, Failure> {
     let source = TomlSource::new(path, text);
     let file: File = source.parse()?;

@@ -13,7 +13,7 @@ fn window_error(lines: &str) -> String {
 }
 
 #[test]
-fn only_what_is_named_is_sent() {
+fn only_keys_in_the_file_are_sent() {
     let spec = parse_text(
         "[group]\nname = \"redis.default\"\nchannel = \"\"\n\
          [policy]\nmax_parallel = \"25%\"\nbatches = [1, 5, \"20%\"]\nmin_healthy_time = \"1m30s\"\n\

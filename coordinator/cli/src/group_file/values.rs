@@ -101,7 +101,7 @@ impl FromStr for Span {
     }
 }
 
-/// In whose turn nodes go.
+/// The order in which nodes are updated.
 #[derive(Debug, Clone)]
 pub struct Order(String);
 

@@ -20,7 +20,7 @@ pub struct WindowTable {
     time_zone: Option<Spanned<String>>,
 }
 
-/// All windows of a group, as requests carry them.
+/// Validates and converts the windows of a group.
 pub fn into_wire(windows: Vec<Spanned<WindowTable>>, source: &TomlSource<'_>) -> Result<v1::WindowList, Failure> {
     let values = windows.into_iter().map(|window| one_into_wire(window, source)).collect::<Result<_, _>>()?;
     Ok(v1::WindowList { values })

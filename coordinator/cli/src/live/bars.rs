@@ -1,4 +1,4 @@
-//! A watch that somebody looks at: a bar per node, drawn in place.
+//! Shows a watch in a terminal, with one progress bar per node.
 
 use console::measure_text_width;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -15,10 +15,10 @@ const LONGEST_NAME: usize = 24;
 /// Phase and its duration, in front of a step's note.
 const PHASE_WIDTH: usize = 10;
 const LASTS_WIDTH: usize = 6;
-/// Lines that aren't steps: head, status, waiting, what a person is asked for, and what doesn't fit.
+/// The lines reserved for the heading, status, waiting reason, next command and overflow note.
 const FRAME_LINES: usize = 7;
 
-/// The picture of one rollout.
+/// The display of one rollout.
 pub struct Bars {
     screen: MultiProgress,
     head: ProgressBar,
@@ -55,7 +55,7 @@ impl Bars {
         }
     }
 
-    /// Takes an answer in and draws it.
+    /// Draws a new state.
     pub fn update(&mut self, rollout: &RolloutView) {
         self.clock = LiveClock::new(rollout.now_at_cluster_ms.unwrap_or_default());
         self.is_connected = true;
@@ -63,7 +63,7 @@ impl Bars {
         self.draw();
     }
 
-    /// Shows that nothing is heard.
+    /// Shows that the connection is lost.
     pub fn reconnecting(&mut self) {
         if std::mem::replace(&mut self.is_connected, false) {
             self.clock.stop();
@@ -71,7 +71,7 @@ impl Bars {
         self.draw();
     }
 
-    /// Draws what there is, with the clocks as they are now.
+    /// Redraws with the current time.
     pub fn draw(&mut self) {
         let Some(rollout) = self.rollout.take() else { return };
         let (height, width) = terminal_size();
@@ -86,11 +86,11 @@ impl Bars {
         }
         self.rest.set_message(rest_line(&rollout, &shown));
         self.waiting.set_message(truncate(&self.waiting_line(&rollout), width));
-        self.ask.set_message(truncate(&rollout.asks_for().unwrap_or_default(), width));
+        self.ask.set_message(truncate(&rollout.next_command().unwrap_or_default(), width));
         self.rollout = Some(rollout);
     }
 
-    /// Leaves the last picture on the screen.
+    /// Leaves the last frame on the screen.
     pub fn close(&mut self) {
         for bar in [&self.head, &self.status, &self.rest, &self.waiting, &self.ask].into_iter().chain(&self.rows) {
             if !bar.is_finished() {
@@ -133,7 +133,7 @@ impl Bars {
         let mut soaking = step.clone();
         soaking.soaked_ms = soaked_ms(step, since_heard_ms);
         let mut note = step_note(&soaking);
-        let waiting = step.waiting_on.as_ref().filter(|waiting| waiting.is_news() && !is_resting);
+        let waiting = step.waiting_on.as_ref().filter(|waiting| waiting.is_informative() && !is_resting);
         if let Some(since) = waiting.and_then(|waiting| waiting.since_at_cluster_ms) {
             note.push_str(&format!(" (for {})", millis(self.clock.lasts_ms(since))));
         }
@@ -172,7 +172,7 @@ fn head_line(rollout: &RolloutView) -> String {
 fn note_tone(step: &StepView) -> Tone {
     if step.failure.is_some() {
         Tone::Bad
-    } else if step.waiting_on.as_ref().is_some_and(|waiting| waiting.is_news()) && step.phase != "queued" {
+    } else if step.waiting_on.as_ref().is_some_and(|waiting| waiting.is_informative()) && step.phase != "queued" {
         Tone::Warning
     } else {
         Tone::Dim
@@ -181,7 +181,7 @@ fn note_tone(step: &StepView) -> Tone {
 
 fn style_of(step: &StepView) -> ProgressStyle {
     let tone = match Tone::of(&step.phase) {
-        Tone::Busy if step.is_way_back() => Tone::Warning,
+        Tone::Busy if step.is_rollback() => Tone::Warning,
         tone => tone,
     };
     let colours = match tone {
@@ -202,7 +202,7 @@ fn step_took_ms(step: &StepView) -> Option<u64> {
     Some(step.phase_since_at_cluster_ms?.saturating_sub(granted.entered_at_cluster_ms?))
 }
 
-/// As many steps as have room, in their order: first what fails or moves, then what comes next, then what is done.
+/// Picks the steps that fit, preferring failed and running ones, then queued, then finished. Keeps their order.
 fn shown_steps(steps: &[StepView], room: usize) -> Vec<&StepView> {
     let rank = |step: &StepView| match step.phase.as_str() {
         "failed" => 0,

@@ -1,9 +1,8 @@
-//! Cluster time between two answers.
+//! Estimates cluster time between two responses.
 
 use std::time::Instant;
 
-/// The cluster's clock as it was heard, and how long ago that was. Stands still while nothing is heard of the cluster:
-/// cluster time may stand still too.
+/// The last received cluster time and its age. It stops while disconnected, because cluster time may have stopped too.
 #[derive(Debug, Clone, Copy)]
 pub struct LiveClock {
     heard_ms: u64,
@@ -16,7 +15,7 @@ impl LiveClock {
         Self { heard_ms, heard_at: Instant::now(), stopped: false }
     }
 
-    /// Milliseconds since the cluster's clock was heard.
+    /// Milliseconds since the last response.
     pub fn since_heard_ms(&self) -> u64 {
         if self.stopped { 0 } else { u64::try_from(self.heard_at.elapsed().as_millis()).unwrap_or(u64::MAX) }
     }
@@ -26,12 +25,12 @@ impl LiveClock {
         self.heard_ms.saturating_add(self.since_heard_ms())
     }
 
-    /// For how long something lasts.
+    /// Milliseconds since the given cluster time.
     pub fn lasts_ms(&self, since_ms: u64) -> u64 {
         self.now_ms().saturating_sub(since_ms)
     }
 
-    /// Stands still from now on.
+    /// Stops the clock.
     pub fn stop(&mut self) {
         self.heard_ms = self.now_ms();
         self.stopped = true;

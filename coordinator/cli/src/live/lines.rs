@@ -1,4 +1,4 @@
-//! A watch that nobody looks at live: a line per change, for logs and pipes.
+//! Shows a watch in a log or pipe, with one line per change.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +12,9 @@ use crate::view::{RolloutView, StepView, WaitingOnView};
 /// Prints what has changed since the last answer.
 pub struct Lines<'a> {
     output: &'a Output,
-    /// Phases that have been printed of each node's step.
+    /// How many phases have been printed for each node.
     printed: BTreeMap<String, usize>,
-    /// What each node, and under the empty name the rollout, was last said to wait on.
+    /// The last printed waiting reason of each node. The empty key is the rollout's.
     waiting: BTreeMap<String, String>,
     header: String,
     asked: Option<String>,
@@ -33,7 +33,7 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// Prints what an answer changes.
+    /// Prints the changes in a new state.
     pub fn update(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
         let is_first = self.header.is_empty();
         if is_first {
@@ -55,7 +55,7 @@ impl<'a> Lines<'a> {
             self.output.line(&format!("{}  {}  {header}", clock(rollout.now_at.as_deref()), rollout.rollout_id))?;
             self.header = header;
         }
-        let ask = rollout.asks_for();
+        let ask = rollout.next_command();
         if let Some(ask) = ask.as_ref().filter(|ask| self.asked.as_ref() != Some(*ask)) {
             self.output.note(ask);
         }
@@ -63,7 +63,7 @@ impl<'a> Lines<'a> {
         Ok(())
     }
 
-    /// Says once that nothing is heard.
+    /// Reports a lost connection once.
     pub fn reconnecting(&mut self) {
         if std::mem::replace(&mut self.is_connected, false) {
             self.output.note("the connection broke; trying the other peers");
@@ -77,7 +77,7 @@ impl<'a> Lines<'a> {
             phases.push((&step.phase, step.phase_since_at.as_deref()));
         }
         let printed = self.printed.entry(step.node_id.clone()).or_default();
-        // What was before the watch began is told by the phase it has led to.
+        // In the first state, print only the current phase.
         let from = if is_first { phases.len() - 1 } else { (*printed).min(phases.len()) };
         *printed = phases.len();
         for (index, (phase, at)) in phases.iter().enumerate().skip(from) {
@@ -88,7 +88,7 @@ impl<'a> Lines<'a> {
             let why = match *phase {
                 "failed" => step.failure.as_ref().map(|failure| failure.text()),
                 "skipped" => step.skipped_text(),
-                "queued" if is_now && step.is_way_back() => Some("it goes back".to_owned()),
+                "queued" if is_now && step.is_rollback() => Some("it goes back".to_owned()),
                 _ => None,
             };
             let why = why.map(|text| format!(": {}", escape_controls(&text))).unwrap_or_default();
@@ -98,7 +98,7 @@ impl<'a> Lines<'a> {
         Ok(())
     }
 
-    /// Steps whose turn hasn't come are of no interest here, and neither is what the rollout as a whole waits on too.
+    /// Prints what a step waits for, unless that is only its turn or the same as for the rollout.
     fn step_waits(&mut self, rollout: &RolloutView, step: &StepView) -> Result<(), Failure> {
         let whole = rollout.waiting_on.as_ref().map(WaitingOnView::text);
         let waiting = step.waiting_on.as_ref();
@@ -113,8 +113,8 @@ impl<'a> Lines<'a> {
         now: Option<&str>,
         waiting: Option<&WaitingOnView>,
     ) -> Result<(), Failure> {
-        let waiting = waiting.filter(|waiting| waiting.is_news());
-        // The detail may count; the reason is what changes.
+        let waiting = waiting.filter(|waiting| waiting.is_informative());
+        // Compare reasons only, because the detail may contain a counter.
         let reason =
             waiting.map(|waiting| format!("{} {}", waiting.reason, waiting.nodes.join(" "))).unwrap_or_default();
         let before = self.waiting.insert(key.to_owned(), reason.clone()).unwrap_or_default();

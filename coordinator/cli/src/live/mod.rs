@@ -1,4 +1,4 @@
-//! `rollout status --watch`: a rollout to its end, as it happens.
+//! `rollout status --watch`: follows a rollout until it ends.
 //!
 //! A terminal gets a bar per node ([`bars`]); anything else gets a line per change ([`lines`]); programs get one
 //! document per change. A stream that breaks is opened again at another peer: the watch lasts as long as the rollout.
@@ -17,13 +17,13 @@ use tonic::{Status, Streaming};
 
 use crate::app::App;
 use crate::args::{Format, RolloutSubject};
-use crate::client::{LAST_WORD, RECONNECT_AFTER, refusal_of_stream, rollouts};
+use crate::client::{RECONNECT_AFTER, WATCH_GRACE, refusal_of_stream, rollouts};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{Output, duration};
 use crate::table::{paused_by_line, step_note};
 use crate::view::{At, RolloutView};
 
-/// How often what moves by itself is drawn: clocks and soaks.
+/// How often durations and soak progress are redrawn.
 const TICK: Duration = Duration::from_millis(100);
 
 /// How a watch is shown.
@@ -33,12 +33,12 @@ enum Screen<'a> {
     Documents(&'a Output),
 }
 
-/// Watches a rollout to its end. 0 only when it has succeeded.
+/// Watches a rollout until it ends. The exit code is 0 only on success.
 pub async fn watch(subject: &RolloutSubject, fail_on_pause: bool, app: &App) -> Outcome {
     let mut watch =
         Watch { app, fail_on_pause, subject: subject.clone(), screen: Screen::open(&app.output), last: None };
     let outcome = match app.config.watch_timeout {
-        Some(limit) => match tokio::time::timeout(limit + LAST_WORD, watch.run()).await {
+        Some(limit) => match tokio::time::timeout(limit + WATCH_GRACE, watch.run()).await {
             Ok(outcome) => outcome,
             Err(_) => Err(watch.timed_out(limit)),
         },
@@ -65,7 +65,7 @@ impl Watch<'_> {
                         return outcome_of(&ended, self.app).await;
                     }
                 }
-                // The cluster is away for a while: only before the first answer is that the end.
+                // After the first response, wait for an unreachable cluster to return.
                 Err(Failure::Unreachable(_) | Failure::TimedOut(_)) if self.last.is_some() => {}
                 Err(failure) => return Err(failure),
             }
@@ -75,7 +75,7 @@ impl Watch<'_> {
         }
     }
 
-    /// Opens a stream; meanwhile clocks go on and the picture stays alive.
+    /// Opens a stream and keeps redrawing meanwhile.
     async fn open_drawing(&mut self) -> Result<Streaming<v1::GetRolloutResponse>, Failure> {
         let opening = open(&self.subject, self.app);
         tokio::pin!(opening);
@@ -88,7 +88,7 @@ impl Watch<'_> {
         }
     }
 
-    /// Shows what a stream brings; the rollout when it has ended, `None` when the stream has.
+    /// Shows the states from a stream. Returns the rollout once it has ended, or `None` if the stream ends first.
     async fn follow(&mut self, mut stream: Streaming<v1::GetRolloutResponse>) -> Result<Option<RolloutView>, Failure> {
         let mut ticks = tokio::time::interval(TICK);
         loop {
@@ -100,7 +100,7 @@ impl Watch<'_> {
                 }
             };
             let Some(view) = rollout_of(message)? else { return Ok(None) };
-            // A group's rollout may be superseded: the one that was watched first is watched to its end.
+            // Stay with this rollout after a reconnect, even if the group has a newer one.
             if let Ok(subject) = view.item.rollout_id.parse() {
                 self.subject = subject;
             }
@@ -118,14 +118,14 @@ impl Watch<'_> {
     fn timed_out(&self, limit: Duration) -> Failure {
         Failure::TimedOut(match &self.last {
             Some(rollout) => format!(
-                "{} is {} after {}, with {}; it goes on without being watched\n  `rollcall explain {}` says what it waits on",
+                "{} is {} after {}, with {}; the rollout continues\n  `rollcall explain {}` says what it waits on",
                 rollout.rollout_id,
                 rollout.status.replace('_', " "),
                 duration(limit),
                 rollout.progress(),
                 rollout.rollout_id,
             ),
-            None => format!("nothing was heard of the rollout within {}", duration(limit)),
+            None => format!("no state of the rollout arrived within {}", duration(limit)),
         })
     }
 }
@@ -165,20 +165,20 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
         return Ok(Exit::Done);
     }
     let next = match rollout.status.as_str() {
-        "superseded" => format!("`rollcall rollout status {}` shows the one that took its place", rollout.group),
-        _ => format!("`rollcall explain {}` says where its nodes stand", rollout.group),
+        "superseded" => format!("`rollcall rollout status {}` shows the rollout that replaced it", rollout.group),
+        _ => format!("`rollcall explain {}` shows the state of its nodes", rollout.group),
     };
     let why = why_ended(rollout, app).await.map(|why| format!(": {why}")).unwrap_or_default();
     let status = rollout.status.replace('_', " ");
     Err(Failure::Failed(format!("{} ended as {status}{why}\n  {next}", rollout.rollout_id)))
 }
 
-/// What the coordinator says of an ended rollout, where it can be had.
+/// Asks the coordinator why a rollout ended.
 async fn why_ended(rollout: &RolloutView, app: &App) -> Option<String> {
     let request = v1::ExplainRequest { subject: rollout.rollout_id.clone(), options: None };
     let answer = app.client.call(request, async |channel, request| rollouts(channel).explain(request).await).await;
     let why = answer.ok()?.chain.into_iter().find(|link| link.reason == "ended")?.text;
-    // The status has been said.
+    // The caller already prints the status.
     let said = [format!("it has ended, {}: ", rollout.status), format!("{}: ", rollout.status)];
     let why = said.iter().fold(why.as_str(), |why, said| why.strip_prefix(said).unwrap_or(why));
     (why != rollout.status).then(|| why.to_owned())

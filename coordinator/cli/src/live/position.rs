@@ -1,4 +1,4 @@
-//! Where a step stands on its bar.
+//! Maps a step to a position on its progress bar.
 
 use crate::view::StepView;
 
@@ -7,11 +7,11 @@ pub const FULL: u64 = 1000;
 /// Where verifying begins: the rest of the bar is the soak.
 const VERIFYING: u64 = 620;
 
-/// The position of a step whose answer is `since_heard_ms` old: a soak goes on by itself. A bar tells how far a node is
-/// on its way to the target, so the way back empties it.
+/// Returns the position of a step whose state is `since_heard_ms` old. The bar shows progress towards the target, so a
+/// rollback empties it.
 pub fn position_of(step: &StepView, since_heard_ms: u64) -> u64 {
     let on_its_way = position_on_its_way(step, since_heard_ms);
-    if step.is_way_back() { FULL - on_its_way } else { on_its_way }
+    if step.is_rollback() { FULL - on_its_way } else { on_its_way }
 }
 
 fn position_on_its_way(step: &StepView, since_heard_ms: u64) -> u64 {
@@ -25,9 +25,9 @@ fn position_on_its_way(step: &StepView, since_heard_ms: u64) -> u64 {
     }
 }
 
-/// How far a step's soak is.
+/// Estimates the elapsed soak time.
 pub fn soaked_ms(step: &StepView, since_heard_ms: u64) -> u64 {
-    // A soak that hasn't begun doesn't go on by itself: the first good sample begins it.
+    // The soak starts only with the first good sample.
     let since_heard_ms = if step.is_soaking() { since_heard_ms } else { 0 };
     step.soaked_ms.saturating_add(since_heard_ms).min(step.soak_needed_ms)
 }
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_back_empties_the_bar() {
+    fn rollback_empties_the_bar() {
         let phases = [v1::Phase::Queued, v1::Phase::Draining, v1::Phase::Starting, v1::Phase::Succeeded];
         let there: Vec<_> = phases.iter().map(|phase| position_of(&step(*phase, "forward"), 0)).collect();
         let back: Vec<_> = phases.iter().map(|phase| position_of(&step(*phase, "back"), 0)).collect();

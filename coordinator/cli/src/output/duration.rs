@@ -1,4 +1,4 @@
-//! Durations for people: the two largest units, since nobody cares for the seconds of a day.
+//! Formats durations with their two largest units.
 
 use std::time::Duration;
 

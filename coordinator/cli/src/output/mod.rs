@@ -1,4 +1,4 @@
-//! Printing: the same views as a table, as JSON or as YAML.
+//! Prints views as tables, JSON or YAML.
 
 mod duration;
 mod page;
@@ -18,13 +18,13 @@ pub use page::{Page, escape_lines, key_values, wrap};
 pub use table::{cell, table};
 pub use tone::Tone;
 
-/// What can be printed: its serde form is the contract of json and yaml.
+/// A printable response. Its serde form is the stable JSON and YAML format.
 pub trait View: Serialize {
-    /// As a table for people, within the page's width, without a newline at its end.
+    /// Formats the view for the page's width, without a trailing newline.
     fn to_table(&self, page: &Page) -> String;
 }
 
-/// Where answers go: stdout, in the format that was asked for.
+/// Writes to stdout in the chosen format.
 pub struct Output {
     format: Format,
     page: Page,
@@ -56,7 +56,7 @@ impl Output {
         }
     }
 
-    /// Prints one answer of many that follow each other: JSON takes one line each, YAML one document each.
+    /// Prints one item of a stream: one line of JSON, or one YAML document.
     pub fn show_next(&self, view: &impl View) -> Result<(), Failure> {
         match self.format {
             Format::Table => self.line(&view.to_table(&self.page)),
@@ -65,7 +65,7 @@ impl Output {
         }
     }
 
-    /// Prints what a change brought about: a line for people, the view for programs.
+    /// Prints the result of a write: `line` for tables, `view` for JSON and YAML.
     pub fn show_change(&self, view: &impl Serialize, line: &str) -> Result<(), Failure> {
         self.show_as(view, || line.to_owned())
     }
@@ -83,7 +83,7 @@ impl Output {
         Ok(())
     }
 
-    /// Tells the operator something beside the answer.
+    /// Prints a message on stderr.
     pub fn note(&self, text: &str) {
         print_note(text);
     }
@@ -95,7 +95,7 @@ pub fn print_note(text: &str) {
     drop(writeln!(std::io::stderr(), "{}", escape_lines(text)));
 }
 
-/// By way of JSON, so that both say the same to the letter.
+/// Converts through JSON, so both formats have the same content.
 fn to_yaml(view: &impl Serialize) -> Result<String, Failure> {
     let value = serde_json::to_value(view).map_err(Failure::failed)?;
     serde_saphyr::to_string(&value).map_err(Failure::failed)

@@ -44,7 +44,7 @@ pub fn escape_coloured_lines(text: &str) -> String {
     escaped
 }
 
-/// Keys and what they stand for, in two columns.
+/// Formats keys and values in two columns. Omits empty values.
 pub fn key_values(page: &Page, pairs: impl IntoIterator<Item = (&'static str, String)>) -> String {
     let pairs: Vec<_> = pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect();
     let key_width = pairs.iter().map(|(key, _)| key.len()).max().unwrap_or(0);

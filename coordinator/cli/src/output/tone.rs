@@ -1,24 +1,24 @@
-//! What colour says, so that it says the same everywhere.
+//! The meaning of colours.
 
-/// How good a thing is.
+/// The severity of a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tone {
-    /// As it should be.
+    /// Healthy or successful.
     Good,
     /// Under way.
     Busy,
-    /// Somebody should look.
+    /// Needs attention.
     Warning,
     /// Broken.
     Bad,
     /// Of no interest now.
     Dim,
-    /// Nothing to say by colour.
+    /// No colour.
     Plain,
 }
 
 impl Tone {
-    /// The text in this tone's colour, where colours are on.
+    /// Colours the text if colours are enabled.
     pub fn paint(self, text: &str) -> String {
         let style = console::Style::new();
         let style = match self {
@@ -32,7 +32,7 @@ impl Tone {
         style.apply_to(text).to_string()
     }
 
-    /// The tone of any state's name that views carry: statuses, phases, health, presence.
+    /// Returns the tone of a status, phase, health or presence.
     pub fn of(name: &str) -> Self {
         match name {
             "succeeded" | "healthy" | "present" | "serving" | "reachable" => Self::Good,

@@ -1,4 +1,4 @@
-//! The audit trail: who did what, and why; and whether the copies of the peers are right.
+//! The audit trail and its verification.
 
 use rollcall_ident::escape_controls;
 
@@ -6,19 +6,19 @@ use crate::output::{Page, Tone, View, cell, table, wrap};
 use crate::table::{NONE, or_none, short_time};
 use crate::view::{AuditRecordView, CopyView, List, VerificationView};
 
-/// Enough of a hash for people to tell two apart.
+/// Hash digits shown in tables.
 const SHORT_HASH: usize = 8;
 
 impl View for List<AuditRecordView> {
     fn to_table(&self, page: &Page) -> String {
         if self.items.is_empty() {
-            return format!("no changes; the log stands at revision {}", self.revision);
+            return format!("no changes; the log is at revision {}", self.revision);
         }
         self.items.iter().map(|record| record_lines(record, page)).collect::<Vec<_>>().join("\n")
     }
 }
 
-/// Who and why in the first line, what in those below.
+/// Formats the actor and hash on one line, with the events and the reason below.
 fn record_lines(record: &AuditRecordView, page: &Page) -> String {
     let head = format!(
         "{:>6}  {}  {}  {}",
@@ -73,7 +73,7 @@ fn conclusion(copy: &CopyView) -> String {
             copy.peer_id, problem.revision, problem.detail
         )),
         None => format!(
-            "peer {}: nothing was changed after revision {}; to hold it against later: --expect {}:{}",
+            "peer {}: nothing was changed after revision {}; to check against this later, use --expect {}:{}",
             copy.peer_id,
             copy.anchor_revision.unwrap_or(copy.head_revision),
             copy.head_revision,

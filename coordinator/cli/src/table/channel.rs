@@ -4,7 +4,7 @@ use crate::output::{Page, Tone, View, cell, table};
 use crate::table::{NONE, or_none, short_time};
 use crate::view::{At, ChannelView, List, PromotionView};
 
-/// As many digits of a digest as tell releases apart.
+/// Digest digits shown in tables.
 const DIGEST_DIGITS: usize = 12;
 
 impl View for List<ChannelView> {
@@ -49,7 +49,7 @@ impl View for At<PromotionView> {
             lines.push(format!("started rollout {id}; `rollcall rollout status {id} --watch` shows it"));
         }
         for id in &promotion.stopped_rollout_ids {
-            lines.push(format!("halted rollout {id}; `rollcall rollout status {id}` shows how it stands"));
+            lines.push(format!("halted rollout {id}; `rollcall rollout status {id}` shows its state"));
         }
         lines.join("\n")
     }

@@ -1,4 +1,4 @@
-//! What the doctor says.
+//! The findings of `doctor`.
 
 use rollcall_ident::escape_controls;
 

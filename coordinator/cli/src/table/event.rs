@@ -9,7 +9,7 @@ use crate::view::{EventView, List};
 impl View for List<EventView> {
     fn to_table(&self, page: &Page) -> String {
         if self.items.is_empty() {
-            return format!("no events; the log stands at revision {}", self.revision);
+            return format!("no events; the log is at revision {}", self.revision);
         }
         self.items.iter().map(|event| event_line(event, page)).collect::<Vec<_>>().join("\n")
     }
@@ -21,7 +21,7 @@ impl View for EventView {
     }
 }
 
-/// The line of one event. Where it doesn't fit the page, its message goes on in the next line.
+/// Formats one event. Only a terminal wraps a long message.
 fn event_line(event: &EventView, page: &Page) -> String {
     let head = format!("{:>6}  {}  ", event.revision, short_time(event.at.as_deref()));
     let indent = head.len();
@@ -29,7 +29,7 @@ fn event_line(event: &EventView, page: &Page) -> String {
     if text.is_empty() {
         text = event.kind.replace('_', " ");
     }
-    // What the cluster does by itself needs no name.
+    // Omit the actor for the coordinator's own changes.
     let actor = event.actor.as_deref().filter(|actor| *actor != "rollcall");
     let by: Vec<_> = [actor, event.reason.as_deref()].into_iter().flatten().collect();
     if !by.is_empty() {

@@ -12,14 +12,17 @@ impl View for List<FreezeView> {
         let rows = self.items.iter().map(|freeze| {
             let groups = if freeze.groups.is_empty() { "all".to_owned() } else { freeze.groups.join(",") };
             let until = freeze.until_at.as_deref().map_or("lifted".to_owned(), |until| short_minute(Some(until)));
-            let said = [freeze.by.as_deref(), freeze.reason.as_deref()];
-            let said: Vec<_> = said.into_iter().flatten().collect();
+            let attribution = [freeze.by.as_deref(), freeze.reason.as_deref()];
+            let attribution: Vec<_> = attribution.into_iter().flatten().collect();
             [
                 cell(&freeze.freeze_id, Tone::Plain),
                 cell(groups, Tone::Plain),
                 cell(short_minute(freeze.from_at.as_deref()), Tone::Plain),
                 cell(until, Tone::Plain),
-                cell(or_none(Some(said.join(": ").as_str()).filter(|said| !said.is_empty())), Tone::Plain),
+                cell(
+                    or_none(Some(attribution.join(": ").as_str()).filter(|attribution| !attribution.is_empty())),
+                    Tone::Plain,
+                ),
             ]
         });
         table(page, ["FREEZE", "GROUPS", "FROM (UTC)", "UNTIL (UTC)", "BY"], &["FROM (UTC)"], rows)

@@ -1,4 +1,4 @@
-//! Views as people see them. One family per file; each fits the page's width.
+//! Formats views as text, one file per kind.
 
 mod audit;
 mod channel;
@@ -21,7 +21,7 @@ mod window;
 pub use rollout::{paused_by_line, rollout_header};
 pub use step::{phase_text, step_note};
 
-/// What a table shows where there is nothing to show.
+/// The placeholder for a missing value.
 const NONE: &str = "-";
 
 fn or_none(text: Option<&str>) -> &str {
@@ -43,8 +43,8 @@ fn minute_utc(time: &str) -> String {
     format!("{} UTC", short_minute(Some(time)))
 }
 
-/// `by ops@bastion since 2026-11-30 14:04 UTC: why`, of what an operator said.
-fn said(by: &str, since: Option<&str>, reason: Option<&str>) -> String {
+/// `by ops@bastion since 2026-11-30 14:04 UTC: why`.
+fn attribution(by: &str, since: Option<&str>, reason: Option<&str>) -> String {
     let since = since.map(|since| format!(" since {}", minute_utc(since))).unwrap_or_default();
     let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
     format!("by {by}{since}{reason}")

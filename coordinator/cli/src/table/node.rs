@@ -3,13 +3,13 @@
 use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, View, cell, key_values, table};
-use crate::table::{NONE, minute_utc, or_none, said, short_time};
+use crate::table::{NONE, attribution, minute_utc, or_none, short_time};
 use crate::view::{At, HealthOverrideView, HoldView, List, NodeView, short_release};
 
 impl View for List<NodeView> {
     fn to_table(&self, page: &Page) -> String {
         if self.items.is_empty() {
-            return "no nodes: no agent (rollcall-node) has said hello yet".to_owned();
+            return "no nodes: no agent (rollcall-node) has attribution hello yet".to_owned();
         }
         let rows = self.items.iter().flat_map(|node| {
             let services = node.services.iter().map(|service| {
@@ -94,7 +94,7 @@ impl View for At<NodeView> {
     }
 }
 
-/// What operators said of a node, where there is little room.
+/// Summarises a node's hold, health override and unknown groups.
 fn short_note(node: &NodeView) -> String {
     let held = node.hold.as_ref().map(|_| "held".to_owned());
     let health = node.health_override.as_ref().map(|health| format!("set {}", health.health));
@@ -123,10 +123,10 @@ fn warnings(node: &NodeView) -> Vec<String> {
 fn hold_text(hold: &HoldView) -> String {
     let until =
         hold.until_at.as_deref().map_or("until it is released".to_owned(), |at| format!("until {}", minute_utc(at)));
-    format!("{until}, {}", said(&hold.by, hold.since_at.as_deref(), hold.reason.as_deref()))
+    format!("{until}, {}", attribution(&hold.by, hold.since_at.as_deref(), hold.reason.as_deref()))
 }
 
 fn override_text(health: &HealthOverrideView) -> String {
-    let said = said(&health.by, health.since_at.as_deref(), health.reason.as_deref());
-    format!("{} {said}", Tone::of(&health.health).paint(&health.health))
+    let attribution = attribution(&health.by, health.since_at.as_deref(), health.reason.as_deref());
+    format!("{} {attribution}", Tone::of(&health.health).paint(&health.health))
 }

@@ -27,7 +27,7 @@ impl View for At<PlanView> {
         if !plan.changes {
             return format!("{head}\n\nnothing to do: every member runs the target");
         }
-        // One command in two lines: idents are long, and a page is narrow.
+        // Split the command over two lines, because idents are long.
         let next = format!(
             "  rollcall rollout start {} --expected-revision {} \\\n    --to {}",
             plan.group, self.revision, plan.target
@@ -61,8 +61,8 @@ fn rounds_table(page: &Page, plan: &PlanView) -> String {
 
 fn takes_text(plan: &PlanView) -> String {
     plan.takes_ms.map_or_else(
-        || "nobody knows yet: no step of this group has been timed".to_owned(),
-        |ms| format!("about {}, by what steps took so far", millis(ms)),
+        || "unknown: no step of this group has been timed".to_owned(),
+        |ms| format!("about {}, based on earlier steps", millis(ms)),
     )
 }
 
@@ -72,8 +72,8 @@ fn window_text(window: Option<&WindowFitView>) -> String {
     let Some(closes_at) = window.closes_at.as_deref() else { return format!("{from}on, and nothing closes it") };
     let fits = match window.fits {
         Some(true) => Tone::Good.paint("it fits"),
-        Some(false) => Tone::Warning.paint("it doesn't fit: what is left waits for the next one"),
-        None => "nobody knows whether it fits".to_owned(),
+        Some(false) => Tone::Warning.paint("it doesn't fit: the remaining nodes wait for the next window"),
+        None => "unknown whether it fits".to_owned(),
     };
     format!("{from}until {}; {fits}", minute_utc(closes_at))
 }

@@ -4,7 +4,7 @@ use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, View, cell, key_values, millis, table};
 use crate::table::step::steps_table;
-use crate::table::{NONE, minute_utc, said, short_minute, short_time};
+use crate::table::{NONE, attribution, minute_utc, short_minute, short_time};
 use crate::view::{At, History, List, RolloutView, short_release};
 
 impl View for List<RolloutView> {
@@ -77,11 +77,11 @@ impl View for At<RolloutView> {
                 ),
                 ("rollback", escape_controls(&going_back_line(rollout)).into_owned()),
                 ("waiting on", waiting_line(rollout)),
-                ("to go on", rollout.asks_for().unwrap_or_default()),
+                ("to go on", rollout.next_command().unwrap_or_default()),
                 ("started", format!("{} UTC by {}", short_time(rollout.started_at.as_deref()), by.join(", "))),
                 ("reason", rollout.reason.clone().unwrap_or_default()),
                 ("approved", rollout.approved_by.as_ref().map(|by| format!("by {by}")).unwrap_or_default()),
-                ("by itself", by_itself_line(rollout)),
+                ("scheduled", scheduled_line(rollout)),
                 ("one way", one_way_line(rollout)),
                 ("unchanged", rollout.unchanged_nodes.join(" ")),
                 ("revision", self.revision.to_string()),
@@ -118,7 +118,7 @@ pub fn rollout_header(rollout: &RolloutView) -> Vec<String> {
 
 /// `by ann@desk since 2026-11-30 14:04 UTC: latency alarm`.
 pub fn paused_by_line(rollout: &RolloutView) -> Option<String> {
-    Some(said(rollout.paused_by.as_ref()?, rollout.paused_at.as_deref(), rollout.pause_reason.as_deref()))
+    Some(attribution(rollout.paused_by.as_ref()?, rollout.paused_at.as_deref(), rollout.pause_reason.as_deref()))
 }
 
 /// Says why the rollout ended, unless the status or the rollback line already does.
@@ -153,14 +153,14 @@ fn going_back_line(rollout: &RolloutView) -> String {
     }
 }
 
-/// What an operator's `--until` brings.
-fn by_itself_line(rollout: &RolloutView) -> String {
+/// Describes the pause or resume that `--until` scheduled.
+fn scheduled_line(rollout: &RolloutView) -> String {
     let resumes = rollout.resumes_at.as_deref().map(|at| format!("resumes at {}", minute_utc(at)));
     let pauses = rollout.pauses_at.as_deref().map(|at| format!("pauses at {}", minute_utc(at)));
     resumes.into_iter().chain(pauses).collect::<Vec<_>>().join(", ")
 }
 
 fn one_way_line(rollout: &RolloutView) -> String {
-    let is_news = rollout.one_way && !rollout.is_ended();
-    if is_news { "what runs the target can't go back".to_owned() } else { String::new() }
+    let is_informative = rollout.one_way && !rollout.is_ended();
+    if is_informative { "updated nodes can't roll back".to_owned() } else { String::new() }
 }

@@ -1,4 +1,4 @@
-//! A snapshot's file, and what is made of one.
+//! Snapshots and recovered clusters.
 
 use crate::output::{Page, Tone, View, key_values};
 use crate::table::{or_none, short_time};
@@ -81,7 +81,7 @@ impl View for RefoundedView {
             ("new cluster", self.cluster_id.clone()),
             ("its only peer", format!("{} at {}", self.peer_id, or_none(self.address.as_deref()))),
             ("data", self.data_dir.clone()),
-            ("goes on from", self.former_cluster_id.clone()),
+            ("recovered from", self.former_cluster_id.clone()),
             ("kept", format!("all up to revision {} (term {})", self.former_revision, self.former_term)),
             ("begins at", format!("revision {}", self.revision)),
             (
@@ -92,8 +92,11 @@ impl View for RefoundedView {
         if let Some(files) = &self.former_files {
             lines.push(("files before", files.clone()));
         }
-        lines.push(("frozen", format!("all groups: `rollcall freeze lift {}` once you have looked", self.freeze_id)));
-        lines.push(("next", "start the peer, then `rollcall cluster add-peer` for each other, empty one".to_owned()));
+        lines.push((
+            "frozen",
+            format!("all groups: `rollcall freeze lift {}` after you have checked them", self.freeze_id),
+        ));
+        lines.push(("next", "start the peer, then `rollcall cluster add-peer` for each new, blank peer".to_owned()));
         key_values(page, lines)
     }
 }

@@ -6,7 +6,7 @@ use crate::output::{Page, Tone, cell, millis, table};
 use crate::table::{NONE, or_none};
 use crate::view::{RolloutView, StepView, short_release};
 
-/// All steps of a rollout, in the order of their turns.
+/// Formats the steps of a rollout in update order.
 pub fn steps_table(page: &Page, rollout: &RolloutView) -> String {
     let rows = rollout.steps.iter().map(|step| {
         let health = step.member.as_ref().map_or(NONE, |member| member.health.as_str());
@@ -23,22 +23,22 @@ pub fn steps_table(page: &Page, rollout: &RolloutView) -> String {
     table(page, ["NODE", "PHASE", "FOR", "HEALTH", "FROM", "NOTE"], &["FROM", "FOR", "HEALTH"], rows)
 }
 
-/// The phase; a way back that is done is no success of the target.
+/// Returns the phase. A finished rollback is not shown as a success.
 pub fn phase_text(step: &StepView) -> &str {
-    if step.is_way_back() && step.phase == "succeeded" { "went back" } else { &step.phase }
+    if step.is_rollback() && step.phase == "succeeded" { "went back" } else { &step.phase }
 }
 
-/// What is to be said of a step besides its phase: why it failed, what it waits on, how far its soak is.
+/// Describes a step's failure, waiting reason or soak progress.
 pub fn step_note(step: &StepView) -> String {
     if let Some(why) = step.skipped_text().filter(|_| step.phase == "skipped") {
         return why;
     }
     let mut notes = Vec::new();
-    if step.is_way_back() && step.phase != "succeeded" {
+    if step.is_rollback() && step.phase != "succeeded" {
         notes.push("going back".to_owned());
     }
-    // The way back has an attempt of its own, which nobody asked about.
-    if step.attempt > 1 && !step.is_way_back() {
+    // A rollback counts as an attempt, but is not a retry.
+    if step.attempt > 1 && !step.is_rollback() {
         notes.push(format!("attempt {}", step.attempt));
     }
     if let Some(turning) = &step.turning {
@@ -48,7 +48,7 @@ pub fn step_note(step: &StepView) -> String {
         notes.push(failure.text());
     } else if step.is_soaking() {
         notes.push(format!("healthy for {} of {}", millis(step.soaked_ms), millis(step.soak_needed_ms)));
-    } else if let Some(waiting) = step.waiting_on.as_ref().filter(|waiting| waiting.is_news()) {
+    } else if let Some(waiting) = step.waiting_on.as_ref().filter(|waiting| waiting.is_informative()) {
         notes.push(waiting.short_text());
     }
     if step.service_killed {

@@ -38,7 +38,7 @@ impl View for At<RevokedView> {
         let RevokedView { node, rollout_id } = &self.item;
         let mut lines = vec![format!("the token of {node} is revoked at revision {}", self.revision)];
         if let Some(id) = rollout_id {
-            lines.push(format!("rollout {id} is paused; once you know how {node} is:"));
+            lines.push(format!("rollout {id} is paused; check {node}, then run one of:"));
             lines.push(format!("  rollcall rollout retry {id} --node {node}"));
             lines.push(format!("  rollcall rollout skip {id} --node {node}"));
         }

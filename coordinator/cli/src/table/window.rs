@@ -14,7 +14,7 @@ impl View for List<GroupWindowsView> {
             let changes = group.changes_at.as_deref().map_or("never".to_owned(), |at| short_minute(Some(at)));
             let mut windows: Vec<_> = group.windows.iter().map(|it| (it.window_id.clone(), window_text(it))).collect();
             if windows.is_empty() {
-                windows.push((NONE.to_owned(), "always, but for freezes".to_owned()));
+                windows.push((NONE.to_owned(), "always, except during freezes".to_owned()));
             }
             windows.into_iter().map(move |(id, opens)| {
                 [

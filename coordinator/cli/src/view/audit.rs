@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::common::{cluster_ms, empty_as_none, wall};
 use super::event::EventView;
 
-/// One change with everything that it brought about, and its place in the chain of hashes.
+/// One change, with its events and hashes.
 #[derive(Debug, Serialize)]
 pub struct AuditRecordView {
     pub revision: u64,
@@ -20,7 +20,7 @@ pub struct AuditRecordView {
     pub previous_revision: Option<u64>,
     pub previous_hash: Option<String>,
     pub hash: Option<String>,
-    /// The bytes that are hashed behind `previous_hash`, in hexadecimal.
+    /// The bytes hashed after `previous_hash`, in hexadecimal.
     pub record_hex: String,
 }
 
@@ -49,7 +49,7 @@ fn hash(bytes: &[u8]) -> Option<String> {
 /// What `audit --verify` found.
 #[derive(Debug, Serialize)]
 pub struct VerificationView {
-    /// Whether every copy that was asked for is what was agreed on.
+    /// Whether every copy is intact.
     pub verified: bool,
     pub copies: Vec<CopyView>,
 }
@@ -63,15 +63,15 @@ pub struct CopyView {
     /// Everything after this revision was verified; 0: from the beginning of the cluster on.
     pub anchor_revision: Option<u64>,
     pub anchor_hash: Option<String>,
-    /// Where the replicated state says that the chain stands.
+    /// The head of the chain in the replicated state.
     pub head_revision: u64,
     pub head_hash: String,
-    /// How many records were found to be right.
+    /// The number of verified records.
     pub record_count: usize,
     pub problem: Option<ProblemView>,
 }
 
-/// The first revision at which a copy isn't what was agreed on.
+/// The first revision at which a copy is wrong.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ProblemView {
     pub revision: u64,

@@ -36,11 +36,11 @@ impl From<v1::Channel> for ChannelView {
     }
 }
 
-/// What a promotion or demotion brought about.
+/// The result of a promotion or demotion.
 #[derive(Debug, Serialize)]
 pub struct PromotionView {
     pub ident: String,
-    /// Others that went the same way, in the same entry.
+    /// The other releases in the same request.
     pub more_idents: Vec<String>,
     pub channel: String,
     pub started_rollout_ids: Vec<String>,

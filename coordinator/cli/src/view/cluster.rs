@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::common::{cluster_ms, empty_as_none, wall, zero_as_none};
 
-/// How the cluster stands, as one peer sees it.
+/// The cluster's status, as one peer sees it.
 #[derive(Debug, Serialize)]
 pub struct ClusterView {
     /// `uninitialized`, `serving` or `no_leader`.
@@ -13,10 +13,10 @@ pub struct ClusterView {
     pub cluster_id: Option<String>,
     pub leader_peer_id: Option<String>,
     pub answering_peer_id: Option<String>,
-    /// How many voters may still be lost before nothing moves any more.
+    /// How many more voters can fail before the quorum is lost.
     pub quorum_margin: i32,
     pub feature_level: u32,
-    /// Of the peer that answers.
+    /// The version of the answering peer.
     pub version: String,
     pub snapshot_revision: Option<u64>,
     /// Entries in the answering peer's log.
@@ -36,13 +36,13 @@ pub struct PeerView {
     pub reachable: bool,
     pub matched_revision: Option<u64>,
     pub last_heard_ms: Option<u64>,
-    /// Of its binary; none: it hasn't said yet.
+    /// `None` until the peer has announced it.
     pub version: Option<String>,
-    /// The highest that it knows.
+    /// The highest feature level that the peer supports.
     pub feature_level: Option<u32>,
 }
 
-/// What a change of the peers left.
+/// The peers after a membership change.
 #[derive(Debug, Serialize)]
 pub struct PeersView {
     pub cluster_id: Option<String>,

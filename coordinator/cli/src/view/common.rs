@@ -1,4 +1,4 @@
-//! What several views share.
+//! Helpers that several views share.
 
 use jiff::Timestamp;
 use rollcall_ident::escape_controls;
@@ -22,12 +22,12 @@ pub fn cluster_ms(moment: Option<&v1::Moment>) -> Option<u64> {
     moment.map(|moment| moment.cluster_time_ms)
 }
 
-/// The wire's empty string is "there is none".
+/// On the wire, an empty string means `None`.
 pub fn empty_as_none(text: String) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-/// The wire's zero is "there is none".
+/// On the wire, zero means `None`.
 pub fn zero_as_none(number: u64) -> Option<u64> {
     (number != 0).then_some(number)
 }
@@ -37,7 +37,7 @@ pub fn short_release(ident: &str) -> &str {
     ident.splitn(3, '/').nth(2).unwrap_or(ident)
 }
 
-/// Why something doesn't move.
+/// Why a rollout or step is waiting.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct WaitingOnView {
     pub reason: String,
@@ -64,7 +64,7 @@ impl WaitingOnView {
         })
     }
 
-    /// What it waits on, to stand behind those words.
+    /// Returns the text that follows "waits on".
     pub fn text(&self) -> String {
         if !self.detail.is_empty() {
             return escape_controls(&self.detail).into_owned();
@@ -73,7 +73,7 @@ impl WaitingOnView {
         if self.nodes.is_empty() { reason } else { format!("{reason}: {}", self.nodes.join(", ")) }
     }
 
-    /// The same where there is little room.
+    /// Returns a shorter text for table cells.
     pub fn short_text(&self) -> String {
         let nodes = self.nodes.join(", ");
         match self.reason.as_str() {
@@ -102,8 +102,8 @@ impl WaitingOnView {
         matches!(self.reason.as_str(), "order_turn" | "steps_in_flight" | "primary_last")
     }
 
-    /// Whether it says more than the state that it belongs to: a step that runs waits on itself.
-    pub fn is_news(&self) -> bool {
+    /// Whether it adds information to the phase or status.
+    pub fn is_informative(&self) -> bool {
         !matches!(self.reason.as_str(), "not_ready" | "step_runs" | "soak" | "nothing" | "ended")
     }
 }

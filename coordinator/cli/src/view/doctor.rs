@@ -1,4 +1,4 @@
-//! What keeps a cluster from doing its work.
+//! The findings of `doctor`.
 
 use rollcall_proto::v1;
 use serde::Serialize;
@@ -10,13 +10,13 @@ use super::common::empty_as_none;
 pub struct DoctorView {
     /// How many checks were made.
     pub checks: u32,
-    /// Over how many peers.
+    /// How many peers were checked.
     pub peers_asked: u32,
-    /// The worst first; none: all is well.
+    /// Worst first. Empty if no problem was found.
     pub findings: Vec<FindingView>,
 }
 
-/// One thing that isn't as it should be.
+/// One problem.
 #[derive(Debug, Serialize)]
 pub struct FindingView {
     /// `error` or `warning`.
@@ -26,7 +26,7 @@ pub struct FindingView {
     /// `peer 3`, `node redis-1`, `group redis.default`, `state`.
     pub subject: String,
     pub text: String,
-    /// What to do; a command where there is one.
+    /// The suggested fix, with a command if there is one.
     pub advice: Option<String>,
 }
 
@@ -58,7 +58,7 @@ impl DoctorView {
 }
 
 impl FindingView {
-    /// Whether something doesn't work, rather than being about not to.
+    /// Whether it is an error and not only a warning.
     pub fn is_error(&self) -> bool {
         self.severity == "error"
     }

@@ -1,4 +1,4 @@
-//! Events: the log for people and programs.
+//! Events.
 
 use rollcall_proto::v1;
 use serde::Serialize;
@@ -19,9 +19,9 @@ pub struct EventView {
     pub node_name: Option<String>,
     pub actor: Option<String>,
     pub reason: Option<String>,
-    /// One line for people.
+    /// A one-line description, with control characters escaped.
     pub message: String,
-    /// The last of what a hook printed, where a step has failed by it.
+    /// The last output of the hook that failed the step.
     pub output: Option<String>,
 }
 

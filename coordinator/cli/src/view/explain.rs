@@ -22,7 +22,7 @@ pub struct ExplanationView {
     pub text: String,
     pub since_at: Option<String>,
     pub since_at_cluster_ms: Option<u64>,
-    /// What would release it; a command where there is one.
+    /// What would unblock it, with a command if there is one.
     pub released_by: Option<String>,
     /// 0 is the subject that was asked for.
     pub depth: u32,

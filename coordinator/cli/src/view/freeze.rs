@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::common::{empty_as_none, time};
 
-/// Groups that nothing is to disturb for a while.
+/// A period in which groups are not updated.
 #[derive(Debug, Serialize)]
 pub struct FreezeView {
     pub freeze_id: String,
@@ -18,7 +18,7 @@ pub struct FreezeView {
     pub reason: Option<String>,
 }
 
-/// What a new freeze is called.
+/// The id of a new freeze.
 #[derive(Debug, Serialize)]
 pub struct FreezeCreatedView {
     pub freeze_id: String,

@@ -1,8 +1,8 @@
-//! Answers as programs see them: the contract of `-o json`, described in this crate's README.
+//! The stable format of `-o json`, described in this crate's README.
 //!
-//! - Names are snake_case; enums are their short names; ids are strings; what there isn't is `null`, never left out.
-//! - A moment is two fields: `x_at` in RFC 3339 by the leader's wall clock, for people, and `x_at_cluster_ms` in
-//!   cluster time, to reckon with. Durations are milliseconds and end in `_ms`.
+//! - Names are snake_case, enums use their short names, and ids are strings. A missing value is `null`, never omitted.
+//! - A time has two fields: `x_at` is the leader's wall time in RFC 3339, and `x_at_cluster_ms` is cluster time, for
+//!   computing durations. Durations are milliseconds and end in `_ms`.
 //! - One thing is an object with its `revision`; several are `{"revision", "items"}`.
 //!
 //! Fields may be added; none is renamed, removed or given another meaning.
@@ -52,7 +52,7 @@ pub use window::{GroupWindowsView, WindowAddedView, WindowView};
 /// Several things, as of one revision.
 #[derive(Debug, Serialize)]
 pub struct List<T> {
-    /// The log index that they are true at.
+    /// The log index at which the items were read.
     pub revision: u64,
     pub items: Vec<T>,
 }
@@ -60,13 +60,13 @@ pub struct List<T> {
 /// One thing, as of one revision.
 #[derive(Debug, Serialize)]
 pub struct At<T> {
-    /// The log index that it is true at.
+    /// The log index at which the item was read.
     pub revision: u64,
     #[serde(flatten)]
     pub item: T,
 }
 
-/// A change that leaves nothing to show but where it stands in the log.
+/// The result of a write that returns only its revision.
 #[derive(Debug, Serialize)]
 pub struct Changed {
     /// The log index of the change.

@@ -28,13 +28,13 @@ pub struct NodeView {
     pub services: Vec<NodeServiceView>,
     /// The peers that run on its machine and go down with it.
     pub hosted_peer_ids: Vec<String>,
-    /// Set where an operator keeps it from being updated.
+    /// Set while an operator holds the node.
     pub hold: Option<HoldView>,
-    /// Set where an operator knows better than its health checks.
+    /// Set while an operator overrides the node's health.
     pub health_override: Option<HealthOverrideView>,
 }
 
-/// An operator's word that a node isn't updated.
+/// An operator's hold on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HoldView {
     pub by: String,
@@ -45,7 +45,7 @@ pub struct HoldView {
     pub until_at: Option<String>,
 }
 
-/// An operator's word on a node's health.
+/// An operator's override of a node's health.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HealthOverrideView {
     /// `healthy` or `unhealthy`.

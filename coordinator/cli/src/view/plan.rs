@@ -1,4 +1,4 @@
-//! What a rollout would do.
+//! Rollout plans.
 
 use rollcall_ident::natural_key;
 use rollcall_proto::v1;
@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::common::{WaitingOnView, empty_as_none, time};
 
-/// Order, batches, how long it takes, and what would hold it up.
+/// The order, batches, estimated duration and blockers of a rollout.
 #[derive(Debug, Serialize)]
 pub struct PlanView {
     pub group: String,
@@ -18,7 +18,7 @@ pub struct PlanView {
     /// Members that run the target already.
     pub unchanged_nodes: Vec<String>,
     pub blockers: Vec<WaitingOnView>,
-    /// By what steps of this group took so far; `None`: nobody knows yet.
+    /// Estimated from the group's earlier steps. `None` if none has been timed.
     pub takes_ms: Option<u64>,
     /// `None`: the group has neither windows nor freezes.
     pub window: Option<WindowFitView>,
@@ -27,7 +27,7 @@ pub struct PlanView {
 /// Steps that may be under way together.
 #[derive(Debug, Serialize)]
 pub struct PlannedRoundView {
-    /// Of the policy, from 0 on; the canary is 0 where there is one.
+    /// The batch number, from 0. A canary is batch 0.
     pub batch: u32,
     /// A person must promote the batch before it begins.
     pub awaits_promotion: bool,
@@ -40,18 +40,18 @@ pub struct PlannedStepView {
     pub node_name: String,
     pub from: Option<String>,
     pub to: String,
-    /// Why it stands where it stands.
+    /// The reason for its position.
     pub placed_by: String,
 }
 
 /// The window that a rollout would fall into.
 #[derive(Debug, Serialize)]
 pub struct WindowFitView {
-    /// From when on it is open: now, or later.
+    /// When the window opens. The current time if it is open.
     pub opens_at: Option<String>,
     /// `None`: nothing closes it.
     pub closes_at: Option<String>,
-    /// Whether the rollout is over by then; `None`: nobody knows.
+    /// Whether the rollout would finish in time. `None` if unknown.
     pub fits: Option<bool>,
 }
 

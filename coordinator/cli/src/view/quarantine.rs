@@ -1,4 +1,4 @@
-//! Releases that aren't started again.
+//! Quarantined releases.
 
 use rollcall_proto::v1;
 use serde::Serialize;
@@ -9,7 +9,7 @@ use super::common::{cluster_ms, empty_as_none, wall};
 #[derive(Debug, Serialize)]
 pub struct QuarantineView {
     pub ident: String,
-    /// Who said so; `rollcall`, where the release has failed.
+    /// The actor, or `rollcall` if the release failed.
     pub by: Option<String>,
     pub reason: Option<String>,
     pub since_at: Option<String>,

@@ -8,7 +8,7 @@ use super::List;
 use super::common::{WaitingOnView, cluster_ms, empty_as_none, time, wall};
 use super::step::StepView;
 
-/// One movement of a group to one target release.
+/// A rollout and its steps.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct RolloutView {
     pub rollout_id: String,
@@ -24,26 +24,26 @@ pub struct RolloutView {
     pub started_at_cluster_ms: Option<u64>,
     pub ended_at: Option<String>,
     pub ended_at_cluster_ms: Option<u64>,
-    /// The cluster's clock when this was true; only where one rollout was asked for.
+    /// The time of the response. It is not set in lists.
     pub now_at: Option<String>,
     pub now_at_cluster_ms: Option<u64>,
     pub waiting_on: Option<WaitingOnView>,
     pub modified_revision: u64,
     pub unchanged_nodes: Vec<String>,
     pub steps: Vec<StepView>,
-    /// The second person.
+    /// Who approved it.
     pub approved_by: Option<String>,
-    /// Set where it goes back: why, and since when.
+    /// Why and since when it rolls back, if it does.
     pub going_back_why: Option<String>,
     pub going_back_since_at: Option<String>,
     pub going_back_since_at_cluster_ms: Option<u64>,
-    /// Which batch may begin steps now, from 0 on; the canary is 0 where there is one.
+    /// The batch whose steps may start now, from 0. A canary is batch 0.
     pub batch: u32,
     /// Nodes that run the target can't go back.
     pub one_way: bool,
-    /// When an operator's pause ends by itself.
+    /// When it resumes automatically.
     pub resumes_at: Option<String>,
-    /// When an operator's leave ends by itself.
+    /// When it pauses automatically.
     pub pauses_at: Option<String>,
     /// Set while an operator's pause lasts.
     pub paused_by: Option<String>,
@@ -103,37 +103,37 @@ impl From<v1::Rollout> for RolloutView {
 }
 
 impl RolloutView {
-    /// The same with the cluster's clock of the answer.
+    /// Sets the time of the response.
     pub fn at_moment(mut self, now: Option<&v1::Moment>) -> Self {
         self.now_at = wall(now);
         self.now_at_cluster_ms = cluster_ms(now);
         self
     }
 
-    /// Whether nothing more happens under this id.
+    /// Whether the rollout has ended.
     pub fn is_ended(&self) -> bool {
         matches!(self.status.as_str(), "succeeded" | "stopped" | "rolled_back" | "superseded" | "denied")
     }
 
-    /// Whether it returns, or has returned, nodes to where they were.
+    /// Whether it is rolling back or has rolled back.
     pub fn is_going_back(&self) -> bool {
         self.going_back_why.is_some() || matches!(self.status.as_str(), "rolling_back" | "rolled_back")
     }
 
-    /// Steps that have led where the rollout goes now.
+    /// Counts the finished steps in the current direction.
     pub fn done_count(&self) -> usize {
         self.steps_on_the_way().filter(|step| step.phase == "succeeded").count()
     }
 
-    /// All that have to.
+    /// Counts all steps in the current direction.
     pub fn step_count(&self) -> usize {
         self.steps_on_the_way().count()
     }
 
-    /// Where it goes back, nodes that it never disturbed are none of it.
+    /// A rollback excludes the nodes that were never updated.
     fn steps_on_the_way(&self) -> impl Iterator<Item = &StepView> {
         let is_back = self.is_going_back();
-        self.steps.iter().filter(move |step| !is_back || step.is_way_back())
+        self.steps.iter().filter(move |step| !is_back || step.is_rollback())
     }
 
     /// `2 of 6 done`.
@@ -142,15 +142,15 @@ impl RolloutView {
         format!("{} of {} {word}", self.done_count(), self.step_count())
     }
 
-    /// What a person is to say before it goes on: which command to type.
-    pub fn asks_for(&self) -> Option<String> {
+    /// Returns the command that an operator must run for the rollout to continue.
+    pub fn next_command(&self) -> Option<String> {
         let id = &self.rollout_id;
         let reason = self.waiting_on.as_ref().map(|waiting| waiting.reason.as_str());
         match (self.status.as_str(), reason) {
             ("awaiting_approval", _) => {
                 let by = self.started_by.as_deref().unwrap_or("who started it");
                 Some(format!(
-                    "`rollcall rollout approve {id}` by somebody else than {by}, or `rollcall rollout deny {id}`"
+                    "`rollcall rollout approve {id}` by somebody other than {by}, or `rollcall rollout deny {id}`"
                 ))
             }
             ("awaiting_promotion", _) => {
@@ -172,7 +172,7 @@ impl RolloutView {
         Some(end.saturating_sub(self.started_at_cluster_ms?))
     }
 
-    /// For how long something lasts, by the cluster's clock.
+    /// Returns the cluster time elapsed since the given one.
     pub fn lasts_ms(&self, since_cluster_ms: Option<u64>) -> Option<u64> {
         Some(self.now_at_cluster_ms?.saturating_sub(since_cluster_ms?))
     }

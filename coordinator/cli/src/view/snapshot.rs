@@ -1,18 +1,18 @@
-//! What was saved, what is in a snapshot's file, and what was made of one, as the coordinator's binary tells it.
+//! The results of saving, inspecting and restoring snapshots.
 
 use std::path::Path;
 
 use rollcall_proto::v1;
 use serde::{Deserialize, Serialize};
 
-/// A snapshot that is whole: its checksums are right.
+/// A snapshot with valid checksums.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SnapshotView {
     pub file: String,
     pub bytes: u64,
     /// The last entry that is in it.
     pub revision: u64,
-    /// Of the leader that proposed that entry.
+    /// The term of that entry.
     pub term: u64,
     pub cluster_id: Option<String>,
     pub feature_level: u32,
@@ -25,7 +25,7 @@ pub struct SnapshotView {
     pub audit: AuditRangeView,
 }
 
-/// How much of what is in the state.
+/// The number of objects in the state.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct StateCountsView {
     pub peers: u64,
@@ -36,7 +36,7 @@ pub struct StateCountsView {
     pub tokens: u64,
 }
 
-/// The events that it carries.
+/// The range of events in the snapshot.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct HistoryRangeView {
     /// Everything after this revision is there.
@@ -47,12 +47,12 @@ pub struct HistoryRangeView {
     pub record_count: u64,
 }
 
-/// The audit chain over them.
+/// The audit chain in the snapshot.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct AuditRangeView {
-    /// Whether the records are what was chained, and lead to the head in the state.
+    /// Whether the records are intact and end at the state's head.
     pub verified: bool,
-    /// The first record that isn't.
+    /// The first altered record.
     pub broken_revision: Option<u64>,
     /// Before the first record.
     pub anchor_revision: Option<u64>,
@@ -62,7 +62,7 @@ pub struct AuditRangeView {
     pub head_hash: String,
 }
 
-/// A snapshot that is on this disk.
+/// A saved snapshot.
 #[derive(Debug, Serialize)]
 pub struct SavedSnapshotView {
     pub file: String,
@@ -81,25 +81,25 @@ impl SavedSnapshotView {
     }
 }
 
-/// A new cluster that was made of what another one left.
+/// A new cluster, recovered from another cluster's data.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RefoundedView {
     pub data_dir: String,
     pub cluster_id: String,
-    /// The cluster that it goes on from.
+    /// The cluster that it was recovered from.
     pub former_cluster_id: String,
     /// Its only peer, which votes.
     pub peer_id: String,
     pub address: Option<String>,
     /// Where the new cluster begins.
     pub revision: u64,
-    /// The last of the former cluster's that is in it.
+    /// The last revision kept from the former cluster.
     pub former_revision: u64,
     pub former_term: u64,
-    /// The former peers, which are no members of it.
+    /// The former peers that are no longer members.
     pub given_up_peer_ids: Vec<String>,
-    /// Keeps every group as it is until somebody has looked and lifts it.
+    /// The freeze that blocks all updates until an operator lifts it.
     pub freeze_id: String,
-    /// Where what lay here before is kept.
+    /// Where the previous files were moved.
     pub former_files: Option<String>,
 }

@@ -19,7 +19,7 @@ pub struct StepView {
     pub from: Option<String>,
     pub to: String,
     pub holds_token: bool,
-    /// What a begun step is being turned back for.
+    /// Why a started step is turning back.
     pub turning: Option<String>,
     pub waiting_on: Option<WaitingOnView>,
     pub failure: Option<StepFailureView>,
@@ -101,8 +101,8 @@ impl From<v1::Step> for StepView {
 }
 
 impl StepView {
-    /// Whether it leads its node back to where it was.
-    pub fn is_way_back(&self) -> bool {
+    /// Whether the step rolls its node back.
+    pub fn is_rollback(&self) -> bool {
         self.way == "back"
     }
 
@@ -118,7 +118,7 @@ impl StepView {
         })
     }
 
-    /// Whether it is healthy and proves that it stays so.
+    /// Whether the service is healthy and its soak is running.
     pub fn is_soaking(&self) -> bool {
         let is_healthy_now = self.waiting_on.as_ref().is_some_and(|waiting| waiting.reason == "soak");
         self.phase == "verifying" && self.soak_needed_ms > 0 && (self.soaked_ms > 0 || is_healthy_now)

@@ -1,11 +1,11 @@
-//! Tokens: the right to be down.
+//! Tokens, which allow nodes to be down.
 
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
 
 use super::common::{cluster_ms, empty_as_none, wall};
 
-/// Who may be down, since when, and what the coordinator does next by itself.
+/// A token with its holder, age and next deadline.
 #[derive(Debug, Serialize)]
 pub struct TokenView {
     pub node_id: String,
@@ -21,11 +21,11 @@ pub struct TokenView {
     pub next_deadline_in_ms: Option<u64>,
 }
 
-/// What taking a token away brought about.
+/// The result of revoking a token.
 #[derive(Debug, Serialize)]
 pub struct RevokedView {
     pub node: String,
-    /// The rollout that is paused by it.
+    /// The rollout that the revocation paused.
     pub rollout_id: Option<String>,
 }
 

@@ -5,22 +5,22 @@ use serde::Serialize;
 
 use super::common::time;
 
-/// A group's windows, and whether it may be disturbed now.
+/// A group's windows, and whether it may be updated now.
 #[derive(Debug, Serialize)]
 pub struct GroupWindowsView {
     pub group: String,
-    /// By windows and freezes together.
+    /// Considers both windows and freezes.
     pub open: bool,
     /// When that changes; `None`: never.
     pub changes_at: Option<String>,
     pub windows: Vec<WindowView>,
 }
 
-/// A window that comes again every week.
+/// A weekly window.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct WindowView {
     pub window_id: String,
-    /// On which it begins; none: every day.
+    /// The days on which it opens. Empty means every day.
     pub days: Vec<String>,
     /// `HH:MM` in its zone.
     pub start_time: String,
@@ -29,7 +29,7 @@ pub struct WindowView {
     pub time_zone: String,
 }
 
-/// What a new window is called.
+/// The id of a new window.
 #[derive(Debug, Serialize)]
 pub struct WindowAddedView {
     pub group: String,

@@ -1,4 +1,4 @@
-//! What answers look like, as tables and as JSON.
+//! The output of commands, as tables and as JSON.
 
 use insta::assert_snapshot;
 use rollcall_proto::v1::RolloutStatus;
@@ -6,7 +6,7 @@ use rollcall_proto::v1::RolloutStatus;
 use crate::fake::Fake;
 use crate::{code, rollcall, run, samples, stderr, stdout};
 
-/// Both forms of one command's answer, behind its exit code.
+/// Returns a command's table followed by its JSON.
 fn both_forms(fake: &Fake, line: &str) -> String {
     let table = run(&fake.endpoint(), line);
     let json = run(&fake.endpoint(), &format!("{line} -o json"));
@@ -85,7 +85,7 @@ fn rollout_on_its_way_back_shows_who_is_back() {
 fn rollout_that_waits_for_a_person_says_which_command_to_type() {
     let fake = Fake::start();
     for (status, reason, command) in [
-        (RolloutStatus::AwaitingApproval, "approval", "`rollcall rollout approve r1000` by somebody else"),
+        (RolloutStatus::AwaitingApproval, "approval", "`rollcall rollout approve r1000` by somebody other"),
         (RolloutStatus::AwaitingPromotion, "promotion", "`rollcall rollout promote r1000` to begin batch 1"),
         (RolloutStatus::Running, "next", "`rollcall rollout next r1000` to begin one step"),
         (RolloutStatus::Paused, "paused", "`rollcall explain r1000` says why"),
@@ -140,7 +140,7 @@ fn yaml_says_what_json_says() {
 }
 
 #[test]
-fn started_rollout_is_its_id_alone() {
+fn start_prints_only_the_rollout_id() {
     let fake = Fake::start();
     let output = run(&fake.endpoint(), &format!("rollout start redis.default --to {}", samples::NEW));
     assert_eq!(stdout(&output), "r1000\n");
@@ -148,7 +148,7 @@ fn started_rollout_is_its_id_alone() {
 }
 
 #[test]
-fn plan_tells_by_its_exit_code_whether_there_are_changes() {
+fn plan_exit_code_shows_whether_there_are_changes() {
     let fake = Fake::start();
     let line = format!("rollout plan redis.default --to {}", samples::NEW);
     assert_eq!(code(&run(&fake.endpoint(), &line)), 10);
@@ -159,7 +159,7 @@ fn plan_tells_by_its_exit_code_whether_there_are_changes() {
 }
 
 #[test]
-fn cluster_status_tells_by_its_exit_code_how_it_stands() {
+fn cluster_status_exit_code_shows_the_condition() {
     let fake = Fake::start();
     for (condition, expected) in [("serving", 0), ("no_leader", 3), ("uninitialized", 1)] {
         condition.clone_into(&mut fake.script().condition);
@@ -168,7 +168,7 @@ fn cluster_status_tells_by_its_exit_code_how_it_stands() {
 }
 
 #[test]
-fn lists_come_whole_whatever_the_pages() {
+fn lists_include_all_pages() {
     let fake = Fake::start();
     fake.script().node_count = 5;
     let output = run(&fake.endpoint(), "node list -o json");
@@ -182,7 +182,7 @@ fn lists_come_whole_whatever_the_pages() {
 }
 
 #[test]
-fn events_come_whole_whatever_the_pages() {
+fn events_include_all_pages() {
     let fake = Fake::start();
     let output = run(&fake.endpoint(), "events --since 7 -o json");
     let json: serde_json::Value = serde_json::from_str(&stdout(&output)).unwrap();

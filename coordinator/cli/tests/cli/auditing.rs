@@ -11,7 +11,7 @@ fn verified(endpoints: &str, options: &str) -> (i32, Value) {
     (code(&output), serde_json::from_str(&stdout(&output)).expect("-o json prints JSON"))
 }
 
-/// What somebody makes who hashes everything behind a change anew.
+/// Forges a trail by recomputing all hashes after a change.
 fn forged(mut records: Vec<AuditRecord>, from: usize) -> Vec<AuditRecord> {
     records[from].record = b"nothing to see here".to_vec();
     for index in from..records.len() {
@@ -27,7 +27,7 @@ fn forged(mut records: Vec<AuditRecord>, from: usize) -> Vec<AuditRecord> {
 }
 
 #[test]
-fn a_whole_copy_is_verified_page_by_page_from_its_anchor() {
+fn intact_copy_is_verified_across_pages() {
     let fake = Fake::start();
     let (code, found) = verified(&fake.endpoint(), "");
     assert_eq!((code, &found["verified"]), (0, &Value::Bool(true)), "{found}");
@@ -40,7 +40,7 @@ fn a_whole_copy_is_verified_page_by_page_from_its_anchor() {
 }
 
 #[test]
-fn a_changed_record_is_named_and_ends_with_1() {
+fn altered_record_is_named_and_exits_with_1() {
     let fake = Fake::start();
     fake.script().audit[1].record.push(b'!');
     let (code, found) = verified(&fake.endpoint(), "");
@@ -51,11 +51,11 @@ fn a_changed_record_is_named_and_ends_with_1() {
 }
 
 #[test]
-fn a_removed_record_is_named_by_the_one_behind_it() {
+fn removed_record_is_detected_at_the_next_one() {
     let fake = Fake::start();
     fake.script().audit.remove(1);
     assert_eq!(verified(&fake.endpoint(), "").1["copies"][0]["problem"]["revision"], 1042);
-    // The last one: the state knows of it.
+    // Removing the last record is detected by the state's head.
     let fake = Fake::start();
     let last = fake.script().audit.pop().unwrap();
     fake.script().audit_head = Some(AuditHead { revision: last.revision, hash: last.hash });
@@ -63,7 +63,7 @@ fn a_removed_record_is_named_by_the_one_behind_it() {
 }
 
 #[test]
-fn a_chain_that_was_hashed_anew_is_told_by_the_state_and_placed_by_another_copy() {
+fn rehashed_chain_is_detected_by_the_state_and_located_by_another_copy() {
     let (whole, fake) = (Fake::start(), Fake::start());
     let records = whole.script().audit.clone();
     let last = records.last().unwrap();
@@ -82,7 +82,7 @@ fn a_chain_that_was_hashed_anew_is_told_by_the_state_and_placed_by_another_copy(
 }
 
 #[test]
-fn a_hash_that_was_noted_before_must_be_met() {
+fn expected_hash_must_be_in_the_chain() {
     let fake = Fake::start();
     let (_, found) = verified(&fake.endpoint(), "");
     let head = found["copies"][0]["head_hash"].as_str().unwrap().to_owned();
@@ -93,7 +93,7 @@ fn a_hash_that_was_noted_before_must_be_met() {
 }
 
 #[test]
-fn a_copy_that_cant_be_had_is_no_success() {
+fn unreachable_copy_fails_verification() {
     let fake = Fake::start();
     let output = run(&format!("{},{}", fake.endpoint(), dead_endpoint()), "audit --verify --timeout 500ms");
     assert_eq!(code(&output), 1);
@@ -104,7 +104,7 @@ fn a_copy_that_cant_be_had_is_no_success() {
 #[test]
 fn snapshot_inspect_says_what_it_needs_and_what_is_wrong() {
     let dir = tempfile::tempdir().unwrap();
-    // Beside this command or in the PATH there may be a coordinator or none: a copy has none beside it.
+    // Use a copy of the program, so no coordinator is next to it.
     let alone = dir.path().join("rollcall");
     std::fs::copy(assert_cmd::cargo::cargo_bin!("rollcall"), &alone).unwrap();
     let inspect = |path: &std::path::Path| {

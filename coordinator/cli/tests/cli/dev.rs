@@ -39,7 +39,7 @@ fn is_running(pid_file: &Path) -> bool {
 }
 
 #[test]
-fn a_peer_that_dies_at_once_is_told_with_the_end_of_its_log() {
+fn peer_that_dies_at_start_is_reported_with_its_log() {
     let dir = install("#!/bin/sh\necho \"$2: data_dir: read-only\" >&2\nexit 3\n", "#!/bin/sh\n");
     let output = dev(&dir).output().unwrap();
     let text = stderr(&output);
@@ -49,7 +49,7 @@ fn a_peer_that_dies_at_once_is_told_with_the_end_of_its_log() {
 }
 
 #[test]
-fn what_a_child_leaves_behind_is_ended_with_it() {
+fn orphans_are_stopped() {
     // Dies, and leaves a process that has no parent any more and a session of its own, like a service.
     let script = "#!/bin/sh\n\
         data=$(sed -n 's/^data_dir = \"\\(.*\\)\"/\\1/p' \"$2\")\n\

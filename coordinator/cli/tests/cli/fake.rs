@@ -1,4 +1,4 @@
-//! A cluster that answers from [`samples`](crate::samples), fails when it is told to, and remembers what it was asked.
+//! A fake cluster that answers from [`samples`](crate::samples), fails on demand and records requests.
 
 mod rollouts;
 
@@ -29,16 +29,16 @@ use crate::samples::{self, REVISION};
 
 type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-/// What the fake goes by and remembers.
+/// The fake's prepared responses and recorded requests.
 #[derive(Default)]
 pub struct Script {
-    /// Answers the next calls, whatever they are, instead of what they ask for.
+    /// Errors for the next calls, of any method.
     pub refusals: VecDeque<Status>,
-    /// What each watch brings, one after the other; the last entry of a watch may be a failure.
+    /// The messages of each watch. The last one may be an error.
     pub watches: VecDeque<Vec<Result<Rollout, Status>>>,
     /// The rollout that `Get` and `List` know.
     pub rollout: Option<Rollout>,
-    /// Pages of nodes, so that paging shows.
+    /// How many nodes `List` returns, two per page.
     pub node_count: usize,
     pub condition: String,
     /// Why the rollout has ended.
@@ -47,17 +47,17 @@ pub struct Script {
     pub writes: Vec<WriteOptions>,
     pub specs: Vec<GroupSpec>,
     pub verbs: Vec<String>,
-    /// Requests of verbs that carry more than options, as they came.
+    /// The arguments of received writes.
     pub asked: Vec<String>,
     pub findings: Vec<Finding>,
     pub init_peers: Vec<String>,
     pub page_tokens: Vec<String>,
     pub since: Vec<u64>,
     pub events: Vec<Event>,
-    /// The audit trail, and where its chain stands where that isn't its end.
+    /// The audit trail, and an optional head that differs from its last record.
     pub audit: Vec<AuditRecord>,
     pub audit_head: Option<AuditHead>,
-    /// What each snapshot that is asked for brings; the last entry of one may be a failure.
+    /// The parts of each snapshot. The last one may be an error.
     pub snapshots: VecDeque<Vec<Result<SaveSnapshotResponse, Status>>>,
     pub is_plan_empty: bool,
     /// Between two answers of a watch.
@@ -113,7 +113,7 @@ pub fn refusal(code: Code, reason: &str, message: &str) -> Status {
     Status::with_error_details(code, message, ErrorDetails::with_error_info(reason, "rollcall", HashMap::new()))
 }
 
-/// An address that nothing listens on, another one each time: these ports are never given to who asks for any.
+/// Returns a new address on which nothing listens. Ports this low are never ephemeral.
 pub fn dead_endpoint() -> String {
     static NEXT: AtomicU16 = AtomicU16::new(1);
     format!("127.0.0.1:{}", NEXT.fetch_add(1, Ordering::Relaxed))
@@ -365,7 +365,7 @@ impl EventService for Service {
             let rest: Vec<_> = samples::events().into_iter().filter(|event| event.revision > since).collect();
             let next = rest.first().cloned();
             let answer = next.map(|event| Ok(WatchEventsResponse { revision: event.revision, events: vec![event] }));
-            // One event, and then the stream breaks: whoever follows comes back for the next.
+            // Break the stream after each event, so the client must reconnect.
             let end =
                 if rest.len() > 1 { Status::unavailable("going away") } else { Status::out_of_range("compacted") };
             let stream: Answers<_> = Box::pin(tokio_stream::iter(answer.into_iter().chain([Err(end)])));

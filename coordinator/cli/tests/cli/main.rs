@@ -21,7 +21,7 @@ use std::process::Output;
 use assert_cmd::Command;
 use assert_cmd::cargo::cargo_bin;
 
-/// The binary, with nothing of this process's environment that it would listen to.
+/// Returns the program without the variables that would configure it.
 fn rollcall() -> Command {
     let mut command = Command::new(cargo_bin!("rollcall"));
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("ROLLCALL_")) {

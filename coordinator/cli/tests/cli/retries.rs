@@ -1,4 +1,4 @@
-//! Which failures are tried again, and how those that remain are told.
+//! Retries, and the errors that remain after them.
 
 use rollcall_ident::{RequestId, WallTime};
 use tonic::{Code, Status};
@@ -8,7 +8,7 @@ use crate::fake::{Fake, dead_endpoint, refusal};
 use crate::{code, run, samples, stderr, stdout};
 
 #[test]
-fn dead_peers_are_passed_over() {
+fn dead_peers_are_skipped() {
     let fake = Fake::start();
     let output = run(&format!("{},{}", dead_endpoint(), fake.endpoint()), "token list");
     assert_eq!(code(&output), 0, "{}", stderr(&output));
@@ -31,14 +31,14 @@ fn a_write_without_an_answer_is_sent_again_with_its_request_id() {
 }
 
 #[test]
-fn a_blank_peer_is_passed_over_for_one_that_has_a_cluster() {
+fn blank_peer_is_skipped() {
     let (blank, fake) = (Fake::start(), Fake::start());
     let says = || refusal(Code::FailedPrecondition, "not_initialized", "it belongs to no cluster yet");
     blank.script().refusals = [says(), says()].into();
     let both = format!("{},{}", blank.endpoint(), fake.endpoint());
     let output = run(&both, "token list");
     assert_eq!(code(&output), 0, "{}", stderr(&output));
-    // All are: then that is the answer, at once.
+    // If all peers are blank, the refusal is final.
     fake.script().refusals = [says()].into();
     let output = run(&both, "token list");
     assert_eq!(code(&output), 1);
@@ -50,7 +50,7 @@ fn a_blank_peer_is_passed_over_for_one_that_has_a_cluster() {
 }
 
 #[test]
-fn refusals_are_told_and_never_tried_again() {
+fn refusals_are_printed_and_not_retried() {
     let fake = Fake::start();
     fake.script().refusals =
         [refusal(Code::FailedPrecondition, "AlreadyRunning", "r1000 is already going there; resume or retry it")]
@@ -72,7 +72,7 @@ fn a_moved_revision_says_what_to_do() {
 }
 
 #[test]
-fn no_leader_ends_with_3_once_the_time_is_over() {
+fn no_leader_exits_with_3_after_the_timeout() {
     let fake = Fake::start();
     fake.script().refusals = (0..100).map(|_| Status::unavailable("no leader")).collect();
     let output = run(&fake.endpoint(), "group list --timeout 300ms");
@@ -81,7 +81,7 @@ fn no_leader_ends_with_3_once_the_time_is_over() {
 }
 
 #[test]
-fn silence_ends_with_4_once_the_time_is_over() {
+fn silent_peer_exits_with_4_after_the_timeout() {
     // Takes connections and says nothing, like a peer that is stopped.
     let silent = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let endpoint = silent.local_addr().unwrap().to_string();

@@ -262,7 +262,7 @@ pub fn paused_rollout() -> Rollout {
     rollout
 }
 
-/// The same on its way back: one step is back, one is on its way, one had not begun.
+/// The same during a rollback: one step is rolled back, one is running, one never started.
 pub fn rolling_back_rollout() -> Rollout {
     let mut rollout = rollout();
     rollout.status = RolloutStatus::RollingBack.into();
@@ -280,7 +280,7 @@ pub fn rolling_back_rollout() -> Rollout {
     rollout
 }
 
-/// The same, waiting for what only a person can say.
+/// The same, waiting for an operator.
 pub fn waiting_rollout(status: RolloutStatus, reason: &str, detail: &str) -> Rollout {
     let mut rollout = rollout();
     rollout.status = status.into();

@@ -18,7 +18,7 @@ fn part(part: Part) -> Result<SaveSnapshotResponse, Status> {
     Ok(SaveSnapshotResponse { part: Some(part) })
 }
 
-/// The whole of it, in small chunks.
+/// A complete snapshot in small chunks.
 fn whole() -> Parts {
     let cluster_id = "c1000000-0000-4000-8000-000000000001".to_owned();
     let head = SnapshotHead { cluster_id, revision: 1042, bytes: BYTES.len() as u64, answering_peer_id: 3 };
@@ -37,7 +37,7 @@ fn files(folder: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_whole_snapshot_gets_its_name_and_is_told() {
+fn complete_snapshot_is_saved_and_reported() {
     let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
     fake.script().snapshots = [whole()].into();
     let output = save(&fake, folder.path(), "-o json");
@@ -49,12 +49,12 @@ fn a_whole_snapshot_gets_its_name_and_is_told() {
 }
 
 #[test]
-fn half_a_stream_leaves_no_file_wherever_it_ends() {
+fn incomplete_stream_leaves_no_file() {
     let all = whole().len();
     for length in 0..all {
         let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
         let mut broken: Parts = whole().into_iter().take(length).collect();
-        // A stream may end in order, too: nothing but its end says that it's whole.
+        // A stream can also close without an error. Only the end marker shows that it is complete.
         if length % 2 == 1 {
             broken.push(Err(refusal(Code::Unavailable, "stopping", "the peer is stopping")));
         }
@@ -67,7 +67,7 @@ fn half_a_stream_leaves_no_file_wherever_it_ends() {
 }
 
 #[test]
-fn what_is_not_what_was_sent_is_asked_for_again_elsewhere() {
+fn corrupt_download_is_retried_at_another_peer() {
     let folder = tempfile::tempdir().unwrap();
     let (bad, good) = (Fake::start(), Fake::start());
     let mut changed = whole();
@@ -88,7 +88,7 @@ fn what_is_not_what_was_sent_is_asked_for_again_elsewhere() {
 }
 
 #[test]
-fn a_file_that_is_there_is_never_written_over() {
+fn existing_file_is_never_overwritten() {
     let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
     std::fs::write(folder.path().join("peer.snap"), "yesterday's").unwrap();
     let output = save(&fake, folder.path(), "");
@@ -98,7 +98,7 @@ fn a_file_that_is_there_is_never_written_over() {
 }
 
 #[test]
-fn a_folder_that_is_not_there_is_named() {
+fn missing_folder_is_named() {
     let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
     fake.script().snapshots = [whole()].into();
     let output = save(&fake, &folder.path().join("none"), "");
@@ -107,7 +107,7 @@ fn a_folder_that_is_not_there_is_named() {
 }
 
 #[test]
-fn a_refusal_is_told_as_it_is() {
+fn refusal_is_printed_unchanged() {
     let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
     fake.script().snapshots = [Vec::new()].into();
     fake.script().refusals = [refusal(Code::FailedPrecondition, "not_initialized", "no cluster yet")].into();

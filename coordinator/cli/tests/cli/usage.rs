@@ -1,10 +1,10 @@
-//! The command line: what is refused before anything is sent, and what help there is.
+//! Usage errors, settings and help.
 
 use crate::fake::{Fake, dead_endpoint};
 use crate::{code, rollcall, run, stderr, stdout};
 
 #[test]
-fn usage_errors_end_with_2_and_name_the_thing() {
+fn usage_errors_exit_with_2_and_name_the_cause() {
     for (line, named) in [
         ("", "Usage"),
         ("rollout", "Usage"),
@@ -74,7 +74,7 @@ fn every_command_has_help_with_an_example() {
 }
 
 #[test]
-fn version_is_told() {
+fn version_is_printed() {
     let output = rollcall().arg("--version").output().unwrap();
     assert_eq!(stdout(&output), format!("rollcall {}\n", env!("CARGO_PKG_VERSION")));
 }
@@ -136,7 +136,7 @@ fn wrong_config_names_file_line_and_key() {
 }
 
 #[test]
-fn a_hook_s_own_config_is_none_of_the_command_s() {
+fn config_variable_of_a_hook_is_ignored() {
     let fake = Fake::start();
     let output = rollcall()
         .env("ROLLCALL_CONFIG", "/nowhere/service.toml")

@@ -22,7 +22,7 @@ fn a_watch_tells_each_change_and_ends_with_0_on_success() {
 }
 
 #[test]
-fn a_watch_goes_on_where_a_stream_breaks() {
+fn watch_reconnects_after_a_broken_stream() {
     let fake = Fake::start();
     fake.script().watches =
         [vec![Ok(rollout()), Err(Status::unavailable("going away"))], vec![Ok(succeeded_rollout())]].into();
@@ -36,7 +36,7 @@ fn a_watch_goes_on_where_a_stream_breaks() {
 }
 
 #[test]
-fn a_watch_of_what_ends_otherwise_ends_with_1() {
+fn watch_exits_with_1_unless_the_rollout_succeeds() {
     for (status, name) in [
         (RolloutStatus::Stopped, "stopped"),
         (RolloutStatus::Superseded, "superseded"),
@@ -69,7 +69,7 @@ fn a_watch_tells_the_way_back() {
 }
 
 #[test]
-fn a_watch_says_once_which_command_a_person_is_asked_for() {
+fn watch_prints_the_needed_command_once() {
     let fake = Fake::start();
     let waiting = waiting_rollout(RolloutStatus::AwaitingPromotion, "promotion", "the promotion of batch 1");
     fake.script().watches = [vec![Ok(rollout()), Ok(waiting.clone()), Ok(waiting), Ok(succeeded_rollout())]].into();
@@ -79,7 +79,7 @@ fn a_watch_says_once_which_command_a_person_is_asked_for() {
 }
 
 #[test]
-fn a_watch_ends_with_4_once_its_time_is_over() {
+fn watch_exits_with_4_after_the_timeout() {
     let fake = Fake::start();
     fake.script().watches = [vec![Ok(paused_rollout())]].into();
     let output = run(&fake.endpoint(), "rollout status r1000 -w --timeout 300ms");
@@ -111,7 +111,7 @@ fn events_are_followed_over_broken_streams_without_a_gap() {
     assert_eq!(fake.script().since, [0, 1000, 1020]);
 }
 
-/// As a peer says it that keeps nothing up to `floor`.
+/// The refusal of a peer that has compacted up to `floor`.
 fn compacted(floor: u64) -> Status {
     let metadata = HashMap::from([("floor_revision".to_owned(), floor.to_string())]);
     let details = ErrorDetails::with_error_info("compacted", "rollcall", metadata);
@@ -119,13 +119,13 @@ fn compacted(floor: u64) -> Status {
 }
 
 #[test]
-fn a_peer_that_keeps_less_is_passed_over_for_one_that_keeps_enough() {
+fn peer_with_compacted_history_is_skipped() {
     let (short, long) = (Fake::start(), Fake::start());
     short.script().refusals = vec![compacted(1_030); 10].into();
     let output = run(&format!("{},{}", short.endpoint(), long.endpoint()), "events --follow -o json");
     assert_eq!(stdout(&output).lines().count(), 3, "{}", stderr(&output));
     assert_eq!(long.script().since, [0, 1000, 1020]);
-    // Where nobody keeps it, it is told what there is.
+    // If no peer has the revision, the error says where to restart.
     short.script().refusals = vec![compacted(1_030)].into();
     let output = run(&short.endpoint(), "events --follow --since 7");
     assert_eq!(code(&output), 1);

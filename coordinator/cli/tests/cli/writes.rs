@@ -1,4 +1,4 @@
-//! What goes with a write.
+//! The arguments and options that writes send.
 
 use rollcall_proto::v1::RolloutStatus;
 use tonic::Code;
@@ -18,7 +18,7 @@ fn options_of_a_write_are_sent() {
 }
 
 #[test]
-fn who_acts_can_be_said_by_option_or_environment() {
+fn actor_comes_from_option_or_environment() {
     let fake = Fake::start();
     run(&fake.endpoint(), "channel create a --actor ann@desk");
     let by_environment = |actor: &str| {
@@ -67,7 +67,7 @@ fn verbs_reach_the_rollout() {
 }
 
 #[test]
-fn what_is_asked_for_is_sent() {
+fn arguments_are_sent() {
     let fake = Fake::start();
     let (old, new) = (samples::OLD, samples::NEW);
     for (line, expected) in [
@@ -98,7 +98,7 @@ fn what_is_asked_for_is_sent() {
 }
 
 #[test]
-fn an_undone_group_gets_a_rollout_of_its_own() {
+fn undo_prints_the_new_rollout_and_its_target() {
     let fake = Fake::start();
     let output = run(&fake.endpoint(), "rollout undo redis.default");
     assert_eq!(stdout(&output), "r1043\n");
@@ -106,7 +106,7 @@ fn an_undone_group_gets_a_rollout_of_its_own() {
 }
 
 #[test]
-fn a_revocation_that_is_refused_says_what_it_risks_and_what_to_look_at() {
+fn refused_revocation_explains_the_risk() {
     let fake = Fake::start();
     let risk = "node redis-3 is verifying under fence 1020: another one may go down";
     fake.script().refusals = [refusal(Code::FailedPrecondition, "revoke_needs_force", risk)].into();
@@ -118,7 +118,7 @@ fn a_revocation_that_is_refused_says_what_it_risks_and_what_to_look_at() {
 }
 
 #[test]
-fn a_digest_is_that_of_one_release() {
+fn digest_is_refused_with_several_releases() {
     let fake = Fake::start();
     let (old, new, digest) = (samples::OLD, samples::NEW, "ab".repeat(32));
     let output = run(&fake.endpoint(), &format!("package promote {old} {new} stable --digest {digest}"));

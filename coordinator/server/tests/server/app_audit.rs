@@ -1,4 +1,4 @@
-//! The audit trail as the API hands it out: who did what, and the chain that proves it, on every peer.
+//! The audit trail and its hash chain, read from every peer.
 
 use rollcall_proto::v1;
 use tonic::Status;
@@ -7,7 +7,7 @@ use crate::app_support::cluster::{Cluster, TestPeer, declare};
 use crate::app_support::{eventually, reason};
 use crate::storage_support::tamper;
 
-/// The audit trail of a peer, page by page, and where it should end.
+/// Fetches a peer's audit trail and its expected head.
 async fn trail(peer: &TestPeer) -> (Vec<v1::AuditRecord>, v1::AuditHead) {
     let (mut records, mut since_revision) = (Vec::new(), 0);
     loop {
@@ -35,7 +35,7 @@ fn verify(records: &[v1::AuditRecord], head: &v1::AuditHead) -> Result<(), u64> 
     if (records.last().unwrap().revision, &hash) == (head.revision, &head.hash) { Ok(()) } else { Err(head.revision) }
 }
 
-/// As far as both go: between two looks a leader may have said how its peers do.
+/// Compares the common prefix, because the leader may add records between the two reads.
 fn assert_same(one: &[v1::AuditRecord], other: &[v1::AuditRecord]) {
     let both = one.len().min(other.len());
     assert!(both > 20, "{both} records");
@@ -48,7 +48,7 @@ async fn create_channel(peer: &TestPeer, name: &str, options: v1::WriteOptions) 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_peer_hands_out_one_chain_and_a_changed_copy_is_told() {
+async fn peers_have_the_same_chain_and_tampering_is_detected() {
     let mut cluster = Cluster::of(3).await;
     for n in 0..20 {
         declare(&cluster.peers[n % 3], &format!("g{n}.x")).await;

@@ -1,4 +1,4 @@
-//! The doctor answers on any peer, whatever is broken elsewhere.
+//! `doctor` works on any peer, even if others are down.
 
 use rollcall_proto::v1;
 use tonic::Code;
@@ -20,7 +20,7 @@ fn of(answer: &v1::DoctorResponse, check: &str) -> Vec<(String, String, String)>
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_peer_finds_the_same_in_the_state_and_none_is_out_of_reach() {
+async fn every_peer_reports_the_same_findings() {
     let cluster = Cluster::steady(3).await;
     declare(&cluster.peers[0], GROUP).await;
     let session = Session::open(&cluster.peers[1].address, Identity::new(1, GROUP).hello()).await.unwrap();
@@ -44,7 +44,7 @@ async fn every_peer_finds_the_same_in_the_state_and_none_is_out_of_reach() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn peers_that_are_down_are_findings_and_what_is_left_still_answers() {
+async fn remaining_peers_report_those_that_are_down() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let (down, last) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -66,7 +66,7 @@ async fn peers_that_are_down_are_findings_and_what_is_left_still_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_last_voters_that_hold_a_majority_are_told_of() {
+async fn quorum_without_margin_is_reported() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     cluster.peers[(leader + 1) % 3].kill();
@@ -78,7 +78,7 @@ async fn the_last_voters_that_hold_a_majority_are_told_of() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_worst_comes_first_wherever_it_was_found() {
+async fn findings_are_sorted_by_severity() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
     let policy = v1::Policy {
@@ -91,14 +91,14 @@ async fn the_worst_comes_first_wherever_it_was_found() {
     let session = Session::open(&peer.address, Identity::new(1, GROUP).hello()).await.unwrap();
     session.beat();
     let answer = ask(peer).await;
-    // What is wrong with the peers is looked for first, and a single one is only a warning.
+    // Peer checks run first, and a single-peer cluster is only a warning.
     assert_eq!(of(&answer, "quorum")[0].0, "warning");
     assert_eq!(of(&answer, "order_does_not_fit")[0].0, "error");
     assert!(answer.findings.is_sorted_by_key(|finding| finding.severity != "error"), "{answer:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_service_that_left_its_agents_config_is_told() {
+async fn service_removed_from_the_config_is_reported() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
     let hello = v1::Hello { left_behind: vec!["redis.old".to_owned()], ..Identity::new(1, GROUP).hello() };

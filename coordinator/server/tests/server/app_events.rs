@@ -19,14 +19,14 @@ async fn watch(peer: &TestPeer, since_revision: u64) -> Streaming<v1::WatchEvent
     peer.events().await.watch(request).await.unwrap().into_inner()
 }
 
-/// The events of a watch until there are `count`, and the cursor behind them.
+/// Reads `count` events from a watch. Also returns the cursor after them.
 async fn take(stream: &mut Streaming<v1::WatchEventsResponse>, count: usize) -> (Vec<v1::Event>, u64) {
     let mut events = Vec::new();
     let mut cursor = 0;
     while events.len() < count {
         let next = timeout(crate::app_support::PATIENCE, stream.message()).await.expect("an event").unwrap().unwrap();
         assert!(next.revision > cursor, "{} after {cursor}", next.revision);
-        // All of one revision come at once, and nothing else with them.
+        // Each message has exactly the events of one revision.
         assert!(next.events.iter().all(|event| event.revision == next.revision), "{next:?}");
         events.extend(next.events);
         cursor = next.revision;
@@ -85,7 +85,7 @@ async fn lists_are_cut_between_revisions_and_filtered_by_group() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_watch_that_is_up_to_date_says_how_far() {
+async fn idle_watch_reports_its_revision() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
     declare(peer, "g.x").await;
@@ -95,7 +95,7 @@ async fn a_watch_that_is_up_to_date_says_how_far() {
     assert_eq!((first.revision, first.events.len()), (revision, 0));
 }
 
-/// Takes events of a watch at `peer` behind `cursor` until they are all that `witness` lists.
+/// Watches `peer` from `cursor` until it has sent all events that `witness` lists.
 async fn catch_up(peer: &TestPeer, witness: &TestPeer, cursor: &mut u64, seen: &mut Vec<v1::Event>) {
     let missing = list(witness, 0, "", 0).await.events.len() - seen.len();
     if missing > 0 {
@@ -106,7 +106,7 @@ async fn catch_up(peer: &TestPeer, witness: &TestPeer, cursor: &mut u64, seen: &
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_watch_goes_on_elsewhere_when_its_peer_dies_and_there_again_once_it_is_back() {
+async fn watch_resumes_on_another_peer_and_on_the_restarted_one() {
     let mut cluster = Cluster::of(3).await;
     let (mut cursor, mut seen) = (0, Vec::new());
     for round in 0..3 {
@@ -137,7 +137,7 @@ async fn a_watch_goes_on_elsewhere_when_its_peer_dies_and_there_again_once_it_is
         catch_up(&cluster.peers[leader], &cluster.peers[another], &mut cursor, &mut seen).await;
     }
     for peer in &cluster.peers {
-        // What happens by itself meanwhile, as a session that is closed, comes behind.
+        // Events that the cluster adds meanwhile, such as a closed session, come later.
         let all = eventually("a peer that has caught up", || async {
             Some(list(peer, 0, "", 0).await.events).filter(|events| events.len() >= seen.len())
         });
@@ -148,10 +148,10 @@ async fn a_watch_goes_on_elsewhere_when_its_peer_dies_and_there_again_once_it_is
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_kept_any_more_is_told_with_where_to_begin_again() {
+async fn compacted_revision_is_refused_with_the_restart_point() {
     let cluster = Cluster::that_keeps(50).await;
     let peer = &cluster.peers[0];
-    // Trimming waits until it is worth a batch.
+    // The history is trimmed in batches.
     for n in 0..330 {
         declare(peer, &format!("g{n}.x")).await;
     }
@@ -167,6 +167,6 @@ async fn what_is_not_kept_any_more_is_told_with_where_to_begin_again() {
     assert_eq!(kept.events[0].revision, floor + 1);
     assert!(kept.events.len() >= 50 && kept.events.len() < 330, "{} are kept", kept.events.len());
     assert_eq!(take(&mut watch(peer, floor).await, kept.events.len()).await.0, kept.events);
-    // Whoever asks for everything gets what there is.
+    // Revision 0 starts at the oldest kept event.
     assert_eq!(list(peer, 0, "", 0).await, kept);
 }

@@ -1,4 +1,4 @@
-//! The binary: how it is configured, what it says when it can't start, and how it ends.
+//! The coordinator program: configuration, start-up errors and shutdown.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -38,7 +38,7 @@ fn a_wrong_config_names_file_line_and_key() {
 }
 
 #[test]
-fn a_folder_in_use_or_that_is_none_is_named() {
+fn locked_or_invalid_data_folder_is_named() {
     let dir = tempfile::tempdir().unwrap();
     let (mut first, _) = started(&mut binary(dir.path()));
     let stderr = fails(&mut binary(dir.path()));
@@ -61,7 +61,7 @@ fn an_address_that_nobody_can_reach_is_not_advertised() {
 }
 
 #[tokio::test]
-async fn sigterm_ends_it_in_order_and_what_it_knew_is_there_again() {
+async fn sigterm_shuts_down_cleanly_and_keeps_the_state() {
     let dir = tempfile::tempdir().unwrap();
     let (child, address) = started(&mut binary(dir.path()));
     let mut clusters = ClusterServiceClient::connect(format!("http://{address}")).await.unwrap();
@@ -77,7 +77,7 @@ async fn sigterm_ends_it_in_order_and_what_it_knew_is_there_again() {
 }
 
 #[test]
-fn help_has_an_example_and_version_is_the_crates() {
+fn help_has_an_example_and_version_matches_the_crate() {
     let dir = tempfile::tempdir().unwrap();
     let help = binary(dir.path()).arg("--help").output().unwrap();
     let help = String::from_utf8(help.stdout).unwrap();
@@ -94,7 +94,7 @@ fn inspected(file: &Path) -> Output {
 }
 
 #[test]
-fn a_file_that_is_no_whole_snapshot_is_named_with_what_is_wrong() {
+fn damaged_snapshot_is_refused_with_the_cause() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("peer.snap");
     for (bytes, wrong) in [

@@ -9,7 +9,7 @@ use crate::app_support::follow::Follower;
 
 const GROUP: &str = "web.default";
 
-/// There and back, so that leadership has to move by whoever leads by then, more than once.
+/// Rolls forward and back, so leadership has to move several times.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leadership_moves_off_each_machine_whose_turn_it_is() {
     let cluster = Cluster::steady(3).await;

@@ -1,4 +1,4 @@
-//! A cluster that was recovered from what one peer has: agents of the lost majority meet it.
+//! Agents reconnect to a cluster that was recovered from one peer.
 
 use rollcall_coordinator::config::{Origin, RefoundArgs};
 use rollcall_coordinator::refound;
@@ -10,11 +10,11 @@ use crate::app_support::eventually;
 
 const GROUP: &str = "web.default";
 
-/// What the numbers of a recovered cluster begin at.
+/// The first revision of a recovered cluster.
 const FIRST_RECOVERED: u64 = 1_000_000_000_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_moves_by_itself_and_fences_go_on_above_whatever_was_lost() {
+async fn recovered_cluster_is_frozen_and_uses_higher_fences() {
     let mut cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
     declare(peer, GROUP).await;
@@ -40,13 +40,13 @@ async fn nothing_moves_by_itself_and_fences_go_on_above_whatever_was_lost() {
     eventually("it leads", || async { (peer.status().await.condition == "serving").then_some(()) }).await;
     assert_eq!(peer.status().await.cluster_id, made["cluster_id"]);
 
-    // The agent had got further with the lost majority than this log knows: a grant of a later revision.
+    // The lost majority gave the agent a grant that this log does not have.
     let mut hello = Identity::new(1, GROUP).hello();
     hello.highest_fence = before.fence + 5_000;
     hello.cluster_id = "00000000-0000-4000-8000-00000000000c".to_owned();
     let refused = Session::open(&peer.address, hello.clone()).await.err();
     assert!(matches!(refused, Some(NoSession::Refused(refused)) if refused.reason == "other_cluster"));
-    // An agent of the former cluster is one of this.
+    // An agent of the former cluster is accepted.
     hello.cluster_id = made["former_cluster_id"].as_str().unwrap().to_owned();
     let mut session = Session::open(&peer.address, hello.clone()).await.unwrap();
     assert_eq!(session.welcome.former_cluster_ids, [hello.cluster_id]);
@@ -63,7 +63,7 @@ async fn nothing_moves_by_itself_and_fences_go_on_above_whatever_was_lost() {
         || async { peer.tokens().await.list(v1::ListTokensRequest::default()).await.unwrap().into_inner().tokens };
     assert!(tokens().await.iter().all(|token| token.fence == before.fence), "{:?}", tokens().await);
 
-    // The operator has looked: the old token is of the past, and the next one is above all that any agent has seen.
+    // The operator revokes the old token. The next fence is higher than any that an agent has seen.
     let revoke = v1::RevokeTokenRequest { node: "web-1".to_owned(), force: true, options: None };
     if !tokens().await.is_empty() {
         peer.tokens().await.revoke(revoke).await.unwrap();

@@ -28,7 +28,7 @@ async fn a_retry_is_answered_with_the_first_outcome_by_another_peer_after_a_chan
     let first = cluster.peers[leader].rollouts().await.start(start.clone()).await.unwrap().into_inner();
     cluster.peers[leader].kill();
     let other = &cluster.peers[(leader + 1) % 3];
-    // No waiting for the election: the call itself outlasts it.
+    // The call itself waits for the election.
     let again = other.rollouts().await.start(start.clone()).await.unwrap().into_inner();
     assert_eq!(again.revision, first.revision);
     assert_eq!(again.rollout.unwrap().rollout_id, first.rollout.unwrap().rollout_id);
@@ -111,7 +111,7 @@ async fn a_message_over_the_limit_is_refused_with_both_sizes() {
     let status = cluster.peers[0].groups().await.apply(request).await.unwrap_err();
     assert_eq!(status.code(), Code::OutOfRange, "{status:?}");
     assert!(status.message().contains(&(4 << 20).to_string()), "{}", status.message());
-    // And the peer goes on.
+    // The peer still works.
     declare(&cluster.peers[0], GROUP).await;
 }
 
@@ -132,7 +132,7 @@ async fn without_a_majority_reads_and_writes_say_so_and_stale_reads_answer() {
         get.set_timeout(std::time::Duration::from_secs(2));
         get
     };
-    // tonic gives up too, with words of its own, where this process was held up in the last moment.
+    // If this process is delayed near the deadline, tonic reports its own timeout.
     let status = eventually("the peer says that it can't", || async {
         let status = peer.groups().await.get(get(false)).await.unwrap_err();
         (status.code() != Code::Cancelled).then_some(status)

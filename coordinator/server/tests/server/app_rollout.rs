@@ -75,7 +75,7 @@ async fn orders_are_pushed_after_a_grant_and_answers_are_not_asked_for() {
     let leader = cluster.leader().await;
     let host = &cluster.peers[(leader + 1) % 3];
     declare(host, GROUP).await;
-    // Its heartbeats are answered by nothing: whatever comes was pushed.
+    // Heartbeats get no response, so every message was pushed.
     let mut session = Session::open(&host.address, Identity::new(1, GROUP).hello()).await.unwrap();
     session.beat();
     start_rollout(&cluster.peers[leader], GROUP, R2).await;
@@ -87,7 +87,7 @@ async fn orders_are_pushed_after_a_grant_and_answers_are_not_asked_for() {
     let taken = begun.elapsed();
     let step = orders.step.clone().unwrap();
     assert_eq!((step.go(), step.phase(), step.from.as_str()), (v1::Go::Prepare, v1::Phase::Granted, R1));
-    // Two commits, of the report and of the grant: some milliseconds. Not asserted, the machine is shared.
+    // This takes two commits, the report and the grant. The time is not asserted, because it depends on the machine.
     println!("report → grant → orders: {taken:?}");
 
     let accepted = on_step(&orders, step_report::Event::Accepted(v1::Accepted {}));

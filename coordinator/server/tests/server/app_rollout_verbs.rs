@@ -1,4 +1,4 @@
-//! What people say to a rollout: told to a peer that doesn't lead, read from a third.
+//! Rollout verbs, sent to a follower and read from a third peer.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ fn by(actor: &str) -> Option<v1::WriteOptions> {
     Some(v1::WriteOptions { actor: actor.to_owned(), ..v1::WriteOptions::default() })
 }
 
-/// Agents that never fetch anything: their rollout waits where it stands.
+/// Agents that never fetch, so their rollout keeps waiting.
 async fn idle_members(peer: &TestPeer, count: u32) -> Vec<Session> {
     let mut sessions = Vec::new();
     for n in 1..=count {
@@ -47,7 +47,7 @@ async fn becomes(peer: &TestPeer, rollout: &v1::Rollout, status: RolloutStatus) 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_rollout_is_paused_resumed_left_out_of_and_aborted() {
+async fn rollout_supports_pause_resume_skip_and_abort() {
     let cluster = Cluster::steady(3).await;
     let (teller, reader) = cluster.teller_and_reader().await;
     declare(teller, v1::Policy::default()).await;
@@ -91,7 +91,7 @@ async fn a_rollout_is_paused_resumed_left_out_of_and_aborted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_second_person_approves_and_each_step_has_its_word() {
+async fn manual_rollout_needs_approval_and_next_for_each_step() {
     let cluster = Cluster::steady(3).await;
     let (teller, reader) = cluster.teller_and_reader().await;
     let policy = v1::Policy { approval_required: Some(true), mode: Some("manual".to_owned()), ..Default::default() };
@@ -121,14 +121,14 @@ async fn a_second_person_approves_and_each_step_has_its_word() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_canary_is_promoted_and_the_whole_is_undone() {
+async fn canary_is_promoted_and_the_rollout_is_undone() {
     let cluster = Cluster::steady(3).await;
     let (teller, reader) = cluster.teller_and_reader().await;
     declare(teller, v1::Policy { canary: Some(1), ..v1::Policy::default() }).await;
     let _members: Vec<Follower> =
         (1..=2).map(|n| Follower::start(Identity::new(n, GROUP), cluster.addresses())).collect();
     eventually("both are members", || async { (reader.group(GROUP).await.members.len() == 2).then_some(()) }).await;
-    // Undo leads to where the group has been once.
+    // Undo needs an earlier target.
     let first = start_rollout(teller, GROUP, R1).await;
     becomes(reader, &first, RolloutStatus::Succeeded).await;
     let plan = v1::PlanRolloutRequest { group: GROUP.to_owned(), target: R2.to_owned(), options: None };
@@ -149,7 +149,7 @@ async fn a_canary_is_promoted_and_the_whole_is_undone() {
     let back = teller.rollouts().await.undo(undo).await.unwrap().into_inner().rollout.unwrap();
     assert_eq!((back.target.as_str(), back.kind.as_str()), (R1, "rollback"));
     becomes(reader, &back, RolloutStatus::AwaitingPromotion).await;
-    // Half of it is back already; those return to R2, whence they came.
+    // The nodes that the undo has already moved return to R2.
     teller.rollouts().await.abort(to(&back)).await.unwrap();
     let seen = becomes(reader, &back, RolloutStatus::RolledBack).await;
     assert!(seen.going_back_since.is_some() && seen.going_back_why.contains("aborted"), "{seen:?}");

@@ -1,4 +1,4 @@
-//! What other programs expect of any gRPC server: health, reflection, probes, metrics; and what a blank peer answers.
+//! Standard interfaces: health, reflection, probes and metrics. Also the responses of a blank peer.
 
 use rollcall_proto::v1;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -31,7 +31,7 @@ async fn get(peer: &TestPeer, path: &str) -> (u16, String) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_blank_peer_says_so_to_everything_but_what_makes_it_a_member() {
+async fn blank_peer_refuses_requests_that_need_a_cluster() {
     let cluster = Cluster::blank(1).await;
     let peer = &cluster.peers[0];
     let status = peer.groups().await.list(v1::ListGroupsRequest::default()).await.unwrap_err();

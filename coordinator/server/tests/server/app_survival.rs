@@ -1,4 +1,4 @@
-//! What people have said outlives the leader, and all peers; and what they set for a day and an hour happens by itself.
+//! Operator settings survive leader changes and restarts, and scheduled changes happen on time.
 
 use std::time::Duration;
 
@@ -34,7 +34,8 @@ async fn events(peer: &TestPeer, kind: &str) -> Vec<v1::Event> {
     found.into_iter().filter(|event| event.kind == kind).collect()
 }
 
-/// The new leader has had its turn: what it plans, it plans on this. Told with an id, since the old one may die on it.
+/// Commits a write under the new leader, so its planner has run. The write has an id because the old leader may die
+/// during it.
 async fn something_happens(peer: &TestPeer, name: &str) {
     let options = Some(v1::WriteOptions { request_id: name.to_owned(), ..v1::WriteOptions::default() });
     let request = v1::CreateChannelRequest { name: name.to_owned(), options };
@@ -42,7 +43,7 @@ async fn something_happens(peer: &TestPeer, name: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_said_to_a_leader_that_died_still_holds_and_no_grant_contradicts_it() {
+async fn operator_commands_survive_a_leader_change() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let (host, other) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -75,7 +76,7 @@ async fn what_was_said_to_a_leader_that_died_still_holds_and_no_grant_contradict
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn peers_that_all_start_again_know_holds_freezes_windows_and_quarantine() {
+async fn holds_freezes_windows_and_quarantine_survive_a_full_restart() {
     let mut cluster = Cluster::of(3).await;
     let peer = &cluster.peers[0];
     declare(peer, GROUP).await;
@@ -113,7 +114,7 @@ async fn peers_that_all_start_again_know_holds_freezes_windows_and_quarantine() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_hold_ends_by_itself_with_the_one_entry_that_brings_its_time() {
+async fn hold_expires_with_one_log_entry() {
     let cluster = Cluster::steady(3).await;
     let (teller, reader) = cluster.teller_and_reader().await;
     declare(teller, GROUP).await;
@@ -126,7 +127,7 @@ async fn a_hold_ends_by_itself_with_the_one_entry_that_brings_its_time() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pause_ends_by_itself_under_another_leader_than_it_was_told_to() {
+async fn pause_expires_after_a_leader_change() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let host = (leader + 1) % 3;

@@ -1,4 +1,4 @@
-//! What people say to groups, nodes, tokens, channels and windows: told to a peer that doesn't lead, read from a third.
+//! Commands for groups, nodes, tokens, channels and windows, sent to a follower and read from a third peer.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ fn window(start_time: &str) -> v1::Window {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_field_of_a_group_is_kept_and_what_is_not_named_stays() {
+async fn group_update_keeps_absent_fields() {
     let cluster = Cluster::steady(3).await;
     let (teller, reader) = cluster.teller_and_reader().await;
     let policy = v1::Policy {
@@ -68,7 +68,7 @@ async fn every_field_of_a_group_is_kept_and_what_is_not_named_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nodes_are_held_released_and_judged() {
+async fn nodes_support_hold_release_and_health_override() {
     let cluster = Cluster::steady(3).await;
     let (teller, reader) = cluster.teller_and_reader().await;
     declare(teller, GROUP).await;
@@ -108,7 +108,7 @@ async fn nodes_are_held_released_and_judged() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_token_is_revoked_with_open_eyes_and_a_retry_tells_the_same() {
+async fn revocation_needs_force_and_is_idempotent() {
     let cluster = Cluster::steady(3).await;
     let (teller, reader) = cluster.teller_and_reader().await;
     declare(teller, GROUP).await;
@@ -186,7 +186,7 @@ async fn releases_are_promoted_all_or_none_and_put_in_quarantine() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn windows_and_freezes_are_told_with_when_they_end() {
+async fn windows_and_freezes_report_their_end() {
     let cluster = Cluster::steady(3).await;
     let (teller, reader) = cluster.teller_and_reader().await;
     declare(teller, GROUP).await;

@@ -1,4 +1,4 @@
-//! The audit chain as this command recomputes it: from the bytes that a peer hands out, and nothing it says of them.
+//! Recomputes the audit chain from the record bytes, without trusting the peer's hashes.
 //!
 //! A record's hash is BLAKE3 over the 32 bytes of the hash before it and the record's canonical bytes.
 
@@ -14,7 +14,7 @@ use crate::view::ProblemView;
 /// A hash of the chain.
 pub type Hash = [u8; 32];
 
-/// A revision with its hash, as somebody noted them.
+/// A revision and its recorded hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Noted {
     pub revision: u64,
@@ -40,18 +40,18 @@ impl FromStr for Noted {
     }
 }
 
-/// As the wire carries it; `None` where that is no hash.
+/// Converts a chain head. Returns `None` if its hash is malformed.
 pub fn noted(head: Option<&v1::AuditHead>) -> Option<Noted> {
     let head = head?;
     Some(Noted { revision: head.revision, hash: head.hash.as_slice().try_into().ok()? })
 }
 
-/// The chain over the records taken so far, up to the first that doesn't fit.
+/// The chain of the records verified so far.
 #[derive(Debug, Default)]
 pub struct Chain {
-    /// Where it begins: before the first record.
+    /// The head before the first record.
     pub anchor: Option<Noted>,
-    /// What was recomputed, by revision.
+    /// The recomputed hashes, by revision.
     pub hashes: BTreeMap<u64, Hash>,
 }
 
@@ -62,18 +62,18 @@ impl Chain {
         last.or(self.anchor)
     }
 
-    /// The hash at a revision, where the chain leads through it.
+    /// Returns the hash at a revision, if the chain includes it.
     pub fn hash_at(&self, revision: u64) -> Option<Hash> {
         let anchor = self.anchor.filter(|anchor| anchor.revision == revision).map(|anchor| anchor.hash);
         self.hashes.get(&revision).copied().or(anchor)
     }
 
-    /// Goes on by a record.
+    /// Verifies and appends a record.
     pub fn take(&mut self, record: &v1::AuditRecord) -> Result<(), ProblemView> {
         let revision = record.revision;
         let problem = |detail: &str| ProblemView { revision, detail: detail.to_owned() };
         let Some(previous) = noted(record.previous.as_ref()) else {
-            return Err(problem("it comes without the hash before it"));
+            return Err(problem("the previous hash is missing"));
         };
         let head = *self.anchor.get_or_insert(previous);
         let head = self.head().unwrap_or(head);
@@ -88,7 +88,7 @@ impl Chain {
         Ok(())
     }
 
-    /// Whether it ends where the replicated state says.
+    /// Checks that the chain ends at the head of the replicated state.
     pub fn end_at(&mut self, end: Noted) -> Result<(), ProblemView> {
         let head = *self.anchor.get_or_insert(end);
         let head = self.head().unwrap_or(head);
@@ -100,7 +100,7 @@ impl Chain {
         }
     }
 
-    /// The first revision at which two chains say different things.
+    /// Returns the first revision at which two chains differ.
     pub fn first_difference(&self, other: &Self) -> Option<u64> {
         self.hashes
             .iter()
@@ -113,7 +113,7 @@ impl Chain {
 mod tests {
     use super::*;
 
-    /// Records of a chain that begins behind revision 4.
+    /// Builds a chain that starts after revision 4.
     fn records(texts: &[&str]) -> Vec<v1::AuditRecord> {
         let mut previous = v1::AuditHead { revision: 4, hash: vec![7; 32] };
         let mut found = Vec::new();
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_was_done_to_a_copy_is_found_at_its_revision() {
+    fn tampering_is_detected_at_its_revision() {
         let whole = records(&["a", "b", "c", "d"]);
         let sound = chain(&whole).unwrap();
         let end = sound.head().unwrap();
@@ -150,7 +150,7 @@ mod tests {
         swapped.swap(1, 2);
         assert_eq!(chain(&swapped).unwrap_err().revision, 7);
         assert_eq!(chain(&whole[..3]).unwrap().end_at(end).unwrap_err().revision, 8);
-        // Hashed anew to the end: only the state, or another copy, tells.
+        // If all later hashes are recomputed, only the state or another copy reveals the change.
         let forged = records(&["a", "x", "c", "d"]);
         assert_eq!(chain(&forged).unwrap().end_at(end).unwrap_err().revision, 8);
         assert_eq!(chain(&forged).unwrap().first_difference(&sound), Some(6));
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_noted_hash_prints_as_it_parses() {
+    fn recorded_hash_round_trips() {
         let noted = Noted { revision: 42, hash: [0xab; 32] };
         assert_eq!(noted.to_string().parse::<Noted>().unwrap(), noted);
         for bad in ["42", "42:ab", "x:y"] {

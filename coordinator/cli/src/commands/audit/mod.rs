@@ -1,5 +1,4 @@
-//! `rollcall audit`: every change with who, why and what proves it; and whether the copies of the peers are what was
-//! agreed on.
+//! `rollcall audit`: lists and verifies the audit trail.
 
 mod chain;
 mod verify;
@@ -17,7 +16,7 @@ use chain::Noted;
 /// BOUND: one page.
 const PAGE: u32 = 500;
 
-/// Show every change with its actor, reason and hash, or verify that nothing of it was altered
+/// Show every change with its actor, reason and hash, or verify the audit trail
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -25,16 +24,16 @@ Examples:
   rollcall --endpoints 10.0.0.1:7400,10.0.0.2:7400 audit --verify
   rollcall audit --verify --expect 1042:13edc123d61056df74b88bb25a37c0f58b809ab7849c9f6ce3ed1bfacc461095")]
 pub struct AuditArgs {
-    /// Check the chain of hashes in the copy of every endpoint; exit code 1 where one isn't what was agreed on
+    /// Verify the hash chain at every endpoint; exit code 1 if a copy was altered
     #[arg(long)]
     pub verify: bool,
     /// Only changes after this revision
     #[arg(long, value_name = "REVISION", default_value_t = 0)]
     pub since: u64,
-    /// Print at most so many
+    /// Print at most N items
     #[arg(long, value_name = "N", conflicts_with = "verify")]
     pub limit: Option<usize>,
-    /// The hash that was noted at a revision before: the chain must lead through it
+    /// A revision and hash recorded earlier, which the chain must include
     #[arg(long, value_name = "REVISION:HASH", requires = "verify")]
     pub expect: Option<Noted>,
 }

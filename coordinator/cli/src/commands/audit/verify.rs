@@ -1,5 +1,5 @@
-//! `rollcall audit --verify`: the copy of each endpoint is recomputed and held against where the replicated state stands,
-//! and against the other copies.
+//! `rollcall audit --verify`: recomputes each endpoint's copy, and compares it with the replicated state and the other
+//! copies.
 
 use rollcall_ident::Digest;
 use rollcall_ident::Endpoint;
@@ -14,12 +14,12 @@ use crate::view::{CopyView, ProblemView, VerificationView};
 /// BOUND: one page.
 const PAGE: u32 = 1_000;
 
-/// What the copy of one peer turned out to be.
+/// The verification result for one peer's copy.
 struct Copy {
     endpoint: Endpoint,
     peer_id: u64,
     chain: Chain,
-    /// Where the chain stands in the state, by a linearizable read.
+    /// The head in the replicated state, from a linearizable read.
     head: Noted,
     problem: Option<ProblemView>,
 }
@@ -49,10 +49,10 @@ pub async fn run(since: u64, expected: Option<Noted>, app: &App) -> Outcome {
     let copies: Vec<_> = copies.into_iter().map(view).collect();
     let verified = unanswered.is_empty() && copies.iter().all(|copy| copy.verified);
     app.output.show(&VerificationView { verified, copies })?;
-    Ok(if verified { Exit::Done } else { Exit::NotWell })
+    Ok(if verified { Exit::Done } else { Exit::ProblemFound })
 }
 
-/// Fetches what a peer keeps, up to where its state stood when it was asked first, and recomputes it.
+/// Fetches a peer's records up to the head of its first response, and recomputes the chain.
 async fn fetch_copy(endpoint: &Endpoint, since: u64, app: &App) -> Result<Copy, Failure> {
     let client = Client::with_endpoints(std::slice::from_ref(endpoint), app.config.timeout);
     let mut next = since;
@@ -61,7 +61,7 @@ async fn fetch_copy(endpoint: &Endpoint, since: u64, app: &App) -> Result<Copy, 
         let request = v1::AuditRequest { since_revision: next, limit: PAGE };
         let page = client.call(request, async |channel, request| events(channel).audit(request).await).await?;
         let head =
-            noted(page.head.as_ref()).ok_or_else(|| Failure::incomplete_answer("where the audit chain stands"))?;
+            noted(page.head.as_ref()).ok_or_else(|| Failure::incomplete_answer("the head of the audit chain"))?;
         let copy = copy.get_or_insert_with(|| Copy {
             endpoint: endpoint.clone(),
             peer_id: page.answering_peer_id,
@@ -85,8 +85,7 @@ async fn fetch_copy(endpoint: &Endpoint, since: u64, app: &App) -> Result<Copy, 
     Ok(copy)
 }
 
-/// Holds each copy against the first one that is whole in itself: where the hashes were made anew too, only this tells
-/// at which revision.
+/// Compares each copy with the first valid one. This locates a change whose later hashes were recomputed.
 fn compare(copies: &mut [Copy]) {
     let Some(whole) = copies.iter().find(|copy| copy.problem.is_none()) else { return };
     let detail = format!("it isn't the record that peer {} has", whole.peer_id);

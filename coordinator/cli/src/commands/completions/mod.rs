@@ -64,7 +64,7 @@ pub async fn run(args: &CompletionsArgs) -> Outcome {
     let text = if args.words.is_empty() {
         script(args.shell)
     } else {
-        let Some(cursor) = Cursor::locate(&args.words) else { return Ok(Exit::NotWell) };
+        let Some(cursor) = Cursor::locate(&args.words) else { return Ok(Exit::ProblemFound) };
         names::matching(&cursor).await.into_iter().map(|name| name + "\n").collect()
     };
     std::io::stdout().write_all(text.as_bytes())?;

@@ -1,4 +1,4 @@
-//! `rollcall snapshot`: to save one of a running cluster, to look into one, and to make a new cluster of one.
+//! `rollcall snapshot`: saves, inspects and restores snapshots.
 
 mod save;
 
@@ -14,22 +14,22 @@ use crate::failure::{Exit, Outcome};
 use crate::output::View as _;
 use crate::view::{RefoundedView, SnapshotView};
 
-/// What can be done with snapshots.
+/// The `snapshot` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum SnapshotCommand {
-    /// Save all of the cluster at one revision in a file; nothing stands still meanwhile
+    /// Save a snapshot to a file while the cluster keeps running
     #[command(after_help = "\
 Examples:
   rollcall snapshot save /backup/rollcall-$(date +%F).snap
   rollcall --endpoints 10.0.0.3:7400 snapshot save --stale last.snap   what this peer has, without a leader")]
     Save {
-        /// The file; it must not be there yet
+        /// The file to create; it must not exist
         #[arg(value_name = "FILE")]
         file: PathBuf,
         #[command(flatten)]
         read: ReadArgs,
     },
-    /// Check a snapshot's file on this machine and show what is in it; exit code 1 where its audit chain is broken
+    /// Verify a snapshot file and show its contents; exit code 1 if its audit chain is broken
     #[command(after_help = "\
 Example:
   rollcall snapshot inspect /var/lib/rollcall/snapshots/00000000000000005000-00000000000000000002.snap")]
@@ -38,7 +38,7 @@ Example:
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
-    /// Make a new cluster of one peer from a snapshot's file, in an empty data directory on this machine
+    /// Create a one-peer cluster from a snapshot file, in an empty data folder on this machine
     #[command(after_help = "\
 Example:
   rollcall snapshot restore /backup/rollcall.snap --data-dir /var/lib/rollcall --advertise 10.0.0.1:7400
@@ -52,7 +52,7 @@ Example:
     },
 }
 
-/// Runs a command of this family.
+/// Runs a subcommand.
 pub async fn run(command: SnapshotCommand, app: &App) -> Outcome {
     match command {
         SnapshotCommand::Save { file, read } => save::run(&file, &read, app).await,
@@ -60,7 +60,7 @@ pub async fn run(command: SnapshotCommand, app: &App) -> Outcome {
             let view: SnapshotView =
                 local::ask(&[OsStr::new("snapshot"), OsStr::new("inspect"), file.as_os_str()]).await?;
             app.output.show(&view)?;
-            Ok(if view.audit.verified { Exit::Done } else { Exit::NotWell })
+            Ok(if view.audit.verified { Exit::Done } else { Exit::ProblemFound })
         }
         SnapshotCommand::Restore { file, refound } => {
             let refound = refound.into_arguments();

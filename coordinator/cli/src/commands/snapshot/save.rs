@@ -1,4 +1,4 @@
-//! `rollcall snapshot save`: a peer's snapshot comes here in chunks, and gets its name once all of it is on this disk.
+//! `rollcall snapshot save`: downloads a snapshot to a temporary file, and renames it once it is complete.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -17,20 +17,20 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::View as _;
 use crate::view::SavedSnapshotView;
 
-/// BOUND: for the next part to come. The first one comes when the peer has written its snapshot: for the state of 100,000
-/// nodes that is seconds.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// BOUND: the wait for the next part. The first arrives after the peer has written its snapshot, which takes seconds
+/// for 100,000 nodes.
+const PART_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How a file is named that isn't whole.
+/// The suffix of an incomplete file.
 const UNFINISHED_SUFFIX: &str = ".unfinished";
 
-/// What came of one peer.
+/// The result of downloading from one peer.
 enum Attempt {
     Whole(SavedSnapshotView),
     Broken(String),
 }
 
-/// Saves a snapshot as `file`, which must not be there yet.
+/// Saves a snapshot as `file`, which must not exist.
 pub async fn run(file: &Path, read: &ReadArgs, app: &App) -> Outcome {
     if file.symlink_metadata().is_ok() {
         return Err(exists(file));
@@ -49,10 +49,13 @@ pub async fn run(file: &Path, read: &ReadArgs, app: &App) -> Outcome {
             }
         }
     }
-    Err(Failure::TimedOut(format!("no peer sent a whole snapshot; nothing was left\n  {}", broken.join("\n  "))))
+    Err(Failure::TimedOut(format!(
+        "no peer sent a whole snapshot; nothing was left on disk\n  {}",
+        broken.join("\n  ")
+    )))
 }
 
-/// Dropped before it is whole, the file is gone.
+/// Downloads from one peer. If cancelled, it removes the incomplete file.
 async fn attempt(file: &Path, folder: &Path, read: &ReadArgs, app: &App) -> Result<Attempt, Failure> {
     let request = v1::SaveSnapshotRequest { options: read_options(read) };
     let mut stream =
@@ -75,7 +78,7 @@ async fn attempt(file: &Path, folder: &Path, read: &ReadArgs, app: &App) -> Resu
                 came += chunk.len() as u64;
             }
             Some(Part::End(end)) => break end,
-            Some(Part::Head(_)) => return Err(Failure::incomplete_answer("an order in the parts of its snapshot")),
+            Some(Part::Head(_)) => return Err(Failure::incomplete_answer("the right order of snapshot parts")),
             None => {
                 let peer = head.answering_peer_id;
                 return Ok(Attempt::Broken(format!("peer {peer} sent {came} of {} bytes and no more", head.bytes)));
@@ -90,16 +93,16 @@ async fn attempt(file: &Path, folder: &Path, read: &ReadArgs, app: &App) -> Resu
     Ok(Attempt::Whole(SavedSnapshotView::new(file, head)))
 }
 
-/// The next part; none where the stream broke off or fell silent.
+/// Returns the next part, or `None` if the stream broke or timed out.
 async fn next(stream: &mut Streaming<v1::SaveSnapshotResponse>) -> Result<Option<Part>, Failure> {
-    match tokio::time::timeout(PATIENCE, stream.next()).await {
+    match tokio::time::timeout(PART_TIMEOUT, stream.next()).await {
         Ok(Some(Ok(message))) => Ok(message.part),
         Ok(Some(Err(status))) => refusal_of_stream(status).map(|()| None),
         Ok(None) | Err(_) => Ok(None),
     }
 }
 
-/// ORDER: on the disk first, then under its name, and the name on the disk.
+/// ORDER: sync the file, rename it, then sync the folder.
 fn keep(unfinished: NamedTempFile, file: &Path, folder: &Path) -> Result<(), Failure> {
     unfinished.as_file().sync_all().map_err(|error| cant_write(unfinished.path(), &error))?;
     unfinished.persist_noclobber(file).map_err(|error| match error.error.kind() {

@@ -11,11 +11,11 @@ use rollcall_ident::Endpoint;
 
 pub const GROUP: &str = "hello.default";
 pub const CHANNEL: &str = "stable";
-/// What runs when `dev` is ready.
+/// The release that runs when `dev` is ready.
 pub const FIRST: &str = "demo/hello/1.0.0/20260101000000";
-/// What to try a rollout with.
+/// A good release for trying a rollout.
 pub const SECOND: &str = "demo/hello/1.1.0/20260201000000";
-/// Never becomes healthy: what to see a rollout halt with.
+/// A release that never becomes healthy.
 pub const BROKEN: &str = "demo/hello/1.2.0/20260301000000";
 
 pub const GROUP_FILE: &str = include_str!("hello.toml");
@@ -34,7 +34,7 @@ pub fn write(path: &Path) -> Result<(), Failure> {
     }
     for (ident, health_check) in [(FIRST, HEALTH_CHECK), (SECOND, HEALTH_CHECK), (BROKEN, BROKEN_HEALTH_CHECK)] {
         let release = path.join("depot").join(ident);
-        // A release never changes: one that is there stays as it is.
+        // Releases are immutable, so keep an existing one.
         if release.join("rollcall.toml").exists() {
             continue;
         }
@@ -56,7 +56,7 @@ pub fn peer_config(data: &Path, grpc: SocketAddr, http: SocketAddr) -> String {
     format!("data_dir = {}\ngrpc = \"{grpc}\"\nhttp = \"{http}\"\n", quoted(data))
 }
 
-/// An agent's config. Each has a machine id of its own, for they play machines; and none may reboot this one.
+/// Builds an agent's config. Each agent gets its own machine id, and a reboot command that only fails.
 pub fn node_config(name: &str, data: &Path, http: SocketAddr, endpoints: &[Endpoint], path: &Path) -> String {
     let endpoints: Vec<_> = endpoints.iter().map(|endpoint| format!("\"{endpoint}\"")).collect();
     let depot = path.join("depot");
@@ -89,14 +89,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sample_s_group_file_is_one() {
+    fn sample_group_file_is_valid() {
         let spec = crate::group_file::parse(Path::new("hello.toml"), GROUP_FILE).unwrap();
         assert_eq!(spec.name, GROUP);
         assert_eq!(spec.channel.as_deref(), Some(CHANNEL));
     }
 
     #[test]
-    fn releases_lie_where_their_idents_say() {
+    fn releases_are_stored_under_their_idents() {
         let dir = tempfile::tempdir().unwrap();
         write(dir.path()).unwrap();
         for ident in [FIRST, SECOND, BROKEN] {
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn configs_are_toml_whatever_the_path() {
+    fn configs_are_valid_toml_for_any_path() {
         let address = "127.0.0.1:1".parse().unwrap();
         let odd = Path::new("/tmp/a \"quoted\" \\ path");
         toml::from_str::<toml::Table>(&peer_config(odd, address, address)).unwrap();
