@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod agent_upgrade;
+mod cli;
 mod databases;
 mod identity;
 mod kill_anything;

@@ -9,7 +9,7 @@ use crate::view::{At, HealthOverrideView, HoldView, List, NodeView, short_releas
 impl View for List<NodeView> {
     fn to_table(&self, page: &Page) -> String {
         if self.items.is_empty() {
-            return "no nodes: no agent (rollcall-node) has attribution hello yet".to_owned();
+            return "no nodes: no agent (rollcall-node) has connected yet".to_owned();
         }
         let rows = self.items.iter().flat_map(|node| {
             let services = node.services.iter().map(|service| {

@@ -1,13 +1,15 @@
 //! Channels.
 
 use rollcall_proto::v1;
-use rollcall_rollout::Channel;
+use rollcall_rollout::{Channel, PromotionEffect, State};
 
-use super::moment;
+use super::{moment, started_rollout};
 
 /// A channel with its releases, the highest last.
-pub fn channel(channel: &Channel) -> v1::Channel {
-    let releases = channel.releases.iter().map(|(ident, release)| v1::ChannelRelease {
+pub fn channel(state: &State, channel: &Channel) -> v1::Channel {
+    let mut releases: Vec<_> = channel.releases.iter().collect();
+    releases.sort_by(|(a, _), (b, _)| state.compare_releases(a, b));
+    let releases = releases.into_iter().map(|(ident, release)| v1::ChannelRelease {
         ident: ident.to_string(),
         digest: release.digest.map(|digest| digest.to_string()).unwrap_or_default(),
         promoted_at: Some(moment(release.promoted_at)),
@@ -16,5 +18,17 @@ pub fn channel(channel: &Channel) -> v1::Channel {
         name: channel.name.to_string(),
         releases: releases.collect(),
         modified_revision: channel.modified_revision.0,
+    }
+}
+
+/// Converts what a promotion did to one group.
+pub fn follower(state: &State, effect: PromotionEffect) -> v1::Follower {
+    let follower = v1::Follower { group: effect.group.to_string(), ..v1::Follower::default() };
+    match effect.outcome {
+        Ok(id) => v1::Follower {
+            started: state.rollouts().get(&id).map(|rollout| started_rollout(state, rollout)),
+            ..follower
+        },
+        Err(reason) => v1::Follower { reason: reason.name().to_owned(), detail: reason.to_string(), ..follower },
     }
 }

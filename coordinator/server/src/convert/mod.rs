@@ -27,7 +27,7 @@ mod token;
 mod window;
 
 pub use agent::{greeting, node_report, orders};
-pub use channel::channel;
+pub use channel::{channel, follower};
 pub use cluster::{peer, quorum_margin};
 pub use doctor::diagnosis;
 pub use event::{audit_head, audit_record, events};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{ReleaseIdent, natural_key};
 use rollcall_proto::v1;
 use rollcall_rollout::{Group, State};
 
@@ -14,7 +14,7 @@ pub fn group_releases(
 ) -> v1::GroupReleases {
     let mut answer = v1::GroupReleases { group: group.name.to_string(), ..v1::GroupReleases::default() };
     let mut releases: BTreeMap<ReleaseIdent, v1::AvailableRelease> = BTreeMap::new();
-    listings.sort();
+    listings.sort_by_cached_key(|(node, _)| natural_key(node));
     for (node, listing) in listings {
         match listing {
             Ok(idents) => {
@@ -40,7 +40,7 @@ pub fn group_releases(
         releases.entry(rollout.target.bare()).or_default();
     }
     let mut releases = Vec::from_iter(releases);
-    releases.sort_by(|(a, _), (b, _)| b.cmp(a));
+    releases.sort_by(|(a, _), (b, _)| b.cmp_by_version(a));
     answer.releases.extend(releases.into_iter().map(|(ident, release)| v1::AvailableRelease {
         ident: ident.to_string(),
         quarantined: state.quarantined(&ident).is_some(),

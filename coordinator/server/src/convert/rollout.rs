@@ -46,7 +46,7 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
         pause_reason: pause.and_then(|pause| pause.reason.clone()).unwrap_or_default(),
         paused_at: pause.map(|pause| moment(pause.at)),
         ended_why: rollout.ended.as_ref().map(|ended| ended.why.clone()).unwrap_or_default(),
-        ended_by: String::new(),
+        ended_by: state.ended_by(rollout.id).map(|request| request.by.0.clone()).unwrap_or_default(),
     }
 }
 

@@ -1,9 +1,9 @@
 //! `ChannelService`.
 
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{ChannelName, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_proto::v1::channel_service_server::ChannelService;
-use rollcall_rollout::{Command, Reply};
+use rollcall_rollout::{Command, Reply, promotion_effects};
 use tonic::{Request, Response, Status};
 
 use super::api::{Api, Call};
@@ -20,7 +20,7 @@ impl ChannelService for Channels {
     ) -> Result<Response<v1::ListChannelsResponse>, Status> {
         let call = Call::of(&request);
         let view = self.0.read(&call, request.into_inner().options).await?;
-        let channels = view.state.channels().values().map(convert::channel).collect();
+        let channels = view.state.channels().values().map(|channel| convert::channel(&view.state, channel)).collect();
         Ok(Response::new(v1::ListChannelsResponse { revision: view.revision.0, channels }))
     }
 
@@ -51,16 +51,19 @@ impl ChannelService for Channels {
         let v1::PromoteRequest { ident, channel, digest, options, more_idents } = request.into_inner();
         let first = (release_alone("ident", &ident)?, convert::optional("digest", &digest)?);
         let more = idents("more_idents", &more_idents)?.into_iter().map(|release| (release, None));
-        let releases = [first].into_iter().chain(more).collect();
-        let channel = convert::required("channel", &channel)?;
-        let written = self.0.write(&call, options, Command::Promote { releases, channel }).await?;
+        let releases: Vec<_> = [first].into_iter().chain(more).collect();
+        let promoted: Vec<_> = releases.iter().map(|(release, _)| release.clone()).collect();
+        let channel: ChannelName = convert::required("channel", &channel)?;
+        let written = self.0.write(&call, options, Command::Promote { releases, channel: channel.clone() }).await?;
         let started = match written.reply {
             Reply::Promoted(started) => started,
             other => return Err(unexpected(&other)),
         };
+        let state = &written.view.state;
+        let effects = promotion_effects(state, &channel, &promoted, &started);
         Ok(Response::new(v1::PromoteResponse {
             revision: written.revision.0,
-            followers: Vec::new(),
+            followers: effects.into_iter().map(|effect| convert::follower(state, effect)).collect(),
             started_rollout_ids: started.iter().map(ToString::to_string).collect(),
         }))
     }

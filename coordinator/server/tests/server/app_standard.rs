@@ -82,17 +82,22 @@ async fn reflection_lists_and_describes_the_api() {
     let requests = [
         ask(MessageRequest::ListServices(String::new())),
         ask(MessageRequest::FileContainingSymbol("rollcall.v1.RolloutService".to_owned())),
+        ask(MessageRequest::FileContainingSymbol("google.rpc.ErrorInfo".to_owned())),
+        ask(MessageRequest::FileContainingSymbol("google.rpc.RetryInfo".to_owned())),
+        ask(MessageRequest::FileByFilename("google/protobuf/duration.proto".to_owned())),
     ];
     let mut answers = client.server_reflection_info(tokio_stream::iter(requests)).await.unwrap().into_inner();
     let mut next = async || answers.message().await.unwrap().unwrap().message_response.unwrap();
     let MessageResponse::ListServicesResponse(list) = next().await else { panic!("a list") };
     let names: Vec<String> = list.service.into_iter().map(|service| service.name).collect();
-    for service in ["Agent", "Group", "Rollout", "Node", "Token", "Channel", "Window", "Event", "Cluster"] {
+    for service in ["Agent", "Group", "Rollout", "Node", "Token", "Channel", "Window", "Event", "Cluster", "Package"] {
         assert!(names.contains(&format!("rollcall.v1.{service}Service")), "{service}: {names:?}");
     }
     assert!(names.contains(&"grpc.health.v1.Health".to_owned()), "{names:?}");
-    let MessageResponse::FileDescriptorResponse(file) = next().await else { panic!("a file") };
-    assert!(!file.file_descriptor_proto.is_empty());
+    for _ in 0..4 {
+        let MessageResponse::FileDescriptorResponse(file) = next().await else { panic!("a file") };
+        assert!(!file.file_descriptor_proto.is_empty());
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
