@@ -1,4 +1,4 @@
-//! What agents say and what they are told.
+//! Converts the messages of agent sessions.
 
 use rollcall_ident::{ClusterId, Digest, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
@@ -11,23 +11,23 @@ use super::field::{Keep, clipped};
 use super::node::phase;
 use super::{FieldError, optional, required};
 
-/// BOUND: what a hook printed, as the log keeps it.
+/// BOUND: hook output stored in the log.
 const MAX_OUTPUT_BYTES: usize = 4 << 10;
-/// BOUND: one line for people.
+/// BOUND: a one-line description.
 const MAX_DETAIL_BYTES: usize = 1 << 10;
-/// BOUND: names that are made by programs: reasons, versions, machine ids, loci.
+/// BOUND: generated names, such as reasons, versions, machine ids and identity loci.
 const MAX_NAME_BYTES: usize = 256;
-/// BOUND: labels of a node: for zones and the like, not for data.
+/// BOUND: labels per node. They are meant for zones and racks, not for data.
 const MAX_LABELS: usize = 64;
-/// BOUND: services of a node: a machine, not a fleet.
+/// BOUND: services per node.
 const MAX_SERVICES: usize = 256;
 
 /// A hello, with what the agent knows of its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Greeting {
-    /// None: it has never been in one.
+    /// `None` if the agent has never joined a cluster.
     pub cluster: Option<ClusterId>,
-    /// The newest of the log that it knows to be about it.
+    /// The latest revision about this node that the agent knows.
     pub last: SessionEpoch,
     /// Who it is.
     pub hello: Hello,
@@ -35,10 +35,10 @@ pub struct Greeting {
     pub left_behind: Vec<GroupName>,
 }
 
-/// Who an agent says it is. `address` is where it connected from.
+/// Parses an agent's hello. `address` is where it connected from.
 ///
 /// # Errors
-/// Names the field that can't be.
+/// Names the invalid field.
 pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldError> {
     let v1::Hello {
         node_id,
@@ -62,7 +62,7 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
         short("labels", value)?;
     }
     if identity_locus.is_empty() {
-        return Err(FieldError::new("identity_locus", "is missing; without it a copied identity can't be told"));
+        return Err(FieldError::new("identity_locus", "is missing; without it a copied identity can't be detected"));
     }
     let hello = Hello {
         node: required("node_id", &node_id)?,
@@ -82,10 +82,10 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
     Ok(Greeting { cluster: optional("cluster_id", &cluster_id)?, last: SessionEpoch(last_epoch), hello, left_behind })
 }
 
-/// A report that came by a session, as the log takes it at the cluster's feature level.
+/// Converts a report to the form that the log accepts at the cluster's feature level.
 ///
 /// # Errors
-/// Names the field that can't be.
+/// Names the invalid field.
 pub fn node_report(
     node: NodeId,
     epoch: SessionEpoch,
@@ -231,7 +231,7 @@ fn failed_phase(phase: v1::Phase) -> Result<Phase, FieldError> {
     }
 }
 
-/// All that a node should be doing now.
+/// Converts a node's current orders.
 pub fn orders(orders: &Orders) -> v1::Orders {
     v1::Orders {
         revision: orders.revision.0,

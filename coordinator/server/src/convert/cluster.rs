@@ -5,10 +5,10 @@ use rollcall_rollout::State;
 
 use crate::raft::MemberStatus;
 
-/// BOUND: silence after which a peer doesn't count as alive: longer than any election.
+/// BOUND: a peer counts as unreachable after this long without contact. It is longer than an election.
 const ALIVE_MS: u64 = 2_000;
 
-/// A peer, and what it has said of itself.
+/// Converts a peer, including the version that it announced.
 pub fn peer(member: &MemberStatus, state: &State) -> v1::Peer {
     let facts = state.peers().get(&member.peer).and_then(|peer| peer.facts.clone());
     v1::Peer {
@@ -24,7 +24,7 @@ pub fn peer(member: &MemberStatus, state: &State) -> v1::Peer {
     }
 }
 
-/// How many voters may still be lost before nothing moves any more; negative where nothing moves now.
+/// Returns how many more voters can fail before the quorum is lost. Negative if it is already lost.
 pub fn quorum_margin(members: &[MemberStatus]) -> i32 {
     let voters = members.iter().filter(|member| member.voter);
     let alive = voters.clone().filter(|member| is_alive(member)).count();

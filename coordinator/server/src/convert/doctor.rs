@@ -1,11 +1,11 @@
-//! What the doctor found.
+//! The findings of `doctor`.
 
 use rollcall_proto::v1;
 use rollcall_rollout::Finding;
 
 use crate::doctor::Diagnosis;
 
-/// The findings, the worst first, with how much was looked at.
+/// Converts the findings, worst first, and the number of checks.
 pub fn diagnosis(diagnosis: Diagnosis) -> v1::DoctorResponse {
     let Diagnosis { revision, findings, checks, peers_asked } = diagnosis;
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);

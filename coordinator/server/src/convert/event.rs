@@ -28,7 +28,7 @@ pub fn events(record: &HistoryRecord, group: Option<&GroupName>) -> Vec<v1::Even
     wanted.map(one).collect()
 }
 
-/// A step's success is what programs wait for: among all the phases that it enters it has a name of its own.
+/// A step's success has its own event kind, because programs wait for it.
 fn kind(event: &Event) -> &'static str {
     match event {
         Event::StepEntered { phase: Phase::Succeeded, .. } => "step_succeeded",
@@ -51,7 +51,7 @@ pub fn audit_record(chained: &ChainedRecord) -> v1::AuditRecord {
     }
 }
 
-/// Where the audit chain stands.
+/// Converts the head of the audit chain.
 pub fn audit_head(head: ChainHead) -> v1::AuditHead {
     v1::AuditHead { revision: head.revision.0, hash: head.hash.0.to_vec() }
 }

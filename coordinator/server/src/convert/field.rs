@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use rollcall_ident::{Endpoint, ParseError};
 
-/// A field of a request that can't be what it was given as.
+/// An invalid field in a request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
 pub struct FieldError {
@@ -21,7 +21,7 @@ impl FieldError {
     }
 }
 
-/// A field that must be there.
+/// Parses a required field.
 ///
 /// # Errors
 /// Names the field and what was expected.
@@ -29,10 +29,10 @@ pub fn required<T: FromStr<Err = ParseError>>(field: &str, text: &str) -> Result
     text.parse().map_err(|error: ParseError| FieldError::new(field, error.to_string()))
 }
 
-/// A field that may be empty.
+/// Parses a field that may be empty.
 ///
 /// # Errors
-/// As of [`required`], if it isn't empty.
+/// The same as [`required`], if the field is not empty.
 pub fn optional<T: FromStr<Err = ParseError>>(field: &str, text: &str) -> Result<Option<T>, FieldError> {
     if text.is_empty() { Ok(None) } else { required(field, text).map(Some) }
 }
@@ -46,7 +46,7 @@ pub fn endpoint(field: &str, text: &str) -> Result<String, FieldError> {
     Ok(endpoint.to_string())
 }
 
-/// A text cut to at most `limit` bytes from its end or its beginning, at a character.
+/// Cuts a text to at most `limit` bytes, at a character boundary.
 pub(super) fn clipped(text: String, limit: usize, keep: Keep) -> String {
     if text.len() <= limit {
         return text;
@@ -57,7 +57,7 @@ pub(super) fn clipped(text: String, limit: usize, keep: Keep) -> String {
     }
 }
 
-/// Which part of a text that is too long matters.
+/// Which part of a long text to keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Keep {
     Begin,

@@ -8,10 +8,10 @@ use super::policy::{one_of, policy, policy_patch};
 use super::window::{window, windows};
 use super::{FieldError, member, optional, required, waiting_on};
 
-/// What a request declares.
+/// Parses the group declaration of a request.
 ///
 /// # Errors
-/// Names the first field that can't be.
+/// Names the first invalid field.
 pub fn group_patch(spec: Option<v1::GroupSpec>) -> Result<GroupPatch, FieldError> {
     let v1::GroupSpec { name, package, channel, update_condition, policy, windows, config } =
         spec.ok_or_else(|| FieldError::new("spec", "is missing"))?;
@@ -26,13 +26,16 @@ pub fn group_patch(spec: Option<v1::GroupSpec>) -> Result<GroupPatch, FieldError
     })
 }
 
-/// BOUND: it travels with orders, and lies in each snapshot.
+/// BOUND: the configuration is sent with orders and stored in each snapshot.
 const MAX_CONFIG_BYTES: usize = 64 * 1024;
 
-/// A configuration that hooks can be given; none where it is empty.
+/// Validates the configuration for hooks. Returns `None` if it is empty.
 fn group_config(text: String) -> Result<Option<String>, FieldError> {
     if text.len() > MAX_CONFIG_BYTES {
-        return Err(FieldError::new("config", format!("takes {} bytes; at most {MAX_CONFIG_BYTES} go", text.len())));
+        return Err(FieldError::new(
+            "config",
+            format!("takes {} bytes; at most {MAX_CONFIG_BYTES} are allowed", text.len()),
+        ));
     }
     let table: toml::Table =
         text.parse().map_err(|error| FieldError::new("config", format!("isn't TOML: {}", one_line(&error))))?;
@@ -43,7 +46,7 @@ fn one_line(error: &toml::de::Error) -> String {
     error.message().replace('\n', "; ")
 }
 
-/// A group as it stands.
+/// Converts a group with its members.
 pub fn group(state: &State, group: &Group) -> v1::Group {
     let active = state.active_rollout(&group.name);
     let name_of = |id| state.nodes().get(id).map(|node| node.name.to_string());

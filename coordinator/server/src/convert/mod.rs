@@ -1,9 +1,8 @@
-//! Between the wire and the state machine: every type of `rollcall.v1` is made, or taken apart, here and nowhere else.
+//! Converts between the `rollcall.v1` wire types and the state machine's types.
 //!
 //! # Invariants
-//! - Total: each field of a request is parsed or refused with its name; no field of the state is left out of an answer
-//!   by accident, since requests are taken apart field by field.
-//! - Typed: behind this module there are no texts that should be names, idents or ids.
+//! - Requests are destructured field by field, so none is overlooked. Each is parsed, or refused by name.
+//! - Past this module, names, idents and ids are typed values, never plain strings.
 
 mod agent;
 mod channel;

@@ -73,8 +73,7 @@ fn health_override(word: &HealthOverride) -> v1::HealthOverride {
     }
 }
 
-/// A node's part in one group. Its health is what counts: where an operator knows better than the checks, that stands in
-/// front of their words.
+/// Converts a node's membership in a group. An operator's health override takes precedence over the checks.
 pub fn member(node: &Node, service: &Service) -> v1::Member {
     v1::Member {
         node_id: node.id.to_string(),

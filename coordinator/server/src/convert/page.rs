@@ -1,5 +1,5 @@
-//! Pages of lists. A token is the key of the last item on the page before, so a list that changes in between neither
-//! repeats nor skips what stays in it.
+//! Pagination. A token is the key of the previous page's last item, so concurrent changes neither repeat nor skip the
+//! other items.
 
 use std::str::FromStr;
 
@@ -8,11 +8,11 @@ use rollcall_ident::ParseError;
 
 use super::{FieldError, optional};
 
-/// BOUND: bytes of a page, beside its number of items: it ends with the item that reaches it. A rollout over 10,000 nodes
-/// is some MiB, and a hundred of them aren't one answer.
+/// BOUND: bytes per page. The page ends with the item that reaches this size. One rollout over 10,000 nodes takes
+/// several MiB.
 const PAGE_BYTES: usize = 1 << 20;
 
-/// How many items a page may have: what was asked for, or the default, or the most.
+/// Returns the requested page size, capped at `most`, or the default.
 pub fn page_size(asked: u32, default: usize, most: usize) -> usize {
     match usize::try_from(asked) {
         Ok(0) | Err(_) => default,
@@ -20,17 +20,17 @@ pub fn page_size(asked: u32, default: usize, most: usize) -> usize {
     }
 }
 
-/// The key behind which the page begins.
+/// Parses the key after which the page starts.
 ///
 /// # Errors
-/// A token that no page of ours carried.
+/// The token is not a key of this list.
 pub fn page_token<K: FromStr<Err = ParseError>>(token: &str) -> Result<Option<K>, FieldError> {
     optional("page_token", token).map_err(|error| {
         FieldError::new("page_token", format!("not a token of this list ({}); begin again without one", error.problem))
     })
 }
 
-/// The items of a page that are on it, as they are sent, and the token of the next one; empty where it is the last.
+/// Returns one converted page and the token of the next. The token is empty after the last page.
 pub fn page<T, M: Message>(
     items: impl Iterator<Item = T>,
     size: usize,
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_ends_by_its_items_and_by_its_bytes() {
+    fn page_is_limited_by_item_count_and_size() {
         let small = [10; 7];
         assert_eq!(of_strings(&small, 5), (5, "4".to_owned()));
         assert_eq!(of_strings(&small, 7), (7, String::new()));

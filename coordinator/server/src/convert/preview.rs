@@ -1,4 +1,4 @@
-//! What a rollout would do.
+//! Rollout plans.
 
 use rollcall_ident::{GroupName, ReleaseIdent, Revision};
 use rollcall_proto::v1;

@@ -1,4 +1,4 @@
-//! Releases that aren't started again.
+//! Quarantined releases.
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_proto::v1;
@@ -6,7 +6,7 @@ use rollcall_rollout::Quarantine;
 
 use super::moment;
 
-/// A release with who put it aside, and why.
+/// Converts a quarantine entry with its actor and reason.
 pub fn quarantined(release: &ReleaseIdent, quarantine: &Quarantine) -> v1::QuarantinedRelease {
     let Quarantine { at, by, reason, modified_revision } = quarantine;
     v1::QuarantinedRelease {

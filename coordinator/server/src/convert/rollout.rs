@@ -9,7 +9,7 @@ use rollcall_rollout::{
 use super::node::phase;
 use super::{member, moment, timestamp};
 
-/// A rollout with its steps in the order of their turns; `now` tells how far a soak is.
+/// Converts a rollout, with its steps in update order. `now` is used for soak progress.
 pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollout {
     let name = |id| state.nodes().get(id).map(|node| node.name.to_string());
     let back = rollout.going_back.as_ref();
@@ -50,7 +50,7 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
     }
 }
 
-/// A reason and since when.
+/// Converts a reason for waiting and its start time.
 pub fn waiting_on(waiting: &Waiting) -> v1::WaitingOn {
     reason(&waiting.on, Some(moment(waiting.since)))
 }
@@ -102,7 +102,7 @@ fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: Clust
     }
 }
 
-/// How far the soak is and how long it must be; only while verifying.
+/// Returns the elapsed and the required soak time. Both are 0 unless the step is verifying.
 fn soak(state: &State, rollout: &Rollout, step: &Step, now: ClusterTime) -> (u64, u64) {
     let group = state.groups().get(&rollout.group).filter(|_| step.phase == Phase::Verifying);
     let Some(needed) = group.map(|group| group.policy.min_healthy_time) else { return (0, 0) };

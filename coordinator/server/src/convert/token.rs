@@ -7,7 +7,7 @@ use rollcall_rollout::{DeadlineKey, Phase, State, Token};
 use super::moment;
 use super::node::phase;
 
-/// Who may be down, and what the coordinator does next by itself.
+/// Converts a token and its next deadline.
 pub fn token(state: &State, id: NodeId, token: &Token, now: ClusterTime) -> v1::Token {
     let step = state.rollouts().get(&token.rollout).and_then(|rollout| rollout.steps.get(&id));
     let keys = [

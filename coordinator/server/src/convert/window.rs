@@ -7,13 +7,13 @@ use rollcall_rollout::{Closed, Day, Freeze, Group, State, Window, openness};
 use super::moment::timestamp;
 use super::{FieldError, policy::one_of};
 
-/// BOUND: a week has seven.
+/// BOUND: days per window.
 const MAX_DAYS: usize = 7;
 
-/// A window that a request declares; its id is given by the coordinator.
+/// Parses a window. The coordinator assigns the id.
 ///
 /// # Errors
-/// Names the first key, as in the group file, that can't be read. Whether the whole makes sense `apply` says.
+/// Names the first invalid key, spelled as in the group file. `apply` validates the window as a whole.
 pub fn window(window: v1::Window) -> Result<Window, FieldError> {
     let v1::Window { window_id: _, days, start_time, length_ms, time_zone } = window;
     if days.len() > MAX_DAYS {
@@ -71,7 +71,8 @@ fn outlook(group: &Group, freezes: &[&Freeze], now: WallTime) -> (bool, Option<W
         None => return (true, first.closes_at),
         Some(closed) => closed,
     };
-    // BOUND: each look is at the end of what closed it before: a freeze ends once, and behind it a window must open.
+    // BOUND: each iteration skips one closed period. A freeze ends only once, and at most one wait for a window follows
+    // it.
     for _ in 0..=2 * freezes.len() + 1 {
         let ends_at = match closed {
             Closed::OutsideWindow { opens_at } => opens_at,
@@ -103,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_window_is_refused_by_its_key() {
+    fn invalid_window_is_refused_by_key() {
         let good = v1::Window {
             days: vec!["mon".into()],
             start_time: "02:30".into(),

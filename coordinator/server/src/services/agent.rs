@@ -1,25 +1,25 @@
-//! `AgentService`: the door to the sessions.
+//! `AgentService`: accepts agent sessions.
 
 use rollcall_proto::v1;
 use rollcall_proto::v1::agent_service_server::AgentService;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::Answers;
+use super::ResponseStream;
 use super::api::{Api, caller_address};
 use crate::convert;
 use crate::sessions::Sessions;
 
 /// Sessions of agents.
 pub struct Agents {
-    /// For peers that are blank.
+    /// Used to refuse sessions while the peer has no cluster.
     pub api: Api,
-    /// Where they are hosted.
+    /// Hosts the sessions.
     pub sessions: Sessions,
 }
 
 #[tonic::async_trait]
 impl AgentService for Agents {
-    type SessionStream = Answers<v1::PeerMessage>;
+    type SessionStream = ResponseStream<v1::PeerMessage>;
 
     async fn session(
         &self,

@@ -1,4 +1,4 @@
-//! What all services share: the way to the state and to the log, with the caller's deadline.
+//! Reads and writes with a deadline, shared by all services.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,28 +15,28 @@ use crate::convert;
 use crate::raft::{Consensus, Origin, Peer, View};
 use crate::world::{off_the_runtime, wall_clock};
 
-/// BOUND: a request. Larger ones are refused before they are read.
+/// BOUND: request size. Larger requests are refused before they are read.
 pub const MAX_REQUEST_BYTES: usize = 4 << 20;
 
-/// BOUND: an answer. A rollout comes with all of its steps, some 500 bytes each; the events of one revision come at once,
-/// and a rollout over 100,000 nodes queues its steps in one: some 20 MiB.
+/// BOUND: response size. A rollout includes all its steps, about 500 bytes each. All events of a revision are sent
+/// together, which is about 20 MiB when a rollout over 100,000 nodes starts.
 pub const MAX_ANSWER_BYTES: usize = 64 << 20;
 
-/// BOUND: calls whose caller sets no deadline: an election and a retry fit.
+/// BOUND: the deadline if the caller sets none. It allows for an election and a retry.
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
 
-/// BOUND: what a caller may set.
+/// BOUND: the longest deadline that a caller may set.
 const MAX_DEADLINE: Duration = Duration::from_secs(60);
 
-/// So much before the caller's deadline we answer that there is no answer, so that it hears why.
-const ANSWER_TIME: Duration = Duration::from_millis(50);
+/// The peer gives up this long before the caller's deadline, so the caller still receives the cause.
+const RESPONSE_MARGIN: Duration = Duration::from_millis(50);
 
-/// BOUND: why somebody does something: one or two sentences.
+/// BOUND: the length of a reason.
 const MAX_REASON_BYTES: usize = 1_024;
-/// BOUND: who does it.
+/// BOUND: the length of an actor's name.
 const MAX_ACTOR_BYTES: usize = 256;
 
-/// The way to the state and to the log.
+/// Gives services access to the state and the log.
 #[derive(Clone)]
 pub struct Api {
     peer: Peer,
@@ -44,30 +44,30 @@ pub struct Api {
     stopping: CancellationToken,
 }
 
-/// Who calls, and by when an answer is wanted.
+/// The address and the deadline of a caller.
 #[derive(Debug, Clone)]
-pub struct Call {
+pub struct Caller {
     from: Option<SocketAddr>,
-    /// By when.
+    /// When the response is due.
     pub deadline: Instant,
 }
 
 /// A write that took effect.
 #[derive(Debug, Clone)]
 pub struct Written {
-    /// The revision of its entry; of the first one where this was a retry.
+    /// The revision of the entry. For a retry, that of the first attempt.
     pub revision: Revision,
-    /// What it brought about.
+    /// The state machine's reply.
     pub reply: Reply,
     /// The state afterwards.
     pub view: View,
 }
 
-impl Call {
-    /// Reads it off a request.
+impl Caller {
+    /// Extracts them from a request.
     pub fn of<T>(request: &Request<T>) -> Self {
         let asked = request.metadata().get("grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
-        let time = asked.map_or(DEFAULT_DEADLINE, |asked| asked.min(MAX_DEADLINE).saturating_sub(ANSWER_TIME));
+        let time = asked.map_or(DEFAULT_DEADLINE, |asked| asked.min(MAX_DEADLINE).saturating_sub(RESPONSE_MARGIN));
         Self { from: caller_address(request), deadline: Instant::now() + time }
     }
 }
@@ -78,7 +78,7 @@ pub fn caller_address<T>(request: &Request<T>) -> Option<SocketAddr> {
     request.remote_addr().map(|address| SocketAddr::new(address.ip().to_canonical(), address.port()))
 }
 
-/// The header of gRPC: digits and a unit.
+/// Parses the `grpc-timeout` header: digits and a unit.
 fn parse_timeout(value: &str) -> Option<Duration> {
     let at = value.len().checked_sub(1)?;
     let (digits, unit) = value.split_at_checked(at)?;
@@ -95,17 +95,17 @@ fn parse_timeout(value: &str) -> Option<Duration> {
 }
 
 impl Api {
-    /// The API of `peer`, until `stopping`.
+    /// Serves the API of `peer` until `stopping` is cancelled.
     pub fn new(peer: Peer, clock: ClusterClock, stopping: CancellationToken) -> Self {
         Self { peer, clock, stopping }
     }
 
-    /// The peer, which may be blank.
+    /// Returns the peer, which may not have a cluster yet.
     pub fn peer(&self) -> &Peer {
         &self.peer
     }
 
-    /// Says when streams must end.
+    /// Returns the token that ends all streams at shutdown.
     pub fn stopping(&self) -> &CancellationToken {
         &self.stopping
     }
@@ -113,40 +113,40 @@ impl Api {
     /// The running peer.
     ///
     /// # Errors
-    /// `not_initialized`, where it is blank.
+    /// `not_initialized`, if it has no cluster.
     pub fn consensus(&self) -> Result<Consensus, Status> {
         self.peer.consensus().ok_or_else(|| convert::not_initialized(self.peer.address()))
     }
 
-    /// The state: everything that was acknowledged before the call, or what this peer has, where that is enough.
+    /// Reads the state. The read is linearizable unless `options` allows a stale one.
     ///
     /// # Errors
-    /// Says why there is none by the deadline.
-    pub async fn read(&self, call: &Call, options: Option<v1::ReadOptions>) -> Result<View, Status> {
+    /// The read was not confirmed before the deadline.
+    pub async fn read(&self, caller: &Caller, options: Option<v1::ReadOptions>) -> Result<View, Status> {
         let consensus = self.consensus()?;
         if options.is_some_and(|options| options.stale) {
             return Ok(consensus.state());
         }
-        consensus.read(call.deadline).await.map_err(|error| convert::not_read(&error))
+        consensus.read(caller.deadline).await.map_err(|error| convert::not_read(&error))
     }
 
-    /// Writes, and waits until this peer has applied it.
+    /// Proposes a command and waits until this peer has applied it.
     ///
     /// # Errors
-    /// The refusal; or that it has no outcome, and whether it may still have one.
+    /// The command was refused or got no outcome. In the second case the error says whether it may still take effect.
     pub async fn write(
         &self,
-        call: &Call,
+        caller: &Caller,
         options: Option<v1::WriteOptions>,
         command: Command,
     ) -> Result<Written, Status> {
         let consensus = self.consensus()?;
-        let proposal = proposal(call, options.unwrap_or_default(), command)?;
-        let applied = consensus.propose_until(proposal, call.deadline).await;
+        let proposal = proposal(caller, options.unwrap_or_default(), command)?;
+        let applied = consensus.propose_until(proposal, caller.deadline).await;
         let applied = applied.map_err(|error| convert::not_proposed(&error))?;
         let reply = applied.outcome.map_err(|rejection| convert::refused(&rejection))?;
         let mut watch = consensus.applied();
-        let view = watch.wait_for(applied.revision, call.deadline).await.ok_or_else(|| {
+        let view = watch.wait_for(applied.revision, caller.deadline).await.ok_or_else(|| {
             let message = format!(
                 "done, at revision {}; this peer has applied up to {} and can't show it yet",
                 applied.revision,
@@ -162,12 +162,12 @@ impl Api {
     /// # Errors
     /// The refusal that the write would get.
     pub async fn dry_run(
-        call: &Call,
+        caller: &Caller,
         view: &View,
         options: Option<v1::WriteOptions>,
         command: Command,
     ) -> Result<State, Status> {
-        let proposal = Proposal { request_id: None, ..proposal(call, options.unwrap_or_default(), command)? };
+        let proposal = Proposal { request_id: None, ..proposal(caller, options.unwrap_or_default(), command)? };
         let entry = LogEntry::new(Stamp { wall_time: wall_clock(), ..view.state.now() }, proposal);
         let (mut state, revision) = (State::clone(&view.state), Revision(view.revision.0 + 1));
         let applied = off_the_runtime(move || match state.apply(revision, &entry).outcome {
@@ -177,15 +177,15 @@ impl Api {
         applied.await.map_err(|error| Status::internal(format!("the dry run failed: {error}")))?
     }
 
-    /// Whether the cluster behaves by this feature level.
+    /// Whether the cluster has reached this feature level.
     ///
     /// # Errors
-    /// `not_initialized`, where the peer is blank.
+    /// `not_initialized`, if the peer has no cluster.
     pub fn has_level(&self, level: u32) -> Result<bool, Status> {
         Ok(self.consensus()?.state().state.feature_level() >= level)
     }
 
-    /// Refuses a field that the cluster can't take yet, since older peers couldn't read it.
+    /// Refuses a field that needs a higher feature level, because older peers could not read it.
     ///
     /// # Errors
     /// Names the field and what has to be done first.
@@ -201,34 +201,34 @@ impl Api {
         Err(convert::FieldError::new(field, problem).into())
     }
 
-    /// Cluster time as it is now, for people: how long something lasts.
+    /// Estimates the current cluster time, for displaying durations.
     pub fn now(&self, consensus: &Consensus, view: &View) -> Stamp {
         self.clock.now(consensus, view)
     }
 
-    /// The same as [`now`](Self::now), for whoever keeps asking.
+    /// Returns the clock behind [`now`](Self::now).
     pub fn clock(&self) -> &ClusterClock {
         &self.clock
     }
 
-    /// Who asks for a change of the peers, and why.
+    /// Returns the actor and reason of a membership change.
     ///
     /// # Errors
-    /// A text that is too long, or a condition that nobody would check.
-    pub fn origin(call: &Call, options: Option<v1::WriteOptions>) -> Result<Origin, Status> {
+    /// A text is invalid, or the request has an expected revision, which membership changes do not check.
+    pub fn origin(caller: &Caller, options: Option<v1::WriteOptions>) -> Result<Origin, Status> {
         let options = options.unwrap_or_default();
         if options.expected_revision > 0 {
             let problem = "isn't checked for changes of the peers; leave it out";
             return Err(convert::FieldError::new("expected_revision", problem).into());
         }
-        Ok(Origin { actor: actor(call, options.actor)?, reason: reason(options.reason)? })
+        Ok(Origin { actor: actor(caller, options.actor)?, reason: reason(options.reason)? })
     }
 }
 
-fn proposal(call: &Call, options: v1::WriteOptions, command: Command) -> Result<Proposal, Status> {
+fn proposal(caller: &Caller, options: v1::WriteOptions, command: Command) -> Result<Proposal, Status> {
     let v1::WriteOptions { reason: why, request_id, expected_revision, actor: who } = options;
     Ok(Proposal {
-        actor: actor(call, who)?,
+        actor: actor(caller, who)?,
         reason: reason(why)?,
         request_id: convert::optional("request_id", &request_id)?,
         expected_revision: (expected_revision > 0).then_some(Revision(expected_revision)),
@@ -236,11 +236,11 @@ fn proposal(call: &Call, options: v1::WriteOptions, command: Command) -> Result<
     })
 }
 
-/// Who the caller says they are, or else where they call from.
-fn actor(call: &Call, given: String) -> Result<Actor, Status> {
-    let actor = match call.from {
+/// Returns the name that the caller gave, or else the caller's IP address.
+fn actor(caller: &Caller, given: String) -> Result<Actor, Status> {
+    let actor = match caller.from {
         _ if !given.is_empty() => given,
-        // Without the port, which is another one for each connection: two of them aren't two people.
+        // Omit the port, or two connections would count as two people.
         Some(from) => from.ip().to_string(),
         None => "unknown".to_owned(),
     };
@@ -249,7 +249,7 @@ fn actor(call: &Call, given: String) -> Result<Actor, Status> {
         return Err(convert::FieldError::new("actor", "has control characters; a name is one line").into());
     }
     if actor == Actor::coordinator() {
-        let problem = format!("{:?} is what the coordinator calls itself; say who you are", actor.0);
+        let problem = format!("{:?} is reserved for the coordinator; use your own name", actor.0);
         return Err(convert::FieldError::new("actor", problem).into());
     }
     Ok(actor)
@@ -257,7 +257,7 @@ fn actor(call: &Call, given: String) -> Result<Actor, Status> {
 
 fn reason(given: String) -> Result<Option<String>, Status> {
     let reason = bounded("reason", given, MAX_REASON_BYTES)?;
-    // Whoever reads it in a terminal must see what was written.
+    // Control characters could hide text in a terminal.
     if reason.chars().any(|c| c.is_control() && !matches!(c, '\n' | '\t')) {
         return Err(convert::FieldError::new("reason", "has control characters other than line breaks and tabs").into());
     }
@@ -271,10 +271,10 @@ fn bounded(field: &str, text: String, limit: usize) -> Result<String, Status> {
     Err(convert::FieldError::new(field, format!("is {} bytes long; at most {limit}", text.len())).into())
 }
 
-/// A node by its name or id.
+/// Finds a node by name or id.
 ///
 /// # Errors
-/// There is none.
+/// No node has this name or id.
 pub fn find_node<'a>(state: &'a State, subject: &str) -> Result<&'a Node, Status> {
     let by_name = subject.parse::<NodeName>().ok().and_then(|name| state.node_named(&name));
     let by_id = || subject.parse::<NodeId>().ok().and_then(|id| state.nodes().get(&id));
@@ -290,12 +290,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_actor_is_who_was_given_or_else_the_address_and_never_the_coordinator() {
-        let call = Call { from: Some(([10, 0, 0, 9], 50_000).into()), deadline: Instant::now() };
-        assert_eq!(actor(&call, "ann@desk".into()).unwrap(), Actor("ann@desk".into()));
-        assert_eq!(actor(&call, String::new()).unwrap(), Actor("10.0.0.9".into()));
+    fn actor_defaults_to_the_address_and_is_never_the_coordinator() {
+        let caller = Caller { from: Some(([10, 0, 0, 9], 50_000).into()), deadline: Instant::now() };
+        assert_eq!(actor(&caller, "ann@desk".into()).unwrap(), Actor("ann@desk".into()));
+        assert_eq!(actor(&caller, String::new()).unwrap(), Actor("10.0.0.9".into()));
         for bad in ["rollcall", "ann\u{1b}[2K", "ann\nbob", &"a".repeat(300)] {
-            assert_eq!(actor(&call, bad.to_owned()).unwrap_err().code(), tonic::Code::InvalidArgument, "{bad:?}");
+            assert_eq!(actor(&caller, bad.to_owned()).unwrap_err().code(), tonic::Code::InvalidArgument, "{bad:?}");
         }
         assert_eq!(reason("two\nlines".into()).unwrap().as_deref(), Some("two\nlines"));
         assert_eq!(reason("\u{1b}[2K".into()).unwrap_err().code(), tonic::Code::InvalidArgument);
@@ -306,11 +306,11 @@ mod tests {
         let mut request = Request::new(());
         let remote_addr = "[::ffff:10.0.0.9]:50000".parse().ok();
         request.extensions_mut().insert(tonic::transport::server::TcpConnectInfo { local_addr: None, remote_addr });
-        assert_eq!(actor(&Call::of(&request), String::new()).unwrap(), Actor("10.0.0.9".into()));
+        assert_eq!(actor(&Caller::of(&request), String::new()).unwrap(), Actor("10.0.0.9".into()));
     }
 
     #[test]
-    fn deadlines_of_callers_are_read() {
+    fn grpc_timeout_header_is_parsed() {
         assert_eq!(parse_timeout("1500m"), Some(Duration::from_millis(1500)));
         assert_eq!(parse_timeout("2S"), Some(Duration::from_secs(2)));
         for bad in ["", "S", "10", "1x", "é"] {

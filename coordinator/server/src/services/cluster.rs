@@ -1,13 +1,13 @@
-//! `ClusterService`: care of the peers.
+//! `ClusterService`: membership, status, diagnosis and snapshots.
 
 use rollcall_ident::PeerId;
 use rollcall_proto::v1;
 use rollcall_proto::v1::cluster_service_server::ClusterService;
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Call};
+use super::api::{Api, Caller};
 use super::serving::serves;
-use super::{Answers, snapshot_stream};
+use super::{ResponseStream, snapshot_stream};
 use crate::convert;
 use crate::doctor;
 use crate::raft::{Consensus, MemberStatus};
@@ -22,12 +22,12 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::InitClusterRequest>,
     ) -> Result<Response<v1::InitClusterResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::InitClusterRequest { peers, options } = request.into_inner();
-        let origin = Api::origin(&call, options)?;
+        let origin = Api::origin(&caller, options)?;
         let peers: Vec<_> = peers.iter().map(|peer| convert::endpoint("peers", peer)).collect::<Result<_, _>>()?;
         let peer = self.0.peer().clone();
-        // It goes on when the caller has gone: half a cluster helps nobody.
+        // Run in a task, so a caller who disconnects does not leave the cluster half formed.
         let made = spawn(async move { peer.init_cluster(&peers, origin).await });
         let made = made.await.map_err(|error| Status::internal(error.to_string()))?;
         let cluster_id = made.map_err(|error| convert::not_changed(&error))?;
@@ -80,9 +80,9 @@ impl ClusterService for Clusters {
     }
 
     async fn add_peer(&self, request: Request<v1::AddPeerRequest>) -> Result<Response<v1::AddPeerResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::AddPeerRequest { address, options } = request.into_inner();
-        let origin = Api::origin(&call, options)?;
+        let origin = Api::origin(&caller, options)?;
         let consensus = self.0.consensus()?;
         let address = convert::endpoint("address", &address)?;
         let adding = consensus.clone();
@@ -96,9 +96,9 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::RemovePeerRequest>,
     ) -> Result<Response<v1::RemovePeerResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::RemovePeerRequest { peer_id, options } = request.into_inner();
-        let origin = Api::origin(&call, options)?;
+        let origin = Api::origin(&caller, options)?;
         let consensus = self.0.consensus()?;
         let removing = consensus.clone();
         let removed = spawn(async move { removing.remove_peer(PeerId(peer_id), origin).await });
@@ -111,23 +111,23 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::TransferLeaderRequest>,
     ) -> Result<Response<v1::TransferLeaderResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let to = PeerId(request.into_inner().peer_id);
         let consensus = self.0.consensus()?;
         consensus.transfer_leader(to).await.map_err(|error| convert::not_changed(&error))?;
-        let leader_peer_id = seen_leading(&consensus, to, &call).await;
+        let leader_peer_id = wait_for_leader(&consensus, to, &caller).await;
         Ok(Response::new(v1::TransferLeaderResponse { leader_peer_id }))
     }
 
-    type SaveSnapshotStream = Answers<v1::SaveSnapshotResponse>;
+    type SaveSnapshotStream = ResponseStream<v1::SaveSnapshotResponse>;
 
     async fn save_snapshot(
         &self,
         request: Request<v1::SaveSnapshotRequest>,
     ) -> Result<Response<Self::SaveSnapshotStream>, Status> {
-        let call = Call::of(&request);
-        // What was acknowledged before the call is in it.
-        self.0.read(&call, request.into_inner().options).await?;
+        let caller = Caller::of(&request);
+        // Read first, so the snapshot includes every write acknowledged before the call.
+        self.0.read(&caller, request.into_inner().options).await?;
         let consensus = self.0.consensus()?;
         let turn = consensus.export_turn().map_err(|error| convert::not_exported(&error))?;
         let (cluster, me) = (consensus.cluster_id().to_string(), consensus.peer_id().0);
@@ -142,11 +142,11 @@ impl ClusterService for Clusters {
     }
 }
 
-/// Who leads once this peer sees the new leader too; 0 where it doesn't by the deadline.
-async fn seen_leading(consensus: &Consensus, to: PeerId, call: &Call) -> u64 {
+/// Waits until this peer sees `to` as leader and returns its id. Returns 0 at the deadline.
+async fn wait_for_leader(consensus: &Consensus, to: PeerId, caller: &Caller) -> u64 {
     let mut leadership = consensus.leadership();
     let seen = leadership.wait_for(|now| now.is_some_and(|now| now.peer == to));
-    match tokio::time::timeout_at(call.deadline, seen).await {
+    match tokio::time::timeout_at(caller.deadline, seen).await {
         Ok(Ok(now)) => now.map_or(0, |now| now.peer.0),
         _ => 0,
     }

@@ -1,7 +1,7 @@
-//! Cluster time for people, on any peer.
+//! Estimates cluster time on any peer, for display only.
 //!
-//! It runs on the leader. A follower knows only the time of the last entry it has applied, and an idle cluster writes
-//! nothing; so it adds what has passed since then by its own monotonic clock. Nothing is decided by it.
+//! The leader keeps cluster time. A follower knows only the time of its last applied entry, and an idle cluster writes
+//! none. The follower therefore adds the time elapsed on its own monotonic clock.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -11,14 +11,14 @@ use tokio::time::Instant;
 
 use crate::raft::{Consensus, View};
 
-/// When this peer applied its last entry.
+/// Remembers when this peer applied its last entry.
 #[derive(Debug, Clone, Default)]
 pub struct ClusterClock {
     last: Arc<Mutex<Option<(Revision, Instant)>>>,
 }
 
 impl ClusterClock {
-    /// Follows what is applied, for as long as the peer runs.
+    /// Tracks applied entries until the peer stops.
     pub async fn follow(self, consensus: Consensus) {
         let mut watch = consensus.applied();
         self.note(watch.revision());
@@ -31,7 +31,7 @@ impl ClusterClock {
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some((revision, Instant::now()));
     }
 
-    /// The time now, if a leader is known; else it stands still.
+    /// Returns the current time. It does not advance while no leader is known.
     pub fn now(&self, consensus: &Consensus, view: &View) -> Stamp {
         let at = view.state.now();
         let leadership = *consensus.leadership().borrow();

@@ -8,46 +8,46 @@ use rollcall_rollout::Event;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Request, Response, Status};
 
-use super::Answers;
-use super::api::{Api, Call};
+use super::ResponseStream;
+use super::api::{Api, Caller};
 use super::event_watch::watch;
 use crate::convert;
 use crate::raft::Consensus;
 use crate::storage::{History, HistoryError, HistoryPage};
 
-/// BOUND: events of an answer, by default and at most.
+/// BOUND: the default and maximum number of events per response.
 const EVENTS: (usize, usize) = (1_000, 5_000);
 
 /// BOUND: records read at once.
 pub(super) const RECORDS: usize = 512;
 
-/// BOUND: records of the audit trail in an answer, by default and at most.
+/// BOUND: the default and maximum number of audit records per response.
 const AUDIT_RECORDS: (usize, usize) = (500, 1_000);
 
-/// BOUND: bytes of them, but for a single record that is larger: a quarter of a message.
+/// BOUND: bytes of audit records per response, a quarter of gRPC's usual limit. A single larger record is still sent.
 const AUDIT_BYTES: usize = 1 << 20;
 
-/// BOUND: records looked at for one answer, wanted or not; whoever wants more goes on from there.
-const MAX_LOOKED_AT: usize = 20_000;
+/// BOUND: records scanned per response, matching or not. The caller continues from the returned revision.
+const MAX_SCANNED: usize = 20_000;
 
-/// The log for people and programs.
+/// Events and the audit trail.
 pub struct Events(pub Api);
 
 #[tonic::async_trait]
 impl EventService for Events {
     async fn list(&self, request: Request<v1::ListEventsRequest>) -> Result<Response<v1::ListEventsResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::ListEventsRequest { since_revision, group, limit } = request.into_inner();
         let group = convert::optional::<GroupName>("group", &group)?;
         let limit = convert::page_size(limit, EVENTS.0, EVENTS.1);
         let consensus = self.0.consensus()?;
-        catch_up(&consensus, call.deadline).await;
+        catch_up(&consensus, caller.deadline).await;
         let mut from = first(consensus.history(), since_revision);
         let mut found = v1::ListEventsResponse { revision: since_revision, events: Vec::new() };
-        let mut looked_at = 0;
-        while looked_at < MAX_LOOKED_AT {
+        let mut scanned = 0;
+        while scanned < MAX_SCANNED {
             let page = read(consensus.history(), from).await?;
-            looked_at += page.records.len();
+            scanned += page.records.len();
             for record in page.records.iter().map(|chained| &chained.record) {
                 if found.events.len() >= limit {
                     return Ok(Response::new(found));
@@ -55,7 +55,7 @@ impl EventService for Events {
                 found.events.extend(convert::events(record, group.as_ref()));
                 found.revision = record.revision.0;
             }
-            // Behind the last record there was nothing, up to here.
+            // The revisions after the last record had no events.
             found.revision = page.next.0.saturating_sub(1).max(found.revision);
             from = page.next;
             if page.next > page.applied {
@@ -66,13 +66,13 @@ impl EventService for Events {
     }
 
     async fn audit(&self, request: Request<v1::AuditRequest>) -> Result<Response<v1::AuditResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::AuditRequest { since_revision, limit } = request.into_inner();
         let limit = convert::page_size(limit, AUDIT_RECORDS.0, AUDIT_RECORDS.1);
         let consensus = self.0.consensus()?;
-        // Without a leader there is no head that everybody would agree on.
-        let view = consensus.read(call.deadline).await.map_err(|error| convert::not_read(&error))?;
-        recorded(&consensus, view.revision, call.deadline).await;
+        // The head must be one that all peers agree on, so this needs a leader.
+        let view = consensus.read(caller.deadline).await.map_err(|error| convert::not_read(&error))?;
+        recorded(&consensus, view.revision, caller.deadline).await;
         let history = consensus.history();
         let page = history.read(first(history, since_revision), limit).await;
         let page = page.map_err(|error| convert::compacted(&error))?;
@@ -98,35 +98,35 @@ impl EventService for Events {
         Ok(Response::new(answer))
     }
 
-    type WatchStream = Answers<v1::WatchEventsResponse>;
+    type WatchStream = ResponseStream<v1::WatchEventsResponse>;
 
     async fn watch(&self, request: Request<v1::WatchEventsRequest>) -> Result<Response<Self::WatchStream>, Status> {
         let v1::WatchEventsRequest { since_revision, group } = request.into_inner();
         let group = convert::optional::<GroupName>("group", &group)?;
         let history = self.0.consensus()?.history().clone();
-        // What is asked for must be there, and whoever asks is told at once.
+        // Fail before opening the stream if the start has been compacted.
         let from = first(&history, since_revision);
         read(&history, from).await?;
         Ok(Response::new(Box::pin(watch(history, self.0.stopping().clone(), from, group))))
     }
 }
 
-/// Where reading begins: behind what was seen, or with the oldest that is kept.
+/// Returns the first revision to read: the one after `since_revision`, or the oldest kept if that is 0.
 fn first(history: &History, since_revision: u64) -> Revision {
     let since = if since_revision == 0 { history.bounds().floor.0 } else { since_revision };
     Revision(since.saturating_add(1))
 }
 
-/// A page of records from a revision on.
+/// Reads a page of records, starting at a revision.
 pub(super) async fn read(history: &History, from: Revision) -> Result<HistoryPage, Status> {
     history.read(from, RECORDS).await.map_err(|error: HistoryError| convert::compacted(&error))
 }
 
-/// The events of a revision that this peer has applied; none where its history doesn't keep them.
+/// Returns the events of an applied revision, or none if the history no longer has them.
 pub(super) async fn events_at(consensus: &Consensus, revision: Revision, deadline: Instant) -> Vec<Event> {
     let history = consensus.history();
     let mut bounds = history.subscribe();
-    // What is applied is in the history a moment later.
+    // The history lags slightly behind the state.
     let _ = timeout_at(deadline, bounds.wait_for(|bounds| bounds.applied >= revision)).await;
     match history.read(revision, 1).await {
         Ok(page) => page
@@ -142,7 +142,7 @@ pub(super) async fn events_at(consensus: &Consensus, revision: Revision, deadlin
     }
 }
 
-/// Waits for what was acknowledged before the call, as far as a leader is there to say what that is.
+/// Waits until the history has all writes acknowledged before the call. Returns at once without a leader.
 async fn catch_up(consensus: &Consensus, deadline: Instant) {
     if consensus.leadership().borrow().is_none() {
         return;
@@ -152,7 +152,7 @@ async fn catch_up(consensus: &Consensus, deadline: Instant) {
     }
 }
 
-/// Waits until the history reaches `revision`. One that is behind for too long is shown as far as it is.
+/// Waits until the history reaches `revision`, or until the deadline.
 async fn recorded(consensus: &Consensus, revision: Revision, deadline: Instant) {
     let mut bounds = consensus.history().subscribe();
     let _ = timeout_at(deadline, bounds.wait_for(|bounds| bounds.applied >= revision)).await;

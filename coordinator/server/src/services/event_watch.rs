@@ -1,8 +1,8 @@
-//! Following the events: those from a revision on, then each as it happens.
+//! Streams past events from a revision, then new events as they happen.
 //!
 //! # Invariants
-//! - No gap, no duplicate, no reordering: the history is read page by page behind the last revision that was sent, and
-//!   all events of one revision are one message.
+//! - No event is lost, repeated or reordered. Each page starts after the last revision sent, and all events of a
+//!   revision go into one message.
 
 use futures::Stream;
 use rollcall_ident::{GroupName, Revision};
@@ -14,10 +14,10 @@ use super::event::read;
 use crate::convert;
 use crate::storage::History;
 
-/// A watch whose group is quiet moves its cursor on after so many revisions, so that it isn't compacted away.
+/// A watch without matching events reports progress after this many revisions, so its cursor is not compacted.
 const PROGRESS_EVERY: u64 = 1_000;
 
-/// Events from `from` on, until `stopping`.
+/// Streams events from `from` until `stopping` is cancelled.
 pub fn watch(
     history: History,
     stopping: CancellationToken,
@@ -27,14 +27,14 @@ pub fn watch(
     async_stream::try_stream! {
         let mut bounds = history.subscribe();
         let mut next = from;
-        let mut told = None;
+        let mut last_sent = None;
         loop {
             bounds.mark_unchanged();
             let page = read(&history, next).await?;
             for record in page.records.iter().map(|chained| &chained.record) {
                 let events = convert::events(record, group.as_ref());
                 if !events.is_empty() {
-                    told = Some(record.revision.0);
+                    last_sent = Some(record.revision.0);
                     yield v1::WatchEventsResponse { revision: record.revision.0, events };
                 }
             }
@@ -43,8 +43,8 @@ pub fn watch(
                 continue;
             }
             let seen = next.0.saturating_sub(1);
-            if told.is_none_or(|told| seen >= told + PROGRESS_EVERY) {
-                told = Some(seen);
+            if last_sent.is_none_or(|last_sent| seen >= last_sent + PROGRESS_EVERY) {
+                last_sent = Some(seen);
                 yield v1::WatchEventsResponse { revision: seen, events: Vec::new() };
             }
             let more = tokio::select! {

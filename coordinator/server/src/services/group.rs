@@ -6,10 +6,10 @@ use rollcall_proto::v1::group_service_server::GroupService;
 use rollcall_rollout::{Command, KillAction, Rejection, State};
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Call};
+use super::api::{Api, Caller};
 use crate::convert;
 
-/// BOUND: a page; a group with a thousand members takes some hundred kilobytes.
+/// BOUND: default and maximum page size. A group with 1,000 members takes a few hundred kilobytes.
 const PAGE: (usize, usize) = (50, 500);
 
 /// Service groups.
@@ -18,10 +18,10 @@ pub struct Groups(pub Api);
 #[tonic::async_trait]
 impl GroupService for Groups {
     async fn apply(&self, request: Request<v1::ApplyGroupRequest>) -> Result<Response<v1::ApplyGroupResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::ApplyGroupRequest { spec, options } = request.into_inner();
         let (name, command) = self.command(spec)?;
-        let written = self.0.write(&call, options, command).await?;
+        let written = self.0.write(&caller, options, command).await?;
         let state = &written.view.state;
         let started = started_at(state, &name, written.revision);
         Ok(Response::new(v1::ApplyGroupResponse {
@@ -37,7 +37,7 @@ impl GroupService for Groups {
         &self,
         mut request: Request<v1::ApplyGroupRequest>,
     ) -> Result<Response<v1::ApplyGroupResponse>, Status> {
-        let view = self.0.read(&Call::of(&request), None).await?;
+        let view = self.0.read(&Caller::of(&request), None).await?;
         fill_defaults(&view.state, &mut request.get_mut().spec);
         self.apply(request).await
     }
@@ -46,14 +46,14 @@ impl GroupService for Groups {
         &self,
         request: Request<v1::PreviewGroupRequest>,
     ) -> Result<Response<v1::PreviewGroupResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::PreviewGroupRequest { mut spec, options, replace } = request.into_inner();
-        let view = self.0.read(&call, None).await?;
+        let view = self.0.read(&caller, None).await?;
         if replace {
             fill_defaults(&view.state, &mut spec);
         }
         let (name, command) = self.command(spec)?;
-        let after = Api::dry_run(&call, &view, options, command).await?;
+        let after = Api::dry_run(&caller, &view, options, command).await?;
         let started = started_at(&after, &name, after.revision());
         Ok(Response::new(v1::PreviewGroupResponse {
             revision: view.revision.0,
@@ -64,20 +64,20 @@ impl GroupService for Groups {
     }
 
     async fn get(&self, request: Request<v1::GetGroupRequest>) -> Result<Response<v1::GetGroupResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::GetGroupRequest { name, options } = request.into_inner();
         let name = convert::required("name", &name)?;
-        let view = self.0.read(&call, options).await?;
+        let view = self.0.read(&caller, options).await?;
         let group = find(&view.state, &name)?;
         Ok(Response::new(v1::GetGroupResponse { revision: view.revision.0, group: Some(group) }))
     }
 
     async fn list(&self, request: Request<v1::ListGroupsRequest>) -> Result<Response<v1::ListGroupsResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::ListGroupsRequest { options, page_size, page_token } = request.into_inner();
         let size = convert::page_size(page_size, PAGE.0, PAGE.1);
         let after = convert::page_token::<GroupName>(&page_token)?;
-        let view = self.0.read(&call, options).await?;
+        let view = self.0.read(&caller, options).await?;
         let groups = view.state.groups();
         let behind = groups.values().filter(|group| after.as_ref().is_none_or(|after| group.name > *after));
         let (groups, next_page_token) =
@@ -89,10 +89,10 @@ impl GroupService for Groups {
         &self,
         request: Request<v1::DeleteGroupRequest>,
     ) -> Result<Response<v1::DeleteGroupResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::DeleteGroupRequest { name, options } = request.into_inner();
         let group = convert::required("name", &name)?;
-        let written = self.0.write(&call, options, Command::DeleteGroup { group }).await?;
+        let written = self.0.write(&caller, options, Command::DeleteGroup { group }).await?;
         Ok(Response::new(v1::DeleteGroupResponse { revision: written.revision.0 }))
     }
 }

@@ -3,11 +3,11 @@
 //!
 //! # Invariants
 //! - Any peer takes any request: writes are forwarded to the leader, reads are confirmed by it.
-//! - Every call has a deadline, the caller's or ours.
-//! - A blank peer answers only what makes it a member, and says so to everything else.
+//! - Every call has a deadline: the caller's, or a default.
+//! - A peer without a cluster refuses all requests except those for its status and for joining one.
 //!
 //! # Deliberately absent
-//! Decisions: whether something may be done is the state machine's to say.
+//! Decisions. The state machine decides whether a command is allowed.
 
 mod agent;
 mod api;
@@ -47,5 +47,5 @@ pub use serving::serves;
 pub use token::Tokens;
 pub use window::Windows;
 
-/// What a streaming call answers with.
-type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+/// The response of a streaming call.
+type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;

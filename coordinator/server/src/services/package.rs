@@ -14,7 +14,7 @@ use rollcall_proto::v1::package_service_server::PackageService;
 use rollcall_rollout::{Group, Node, Rejection, Session, State};
 use tonic::{Code, Request, Response, Status};
 
-use super::api::{Api, Call, MAX_ANSWER_BYTES};
+use super::api::{Api, Caller, MAX_ANSWER_BYTES};
 use crate::convert;
 use crate::sessions::Sessions;
 
@@ -38,10 +38,10 @@ impl PackageService for Packages {
         &self,
         request: Request<v1::ListPackagesRequest>,
     ) -> Result<Response<v1::ListPackagesResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let request = request.into_inner();
         let name = convert::optional::<GroupName>("group", &request.group)?;
-        let view = self.api.read(&call, request.options).await?;
+        let view = self.api.read(&caller, request.options).await?;
         let state = &view.state;
         let groups: Vec<&Group> = match name {
             Some(name) => {

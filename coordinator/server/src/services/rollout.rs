@@ -6,15 +6,15 @@ use rollcall_proto::v1::rollout_service_server::RolloutService;
 use rollcall_rollout::{Command, Rejection, Reply, Rollout, RolloutKind, RolloutVerb, State, Subject, explain};
 use tonic::{Request, Response, Status};
 
-use super::Answers;
-use super::api::{Api, Call, Written, find_node};
+use super::ResponseStream;
+use super::api::{Api, Caller, Written, find_node};
 use super::channel::unexpected;
 use super::rollout_watch::watch;
 use crate::convert;
 use crate::raft::View;
 use crate::world::off_the_runtime;
 
-/// BOUND: a page; a rollout over a hundred nodes takes some fifty kilobytes.
+/// BOUND: default and maximum page size. A rollout over 100 nodes takes about 50 kilobytes.
 const PAGE: (usize, usize) = (20, 100);
 
 /// Rollouts.
@@ -29,21 +29,21 @@ impl RolloutService for Rollouts {
         &self,
         request: Request<v1::PlanRolloutRequest>,
     ) -> Result<Response<v1::PlanRolloutResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::PlanRolloutRequest { group, target, options } = request.into_inner();
         let (group, target) = (convert::required("group", &group)?, convert::required("target", &target)?);
-        let view = self.0.read(&call, options).await?;
-        // It plays the whole rollout through: not on a thread that serves others.
-        let played = off_the_runtime(move || {
+        let view = self.0.read(&caller, options).await?;
+        // The preview simulates the whole rollout, so it runs on a blocking thread.
+        let planning = off_the_runtime(move || {
             let preview = rollcall_rollout::preview(&view.state, &group, &target)?;
             Ok(convert::preview(view.revision, &group, &target, preview))
         });
-        let plan = played.await.map_err(|error| Status::internal(format!("planning failed: {error}")))?;
+        let plan = planning.await.map_err(|error| Status::internal(format!("planning failed: {error}")))?;
         Ok(Response::new(plan.map_err(|rejection| convert::refused(&rejection))?))
     }
 
     async fn start(&self, request: Request<v1::StartRolloutRequest>) -> Started {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::StartRolloutRequest { group, target, digest, options } = request.into_inner();
         let command = Command::StartRollout {
             group: convert::required("group", &group)?,
@@ -51,25 +51,25 @@ impl RolloutService for Rollouts {
             digest: convert::optional("digest", &digest)?,
             kind: RolloutKind::Update,
         };
-        self.begin(&call, options, command).await
+        self.start_with(&caller, options, command).await
     }
 
     async fn undo(&self, request: Request<v1::UndoRolloutRequest>) -> Started {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::UndoRolloutRequest { group, to_rollout_id, options } = request.into_inner();
         let command = Command::UndoRollout {
             group: convert::required("group", &group)?,
             to: convert::optional("to_rollout_id", &to_rollout_id)?,
         };
-        self.begin(&call, options, command).await
+        self.start_with(&caller, options, command).await
     }
 
     async fn get(&self, request: Request<v1::GetRolloutRequest>) -> Result<Response<v1::GetRolloutResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::GetRolloutRequest { rollout_id, group, options } = request.into_inner();
-        let wanted = Wanted::parse(&rollout_id, &group)?;
-        let view = self.0.read(&call, options).await?;
-        let rollout = wanted.find(&view.state)?;
+        let selector = Selector::parse(&rollout_id, &group)?;
+        let view = self.0.read(&caller, options).await?;
+        let rollout = selector.find(&view.state)?;
         let now = self.0.now(&self.0.consensus()?, &view);
         Ok(Response::new(v1::GetRolloutResponse {
             revision: view.revision.0,
@@ -82,12 +82,12 @@ impl RolloutService for Rollouts {
         &self,
         request: Request<v1::ListRolloutsRequest>,
     ) -> Result<Response<v1::ListRolloutsResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::ListRolloutsRequest { group, options, page_size, page_token } = request.into_inner();
         let group = convert::optional::<GroupName>("group", &group)?;
         let size = convert::page_size(page_size, PAGE.0, PAGE.1);
         let after = convert::page_token::<RolloutId>(&page_token)?;
-        let view = self.0.read(&call, options).await?;
+        let view = self.0.read(&caller, options).await?;
         let now = self.0.now(&self.0.consensus()?, &view);
         let behind = view
             .state
@@ -101,14 +101,14 @@ impl RolloutService for Rollouts {
         Ok(Response::new(v1::ListRolloutsResponse { revision: view.revision.0, rollouts, next_page_token }))
     }
 
-    type WatchStream = Answers<v1::GetRolloutResponse>;
+    type WatchStream = ResponseStream<v1::GetRolloutResponse>;
 
     async fn watch(&self, request: Request<v1::WatchRolloutRequest>) -> Result<Response<Self::WatchStream>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::WatchRolloutRequest { rollout_id, group } = request.into_inner();
-        let wanted = Wanted::parse(&rollout_id, &group)?;
-        let view = self.0.read(&call, None).await?;
-        let id = wanted.find(&view.state)?.id;
+        let selector = Selector::parse(&rollout_id, &group)?;
+        let view = self.0.read(&caller, None).await?;
+        let id = selector.find(&view.state)?.id;
         Ok(Response::new(Box::pin(watch(self.0.clone(), self.0.consensus()?, view, id))))
     }
 
@@ -121,15 +121,15 @@ impl RolloutService for Rollouts {
     }
 
     async fn pause(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {
-        self.steer(request, |words| Ok(RolloutVerb::Pause { until: words.until })).await
+        self.steer(request, |args| Ok(RolloutVerb::Pause { until: args.until })).await
     }
 
     async fn resume(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {
-        self.steer(request, |words| Ok(RolloutVerb::Resume { until: words.until })).await
+        self.steer(request, |args| Ok(RolloutVerb::Resume { until: args.until })).await
     }
 
     async fn promote(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {
-        self.steer(request, |words| Ok(RolloutVerb::Promote { full: words.full })).await
+        self.steer(request, |args| Ok(RolloutVerb::Promote { full: args.full })).await
     }
 
     async fn next(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {
@@ -145,8 +145,8 @@ impl RolloutService for Rollouts {
     }
 
     async fn retry(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {
-        self.steer(request, |words| {
-            let Words { node, skips_hooks, kills, .. } = words;
+        self.steer(request, |args| {
+            let VerbArgs { node, skips_hooks, kills, .. } = args;
             let is_plain = !skips_hooks && !kills;
             Ok(if is_plain { RolloutVerb::Retry { node } } else { RolloutVerb::RetryPast { node, skips_hooks, kills } })
         })
@@ -154,17 +154,18 @@ impl RolloutService for Rollouts {
     }
 
     async fn skip(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {
-        self.steer(request, |words| {
-            let node = words.node.ok_or_else(|| convert::FieldError::new("node", "is missing: whose step?"))?;
+        self.steer(request, |args| {
+            let node =
+                args.node.ok_or_else(|| convert::FieldError::new("node", "is missing: name the node to skip"))?;
             Ok(RolloutVerb::Skip { node })
         })
         .await
     }
 
     async fn explain(&self, request: Request<v1::ExplainRequest>) -> Result<Response<v1::ExplainResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::ExplainRequest { subject, options } = request.into_inner();
-        let view = self.0.read(&call, options).await?;
+        let view = self.0.read(&caller, options).await?;
         let now = self.0.now(&self.0.consensus()?, &view);
         let chain = resolve(&view.state, &subject).and_then(|subject| explain(&view.state, &subject));
         let chain = chain.ok_or_else(|| {
@@ -180,9 +181,9 @@ impl RolloutService for Rollouts {
 }
 
 impl Rollouts {
-    /// Starts one, and shows it.
-    async fn begin(&self, call: &Call, options: Option<v1::WriteOptions>, command: Command) -> Started {
-        let written = self.0.write(call, options, command).await?;
+    /// Starts a rollout and returns it.
+    async fn start_with(&self, caller: &Caller, options: Option<v1::WriteOptions>, command: Command) -> Started {
+        let written = self.0.write(caller, options, command).await?;
         let id = match written.reply {
             Reply::RolloutStarted(id) => id,
             other => return Err(unexpected(&other)),
@@ -193,13 +194,13 @@ impl Rollouts {
         Ok(Response::new(v1::StartRolloutResponse { revision: written.revision.0, rollout: Some(rollout), started }))
     }
 
-    /// Says the verb that `read` makes of the request's words, and shows the rollout as it is then.
+    /// Writes the verb that `make_verb` builds from the request, and returns the updated rollout.
     async fn steer(
         &self,
         request: Request<v1::RolloutVerbRequest>,
-        read: fn(Words) -> Result<RolloutVerb, convert::FieldError>,
+        make_verb: fn(VerbArgs) -> Result<RolloutVerb, convert::FieldError>,
     ) -> Verb {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::RolloutVerbRequest { rollout_id, options, node, until, full, skip_drain, kill } = request.into_inner();
         if skip_drain || kill {
             self.0.expect_level(2, if kill { "kill" } else { "skip_drain" })?;
@@ -208,17 +209,17 @@ impl Rollouts {
         let node = if node.is_empty() {
             None
         } else {
-            let view = self.0.read(&call, None).await?;
+            let view = self.0.read(&caller, None).await?;
             Some(find_node(&view.state, &node)?.id)
         };
-        let verb = read(Words {
+        let verb = make_verb(VerbArgs {
             node,
             until: convert::wall_time("until", until)?,
             full,
             skips_hooks: skip_drain,
             kills: kill,
         })?;
-        let written = self.0.write(&call, options, Command::Steer { rollout, verb }).await?;
+        let written = self.0.write(&caller, options, Command::Steer { rollout, verb }).await?;
         let Written { revision, view, .. } = written;
         let rollout = self.show(&view, rollout)?;
         Ok(Response::new(v1::RolloutVerbResponse { revision: revision.0, rollout: Some(rollout) }))
@@ -226,13 +227,13 @@ impl Rollouts {
 
     fn show(&self, view: &View, id: RolloutId) -> Result<v1::Rollout, Status> {
         let now = self.0.now(&self.0.consensus()?, view);
-        let rollout = Wanted::Id(id).find(&view.state)?;
+        let rollout = Selector::Id(id).find(&view.state)?;
         Ok(convert::rollout(&view.state, rollout, now.cluster_time))
     }
 }
 
-/// What a request says beside the verb.
-struct Words {
+/// The arguments of a rollout verb.
+struct VerbArgs {
     node: Option<NodeId>,
     until: Option<WallTime>,
     full: bool,
@@ -240,13 +241,13 @@ struct Words {
     kills: bool,
 }
 
-/// Which rollout is asked for.
-enum Wanted {
+/// Selects a rollout by id or by group.
+enum Selector {
     Id(RolloutId),
     Of(GroupName),
 }
 
-impl Wanted {
+impl Selector {
     fn parse(rollout_id: &str, group: &str) -> Result<Self, Status> {
         match (rollout_id, group) {
             ("", "") => Err(convert::FieldError::new("rollout_id", "is missing; or name a group").into()),
@@ -268,7 +269,7 @@ impl Wanted {
     }
 }
 
-/// What a person may mean: a rollout's id, a group, a node's name or id.
+/// Resolves a subject as a rollout id, a group, or a node's name or id, in that order.
 fn resolve(state: &State, subject: &str) -> Option<Subject> {
     let rollout = subject.parse::<RolloutId>().ok().filter(|id| state.rollouts().contains_key(id));
     let group = || subject.parse::<GroupName>().ok().filter(|name| state.groups().contains_key(name));

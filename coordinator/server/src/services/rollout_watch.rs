@@ -1,4 +1,4 @@
-//! Following one rollout: now, after each of its changes, and to its end.
+//! Streams the changes of one rollout until it ends.
 
 use futures::Stream;
 use rollcall_ident::RolloutId;
@@ -9,7 +9,7 @@ use super::api::Api;
 use crate::convert;
 use crate::raft::{Consensus, View};
 
-/// The rollout now and after each of its changes. A burst of changes may be seen as one.
+/// Sends the rollout now and after each change. Changes in quick succession may be merged.
 pub fn watch(
     api: Api,
     consensus: Consensus,
@@ -24,7 +24,7 @@ pub fn watch(
             let has_ended = !rollout.is_active();
             let now = api.now(&consensus, &view);
             let shown = convert::rollout(&view.state, rollout, now.cluster_time);
-            // Time alone is no change.
+            // Soak progress alone does not count as a change.
             let compared = without_time(shown.clone());
             if last.as_ref() != Some(&compared) {
                 last = Some(compared);
@@ -43,7 +43,7 @@ pub fn watch(
                     () = api.stopping().cancelled() => None,
                 };
                 let next = next.ok_or_else(|| convert::retry_later("stopping", "the peer is stopping; watch at another"))?;
-                // What this peer had applied before the first answer was confirmed.
+                // Skip states that are not newer than the one already sent.
                 if next.revision > view.revision {
                     break next;
                 }

@@ -1,4 +1,4 @@
-//! A snapshot on its way to whoever asked for it.
+//! Streams a snapshot to a client.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::raft::{Export, ExportTurn};
 /// BOUND: bytes of one message.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// BOUND: for the history to get to where the state is.
+/// BOUND: the wait for the history to catch up with the state.
 const CATCH_UP: Duration = Duration::from_secs(10);
 
-/// The head, the file, its end. Whoever hears no end has no snapshot.
+/// Sends the head, the chunks and the end marker. A stream without the end marker is incomplete.
 pub fn stream(
     api: Api,
     cluster_id: String,

@@ -5,18 +5,18 @@ use rollcall_proto::v1::token_service_server::TokenService;
 use rollcall_rollout::{Command, Event};
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Call, find_node};
+use super::api::{Api, Caller, find_node};
 use super::event::events_at;
 use crate::convert;
 
-/// Who may be down.
+/// Tokens, which allow nodes to be down.
 pub struct Tokens(pub Api);
 
 #[tonic::async_trait]
 impl TokenService for Tokens {
     async fn list(&self, request: Request<v1::ListTokensRequest>) -> Result<Response<v1::ListTokensResponse>, Status> {
-        let call = Call::of(&request);
-        let view = self.0.read(&call, request.into_inner().options).await?;
+        let caller = Caller::of(&request);
+        let view = self.0.read(&caller, request.into_inner().options).await?;
         let now = self.0.now(&self.0.consensus()?, &view);
         let state = &view.state;
         let tokens = state.tokens().iter().map(|(id, token)| convert::token(state, *id, token, now.cluster_time));
@@ -31,13 +31,14 @@ impl TokenService for Tokens {
         &self,
         request: Request<v1::RevokeTokenRequest>,
     ) -> Result<Response<v1::RevokeTokenResponse>, Status> {
-        let call = Call::of(&request);
+        let caller = Caller::of(&request);
         let v1::RevokeTokenRequest { node, force, options } = request.into_inner();
-        let view = self.0.read(&call, None).await?;
+        let view = self.0.read(&caller, None).await?;
         let node = find_node(&view.state, &node)?.id;
-        let written = self.0.write(&call, options, Command::RevokeToken { node, force }).await?;
-        // Asked of the history: a retry finds the token gone, and its event under the first one's revision.
-        let events = events_at(&self.0.consensus()?, written.revision, call.deadline).await;
+        let written = self.0.write(&caller, options, Command::RevokeToken { node, force }).await?;
+        // Look in the history, because the token is already gone on a retry. Its event has the first attempt's
+        // revision.
+        let events = events_at(&self.0.consensus()?, written.revision, caller.deadline).await;
         let rollout = events.iter().find_map(|event| match event {
             Event::TokenRevoked { rollout, .. } => Some(rollout.to_string()),
             _ => None,
