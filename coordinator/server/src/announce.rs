@@ -23,9 +23,12 @@ async fn keep_facts_current(consensus: &Consensus, machine: &MachineId) {
     let mut applied = consensus.applied();
     let mut view = applied.current();
     loop {
+        // A single peer raises the level at once, so a new cluster never logs the unhashed machine id.
+        let level =
+            if view.state.peers().len() == 1 { rollcall_rollout::known_level() } else { view.state.feature_level() };
         // A peer that is not registered yet, or was removed, proposes nothing.
         let facts = PeerFacts {
-            machine_id: machine.told_at(view.state.feature_level()),
+            machine_id: machine.told_at(level),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: rollcall_rollout::known_level(),
         };

@@ -86,6 +86,7 @@ fn cloned_machines_stop_taking_the_session_from_each_other() {
             assert_eq!(refusal.matches("node-1 at 127.0.0.1:").count(), 2, "both must be named: {refusal}");
         }
     }
+    assert!(site.doctor().contains("cloned_node"), "{}", site.doctor());
     // Each clone looks like a reboot once.
     assert_eq!(site.events("node_rebooted").len(), 2);
 }

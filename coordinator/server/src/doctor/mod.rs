@@ -50,10 +50,12 @@ pub async fn examine(
         .map(|leadership| leadership.peer);
     let now = Stamp { cluster_time: clock.now(consensus, &view).cluster_time, wall_time: wall_clock() };
     let (revision, me) = (view.revision, consensus.peer_id());
+    let refused_clone =
+        consensus.refused_clone().map(|(at, message)| (now.cluster_time.since(at), message.to_string()));
     // The checks visit every node, so they must not block the runtime.
     let looked = off_the_runtime(move || {
         let sessions = sessions_by_host(&view.state, &members);
-        let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions };
+        let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions, refused_clone };
         let mut findings = evidence.findings();
         findings.extend(diagnose(&view.state, now));
         findings.sort_by_key(|finding| finding.severity);

@@ -47,10 +47,12 @@ pub(super) struct Evidence {
     pub peers: Vec<Examined>,
     /// The number of sessions per peer.
     pub sessions: BTreeMap<PeerId, usize>,
+    /// How long ago the peers last refused a cloned node, and the message.
+    pub refused_clone: Option<(Millis, String)>,
 }
 
 /// The checks, in the order of their findings.
-pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 11] = [
+pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 12] = [
     no_leader,
     quorum,
     peer_unreachable,
@@ -62,6 +64,7 @@ pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 11] = [
     peer_versions,
     sessions_uneven,
     open_files,
+    cloned_node,
 ];
 
 impl Evidence {
@@ -239,6 +242,14 @@ fn open_files(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+fn cloned_node(evidence: &Evidence, found: &mut Vec<Finding>) {
+    // A refused agent retries more often than once a minute.
+    if let Some((_, text)) = evidence.refused_clone.clone().filter(|(age, _)| *age < Millis::from_secs(60)) {
+        let advice = "on the clone, stop the agent, empty its data_dir, and give it its own name and /etc/machine-id";
+        found.push(finding(Severity::Warning, "cloned_node", cluster(), text, advice.to_owned()));
+    }
+}
+
 fn clock_skew(evidence: &Evidence, found: &mut Vec<Finding>) {
     for (peer, checkup) in evidence.answers() {
         // A correct clock was read between the request and the reply.
@@ -322,6 +333,7 @@ mod tests {
             members: peers.map(member).to_vec(),
             peers: peers.map(examined).to_vec(),
             sessions: peers.map(|peer| (peer, 40)).into(),
+            refused_clone: None,
         }
     }
 

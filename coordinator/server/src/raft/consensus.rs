@@ -302,6 +302,11 @@ impl Consensus {
         self.inner.clock.now(applied, world::monotonic())
     }
 
+    /// When the log last refused a cloned node, and the message.
+    pub fn refused_clone(&self) -> Option<(ClusterTime, Arc<str>)> {
+        self.inner.applied.borrow().refused_clone.clone()
+    }
+
     /// The events that this peer retains.
     pub fn history(&self) -> &History {
         &self.inner.history

@@ -267,6 +267,7 @@ impl Source {
         let term = self.vote.map_or(0, |vote| vote.leader_id.term).max(self.last.leader_id.term) + 1;
         let begins = log_id(term, revision.0);
         let begun = AppliedState {
+            refused_clone: None,
             state: state.into(),
             last_applied: Some(begins),
             membership: only_voter(peer, &address, begins),
@@ -293,7 +294,7 @@ struct Tail {
 
 impl Tail {
     fn behind(start: &AppliedState) -> Self {
-        let AppliedState { state, last_applied, membership } = start.clone();
+        let AppliedState { state, last_applied, membership, .. } = start.clone();
         Self { state: State::clone(&state), last: last_applied, membership, records: Vec::new() }
     }
 

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use futures::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
-use rollcall_ident::Revision;
-use rollcall_rollout::{Applied, ChainedRecord, State};
+use rollcall_ident::{ClusterTime, Revision};
+use rollcall_rollout::{Applied, ChainedRecord, Rejection, State};
 use tokio::sync::watch;
 
 use super::error::StorageError;
@@ -38,6 +38,8 @@ pub struct AppliedState {
     pub last_applied: Option<LogId>,
     /// The membership at that entry.
     pub membership: StoredMembership,
+    /// When the log last refused a cloned node, and the message. A rejection changes no state, so `doctor` reads it here.
+    pub refused_clone: Option<(ClusterTime, Arc<str>)>,
 }
 
 impl AppliedState {
@@ -47,7 +49,12 @@ impl AppliedState {
     }
 
     pub(super) fn from_snapshot(meta: &SnapshotMeta, state: State) -> Self {
-        Self { state: Arc::new(state), last_applied: meta.last_log_id, membership: meta.last_membership.clone() }
+        Self {
+            state: Arc::new(state),
+            last_applied: meta.last_log_id,
+            membership: meta.last_membership.clone(),
+            refused_clone: None,
+        }
     }
 
     pub(super) fn meta(&self) -> SnapshotMeta {
@@ -92,6 +99,7 @@ impl StateMachine {
         let Some((last, _)) = batch.last() else { return };
         let last_applied = last.log_id;
         let (mut membership, mut records, mut answers) = (None, Vec::new(), Vec::new());
+        let mut refused_clone = None;
         for (entry, responder) in batch {
             let previous = self.state.audit_head();
             let applied = self.apply_entry(entry, &mut membership);
@@ -99,6 +107,9 @@ impl StateMachine {
                 let head = self.state.audit_head();
                 if head != previous {
                     records.push(Sealed::from(&ChainedRecord { previous, record, hash: head.hash }));
+                }
+                if let Err(rejection @ Rejection::IdentityInUse { .. }) = &outcome {
+                    refused_clone = Some((self.state.clock(), rejection.to_string().into()));
                 }
                 Answer { revision, outcome: outcome.map_err(Box::new) }
             });
@@ -109,6 +120,7 @@ impl StateMachine {
         let state = Arc::new(self.state.clone());
         self.publish.send_modify(|published| {
             published.state = state;
+            published.refused_clone = refused_clone.or(published.refused_clone.take());
             published.last_applied = Some(last_applied);
             if let Some(membership) = membership {
                 published.membership = membership;
