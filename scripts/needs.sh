@@ -1,6 +1,6 @@
-# What the scripts need on the machine, installed where it is missing. Sourced, not run.
+# Installs the tools that the scripts need. Source this file; don't run it.
 
-# as_root COMMAND…: as it is for root, by sudo for others.
+# as_root COMMAND…: runs it directly as root, otherwise with sudo.
 as_root() {
     if [ "$(id -u)" = 0 ]; then
         "$@"
@@ -12,7 +12,7 @@ as_root() {
     fi
 }
 
-# Rust's toolchain is the one thing that has to be there.
+# The Rust toolchain must already be installed.
 need_rust() {
     command -v cargo >/dev/null || {
         echo "cargo is missing: install Rust with rustup first (https://rustup.rs)" >&2
@@ -20,8 +20,7 @@ need_rust() {
     }
 }
 
-# A Debian package of which only the binaries are wanted: it must not start its service here, and whatever policy the
-# machine has is kept.
+# Installs a Debian package without starting its service. An existing policy-rc.d is left as it is.
 install_without_service() {
     local policy=/usr/sbin/policy-rc.d laid=
     if [ ! -e "$policy" ]; then
@@ -112,7 +111,7 @@ need_etcd() {
     PATH=$folder/usr/bin:$PATH
 }
 
-# Kills an agent at a system call, for the walk of the recovery table.
+# The recovery tests use strace to kill an agent at a system call.
 need_strace() {
     command -v strace >/dev/null && return
     echo "installing Debian's strace"
@@ -120,7 +119,7 @@ need_strace() {
     as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends strace >/dev/null
 }
 
-# What machines of namespaces are made of: ip, unshare, and the kernel's door for file systems of our own.
+# Test machines need ip, unshare and FUSE.
 need_machines() {
     command -v ip >/dev/null && command -v unshare >/dev/null || {
         echo "installing Debian's iproute2 and util-linux"
@@ -134,13 +133,13 @@ need_machines() {
     }
 }
 
-# build_programs --bins OPTION…, or --bin NAME OPTION…. One test is built with them: cargo gives libraries the features that tests
-# need only where it builds a test, and with other features everything would be built once more for the tests.
+# build_programs --bins OPTION…, or --bin NAME OPTION…. Also builds one test, so that cargo selects the same features as
+# for the tests and compiles the dependencies only once.
 build_programs() {
     cargo build --workspace --test tidy --locked --quiet "$@"
 }
 
-# What some nemeses are made with: partitions and loss, and clocks that jump.
+# Tools for partitions, packet loss and clock jumps.
 need_nemeses() {
     local package missing=
     command -v iptables >/dev/null || missing=" iptables"
@@ -153,8 +152,7 @@ need_nemeses() {
     done
 }
 
-# The test runner; it's compiled, which takes some minutes once: without what would update it, and not optimised, as it mostly
-# waits for tests.
+# The test runner. It is compiled once, unoptimised and without self-update, which takes a few minutes.
 need_nextest() {
     cargo nextest --version >/dev/null 2>&1 && return
     echo "installing cargo-nextest"
