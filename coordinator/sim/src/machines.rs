@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
-use rollcall_coordinator::world::{Connection, World};
+use rollcall_coordinator::environment::{Connection, Environment};
 use rollcall_ident::WallTime;
 use tokio::runtime::{Handle, Id};
 use tokio::time::{Instant, sleep};
@@ -120,7 +120,7 @@ impl Machines {
     }
 }
 
-impl World for Machines {
+impl Environment for Machines {
     fn wall_clock(&self) -> WallTime {
         let offset = self.here(|peer| peer.wall_offset_ms).unwrap_or_default();
         WallTime((EPOCH_MS + self.judge.now_ms()).saturating_add_signed(offset))

@@ -125,7 +125,7 @@ impl Run<'_> {
             PeerMachine::new(&name, dir.path().join(&name), setup.sync_ms.0, setup.drift_ppm[peer])
         });
         let machines = Machines::new(peers.collect(), stream(seed, "machines").random(), judge.clone());
-        rollcall_coordinator::world::stand_in(machines.clone());
+        rollcall_coordinator::environment::simulate(machines.clone());
         for peer in 0..setup.peers {
             let (machines, tuning, judge) = (machines.clone(), setup.tuning, judge.clone());
             sim.host(peer_name(peer), move || peer::run(peer, machines.clone(), tuning, judge.clone()));

@@ -12,9 +12,9 @@ use rollcall_ident::Revision;
 use rollcall_rollout::{Finding, STATE_CHECKS, Stamp, State, diagnose};
 use tokio::time::Instant;
 
+use crate::environment::{run_blocking, wall_clock};
 use crate::raft::{Consensus, View};
 use crate::services::ClusterClock;
-use crate::world::{off_the_runtime, wall_clock};
 use peers::Evidence;
 
 /// BOUND: the wait for a linearizable read. After it, the local state is checked instead.
@@ -53,7 +53,7 @@ pub async fn examine(
     let refused_clone =
         consensus.refused_clone().map(|(at, message)| (now.cluster_time.since(at), message.to_string()));
     // The checks visit every node, so they must not block the runtime.
-    let looked = off_the_runtime(move || {
+    let looked = run_blocking(move || {
         let sessions = sessions_by_host(&view.state, &members);
         let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions, refused_clone };
         let mut findings = evidence.findings();

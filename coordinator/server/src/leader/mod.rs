@@ -27,7 +27,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::raft::{Answer, Consensus, View};
+use crate::raft::{Consensus, View, WriteOutcome};
 
 /// Delay after a failed proposal. A leader that has lost its majority steps down within a second or two.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
@@ -67,7 +67,7 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
 }
 
 /// Proposes `command` and waits until the local state includes it. Returns `None`, after a delay, if either fails.
-async fn propose(consensus: &Consensus, command: Command) -> Option<(Answer, View)> {
+async fn propose(consensus: &Consensus, command: Command) -> Option<(WriteOutcome, View)> {
     match consensus.propose(Proposal::internal(command)).await {
         Ok(applied) => {
             let seen = consensus.applied().wait_for(applied.revision, Instant::now() + PUBLISH_TIMEOUT).await;

@@ -5,7 +5,7 @@ use rollcall_ident::Revision;
 use rollcall_rollout::{Command, plan_ahead};
 
 use super::propose;
-use crate::raft::{Answer, Consensus};
+use crate::raft::{Consensus, WriteOutcome};
 
 /// Plans while this peer is the leader.
 pub(super) async fn run(consensus: Consensus) {
@@ -36,7 +36,11 @@ pub(super) async fn run(consensus: Consensus) {
 /// planning.
 ///
 /// The planner and `apply` use the same gates, so this indicates a bug. An immediate retry would be rejected again.
-fn unexpected_rejection(planned_on: Revision, chosen: &[Command], outcomes: &[Option<Answer>]) -> Option<Revision> {
+fn unexpected_rejection(
+    planned_on: Revision,
+    chosen: &[Command],
+    outcomes: &[Option<WriteOutcome>],
+) -> Option<Revision> {
     for ((command, applied), at) in chosen.iter().zip(outcomes).zip(planned_on.0 + 1..) {
         let applied = applied.as_ref().filter(|applied| applied.revision.0 == at)?;
         if let Err(rejection) = &applied.outcome {

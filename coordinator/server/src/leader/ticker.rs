@@ -7,8 +7,8 @@ use rollcall_rollout::{Command, State};
 use tokio::time::sleep;
 
 use super::propose;
+use crate::environment::wall_clock;
 use crate::raft::Consensus;
-use crate::world::wall_clock;
 
 /// BOUND: the longest sleep while an alarm is set, and so the most that an alarm can be late.
 ///

@@ -21,7 +21,7 @@ pub struct Leadership {
 }
 
 /// Why a write has no outcome. A refusal by the state machine is not one of these: it is an outcome, in
-/// [`Answer`](crate::storage::types::Answer).
+/// [`WriteOutcome`](crate::storage::types::WriteOutcome).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// The write reached no log and never will. A retry is safe.

@@ -12,9 +12,9 @@ use super::api::{MembershipError, Origin};
 use super::consensus::Consensus;
 use super::peer::Peer;
 use super::wire::{self, Clients, check_address, identify};
+use crate::environment;
 use crate::storage::Identity;
 use crate::storage::types::PeerNode;
-use crate::world;
 
 /// The peer that makes the cluster. No later peer gets this id: entry 1 of the log is the first leader's blank one.
 const FIRST: PeerId = PeerId(1);
@@ -35,7 +35,7 @@ impl Peer {
             let _one_at_a_time = self.inner.joining.lock().await;
             let identity = match self.consensus() {
                 Some(consensus) => unfinished_identity(&consensus)?,
-                None => Identity { cluster: ClusterId(world::random_id().into_bytes()), peer: FIRST },
+                None => Identity { cluster: ClusterId(environment::random_id().into_bytes()), peer: FIRST },
             };
             self.check_all_blank(identity, others).await?;
             let consensus = match self.consensus() {

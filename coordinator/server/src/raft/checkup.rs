@@ -8,8 +8,8 @@ use rollcall_ident::{Millis, PeerId, WallTime};
 use super::api::{Capacity, Checkup, MemberStatus};
 use super::consensus::Consensus;
 use super::wire::{BodyV1, Lane, ReplyV1};
+use crate::environment::{run_blocking, wall_clock};
 use crate::open_files;
-use crate::world::{off_the_runtime, wall_clock};
 
 /// BOUND: a peer that takes longer to answer is reported as unreachable.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ impl Consensus {
     pub(super) async fn checkup(&self) -> Checkup {
         let dir = self.inner.dir.clone();
         // A hung file system must not block the runtime.
-        let disk = off_the_runtime(move || dir.disk_space().map_err(|error| error.to_string()));
+        let disk = run_blocking(move || dir.disk_space().map_err(|error| error.to_string()));
         Checkup {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             wall_clock: wall_clock(),

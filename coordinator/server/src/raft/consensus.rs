@@ -21,13 +21,13 @@ use super::tuning::Tuning;
 use super::view::{StateWatch, View};
 use super::wire::{Clients, Directory, Network};
 use super::writing::{CommitObserver, Proposer, Writer};
-use crate::storage::types::{Answer, Raft};
+use crate::environment;
+use crate::storage::types::{Raft, WriteOutcome};
 use crate::storage::{
     AppliedState, ApplyObserver, DataDir, History, Identity, LogMetrics, LogStore, Sizes, SnapshotStore, Storage,
     SyncTimes,
 };
 use crate::task::spawn;
-use crate::world;
 
 /// Callbacks that receive durations for the metrics.
 #[derive(Clone, Default)]
@@ -93,7 +93,7 @@ impl Consensus {
         let opened = dir.clone();
         // Reads the whole log.
         let sizes = Sizes { history_revisions: tuning.history_revisions, ..Sizes::default() };
-        let storage = world::off_the_runtime(move || Storage::open(&opened, sizes)).await??;
+        let storage = environment::run_blocking(move || Storage::open(&opened, sizes)).await??;
         let Storage { log, state_machine, applied, history, snapshots } = storage;
         let state_machine = state_machine.observed_by(observers.apply);
         let config = tuning.to_config(&identity.cluster.to_string());
@@ -127,7 +127,7 @@ impl Consensus {
         let membership = Membership {
             identity,
             address,
-            process: world::random_id().as_u128(),
+            process: environment::random_id().as_u128(),
             tuning,
             raft: raft.clone(),
             directory: directory.clone(),
@@ -180,13 +180,13 @@ impl Consensus {
         self.inner.identity.peer
     }
 
-    /// Proposes a write through the leader. A rejection by the state machine is returned in [`Answer`], not as an
+    /// Proposes a write through the leader. A rejection by the state machine is returned in [`WriteOutcome`], not as an
     /// error.
     ///
     /// # Errors
     /// [`ProposeError::NotProposed`] if the write certainly has no effect, otherwise [`ProposeError::Unknown`].
     /// Dropping the future leaves the outcome unknown.
-    pub async fn propose(&self, proposal: impl Into<Arc<Proposal>>) -> Result<Answer, ProposeError> {
+    pub async fn propose(&self, proposal: impl Into<Arc<Proposal>>) -> Result<WriteOutcome, ProposeError> {
         self.inner.writer.propose(proposal.into()).await
     }
 
@@ -200,7 +200,7 @@ impl Consensus {
         &self,
         proposal: impl Into<Arc<Proposal>>,
         deadline: Instant,
-    ) -> Result<Answer, ProposeError> {
+    ) -> Result<WriteOutcome, ProposeError> {
         self.inner.writer.propose_until(proposal, deadline).await
     }
 
@@ -299,7 +299,7 @@ impl Consensus {
     /// The current cluster time on the leader; on a follower, the time of the last applied entry.
     pub fn cluster_time(&self) -> ClusterTime {
         let applied = self.inner.applied.borrow().state.clock();
-        self.inner.clock.now(applied, world::monotonic())
+        self.inner.clock.now(applied, environment::monotonic())
     }
 
     /// When the log last refused a cloned node, and the message.

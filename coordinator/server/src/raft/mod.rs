@@ -60,4 +60,4 @@ pub use view::{StateWatch, View};
 pub use wire::check_address;
 pub use writing::CommitObserver;
 
-pub use crate::storage::types::Answer;
+pub use crate::storage::types::WriteOutcome;

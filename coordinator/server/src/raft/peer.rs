@@ -11,8 +11,8 @@ use super::consensus::{Consensus, Observers};
 use super::start_error::StartError;
 use super::tuning::Tuning;
 use super::wire::{RefusalV1, check_address};
+use crate::environment::run_blocking;
 use crate::storage::{DataDir, Identity};
-use crate::world::off_the_runtime;
 
 /// A peer's configuration.
 #[derive(Clone)]
@@ -50,7 +50,7 @@ impl Peer {
         check_address(&config.address)
             .map_err(|expected| StartError::Address { address: config.address.clone(), expected })?;
         let path = config.data_dir.clone();
-        let (dir, identity) = off_the_runtime(move || {
+        let (dir, identity) = run_blocking(move || {
             let dir = DataDir::lock(&path)?;
             let identity = dir.load_identity()?;
             identity.map_or(Ok(()), |identity| dir.check_not_outdated(identity))?;
@@ -112,7 +112,7 @@ impl Peer {
     /// CRASH: once the identity is stored, a restarted peer runs under it and waits for the leader.
     pub(super) async fn store_identity_and_run(&self, identity: Identity) -> Result<Consensus, StartError> {
         let dir = self.inner.dir.clone();
-        off_the_runtime(move || dir.store_identity(identity)).await??;
+        run_blocking(move || dir.store_identity(identity)).await??;
         self.run_as(identity).await
     }
 

@@ -12,8 +12,8 @@ use tonic::{Request, Status};
 
 use super::ClusterClock;
 use crate::convert;
+use crate::environment::{run_blocking, wall_clock};
 use crate::raft::{Consensus, Origin, Peer, View};
-use crate::world::{off_the_runtime, wall_clock};
 
 /// BOUND: request size. Larger requests are refused before they are read.
 pub const MAX_REQUEST_BYTES: usize = 4 << 20;
@@ -170,7 +170,7 @@ impl Api {
         let proposal = Proposal { request_id: None, ..proposal(caller, options.unwrap_or_default(), command)? };
         let entry = LogEntry::new(Stamp { wall_time: wall_clock(), ..view.state.now() }, proposal);
         let (mut state, revision) = (State::clone(&view.state), Revision(view.revision.0 + 1));
-        let applied = off_the_runtime(move || match state.apply(revision, &entry).outcome {
+        let applied = run_blocking(move || match state.apply(revision, &entry).outcome {
             Ok(_) => Ok(state),
             Err(rejection) => Err(convert::refused(&rejection)),
         });

@@ -11,8 +11,8 @@ use super::api::{Api, Caller, Written, find_node};
 use super::channel::unexpected;
 use super::rollout_watch::watch;
 use crate::convert;
+use crate::environment::run_blocking;
 use crate::raft::View;
-use crate::world::off_the_runtime;
 
 /// BOUND: default and maximum page size. A rollout over 100 nodes takes about 50 kilobytes.
 const PAGE: (usize, usize) = (20, 100);
@@ -34,7 +34,7 @@ impl RolloutService for Rollouts {
         let (group, target) = (convert::required("group", &group)?, convert::required("target", &target)?);
         let view = self.0.read(&caller, options).await?;
         // The preview simulates the whole rollout, so it runs on a blocking thread.
-        let planning = off_the_runtime(move || {
+        let planning = run_blocking(move || {
             let preview = rollcall_rollout::preview(&view.state, &group, &target)?;
             Ok(convert::preview(view.revision, &group, &target, preview))
         });

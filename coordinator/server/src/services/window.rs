@@ -9,7 +9,7 @@ use tonic::{Request, Response, Status};
 use super::api::{Api, Caller};
 use super::channel::unexpected;
 use crate::convert;
-use crate::world::wall_clock;
+use crate::environment::wall_clock;
 
 /// BOUND: groups named in one freeze. A freeze without names covers all groups.
 const MAX_FROZEN_GROUPS: usize = 1_000;

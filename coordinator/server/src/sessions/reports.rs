@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::ToAgent;
 use super::session::message;
-use crate::raft::{Answer, Consensus, NotProposed, ProposeError};
+use crate::raft::{Consensus, NotProposed, ProposeError, WriteOutcome};
 
 /// BOUND: queued reports. When the queue is full, sessions stop reading from their agents.
 pub(super) const QUEUE_CAPACITY: usize = 4_096;
@@ -109,7 +109,7 @@ fn take_batch(waiting: &mut Vec<PendingReport>) -> Vec<PendingReport> {
 }
 
 /// Sends each report's outcome to its agent.
-fn send_answers(batch: Vec<PendingReport>, applied: &Answer) {
+fn send_answers(batch: Vec<PendingReport>, applied: &WriteOutcome) {
     let outcomes: Vec<Result<(), Rejection>> = match &applied.outcome {
         Ok(Reply::Reported(outcomes)) => outcomes.clone(),
         Ok(other) => {

@@ -19,7 +19,7 @@ use super::history::{
     Command, History, HistoryBatch, HistoryBounds, HistoryError, HistoryPage, MAX_PAGE_RECORDS, QUEUED_COMMANDS,
 };
 use super::history_book::{HistoryDb, HistoryDbError};
-use crate::world::simulated;
+use crate::environment::simulated;
 
 /// Revisions between flushes. Log replay restores what a crash loses. Flushes are rare because their syncs delay those
 /// of the Raft log.

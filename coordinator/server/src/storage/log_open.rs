@@ -16,7 +16,7 @@ use super::files::{create_dir_durable, sync_dir};
 use super::log_sync;
 use super::log_torn;
 use super::wal::Wal;
-use crate::world::simulated;
+use crate::environment::simulated;
 
 /// BOUND: the size of one log file. A purge removes whole files, so it leaves at most this much purged data.
 pub(super) const CHUNK_BYTES: usize = 4 << 20;
@@ -46,8 +46,8 @@ pub(super) fn open(dir: &Path, chunk_bytes: usize) -> Result<Arc<RwLock<RaftLog<
     // lose entries that this peer has acknowledged.
     if !is_planted(Planted::TailNotSynced) {
         log_sync::sync_now(&log).at("sync the Raft log in", dir)?;
-        if let Some(world) = simulated() {
-            world.synced(dir);
+        if let Some(environment) = simulated() {
+            environment.synced(dir);
         }
     }
     sync_dir(dir)?;

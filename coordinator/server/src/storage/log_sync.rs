@@ -26,8 +26,8 @@ use tokio::sync::Notify;
 use super::sync_times::SyncTimes;
 use super::types::TypeConfig;
 use super::wal::{SyncDone, Wal};
+use crate::environment::{Environment, simulated};
 use crate::task::spawn;
-use crate::world::{World, simulated};
 
 /// A callback for when all records appended so far are durable.
 pub(super) type Waiter = IOFlushed<TypeConfig>;
@@ -98,7 +98,7 @@ impl GroupCommit {
         let queue = Arc::<Shared>::default();
         let (shared, written) = (queue.clone(), log.clone());
         let syncer = match simulated() {
-            Some(world) => Syncer::Task(Simulated::start(world, dir.to_owned(), shared, written)),
+            Some(environment) => Syncer::Task(Simulated::start(environment, dir.to_owned(), shared, written)),
             None => {
                 let thread = std::thread::Builder::new().name("rollcall-log-sync".into());
                 Syncer::Thread(Some(thread.spawn(move || run(&shared, &written))?))
@@ -233,7 +233,12 @@ struct Simulated {
 }
 
 impl Simulated {
-    fn start(world: Arc<dyn World>, dir: PathBuf, queue: Arc<Shared>, log: Arc<RwLock<RaftLog<Wal>>>) -> Self {
+    fn start(
+        environment: Arc<dyn Environment>,
+        dir: PathBuf,
+        queue: Arc<Shared>,
+        log: Arc<RwLock<RaftLog<Wal>>>,
+    ) -> Self {
         let wake_up = Arc::new(Notify::new());
         let woken = wake_up.clone();
         let task = spawn(async move {
@@ -244,8 +249,8 @@ impl Simulated {
                 }
                 // CRASH: the records are written but not synced. The simulator decides how many survive.
                 let written = write(&log, None);
-                let result = match world.sync(&dir).await {
-                    Ok(()) => written.and_then(|()| sync_now(&log)).inspect(|()| world.synced(&dir)),
+                let result = match environment.sync(&dir).await {
+                    Ok(()) => written.and_then(|()| sync_now(&log)).inspect(|()| environment.synced(&dir)),
                     Err(error) => Err(error),
                 };
                 finish(&queue, result);

@@ -15,7 +15,7 @@ use super::log_store::LogStore;
 use super::snapshot_file::{Loaded, SnapshotFile};
 use super::snapshot_store::SnapshotStore;
 use super::state_machine::{AppliedState, StateMachine};
-use crate::world::simulated;
+use crate::environment::simulated;
 
 pub(super) const LOG_DIR: &str = "log";
 pub(super) const SNAPSHOT_DIR: &str = "snapshots";

@@ -7,7 +7,7 @@ use openraft::OptionalSend;
 use openraft::impls::TokioRuntime;
 use openraft::type_config::AsyncRuntime;
 
-use crate::world;
+use crate::environment;
 
 /// [`TokioRuntime`] in everything but [`thread_rng`](AsyncRuntime::thread_rng).
 #[derive(Debug)]
@@ -57,7 +57,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn thread_rng() -> Self::ThreadLocalRng {
-        world::random()
+        environment::random()
     }
 
     fn new(threads: usize) -> Self {

@@ -18,7 +18,7 @@ use rollcall_rollout::{Added, ChainHead, ChainedRecord, Level3, State, check_lev
 use super::disk::{LogIdV1, StoredMembershipV1};
 use super::error::{IoContext as _, StorageError};
 use super::types::{LogId, SnapshotMeta};
-use crate::world::off_the_runtime;
+use crate::environment::run_blocking;
 
 /// The first section, which says what the snapshot covers.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
@@ -110,7 +110,7 @@ impl SnapshotFile {
     pub async fn read_chunk(&self, offset: u64, max: usize) -> io::Result<Bytes> {
         let file = self.file.clone();
         let size = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(max).min(max);
-        off_the_runtime(move || {
+        run_blocking(move || {
             let mut chunk = vec![0; size];
             file.read_exact_at(&mut chunk, offset)?;
             Ok(Bytes::from(chunk))

@@ -19,7 +19,7 @@ use super::error::{IoContext as _, StorageError};
 use super::files::{create_dir_durable, remove_leftovers, rename_durable, sync_dir, temp_path};
 use super::snapshot_file::{HeadV1, Loaded, SnapshotFile, SnapshotWriter, SyncedFile};
 use super::types::{Snapshot, SnapshotMeta};
-use crate::world;
+use crate::environment;
 
 const EXTENSION: &str = "snap";
 
@@ -214,8 +214,8 @@ impl SnapshotReceiver {
 }
 
 /// Runs blocking work off the runtime, so that openraft's tasks don't block.
-pub(super) async fn off_the_runtime<T: Send + 'static>(
+pub(super) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
 ) -> io::Result<T> {
-    world::off_the_runtime(work).await.map_err(io::Error::other)?.map_err(io::Error::from)
+    environment::run_blocking(work).await.map_err(io::Error::other)?.map_err(io::Error::from)
 }

@@ -23,8 +23,8 @@ use super::history_packs::Sealed;
 use super::recover::fill_history;
 use super::snapshot_build::SnapshotBuilder;
 use super::snapshot_file::SnapshotFile;
-use super::snapshot_store::{SnapshotStore, off_the_runtime};
-use super::types::{Answer, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
+use super::snapshot_store::{SnapshotStore, run_blocking};
+use super::types::{Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, WriteOutcome};
 
 /// BOUND: entries that are published and answered together.
 const APPLY_BATCH: usize = 256;
@@ -111,7 +111,7 @@ impl StateMachine {
                 if let Err(rejection @ Rejection::IdentityInUse { .. }) = &outcome {
                     refused_clone = Some((self.state.clock(), rejection.to_string().into()));
                 }
-                Answer { revision, outcome: outcome.map_err(Box::new) }
+                WriteOutcome { revision, outcome: outcome.map_err(Box::new) }
             });
             if let Some(responder) = responder {
                 answers.push((responder, answer));
@@ -198,7 +198,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotFile) -> Result<(), io::Error> {
         let (store, history, announced) = (self.snapshots.clone(), self.history.clone(), meta.clone());
-        let state = off_the_runtime(move || {
+        let state = run_blocking(move || {
             let (contents, file) = store.install(&announced, &snapshot)?;
             // CRASH: the snapshot is installed but the history is incomplete. The next start detects that and rebuilds
             // it.
@@ -221,6 +221,6 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         let builder = self.clone();
-        off_the_runtime(move || builder.build()).await
+        run_blocking(move || builder.build()).await
     }
 }

@@ -14,7 +14,7 @@ openraft::declare_raft_types!(
     /// openraft's type configuration.
     pub TypeConfig:
         D = Logged,
-        R = Option<Answer>,
+        R = Option<WriteOutcome>,
         NodeId = u64,
         Node = PeerNode,
         Term = u64,
@@ -42,7 +42,7 @@ impl From<LogEntry> for Logged {
 
 /// The result of a committed write.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub struct Answer {
+pub struct WriteOutcome {
     /// The entry's index. For a repeated request id, the index of the first entry.
     pub revision: Revision,
     /// The state machine's reply or rejection. Rejections are boxed because they are rare and ten times as large.

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use openraft::raft::AppendEntriesResponse;
 
+use crate::environment::run_blocking;
 use crate::raft::consensus::Consensus;
 use crate::raft::wire::{AppendV1, AppendedV1};
 use crate::storage::LogIdV1;
 use crate::storage::types::{LogId, Vote};
-use crate::world::off_the_runtime;
 
 /// Passes the heartbeat to openraft and answers it.
 ///
@@ -58,7 +58,7 @@ async fn stop_as_outdated(consensus: &Consensus) -> String {
         inner.raft.runtime_config().elect(false);
         let (dir, identity, fatal, reason) = (inner.dir.clone(), inner.identity, inner.fatal.clone(), reason.clone());
         // This closure runs to its end even if the heartbeat's deadline cancels the request.
-        let _ = off_the_runtime(move || {
+        let _ = run_blocking(move || {
             if let Err(error) = dir.mark_outdated(identity) {
                 tracing::error!(%error, "could not mark the data directory as outdated");
             }

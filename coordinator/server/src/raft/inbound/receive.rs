@@ -15,13 +15,13 @@ use rollcall_rollout::Proposal;
 use tonic::{Status, Streaming};
 
 use super::heartbeat;
+use crate::environment::run_blocking;
 use crate::raft::api::{NotProposed, ProposeError, ReadError};
 use crate::raft::consensus::Consensus;
 use crate::raft::peer::{JoinError, Peer};
 use crate::raft::wire::{self, BodyV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1};
 use crate::storage::types::TypeConfig;
 use crate::storage::{LogIdV1, SnapshotReceiver};
-use crate::world::off_the_runtime;
 
 /// BOUND: refusals remembered to avoid logging them again.
 const LOGGED: usize = 64;
@@ -274,7 +274,7 @@ fn open(frame: &[u8]) -> Result<RequestV1, Status> {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, crate::storage::StorageError> + Send + 'static,
 ) -> Result<T, Status> {
-    let result = off_the_runtime(work).await.map_err(|error| Status::internal(error.to_string()))?;
+    let result = run_blocking(work).await.map_err(|error| Status::internal(error.to_string()))?;
     result.map_err(|error| Status::internal(error.to_string()))
 }
 

@@ -12,7 +12,7 @@ use rollcall_ident::{ClusterTime, Millis};
 use rollcall_rollout::Stamp;
 use tokio::time::Instant;
 
-use crate::world::{monotonic, wall_clock};
+use crate::environment::{monotonic, wall_clock};
 
 /// The clock of one peer. It runs only while the peer leads.
 #[derive(Debug, Default)]

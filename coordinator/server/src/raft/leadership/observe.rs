@@ -13,10 +13,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::clock::ClusterClock;
+use crate::environment::monotonic;
 use crate::raft::api::Leadership;
 use crate::storage::AppliedState;
 use crate::storage::types::{Raft, TypeConfig};
-use crate::world::monotonic;
 
 /// Watches until openraft has stopped.
 pub async fn watch_leadership(

@@ -20,9 +20,9 @@ use tower::service_fn;
 
 use super::codec::{FrameCodec, MAX_FRAME_BYTES};
 use super::messages::{self, BodyV1, RefusalV1, ReplyV1, RequestV1};
+use crate::environment::simulated;
 use crate::raft::api::PeerProblem;
 use crate::storage::Identity;
-use crate::world::simulated;
 
 /// BOUND: a machine that is off never answers. Raft's deadlines couldn't hold on a network with slower handshakes.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -194,9 +194,9 @@ fn endpoint(address: &str) -> Result<Endpoint, String> {
 /// A channel that connects and reconnects on demand.
 fn connect(endpoint: &Endpoint) -> Channel {
     match simulated() {
-        Some(world) => endpoint.connect_with_connector_lazy(service_fn(move |to: Uri| {
+        Some(environment) => endpoint.connect_with_connector_lazy(service_fn(move |to: Uri| {
             let address = to.authority().map(ToString::to_string).unwrap_or_default();
-            world.connect(address).map_ok(TokioIo::new)
+            environment.connect(address).map_ok(TokioIo::new)
         })),
         None => endpoint.connect_lazy(),
     }

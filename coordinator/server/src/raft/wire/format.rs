@@ -11,7 +11,7 @@ use rollcall_rollout::{Actor, Command, Proposal, Rejection, Reply, Stamp};
 
 use super::messages::*;
 use crate::raft::api::{Checkup, MemberStatus, MembershipError, NotProposed, Origin, PeerProblem, ReadError, Unknown};
-use crate::storage::types::{Answer, PeerNode};
+use crate::storage::types::{PeerNode, WriteOutcome};
 use crate::storage::{DiskSpace, EntryV1, LogIdV1, MembershipV1, PayloadV1, StoredMembershipV1, VoteV1};
 
 /// Each line holds a sample's name and its bytes.
@@ -84,7 +84,7 @@ fn samples() -> Vec<(&'static str, Bytes)> {
         ("checkup", BodyV1::Checkup),
         ("which-process", BodyV1::WhichProcess),
     ];
-    let answer = |outcome| ProposedV1::Answered(Answer { revision: Revision(300), outcome });
+    let answer = |outcome| ProposedV1::Answered(WriteOutcome { revision: Revision(300), outcome });
     let replies = [
         ("refused-blank", ReplyV1::Refused(RefusalV1::Blank { addressed: peer })),
         ("refused-busy", ReplyV1::Refused(RefusalV1::Busy { what: "reads".to_owned() })),

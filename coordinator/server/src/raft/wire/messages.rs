@@ -11,7 +11,7 @@ use rollcall_ident::{ClusterId, PeerId, Revision};
 use rollcall_rollout::Proposal;
 
 use crate::raft::api::{Capacity, Checkup, MemberStatus, MembershipError, NotProposed, Origin, ReadError, Unknown};
-use crate::storage::types::Answer;
+use crate::storage::types::WriteOutcome;
 use crate::storage::{EntryV1, LogIdV1, StoredMembershipV1, VoteV1};
 
 /// The gRPC service.
@@ -226,7 +226,7 @@ pub enum TransferLeaderReplyV1 {
 /// The outcome of a forwarded write.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
 pub enum ProposedV1 {
-    Answered(Answer),
+    Answered(WriteOutcome),
     NotProposed(NotProposed),
     Unknown(Unknown),
 }

@@ -16,7 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use crate::raft::api::{Leadership, NotProposed, ProposeError, Unknown};
 use crate::raft::leadership::ClusterClock;
 use crate::storage::AppliedState;
-use crate::storage::types::{Answer, Raft, TypeConfig};
+use crate::storage::types::{Raft, TypeConfig, WriteOutcome};
 use crate::task::spawn;
 
 /// BOUND: pending writes. Further writes are refused.
@@ -34,7 +34,7 @@ pub const MAX_PROPOSAL_BYTES: usize = 1 << 20;
 /// Receives the time from queueing a write on the leader to its outcome.
 pub type CommitObserver = Arc<dyn Fn(Duration) + Send + Sync>;
 
-pub type Outcome = Result<Answer, ProposeError>;
+pub type Outcome = Result<WriteOutcome, ProposeError>;
 
 /// A write in a queue.
 pub struct PendingWrite {

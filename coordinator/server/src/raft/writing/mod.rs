@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::api::{Leadership, NotProposed, ProposeError};
 use super::tuning::{RETRY_FIRST, RETRY_LAST};
 use super::wire::Directory;
-use crate::storage::types::Answer;
+use crate::storage::types::WriteOutcome;
 use crate::task::spawn;
 use batching::{PendingWrite, QUEUE, submit};
 use forward::Forwarder;
@@ -44,7 +44,7 @@ impl Writer {
     }
 
     /// Makes one attempt.
-    pub async fn propose(&self, proposal: Arc<Proposal>) -> Result<Answer, ProposeError> {
+    pub async fn propose(&self, proposal: Arc<Proposal>) -> Result<WriteOutcome, ProposeError> {
         self.propose_once(proposal, PROPOSE_TIMEOUT).await
     }
 
@@ -53,7 +53,7 @@ impl Writer {
         &self,
         proposal: impl Into<Arc<Proposal>>,
         deadline: Instant,
-    ) -> Result<Answer, ProposeError> {
+    ) -> Result<WriteOutcome, ProposeError> {
         let proposal = proposal.into();
         let repeatable = proposal.request_id.is_some();
         let mut leadership = self.leadership.clone();
@@ -89,7 +89,7 @@ impl Writer {
         }
     }
 
-    async fn propose_once(&self, proposal: Arc<Proposal>, timeout: Duration) -> Result<Answer, ProposeError> {
+    async fn propose_once(&self, proposal: Arc<Proposal>, timeout: Duration) -> Result<WriteOutcome, ProposeError> {
         let queue = if self.leadership.borrow().is_some_and(|leadership| leadership.is_me) {
             &self.proposals
         } else {
@@ -103,7 +103,7 @@ impl Writer {
         &self,
         proposal: impl Into<Arc<Proposal>>,
         timeout: Duration,
-    ) -> Result<Answer, ProposeError> {
+    ) -> Result<WriteOutcome, ProposeError> {
         submit(&self.proposals, proposal.into(), timeout).await
     }
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rollcall_coordinator::raft::{
-    Answer, Consensus, Leadership, MemberStatus, Observers, Origin, Peer, PeerConfig, ProposeError, Tuning,
+    Consensus, Leadership, MemberStatus, Observers, Origin, Peer, PeerConfig, ProposeError, Tuning, WriteOutcome,
 };
 use rollcall_ident::{ChannelName, PeerId, RequestId};
 use rollcall_rollout::{Actor, Command, Proposal};
@@ -125,13 +125,13 @@ impl TestPeer {
         self.runtime.as_ref().unwrap().spawn(work)
     }
 
-    pub async fn propose(&self, proposal: Proposal) -> Result<Answer, ProposeError> {
+    pub async fn propose(&self, proposal: Proposal) -> Result<WriteOutcome, ProposeError> {
         let consensus = self.consensus();
         self.spawn(async move { consensus.propose_until(proposal, Instant::now() + PATIENCE).await }).await
     }
 
     /// Proposes without retrying.
-    pub async fn propose_once(&self, proposal: Proposal) -> Result<Answer, ProposeError> {
+    pub async fn propose_once(&self, proposal: Proposal) -> Result<WriteOutcome, ProposeError> {
         let consensus = self.consensus();
         self.spawn(async move { consensus.propose(proposal).await }).await
     }

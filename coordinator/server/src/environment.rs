@@ -1,7 +1,7 @@
 //! The peer's environment: network, clocks, randomness and disk latency. A simulator can replace it.
 //!
 //! The replacement is thread-local, because openraft and tonic ask for random numbers and connections without a
-//! context. A simulator runs all its peers on one thread. The product never calls [`stand_in`].
+//! context. A simulator runs all its peers on one thread. The product never calls [`simulate`].
 
 use std::cell::RefCell;
 use std::io;
@@ -22,7 +22,7 @@ pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 /// A simulated machine. Each call refers to the peer whose task is running.
-pub trait World: Send + Sync {
+pub trait Environment: Send + Sync {
     /// The machine's wall clock.
     fn wall_clock(&self) -> WallTime;
 
@@ -43,23 +43,23 @@ pub trait World: Send + Sync {
 }
 
 thread_local! {
-    static STAND_IN: RefCell<Option<Arc<dyn World>>> = const { RefCell::new(None) };
+    static SIMULATED: RefCell<Option<Arc<dyn Environment>>> = const { RefCell::new(None) };
 }
 
 /// Replaces the environment of every peer on this thread.
-pub fn stand_in(world: Arc<dyn World>) {
-    STAND_IN.set(Some(world));
+pub fn simulate(environment: Arc<dyn Environment>) {
+    SIMULATED.set(Some(environment));
 }
 
 /// This thread's simulated environment, if it has one.
-pub(crate) fn simulated() -> Option<Arc<dyn World>> {
-    STAND_IN.with_borrow(Clone::clone)
+pub(crate) fn simulated() -> Option<Arc<dyn Environment>> {
+    SIMULATED.with_borrow(Clone::clone)
 }
 
 /// The wall clock, used for time stamps, windows, freezes and holds.
 pub(crate) fn wall_clock() -> WallTime {
     match simulated() {
-        Some(world) => world.wall_clock(),
+        Some(environment) => environment.wall_clock(),
         None => {
             let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             WallTime(u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX))
@@ -69,12 +69,12 @@ pub(crate) fn wall_clock() -> WallTime {
 
 /// This machine's monotonic clock.
 pub(crate) fn monotonic() -> Instant {
-    simulated().map_or_else(Instant::now, |world| world.monotonic())
+    simulated().map_or_else(Instant::now, |environment| environment.monotonic())
 }
 
 /// A freshly seeded random number generator.
 pub(crate) fn random() -> rand::rngs::StdRng {
-    let seed = simulated().map_or_else(|| rand::rng().random(), |world| world.random());
+    let seed = simulated().map_or_else(|| rand::rng().random(), |environment| environment.random());
     rand::rngs::StdRng::seed_from_u64(seed)
 }
 
@@ -87,9 +87,7 @@ pub(crate) fn random_id() -> uuid::Uuid {
 }
 
 /// Runs blocking or long work on the blocking pool. A simulation runs it inline, which keeps it deterministic.
-pub(crate) async fn off_the_runtime<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, JoinError> {
+pub(crate) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, JoinError> {
     match simulated() {
         Some(_) => Ok(work()),
         None => tokio::task::spawn_blocking(work).await,
