@@ -119,6 +119,11 @@ need_strace() {
     as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends strace >/dev/null
 }
 
+# One test mounts an XFS image.
+need_xfs() {
+    command -v mkfs.xfs >/dev/null || install_without_service xfsprogs
+}
+
 # Test machines need ip, unshare and FUSE.
 need_machines() {
     command -v ip >/dev/null && command -v unshare >/dev/null || {

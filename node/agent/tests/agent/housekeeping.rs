@@ -235,7 +235,6 @@ fn xfs_script(machine: &Machine) -> String {
 }
 
 #[tokio::test]
-#[ignore = "mounts XFS: needs root, loop devices and mkfs.xfs (apt-get install xfsprogs)"]
 async fn a_renumbered_xfs_disk_is_the_same_node() {
     let machine = Machine::with(&[Package::new(1)]);
     fs::create_dir(machine.data()).unwrap();
