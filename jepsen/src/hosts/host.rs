@@ -147,7 +147,15 @@ impl Host {
         log.read_exact_at(&mut end, length.saturating_sub(LOG_TAIL_BYTES)).ok()?;
         let end = String::from_utf8_lossy(&end);
         let last = end.lines().last()?;
-        (last.starts_with("rollcall-coordinator: ") && last.contains("Rebuild this peer")).then(|| last.to_owned())
+        // A flipped bit can cut off the end of the log. Without one, an outdated peer is a bug and must fail the run.
+        let is_truncated = last.contains("is outdated") && self.bit_flip_marker().exists();
+        let is_damaged = is_truncated || last.contains("Rebuild this peer");
+        (last.starts_with("rollcall-coordinator: ") && is_damaged).then(|| last.to_owned())
+    }
+
+    /// A file that exists from a bit flip in this peer's data until the data is wiped.
+    pub fn bit_flip_marker(&self) -> PathBuf {
+        self.machine.folder().join("bit-flipped")
     }
 
     /// Runs a command in the machine's network.

@@ -168,6 +168,9 @@ fn wipe(host: &Host) -> Result<()> {
     host.machine.ailment().set(None);
     std::fs::remove_dir_all(host.data())?;
     std::fs::create_dir(host.data())?;
+    if host.bit_flip_marker().exists() {
+        std::fs::remove_file(host.bit_flip_marker())?;
+    }
     let folder = std::fs::File::open(host.data())?;
     Ok(folder.sync_all()?)
 }

@@ -51,6 +51,7 @@ pub async fn begin(hosts: &mut Hosts, random: &mut StdRng) -> Result<Begun> {
         return Ok(Begun::Skipped(format!("{name} has no file")));
     };
     let place = flip(file, random)?;
+    std::fs::write(host.bit_flip_marker(), "")?;
     let place = place.replace(&format!("{}/", host.data().display()), "");
     let active = Active::Rot(Flipped { host: name.clone(), place: place.clone() });
     Ok(Begun::Installed(Injected {
