@@ -8,9 +8,6 @@
 pub enum Planted {
     /// The agent does not sync the start record of a hook that must not run twice.
     UnsyncedMark = 1,
-    /// The agent does not offer to confirm soaks, so the log takes silence for health. This has the effect of
-    /// `silence_counts`, but the state linter allows it, so only the judge can detect it.
-    SoakUnconfirmed,
 }
 
 #[cfg(debug_assertions)]
@@ -28,7 +25,15 @@ pub fn plant(name: &str) -> anyhow::Result<()> {
     }
     let fault = name.parse::<rollcall_rollout::Planted>().map_err(|_| unknown(name))?;
     rollcall_rollout::plant(Some(fault));
+    if !uses_linter() {
+        rollcall_rollout::disable_linter();
+    }
     Ok(())
+}
+
+/// Whether states are linted. The linter would report `silence_counts` before the judge's own soak check can.
+pub(crate) fn uses_linter() -> bool {
+    !rollcall_rollout::is_planted(rollcall_rollout::Planted::SilenceCounts)
 }
 
 /// The names of all faults that can be planted.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{Fence, ReleaseIdent};
 
-use crate::{Baseline, Ending, Event, Impossible, StepOpened, StepState};
+use crate::{Baseline, Ending, Event, Hook, Impossible, StepOpened, StepState};
 
 /// One service, folded from its journal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -57,6 +57,14 @@ impl ServiceState {
     #[must_use]
     pub fn open_step(&self) -> Option<&StepState> {
         self.step.as_ref().filter(|step| !step.is_closed())
+    }
+
+    /// Whether the stopping phase runs `post-stop`. It does not if an earlier step left the service down and already ran
+    /// it. A `pre-stop` record shows that there was a process before an agent crash.
+    #[must_use]
+    pub fn owes_post_stop(&self, found_process: bool) -> bool {
+        let ran_pre_stop = self.open_step().is_some_and(|step| step.hooks_started.contains(&Hook::PreStop));
+        found_process || ran_pre_stop || !self.is_left_down
     }
 
     /// Folds one event.

@@ -17,7 +17,7 @@ const CRASH_LOOP_EXITS: u64 = 5;
 /// The delay between calls of a waiting hook.
 const RETRY_DELAY: Duration = Duration::from_millis(300);
 
-/// BOUND: how often `undrain` may run_polled_phase to be retried.
+/// BOUND: how often `undrain` may ask to be retried.
 const UNDRAIN_TRIES: u32 = 10;
 
 /// The result of polling a hook.
@@ -138,7 +138,8 @@ impl Engine {
         let service = self.service.clone();
         let has_session = service.agent.has_session.get();
         service.judge.witness(|witness, at_ms| witness.taken_down(&service.name, at_ms, has_session));
-        if service.model.borrow().process.is_some() {
+        let is_running = service.model.borrow().process.is_some();
+        if is_running {
             self.run_once(Hook::PreStop).await;
         }
         let takes_ms = service.model.borrow_mut().draw(1_500);
@@ -151,7 +152,7 @@ impl Engine {
             service.process.send_modify(|count| *count += 1);
         }
         self.append(Event::OldInstanceGone { killed }).await;
-        if service.step().hooks_started.contains(&Hook::PreStop) {
+        if service.state.borrow().owes_post_stop(is_running) {
             self.run_once(Hook::PostStop).await;
         }
         self.done(Phase::Stopping, true).await;

@@ -8,7 +8,7 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::peer_message::Kind as In;
-use rollcall_steps::{GroupOrders, Report, ReportReply};
+use rollcall_steps::{GroupOrders, ReportReply};
 use tokio::sync::mpsc;
 use tokio::time::{interval, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -17,7 +17,6 @@ use tonic::Streaming;
 use super::agent::Agent;
 use super::service::Service;
 use crate::network::dial;
-use crate::planted::{Planted, is_planted};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 const WELCOME_LIMIT: Duration = Duration::from_secs(10);
@@ -116,7 +115,7 @@ async fn session(
                 let unsent = agent.outbox.borrow_mut().take_unsent();
                 let mut is_open = true;
                 for (number, report) in unsent {
-                    is_open &= outgoing.send(report_message(number, report)).await.is_ok();
+                    is_open &= outgoing.send(rollcall_wire::report(number, report)).await.is_ok();
                 }
                 is_open
             }
@@ -217,14 +216,4 @@ fn deliver(service: &Service, all: &v1::Orders) {
         *current = Some(orders);
         has_changed
     });
-}
-
-fn report_message(number: u64, report: Report) -> v1::AgentMessage {
-    let mut message = rollcall_wire::report(number, report);
-    if is_planted(Planted::SoakUnconfirmed)
-        && let Some(Out::Report(v1::Report { kind: Some(v1::report::Kind::Status(status)), .. })) = &mut message.kind
-    {
-        status.confirmed = None;
-    }
-    message
 }

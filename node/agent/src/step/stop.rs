@@ -36,8 +36,8 @@ impl Engine {
             }
             Err(error) => return self.fail(Phase::Stopping, failure(FailureReason::StopFailed, error)).await,
         }
-        let was_left_down = lock(&self.journal).state().is_left_down;
-        if let (Some(release), true) = (&old, is_running || !was_left_down) {
+        let owes_post_stop = lock(&self.journal).state().owes_post_stop(is_running);
+        if let (Some(release), true) = (&old, owes_post_stop) {
             self.run_once(release, Hook::PostStop).await?;
         }
         self.done(Phase::Stopping, true).await
