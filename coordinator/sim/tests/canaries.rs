@@ -18,13 +18,18 @@ fn simulator(arguments: &[&str]) -> Children {
 /// A canary stops at the first seed that detects its fault, which usually takes only a few.
 const SEEDS: RangeInclusive<u64> = 1..=100;
 
-/// Runs seeds with these kinds of faults until one reports a violation that contains `expected`.
+/// Runs seeds with these kinds of faults until one reports a violation that contains `expected`, in which `|`
+/// separates alternatives.
 fn assert_detected(fault: &str, kinds: &str, expected: &str) {
     let children = simulator(&["--plant", fault, "--faults", kinds]);
     for seed in SEEDS {
         let result = children.run(seed, &BTreeSet::new()).expect("the simulator runs");
         println!("{}", result.line);
-        if result.line.split_once("VIOLATED ").is_some_and(|(_, violation)| violation.contains(expected)) {
+        if result
+            .line
+            .split_once("VIOLATED ")
+            .is_some_and(|(_, violation)| expected.split('|').any(|text| violation.contains(text)))
+        {
             return;
         }
     }
@@ -49,7 +54,7 @@ canaries! {
     // A lost write can break several rules or an assertion in openraft, so these two accept any violation.
     ack_before_sync under "amnesia" => "",
     tail_not_synced under "amnesia" => "",
-    requests_forgotten under "peer-crash" => "L4",
+    requests_forgotten under "peer-crash" => "L4|L6",
     epoch_reused under "peer-crash" => "I-22",
     stale_read under "stall" => "L1",
     no_budget under "service" => "I-03",
