@@ -211,8 +211,14 @@ fn each_check_has_a_planted_fault() {
     let checks: Vec<PathBuf> =
         source_files(&["rs"]).into_iter().filter(|file| file.starts_with("jepsen/src/check")).collect();
     assert!(checks.len() > 5, "where have the checks gone?");
-    for file in checks {
-        let text = text_of(&file);
+    for file in &checks {
+        // A check that is a folder keeps its tests in one file.
+        let shared_tests = file.with_file_name("tests.rs");
+        if checks.contains(&shared_tests) {
+            assert!(text_of(&shared_tests).contains("Violated"), "no test of {} sees it fail", file.display());
+            continue;
+        }
+        let text = text_of(file);
         let tests = text.split_once("#[cfg(test)]").map(|(_, tests)| tests).unwrap_or_default();
         assert!(tests.contains("Violated"), "no test of {} sees it fail", file.display());
     }

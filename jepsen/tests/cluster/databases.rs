@@ -96,9 +96,9 @@ fn assert_kept(acknowledged: &BTreeSet<u64>, found: &str) {
 /// With the default save points, Redis writes this test's data only at shutdown.
 #[test]
 fn redis_with_a_20_s_snapshot_loses_no_write() {
-    const KEYS: u32 = 20_000;
+    const KEYS: u32 = 200;
     // 1 GiB in all.
-    let value_size = if std::env::var_os("ROLLCALL_FULL").is_some() { 53_687 } else { 10 };
+    let value_size = if std::env::var_os("ROLLCALL_FULL").is_some() { 5_368_710 } else { 10 };
     let port = free_port().unwrap();
     let run = format!(
         "exec redis-server --port {port} --bind 127.0.0.1 \
@@ -111,7 +111,8 @@ fn redis_with_a_20_s_snapshot_loses_no_write() {
     };
     let fill = format!("for i = 1, {KEYS} do redis.call('SET', 'old:' .. i, string.rep('x', {value_size})) end");
     redis(&["EVAL", &fill, "0"]);
-    redis(&["CONFIG", "SET", "rdb-key-save-delay", "1000"]);
+    // 100 ms per key. Many short sleeps would take far longer on a busy machine.
+    redis(&["CONFIG", "SET", "rdb-key-save-delay", "100000"]);
     let client = Client::start(move || {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
         let mut answers = BufReader::new(stream.try_clone().ok()?).lines();

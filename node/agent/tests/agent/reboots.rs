@@ -44,7 +44,7 @@ async fn check_given_up(machine: &Machine, coordinator: &Coordinator, why: &str)
 #[tokio::test]
 async fn ineffective_reboot_command_is_retried_then_fails_the_step() {
     let (machine, coordinator, _agent) = with_reboot_command("echo begin reboot >> $WITNESS").await;
-    check_given_up(&machine, &coordinator, "still there").await;
+    check_given_up(&machine, &coordinator, "still up").await;
 }
 
 #[tokio::test]

@@ -166,7 +166,7 @@ async fn forced_past(hook: &str, at: Go, next: Go, dies: bool) {
     coordinator.drive(true);
     coordinator.until_finished(20).await;
     assert_eq!(machine.starts(hook, 1), 1);
-    assert!(machine.log().contains("forced: nobody waits"), "the journal has it as forced");
+    assert!(machine.log().contains("forced: continuing without the hook"), "the journal has it as forced");
     for (later, version) in [("drain", 1), ("pre-stop", 1), ("post-stop", 1), ("install", 2), ("undrain", 2)] {
         assert_eq!(machine.starts(later, version), 1, "starts of {later}");
     }
