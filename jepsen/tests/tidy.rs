@@ -1,5 +1,4 @@
-//! Rules of the source tree that no compiler keeps: which crate may know which, what pure crates stay away from, how
-//! long files get, what may not stand in them.
+//! Source tree rules that the compiler does not check: allowed dependencies, purity, file length and forbidden text.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -7,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The workspace's crates and which of each other they may depend on, in any way. ARCHITECTURE.md draws it.
+/// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
 const ARROWS: [(&str, &[&str]); 13] = [
     ("rollcall-codec", &[]),
     ("rollcall-ident", &["rollcall-codec"]),
@@ -38,18 +37,18 @@ const ARROWS: [(&str, &[&str]); 13] = [
 /// Crates without a clock, randomness or IO.
 const PURE: [&str; 4] = ["rollcall-codec", "rollcall-ident", "rollcall-rollout", "rollcall-steps"];
 
-/// What they may not reach, directly or through others. (`jiff` computes with time zones in the rollout crate, whose
-/// `clippy.toml` bans what of it asks the machine for its clock or its zones.)
+/// Crates that pure crates must not depend on, even indirectly. `jiff` is allowed for time zone arithmetic; the rollout
+/// crate's `clippy.toml` bans its access to the system clock and zones.
 const IMPURE: [&str; 8] = ["tokio", "tonic", "sled", "raft-log", "openraft", "tracing", "rand", "nix"];
 
-/// Crates that one place only may name, and that place.
+/// Crates that may be used in one place only, and that place.
 const WRAPPED: [(&str, &str); 3] = [
     ("sled::", "coordinator/server/src/storage/"),
     ("raft_log::", "coordinator/server/src/storage/"),
     ("openraft_rt", "coordinator/server/src/"),
 ];
 
-/// Longer files say at their head why, in a line that begins with `//! LONG:`.
+/// A longer file must give its reason in a `//! LONG:` line at the top.
 const LONGEST_FILE: usize = 500;
 
 fn root() -> PathBuf {
@@ -103,7 +102,7 @@ fn text_of(file: &Path) -> String {
 }
 
 #[test]
-fn crates_know_only_whom_they_may_know() {
+fn crates_have_only_allowed_dependencies() {
     let allowed: BTreeMap<&str, &[&str]> = ARROWS.into_iter().collect();
     let metadata = metadata(&["--no-deps"]);
     let packages = metadata["packages"].as_array().expect("packages");
@@ -125,7 +124,7 @@ fn crates_know_only_whom_they_may_know() {
 
 #[test]
 fn pure_crates_reach_nothing_impure() {
-    // Without the other platforms' crates, which nobody has fetched.
+    // Leave out other platforms' crates, which are not downloaded.
     let metadata = metadata(&["--filter-platform", &host()]);
     let nodes = metadata["resolve"]["nodes"].as_array().expect("nodes");
     let by_id: BTreeMap<&str, &Value> = nodes.iter().map(|node| (node["id"].as_str().expect("an id"), node)).collect();
@@ -146,7 +145,7 @@ fn pure_crates_reach_nothing_impure() {
             assert!(!IMPURE.contains(&names[id]), "{pure} reaches {}", names[id]);
             for dependency in by_id[id]["deps"].as_array().expect("deps") {
                 let kinds = dependency["dep_kinds"].as_array().expect("kinds");
-                // Neither dev-dependencies nor what runs while building is part of the crate.
+                // Ignore dev-dependencies and build dependencies.
                 if kinds.iter().any(|kind| kind["kind"].is_null()) {
                     open.push(dependency["pkg"].as_str().expect("an id"));
                 }
@@ -226,7 +225,7 @@ fn each_check_has_a_planted_fault() {
 
 #[test]
 fn no_file_names_the_machine_it_was_written_on() {
-    // Put together, so that this file doesn't name them itself.
+    // The strings are split so that this file passes the check.
     let marks = [["/wo", "rk/"].concat(), ["/ro", "ot/"].concat()];
     for file in source_files(&[]) {
         let text = text_of(&file);

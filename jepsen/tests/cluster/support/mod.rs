@@ -1,5 +1,4 @@
-//! Peers as processes that are started, stopped and killed by name, the operator's command, and somebody who writes all
-//! the time. All of it real, on loopback.
+//! Runs real peers on loopback, the CLI against them, and background writers.
 
 pub mod writer;
 
@@ -16,7 +15,7 @@ use rollcall_jepsen::process::Process;
 use rollcall_jepsen::run_dir::RunDir;
 use serde_json::Value;
 
-/// BOUND: what anything here may take, on a machine that is busy.
+/// BOUND: any wait, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One machine that hosts a peer: its disk, and its process while it runs.
@@ -33,7 +32,7 @@ impl Machine {
         self.start_with(programs, &[]);
     }
 
-    /// Starts its peer, whatever becomes of it.
+    /// Starts the peer without waiting for it to listen.
     pub fn launch(&mut self, programs: &Binaries) {
         self.process = Some(self.spawn(programs, &[]));
     }
@@ -56,7 +55,7 @@ impl Machine {
         self.process = Some(process);
     }
 
-    /// SIGKILL.
+    /// Kills the peer with SIGKILL.
     pub fn kill(&mut self) {
         self.process.take().expect("it runs").kill().unwrap();
     }
@@ -75,7 +74,7 @@ impl Machine {
         self.await_end()
     }
 
-    /// Waits until it ends by itself; how.
+    /// Waits until the peer exits by itself, and returns the exit status.
     pub fn await_end(&mut self) -> String {
         let mut process = self.process.take().expect("it runs");
         eventually("it ends by itself", || process.ended())
@@ -85,22 +84,22 @@ impl Machine {
         self.process.is_some()
     }
 
-    /// As a machine that comes back with a new disk.
+    /// Deletes the peer's data.
     pub fn lose_disk(&self) {
         assert!(self.process.is_none(), "it runs");
         std::fs::remove_dir_all(&self.dir).unwrap();
     }
 
-    /// It gets another address.
+    /// Gives the peer a new address.
     pub fn move_away(&mut self) {
         self.grpc = format!("127.0.0.1:{}", free_port().unwrap());
     }
 
-    /// At what time of the day lines with these words were logged.
+    /// The times of day of the log lines that contain `words`.
     pub fn logged(&self, words: &str) -> Vec<Duration> {
         let text = self.log_text();
         let lines = text.lines().filter(|line| line.contains("rollcall_coordinator") && line.contains(words));
-        // Of a line only the time of its day counts: 2026-11-30T21:29:31.486612Z
+        // Lines begin with a timestamp like 2026-11-30T21:29:31.486612Z.
         let at = |line: &str| {
             let clock = line.get(11..26)?;
             let mut parts = clock.split(':').map(|part| part.parse::<f64>().ok());
@@ -115,7 +114,7 @@ impl Machine {
     }
 }
 
-/// Some machines, and the programs.
+/// The peers of one test.
 pub struct Peers {
     pub machines: Vec<Machine>,
     pub programs: Binaries,
@@ -123,7 +122,7 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Machines whose peers are blank and run.
+    /// Starts peers that belong to no cluster yet.
     pub fn blank(count: usize) -> Self {
         let run = RunDir::create("rollcall-peers-").unwrap();
         let mut peers = Self { machines: Vec::new(), programs: Binaries::find().unwrap(), run };
@@ -147,7 +146,7 @@ impl Peers {
         peers
     }
 
-    /// A cluster.
+    /// Starts a cluster of `count` peers.
     pub fn of(count: usize) -> Self {
         let peers = Self::blank(count);
         peers.init();
@@ -182,17 +181,17 @@ impl Peers {
         self.machines.iter().map(|machine| machine.grpc.as_str()).collect::<Vec<_>>().join(",")
     }
 
-    /// The operator's command, told of all peers.
+    /// Runs the CLI with all peers as endpoints.
     pub fn rollcall(&self, arguments: &[&str]) -> Output {
         rollcall(&self.programs, &self.endpoints(), arguments)
     }
 
-    /// What it prints as JSON.
+    /// Runs the CLI and parses its JSON output.
     pub fn ask(&self, arguments: &[&str]) -> Value {
         ask(&self.programs, &self.endpoints(), arguments)
     }
 
-    /// An agent without a service, told of all peers.
+    /// Starts an agent without services.
     pub fn start_agent(&self, name: &str) -> Agent {
         let endpoints = self.machines.iter().map(|machine| machine.grpc.clone()).collect();
         let config = AgentConfig { name: name.to_owned(), endpoints, ..AgentConfig::default() };
@@ -205,7 +204,7 @@ impl Peers {
         self.machines[index].start(&self.programs);
     }
 
-    /// The machine whose peer leads, once one does and all voters are heard of.
+    /// Waits for a leader that reaches all running peers, and returns its index.
     pub fn await_leader(&self) -> usize {
         let expected = self.machines.iter().filter(|machine| machine.is_running()).count();
         eventually("a leader hears of everybody", || {
@@ -219,7 +218,7 @@ impl Peers {
         })
     }
 
-    /// How the peers stand.
+    /// The cluster status.
     pub fn status(&self) -> Value {
         status(&self.programs, &self.endpoints())
     }
@@ -274,7 +273,7 @@ pub fn ask(programs: &Binaries, endpoints: &str, arguments: &[&str]) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// How the peers stand, once one of them says that a leader serves: between two leaders there is none for a moment.
+/// Waits until a leader serves, and returns the cluster status.
 pub fn status(programs: &Binaries, endpoints: &str) -> Value {
     eventually("a leader serves", || {
         let output = rollcall(programs, endpoints, &["-o", "json", "cluster", "status"]);
@@ -283,13 +282,13 @@ pub fn status(programs: &Binaries, endpoints: &str) -> Value {
     })
 }
 
-/// It ended with 0; what it printed.
+/// Asserts exit code 0 and returns stdout.
 pub fn done(output: &Output) -> String {
     assert_eq!(output.status.code(), Some(0), "{}", stderr(output));
     String::from_utf8(output.stdout.clone()).unwrap()
 }
 
-/// It ended with this code; what it said.
+/// Asserts this exit code and returns stderr.
 pub fn fails(output: &Output, code: i32) -> String {
     assert_eq!(output.status.code(), Some(code), "{} {}", String::from_utf8_lossy(&output.stdout), stderr(output));
     stderr(output)
@@ -299,7 +298,7 @@ pub fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// Looks until there is something to see.
+/// Polls until `look` returns a value.
 pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {

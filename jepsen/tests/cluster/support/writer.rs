@@ -1,4 +1,4 @@
-//! Somebody who writes all the time, by the operator's command: one write after the other, each through all endpoints.
+//! Background writers that create channels through the CLI, one after another.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,7 +9,7 @@ use rollcall_jepsen::binaries::Binaries;
 
 use super::{rollcall, stderr};
 
-/// One write, from its beginning to its answer.
+/// The result of one write.
 #[derive(Debug, Clone)]
 pub struct Write {
     /// The channel that it made.
@@ -19,14 +19,14 @@ pub struct Write {
     pub failure: Option<String>,
 }
 
-/// Writers at work.
+/// The running writer threads.
 pub struct Writers {
     stop: Arc<AtomicBool>,
     threads: Vec<JoinHandle<Vec<Write>>>,
 }
 
 impl Writers {
-    /// As many writers as endpoints: each begins with another one.
+    /// Starts one writer per endpoint. Each tries a different endpoint first.
     pub fn start(programs: &Binaries, endpoints: &[String]) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let writer = |number: usize| {
@@ -39,7 +39,7 @@ impl Writers {
         Self { stop, threads }
     }
 
-    /// Ends them after the writes under way; all that they did.
+    /// Waits for the writes in flight, and returns all results.
     pub fn stop(self) -> Vec<Write> {
         self.stop.store(true, Ordering::Relaxed);
         self.threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
@@ -64,7 +64,7 @@ pub fn longest_gap(writes: &[Write]) -> Duration {
     ends.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
 
-/// Not one failed, and not one is missing among `found`.
+/// Asserts that every write succeeded and is in `found`.
 pub fn assert_none_failed_or_lost(writes: &[Write], found: &[String]) {
     let failed: Vec<_> = writes.iter().filter_map(|write| Some((&write.name, write.failure.as_ref()?))).collect();
     assert!(failed.is_empty(), "{failed:?}");
