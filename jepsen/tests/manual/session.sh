@@ -4,6 +4,8 @@ set -eE -o pipefail
 [ $$ = 1 ] || { echo "this script changes mounts: it runs only in its own namespaces" >&2; exit 1; }
 
 export HOME=$1/memory/home USER=anna LANG=C.UTF-8
+# On a busy machine, unoptimized peers can need more than the default of 10 s.
+export ROLLCALL_TIMEOUT=60s
 PATH=$3:$PATH:$3/../grpcurl/bin:/usr/sbin
 for tool in curl grpcurl ip jq redis-server; do
     command -v $tool >/dev/null || {
