@@ -1,10 +1,10 @@
-//! A majority is lost for good: one peer's data becomes a new cluster, and the old peers can't get into it.
+//! Recovery from a lost majority: one peer's data becomes a new cluster that refuses the old peers.
 
 use serde_json::Value;
 
 use crate::support::{Machine, Peers, ask, done, eventually, fails, rollcall, status};
 
-/// What the numbers of a recovered cluster begin at.
+/// The first revision of a recovered cluster.
 const FIRST_RECOVERED: u64 = 1_000_000_000_000;
 
 fn recover(dir: &str, force: bool) -> Vec<&str> {
@@ -16,7 +16,7 @@ fn recover(dir: &str, force: bool) -> Vec<&str> {
 }
 
 #[test]
-fn one_peers_data_becomes_a_new_cluster_that_the_old_peers_are_refused_by() {
+fn recovered_cluster_refuses_the_old_peers() {
     let mut peers = Peers::of(3);
     for number in 0..10 {
         done(&peers.rollcall(&["channel", "create", &format!("kept-{number}")]));
@@ -38,7 +38,7 @@ fn one_peers_data_becomes_a_new_cluster_that_the_old_peers_are_refused_by() {
     assert!(said.contains("in use by another process"), "not while the peer runs: {said}");
     peers.machines.iter_mut().for_each(Machine::kill);
 
-    // It says what is there first, and leaves it as it is.
+    // Without `--force`, the command only shows a preview.
     let said = fails(&peers.rollcall(&recover(&dir, false)), 1);
     for part in ["nothing was changed", &format!("peer {first}"), old_cluster.as_str().unwrap(), "--force"] {
         assert!(said.contains(part), "{part}: {said}");
@@ -54,7 +54,7 @@ fn one_peers_data_becomes_a_new_cluster_that_the_old_peers_are_refused_by() {
     let new = peers.machines[0].grpc.clone();
     let status = || status(&peers.programs, &new);
     assert_eq!(status()["peers"].as_array().unwrap().len(), 1);
-    // What is recovered still has the old session, for a while.
+    // The recovered state still lists the old session at first.
     let has_agent = || session(&new).filter(|epoch| *epoch > FIRST_RECOVERED).map(drop);
     eventually("the agent of the old cluster has come over", has_agent);
     let channels = ask(&peers.programs, &new, &["channel", "list"])["items"].as_array().unwrap().len();
@@ -64,7 +64,7 @@ fn one_peers_data_becomes_a_new_cluster_that_the_old_peers_are_refused_by() {
     assert_eq!(event["reason"], "cluster recovered: two machines burned");
     assert_eq!(ask(&peers.programs, &new, &["audit", "--verify"])["verified"], true);
 
-    // The old peers come back after all. They are two of three, and elect a leader of their own: it isn't ours.
+    // The two old peers return and elect their own leader.
     peers.start(1);
     peers.start(2);
     let old = [&peers.machines[1], &peers.machines[2]].map(|machine| machine.grpc.as_str()).join(",");
@@ -76,14 +76,14 @@ fn one_peers_data_becomes_a_new_cluster_that_the_old_peers_are_refused_by() {
     let names = |endpoints: &str| ask(&peers.programs, endpoints, &["channel", "list"]).to_string();
     assert!(names(&new).contains("of-the-new") && !names(&new).contains("of-the-old"));
     assert!(names(&old).contains("of-the-old") && !names(&old).contains("of-the-new"));
-    // The agent that has come over doesn't go back, though it may try there.
+    // The agent stays with the new cluster.
     eventually("the old ones miss it", || (!connected(&old)).then_some(()));
     eventually("it stays", has_agent);
     let (second, third) = (peers.machines[1].grpc.clone(), peers.machines[2].grpc.clone());
     let said = fails(&rollcall(&peers.programs, &new, &["cluster", "add-peer", &second]), 1);
     assert!(said.contains("belongs to cluster") && said.contains("move its data directory away"), "{said}");
 
-    // With empty folders they are new peers, under ids that nobody ever had.
+    // With empty folders they join under new ids.
     for (index, address) in [(1, &second), (2, &third)] {
         peers.machines[index].stop();
         peers.machines[index].lose_disk();
@@ -94,7 +94,7 @@ fn one_peers_data_becomes_a_new_cluster_that_the_old_peers_are_refused_by() {
     let voters = peers.voters();
     assert_eq!(voters.len(), 3);
     assert_eq!(voters.iter().filter(|id| **id > FIRST_RECOVERED).count(), 2, "{voters:?}");
-    // And any of them may be lost now.
+    // The cluster tolerates the loss of a peer again.
     peers.machines[0].kill();
     done(&peers.rollcall(&["--timeout", "30s", "channel", "create", "after"]));
     assert_eq!(peers.channels().len(), 13);

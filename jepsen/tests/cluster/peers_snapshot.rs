@@ -33,7 +33,7 @@ fn a_snapshot_saved_while_others_write_is_whole_and_makes_a_new_cluster() {
     let said = fails(&peers.rollcall(&["snapshot", "save", file]), 2);
     assert!(said.contains("is there already"), "{said}");
 
-    // Everybody is gone, and the file is all that is left.
+    // All peers are lost; only the file remains.
     let cluster = peers.status()["cluster_id"].clone();
     peers.machines.iter_mut().for_each(crate::support::Machine::kill);
     let mut machine = peers.new_machine();
@@ -59,7 +59,7 @@ fn a_snapshot_saved_while_others_write_is_whole_and_makes_a_new_cluster() {
     assert_eq!((&last["revision"], &last["reason"]), (&made["revision"], &Value::from("cluster recovered: fire")));
     assert!(events.as_array().unwrap().iter().any(|event| event["kind"] == "cluster_initialized"), "and before it");
 
-    // It is a cluster like any other: two more, then the first may go.
+    // The restored cluster can grow and then lose its first peer.
     let mut others = [peers.new_machine(), peers.new_machine()];
     for (number, other) in others.iter_mut().enumerate() {
         other.dir.set_file_name(format!("more-{number}"));
@@ -75,7 +75,7 @@ fn a_snapshot_saved_while_others_write_is_whole_and_makes_a_new_cluster() {
 }
 
 #[test]
-fn what_is_no_whole_snapshot_is_not_restored_and_leaves_nothing() {
+fn damaged_snapshot_is_refused_without_leftovers() {
     let peers = Peers::of(1);
     let file = peers.path().join("saved.snap");
     done(&peers.rollcall(&["snapshot", "save", file.to_str().unwrap()]));
@@ -88,7 +88,7 @@ fn what_is_no_whole_snapshot_is_not_restored_and_leaves_nothing() {
         assert!(said.contains("half.snap") && said.contains("not a whole snapshot"), "{said}");
         assert!(!dir.exists(), "nothing was begun");
     }
-    // What an interrupted restore leaves doesn't stand in the way.
+    // Leftovers of an interrupted restore are ignored.
     std::fs::create_dir_all(dir.join("replacement-unfinished/log")).unwrap();
     let restore = ["snapshot", "restore", file.to_str().unwrap(), "--data-dir", dir.to_str().unwrap()];
     done(&peers.rollcall(&restore));

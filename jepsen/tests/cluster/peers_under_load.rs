@@ -1,4 +1,4 @@
-//! Peers are restarted, replaced and moved while somebody writes all the time: nothing fails, nothing is lost.
+//! Restarts, replaces and moves peers under write load. No write may fail or be lost.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ fn writers(peers: &Peers) -> Writers {
     Writers::start(&peers.programs, &endpoints)
 }
 
-/// Each writer has had this many more writes answered.
+/// Waits for more writes to be acknowledged.
 fn go_on(peers: &Peers, writes: usize) {
     let before = peers.channels().len();
     eventually("writes go on", || (peers.channels().len() >= before + writes).then_some(()));
 }
 
-/// How long after a peer was told to stop another one led, by their logs.
+/// The time from a leader's stop signal to its successor's election, according to their logs.
 fn hand_over_of(peers: &Peers, stopped: usize) -> Duration {
     let told = peers.machines[stopped].logged("stopping").pop().unwrap();
     eventually("somebody else leads", || {
@@ -65,7 +65,7 @@ fn a_peer_that_lost_its_disk_is_replaced_while_others_write() {
         peers.machines[lost].lose_disk();
         go_on(&peers, 10);
         peers.start(lost);
-        // Under its old id it never takes part again.
+        // The old id is refused.
         let said = fails(&peers.rollcall(&["cluster", "add-peer", &address]), 1);
         assert!(said.contains(&format!("remove-peer {id}")), "{said}");
         done(&peers.rollcall(&["--timeout", "30s", "cluster", "remove-peer", &id, "--reason", "disk lost"]));
@@ -78,7 +78,7 @@ fn a_peer_that_lost_its_disk_is_replaced_while_others_write() {
     let writes = writers.stop();
     assert_none_failed_or_lost(&writes, &peers.channels());
     assert_eq!(peers.voters().len(), 3);
-    // What the new ones hold was replicated to them: the one that was there all the time may go.
+    // The new peers have all data, so the last original peer can go.
     peers.machines[0].kill();
     assert_none_failed_or_lost(&writes, &peers.channels());
 }
@@ -104,7 +104,7 @@ fn a_peer_whose_address_changes_tells_the_others_and_takes_part() {
         let moved = events.as_array().unwrap().iter().rfind(|event| event["kind"] == "peer_moved").unwrap();
         assert!(moved["message"].as_str().unwrap().contains(&new), "{moved}");
         assert!(!peers.status().to_string().contains(&old));
-        // It counts: without it there would be no majority.
+        // The majority now depends on the moved peer.
         peers.machines[others_lost].kill();
         done(&peers.rollcall(&["--timeout", "30s", "channel", "create", &format!("moved-{index}")]));
         peers.start(others_lost);

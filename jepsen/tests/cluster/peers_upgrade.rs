@@ -45,7 +45,7 @@ fn the_level_rises_once_all_peers_know_it_and_an_older_release_is_refused_then()
     let current = peers.status()["peers"][0]["feature_level"].as_u64().unwrap();
     eventually("a new cluster reaches the level of its release", || (level(&peers) == current).then_some(()));
     let raised_before = happened(&peers, "feature_level_raised");
-    // While the cluster is mixed, the way back is open.
+    // A downgrade is possible while the cluster is mixed.
     for release in [&next, &former] {
         peers.machines[0].stop();
         peers.machines[0].start(release);
@@ -71,7 +71,7 @@ fn the_level_rises_once_all_peers_know_it_and_an_older_release_is_refused_then()
     peers.machines[put_back].launch(&former);
     assert_eq!(peers.machines[put_back].await_end(), "exit status: 1");
     let said = peers.machines[put_back].log_text();
-    // Whatever it comes to first: the entry that raised the level, or one that only the next release knows.
+    // The peer stops either at the entry that raised the level or at one that it can't decode.
     let raised = current + 1;
     let names_the_level = said.contains(&format!(
         "the cluster is at feature level {raised}, and this binary (0.1.0) knows levels up to {current}"
@@ -82,14 +82,14 @@ fn the_level_rises_once_all_peers_know_it_and_an_older_release_is_refused_then()
     peers.machines[put_back].start(&next);
     peers.await_leader();
 
-    // Nor is one taken in.
+    // An older peer can't be added.
     let mut blank = peers.new_machine();
     blank.start(&former);
     let said = fails(&peers.rollcall(&["--timeout", "30s", "cluster", "add-peer", &blank.grpc]), 1);
     assert!(said.contains(&format!("knows feature levels up to {current}, and this cluster is at {raised}")), "{said}");
     assert_eq!(peers.voters().len(), 3);
 
-    // Nor does it read a snapshot of the cluster.
+    // An older program can't read the cluster's snapshot.
     let snapshot = peers.path().join("saved.snapshot");
     done(&peers.rollcall(&["snapshot", "save", snapshot.to_str().unwrap()]));
     let said = inspect(&former, &snapshot).unwrap_err();

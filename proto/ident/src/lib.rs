@@ -4,7 +4,7 @@
 //! these types is well-formed wherever it is met.
 //!
 //! # Deliberately absent
-//! Clocks, randomness, IO: whoever makes a new id brings its bytes along.
+//! Clocks, randomness and IO. The caller supplies the bytes of a new id.
 
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -32,7 +32,7 @@ pub use name::{ChannelName, GroupName, NodeName, RequestId};
 pub use order::natural_key;
 pub use release::{PackageName, ReleaseIdent};
 pub use time::{ClusterTime, Millis, WallTime};
-pub use written::{refuse_shell_words, refuse_url};
+pub use written::refuse_shell_words;
 
 /// Why a text isn't a well-formed name, ident, id or duration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

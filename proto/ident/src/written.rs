@@ -1,4 +1,4 @@
-//! Paths and addresses as people write them into config files, where something else was meant than what stands there.
+//! Refuses config paths that only a shell would expand.
 
 use std::path::Path;
 
@@ -20,16 +20,6 @@ pub fn refuse_shell_words(path: &Path, home: Option<&Path>) -> Result<(), String
     };
     let literal = Path::new(".").join(path);
     Err(format!("only a shell replaces {first:?} in {path:?}: {advice}, or {literal:?} for a folder of that name"))
-}
-
-/// Refuses a URL where an address is `HOST:PORT` alone.
-///
-/// # Errors
-/// The address to write instead.
-pub fn refuse_url(address: &str) -> Result<(), String> {
-    let Some((_, rest)) = address.split_once("://") else { return Ok(()) };
-    let plain = rest.split('/').next().unwrap_or_default();
-    Err(format!("{address:?} is a URL: write host and port alone, {plain:?}"))
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! Two groups on the same machines, with releases that reboot them.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use rollcall_ident::{GroupName, Millis, WallTime};
 use rollcall_rollout::{Command, Health, Order, Phase, PolicyPatch, RolloutStatus, Subject, explain};
 
@@ -88,7 +87,7 @@ fn the_machine_of_another_groups_primary_is_rebooted_last() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
 
     /// Both groups move to a release that reboots. In any interleaving, no group has two services down at once, and
     /// both rollouts finish without a deadlock.

@@ -3,7 +3,6 @@
 //! The linter runs inside `apply` after every entry. These tests check properties that span several entries.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use rollcall_ident::{Millis, Revision};
 use rollcall_rollout::{
     Amount, Command, GroupPatch, Health, HistoryRecord, Phase, PolicyPatch, Rollout, RolloutStatus, RolloutVerb, State,
@@ -89,7 +88,7 @@ fn without_basis(mut chosen: Command) -> Command {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 256, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
 
     /// Every history keeps the invariants, replays to the same state, and survives a snapshot.
     #[test]

@@ -1,7 +1,6 @@
 //! Tests the quorum guard over random histories. Three nodes host peers that go silent, lag and change leader.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use rollcall_ident::{GroupName, Millis, NodeId, PeerId};
 use rollcall_rollout::{
     Command, GroupPatch, Node, PeerFacts, PeerStanding, Phase, PolicyPatch, Reply, RolloutStatus, State, plan,
@@ -118,7 +117,7 @@ fn two_groups_do_not_take_down_two_peers() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 128, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
     fn the_peers_stay_a_majority(events in prop::collection::vec(event(), 1..150)) {

@@ -1,5 +1,4 @@
-//! Tests of the coordinator, each file about one part of it. They are one program: what all of them are made of is compiled
-//! and linked once.
+//! The coordinator's integration tests. They share one binary to save compile and link time.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on says where")]
 
 mod app_support;

@@ -3,7 +3,6 @@
 use openraft::storage::{IOFlushed, RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _};
 use openraft::type_config::TypeConfigExt as _;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use rollcall_coordinator::storage::types::{Entry, LogId, TypeConfig, Vote, log_id};
 use rollcall_coordinator::storage::{LogStore, StorageError, VoteV1};
 use tempfile::TempDir;
@@ -122,7 +121,7 @@ impl Model {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 40, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
 
     #[test]
     fn acknowledged_writes_survive_reopens_and_crashes(steps in prop::collection::vec(step(), 1..40)) {

@@ -149,7 +149,6 @@ mod tests {
     use std::process::Command;
 
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -172,8 +171,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         /// Holds for any recorded key and any process that currently has the pid.
         #[test]
         fn only_the_recorded_process_is_signalled(key in key(), seen in stat()) {

@@ -1,4 +1,4 @@
-//! A session as an agent has it, one message at a time.
+//! The agent's side of a session, driven one message at a time.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub const R1: &str = "acme/web/1.0.0/20260101000000";
 pub const R2: &str = "acme/web/2.0.0/20260201000000";
 pub const BOOT: &str = "00000000-0000-4000-8000-0000000000b0";
 
-/// Who an agent is, and what its one service runs.
+/// An agent's identity and its single service.
 #[derive(Debug, Clone)]
 pub struct Identity {
     pub id: String,
@@ -83,12 +83,12 @@ pub struct Session {
     pub welcome: v1::Welcome,
     out: mpsc::Sender<v1::AgentMessage>,
     inbound: Streaming<v1::PeerMessage>,
-    /// What came before the answer that was waited for: orders may overtake it.
-    put_by: VecDeque<peer_message::Kind>,
+    /// Messages received while waiting for a report's answer.
+    buffered: VecDeque<peer_message::Kind>,
     number: u64,
 }
 
-/// Why there is none.
+/// Why a session wasn't opened.
 #[derive(Debug)]
 pub enum NoSession {
     Refused(v1::Refused),
@@ -96,7 +96,7 @@ pub enum NoSession {
 }
 
 impl Session {
-    /// As agents do it: told of something newer than the hello names, it is said again.
+    /// Opens a session. Like a real agent, retries if the refusal names a newer revision.
     pub async fn open(address: &str, mut hello: v1::Hello) -> Result<Self, NoSession> {
         loop {
             match Self::open_once(address, hello.clone()).await {
@@ -117,7 +117,7 @@ impl Session {
         let mut inbound = client.session(ReceiverStream::new(messages)).await.map_err(failed)?.into_inner();
         match timeout(PATIENCE, inbound.message()).await.expect("no answer to the hello").map_err(failed)? {
             Some(v1::PeerMessage { kind: Some(peer_message::Kind::Welcome(welcome)) }) => {
-                Ok(Self { welcome, out, inbound, put_by: VecDeque::new(), number: 0 })
+                Ok(Self { welcome, out, inbound, buffered: VecDeque::new(), number: 0 })
             }
             Some(v1::PeerMessage { kind: Some(peer_message::Kind::Refused(refused)) }) => {
                 Err(NoSession::Refused(refused))
@@ -126,7 +126,7 @@ impl Session {
         }
     }
 
-    /// What keeps the session alive, in the background.
+    /// Sends heartbeats in the background.
     pub fn beat(&self) {
         let out = self.out.clone();
         tokio::spawn(async move {
@@ -142,7 +142,7 @@ impl Session {
 
     /// The next message, if the session lives.
     pub async fn next(&mut self) -> Result<peer_message::Kind, Status> {
-        match self.put_by.pop_front() {
+        match self.buffered.pop_front() {
             Some(message) => Ok(message),
             None => self.receive().await,
         }
@@ -155,7 +155,7 @@ impl Session {
         }
     }
 
-    /// The next orders that `wanted` likes; whatever else comes is passed over.
+    /// Skips messages until orders match `wanted`.
     pub async fn orders_until(&mut self, wanted: impl Fn(&v1::GroupOrders) -> bool) -> v1::GroupOrders {
         loop {
             if let peer_message::Kind::Orders(orders) = self.next().await.unwrap()
@@ -169,7 +169,7 @@ impl Session {
     pub async fn say(&mut self, kind: report::Kind) -> u64 {
         self.number += 1;
         let report = v1::Report { number: self.number, kind: Some(kind) };
-        // A session that is gone is noticed by reading.
+        // The next read reports a closed session.
         let _ = self.out.send(to_peer(agent_message::Kind::Report(report))).await;
         self.number
     }
@@ -180,7 +180,7 @@ impl Session {
         loop {
             match self.receive().await.unwrap() {
                 peer_message::Kind::Answer(answer) if answer.number == number => return answer,
-                other => self.put_by.push_back(other),
+                other => self.buffered.push_back(other),
             }
         }
     }

@@ -22,7 +22,7 @@ use tonic::transport::Channel;
 
 use super::eventually;
 
-/// BOUND: for what a killed peer does at that moment.
+/// BOUND: the wait for a killed peer's blocking tasks.
 const LAST_MOMENT: Duration = Duration::from_secs(1);
 
 pub struct TestPeer {
@@ -33,12 +33,12 @@ pub struct TestPeer {
 }
 
 impl TestPeer {
-    /// Waits for a predecessor that was killed to let go of address and folder, as the system does at once for a process.
+    /// Starts a peer, after a killed predecessor has released the address and the folder.
     pub async fn start(dir: PathBuf, grpc: &str) -> Self {
         Self::start_tuned(dir, grpc, Tuning::default()).await
     }
 
-    /// The same with other numbers than the default's.
+    /// Starts a peer with custom tuning.
     pub async fn start_tuned(dir: PathBuf, grpc: &str, tuning: Tuning) -> Self {
         let started = eventually("address and folder are free", || async {
             match Self::try_start(dir.clone(), grpc, tuning).await {
@@ -73,7 +73,7 @@ impl TestPeer {
         Ok(Self { address, http, dir, running: Some((runtime, app)) })
     }
 
-    /// Like SIGKILL: nothing is said to anybody, and nobody is answered any more.
+    /// Drops all tasks without a shutdown, like SIGKILL.
     pub fn kill(&mut self) {
         if let Some((runtime, app)) = self.running.take() {
             // A runtime can't wait for its end inside another one.
@@ -175,12 +175,12 @@ impl Cluster {
         Self { peers, dir }
     }
 
-    /// Peers that are a cluster, for tests in which some of them go.
+    /// A cluster with default timeouts, for tests that kill peers.
     pub async fn of(count: usize) -> Self {
         Self::blank(count).await.formed().await
     }
 
-    /// A cluster whose leader stays, however long the machine holds it up: for tests in which no peer goes.
+    /// A cluster with long timeouts, whose leader stays even on a busy machine.
     pub async fn steady(count: usize) -> Self {
         let tuning =
             Tuning { leader_timeout_ms: 60_000, election_min_ms: 60_000, election_max_ms: 90_000, ..Tuning::default() };
@@ -198,12 +198,12 @@ impl Cluster {
             })
             .await;
         }
-        cluster.settled().await;
+        cluster.await_startup_entries().await;
         cluster
     }
 
-    /// Waits until the peers have said to the log all that they say by themselves: from then on only others write.
-    async fn settled(&self) {
+    /// Waits until the peers have written their startup entries.
+    async fn await_startup_entries(&self) {
         eventually("the log knows where the peers run, and how they do", || async {
             let list = v1::ListEventsRequest::default();
             let events = self.peers[0].events().await.list(list).await.unwrap().into_inner().events;
@@ -241,7 +241,7 @@ impl Cluster {
         Self { peers: vec![peer], dir }
     }
 
-    /// A peer that doesn't lead, and the third: what is said to the one is read from the other.
+    /// Two followers: one to write to, and one to read from.
     pub async fn teller_and_reader(&self) -> (&TestPeer, &TestPeer) {
         let leader = self.leader().await;
         (&self.peers[(leader + 1) % 3], &self.peers[(leader + 2) % 3])

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::agent::{Identity, Session, on_step, prefetched};
 
-/// What an agent lived through.
+/// An agent's recorded history.
 #[derive(Debug, Default)]
 pub struct Diary {
     /// Each peer that hosted it.
@@ -50,7 +50,7 @@ impl Drop for Follower {
 async fn follow(mut identity: Identity, peers: Vec<String>, diary: Arc<Mutex<Diary>>) {
     for peer in peers.iter().cycle() {
         let Ok(mut session) = Session::open(peer, identity.hello()).await else {
-            // A pause between tries, not a wait for anything.
+            // The back-off between attempts.
             sleep(Duration::from_millis(50)).await;
             continue;
         };

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 /// BOUND: how long a condition may take to come about, on a machine that is busy with other tests.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Waits until `check` says something, and fails with `what` if it doesn't.
+/// Polls until `check` returns a value. Fails with `what` on a timeout.
 pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut check: impl FnMut() -> F) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -25,12 +25,12 @@ pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut check:
     }
 }
 
-/// A moment, so long from now by the wall clock.
+/// The wall time `time` from now.
 pub fn in_time(time: Duration) -> prost_types::Timestamp {
     prost_types::Timestamp::from(std::time::SystemTime::now() + time)
 }
 
-/// What a refusal must be: its code and its reason.
+/// Asserts a refusal's code and reason.
 pub fn refused<T: std::fmt::Debug>(answer: Result<T, tonic::Status>, code: tonic::Code, why: &str) {
     let status = answer.expect_err(why);
     assert_eq!((status.code(), reason(&status).as_str()), (code, why), "{status:?}");

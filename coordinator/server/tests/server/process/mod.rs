@@ -12,12 +12,12 @@ pub fn binary(dir: &Path) -> Command {
     command
 }
 
-/// A peer that listens, and where.
+/// Starts a peer, waits until it listens, and returns its gRPC address.
 pub fn started(command: &mut Command) -> (Child, String) {
     let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
     let line = lines.find_map(|line| Some(line.unwrap()).filter(|line| line.contains("\"listening\""))).unwrap();
-    // Somebody must read on, or the peer blocks on its logs.
+    // Drain stderr, or the peer blocks on a full pipe.
     std::thread::spawn(move || lines.for_each(drop));
     let line: serde_json::Value = serde_json::from_str(&line).unwrap();
     (child, line["grpc"].as_str().unwrap().to_owned())
