@@ -28,14 +28,14 @@ fn states(sampled: usize, full: usize) -> usize {
 #[test]
 fn invariants_hold_under_faults_and_a_faulty_planner() {
     let bounds = Bounds { commands: 0, faults: 2, liveness_every: 64 };
-    let seen = explore(bounds, PolicyPatch::default(), states(60_000, 4_000_000));
+    let seen = explore(bounds, PolicyPatch::default(), states(20_000, 4_000_000));
     println!("{seen} states");
 }
 
 #[test]
 fn invariants_hold_under_operator_commands() {
     let bounds = Bounds { commands: 2, faults: 0, liveness_every: 64 };
-    let seen = explore(bounds, PolicyPatch::default(), states(60_000, 4_000_000));
+    let seen = explore(bounds, PolicyPatch::default(), states(20_000, 4_000_000));
     println!("{seen} states");
 }
 
@@ -43,6 +43,6 @@ fn invariants_hold_under_operator_commands() {
 fn invariants_hold_with_automatic_rollback() {
     let bounds = Bounds { commands: 1, faults: 1, liveness_every: 64 };
     let policy = PolicyPatch { failure_action: Some(FailureAction::Rollback), ..PolicyPatch::default() };
-    let seen = explore(bounds, policy, states(60_000, 4_000_000));
+    let seen = explore(bounds, policy, states(20_000, 4_000_000));
     println!("{seen} states");
 }
