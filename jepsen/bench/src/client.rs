@@ -59,14 +59,17 @@ impl Client {
         }
     }
 
-    /// One linearizable read of the group, with its policy and its members.
-    pub async fn read(&mut self) -> Result<Vec<u8>, Status> {
+    /// One linearizable read of the group, with its policy and its members. Both clients decode it once.
+    pub async fn read(&mut self) -> Result<v1::GetGroupResponse, Status> {
         match self {
             Self::Rollcall(rollcall) => {
                 let request = v1::GetGroupRequest { name: GROUP.to_owned(), options: None };
-                Ok(rollcall.groups.get(request).await?.into_inner().encode_to_vec())
+                Ok(rollcall.groups.get(request).await?.into_inner())
             }
-            Self::Etcd(etcd) => etcd.get(GROUP).await?.ok_or_else(|| Status::data_loss("the group's key is missing")),
+            Self::Etcd(etcd) => {
+                let value = etcd.get(GROUP).await?.ok_or_else(|| Status::data_loss("the group's key is missing"))?;
+                v1::GetGroupResponse::decode(value.as_slice()).map_err(|error| Status::data_loss(error.to_string()))
+            }
         }
     }
 }

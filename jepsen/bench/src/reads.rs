@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use prost::Message as _;
 use rollcall_proto::v1;
 
 use crate::client::GROUP;
@@ -21,7 +22,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     declare_group(&rollcall).await?;
     // Give etcd a value with the same bytes as Rollcall's response.
     let answer = rollcall.clients(1).await?[0].read().await?;
-    etcd.store_group(answer).await?;
+    etcd.store_group(answer.encode_to_vec()).await?;
     let mut found = Findings::default();
     for clients in [64, 256] {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
