@@ -1,7 +1,7 @@
 //! Starts a program with its user's groups and with no signal ignored or blocked.
 //!
-//! On Linux, a new process inherits its groups, capabilities and signal mask from the *thread* that starts it. Each
-//! start therefore uses a temporary thread, which leaves the agent's other threads unchanged.
+//! On Linux, a new process inherits its groups, capabilities and signal mask from the *thread* that starts it. A
+//! start that must change them uses a temporary thread, which leaves the other threads unchanged.
 
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -17,10 +17,14 @@ use super::open_files::with_original_limit;
 
 /// Starts the program as `account`, or as the agent's user if `None`.
 pub(crate) fn launch(command: &mut Command, account: Option<&Account>) -> io::Result<Child> {
+    let account = account.filter(|account| !account.is_own());
+    if account.is_none() && SigSet::thread_get_mask()? == SigSet::empty() {
+        return with_original_limit(|| command.spawn());
+    }
     let start = || {
         // Unblocking delivers the agent's pending signals to this thread. `inherited.rs` installed handlers for them.
         SigSet::empty().thread_set_mask()?;
-        with_original_limit(|| match account.filter(|account| !account.is_own()) {
+        with_original_limit(|| match account {
             Some(account) => launch_as(command, account),
             None => command.spawn(),
         })

@@ -82,6 +82,8 @@ impl Engine {
         tracing::info!(group = %self.context.group, ?ending, ?timings, "step closed");
         self.resend_status();
         if ending == Ending::Finished {
+            // Let the session send the last report first: the next node waits for it, and the cleanup blocks this thread.
+            tokio::task::yield_now().await;
             self.remove_old_releases().await?;
         }
         Ok(())
