@@ -33,8 +33,6 @@ mod checkup;
 mod consensus;
 mod export;
 mod inbound;
-#[cfg(test)]
-mod joint_consensus_test;
 mod leadership;
 mod membership;
 mod peer;
@@ -61,3 +59,17 @@ pub use wire::check_address;
 pub use writing::CommitObserver;
 
 pub use crate::storage::types::WriteOutcome;
+
+/// Internals for the integration tests. A unit test that starts a peer would compile all of openraft a second time.
+#[doc(hidden)]
+pub mod for_tests {
+    pub use super::wire::{BodyV1, CALL, FrameCodec, MAX_FRAME_BYTES, RefusalV1, ReplyV1, RequestV1, open, seal};
+
+    pub fn openraft(consensus: &super::Consensus) -> &crate::storage::types::Raft {
+        &consensus.inner.raft
+    }
+
+    pub fn membership(consensus: &super::Consensus) -> std::sync::Arc<crate::storage::types::StoredMembership> {
+        consensus.inner.directory.membership()
+    }
+}

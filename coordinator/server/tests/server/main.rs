@@ -2,8 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't go on says where")]
 
 mod app_support;
-mod environment_variables;
-mod open_files;
 mod process;
 mod raft_support;
 mod storage_support;
@@ -21,7 +19,11 @@ mod app_standard;
 mod app_survival;
 mod app_verbs;
 mod audit_process;
+mod environment_variables;
+mod open_files;
 mod raft_cluster;
+mod raft_joint_consensus;
+mod raft_messages;
 mod raft_peers;
 mod session_end;
 mod storage_audit;

@@ -3,6 +3,8 @@
 //! openraft's encoding isn't stable, so each of its messages has a versioned counterpart here. A released struct never
 //! changes, and new variants go at the end. Every message is sealed as [`Kind::PEER_MESSAGE`].
 
+#![allow(missing_docs, reason = "only tests use these types outside the crate")]
+
 use std::sync::Arc;
 
 use bincode::{CodecError, Decode, Encode, Kind};

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft::EntryPayload;
+use rollcall_coordinator::raft::{Consensus, Observers, Origin, Peer, PeerConfig, Tuning, for_tests};
+use rollcall_coordinator::storage::types::Membership;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Server;
-
-use super::{Consensus, Origin, Peer, PeerConfig, Tuning};
-use crate::storage::types::Membership;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -19,8 +18,7 @@ async fn start(disk: &std::path::Path) -> Peer {
     // Long timeouts prevent elections on a busy machine.
     let tuning =
         Tuning { election_min_ms: 60_000, election_max_ms: 90_000, leader_timeout_ms: 60_000, ..Tuning::default() };
-    let config =
-        PeerConfig { data_dir: disk.to_owned(), address, tuning, observers: super::consensus::Observers::default() };
+    let config = PeerConfig { data_dir: disk.to_owned(), address, tuning, observers: Observers::default() };
     let peer = Peer::start(config).await.unwrap();
     let incoming = tonic::transport::server::TcpIncoming::from(listener);
     tokio::spawn(Server::builder().add_service(peer.peer_service()).serve_with_incoming(incoming));
@@ -28,7 +26,7 @@ async fn start(disk: &std::path::Path) -> Peer {
 }
 
 fn voter_sets(consensus: &Consensus) -> Vec<BTreeSet<u64>> {
-    consensus.inner.directory.membership().get_joint_config().clone()
+    for_tests::membership(consensus).get_joint_config().clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,10 +39,10 @@ async fn new_leader_finishes_an_interrupted_voter_change() {
     assert_eq!(voter_sets(&first), std::slice::from_ref(&both));
 
     // Append only the joint configuration.
-    let membership = first.inner.directory.membership();
+    let membership = for_tests::membership(&first);
     let nodes = membership.nodes().map(|(id, node)| (*id, node.clone())).collect::<std::collections::BTreeMap<_, _>>();
     let joint = Membership::new(vec![BTreeSet::from([first.peer_id().0]), both.clone()], nodes).unwrap();
-    first.inner.raft.append_membership(joint, EntryPayload::Blank, []).await.unwrap();
+    for_tests::openraft(&first).append_membership(joint, EntryPayload::Blank, []).await.unwrap();
     assert_eq!(voter_sets(&first).len(), 2);
 
     first.transfer_leader(second.peer_id()).await.unwrap();
