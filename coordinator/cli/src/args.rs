@@ -160,7 +160,7 @@ pub struct WriteArgs {
     #[arg(long, env = "ROLLCALL_REASON", hide_env_values = true, value_name = "TEXT")]
     pub reason: Option<String>,
 
-    /// Your name, for the audit trail and approvals [default: user@host]
+    /// Your name, for the audit trail and approvals (default: user@host)
     #[arg(long, env = "ROLLCALL_ACTOR", hide_env_values = true, value_name = "NAME")]
     pub actor: Option<String>,
 
@@ -207,7 +207,7 @@ pub struct RefoundArgs {
     #[arg(long, env = "ROLLCALL_REASON", hide_env_values = true, value_name = "TEXT")]
     pub reason: Option<String>,
 
-    /// Your name, for the audit trail [default: user@host]
+    /// Your name, for the audit trail (default: user@host)
     #[arg(long, env = "ROLLCALL_ACTOR", hide_env_values = true, value_name = "NAME")]
     pub actor: Option<String>,
 }
