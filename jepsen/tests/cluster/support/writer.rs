@@ -50,7 +50,9 @@ fn write_until(stop: &AtomicBool, programs: &Binaries, endpoints: &str, writer: 
     let mut writes = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let name = format!("w{writer}-{}", writes.len());
-        let output = rollcall(programs, endpoints, &["--timeout", "20s", "channel", "create", &name]);
+        // After peers have moved, the only address that is still valid may be restarting.
+        let output =
+            rollcall(programs, endpoints, &["--wait-for-peers", "--timeout", "20s", "channel", "create", &name]);
         let failure = (!output.status.success()).then(|| stderr(&output));
         writes.push(Write { name, ended: Instant::now(), failure });
     }
