@@ -7,19 +7,26 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 13] = [
+const ARROWS: [(&str, &[&str]); 14] = [
+    ("rollcall-tls", &[]),
     ("rollcall-codec", &[]),
     ("rollcall-ident", &["rollcall-codec"]),
     ("rollcall-proto", &[]),
     ("rollcall-rollout", &["rollcall-codec", "rollcall-ident"]),
     ("rollcall-steps", &["rollcall-codec", "rollcall-ident"]),
-    ("rollcall-coordinator", &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-rollout"]),
-    ("rollcall-node", &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-steps", "rollcall-wire"]),
+    (
+        "rollcall-coordinator",
+        &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-rollout", "rollcall-tls"],
+    ),
+    (
+        "rollcall-node",
+        &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-steps", "rollcall-wire", "rollcall-tls"],
+    ),
     ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
-    ("rollcall-cli", &["rollcall-ident", "rollcall-proto"]),
-    ("rollcall-harness", &["rollcall-proto"]),
-    ("rollcall-jepsen", &["rollcall-harness", "rollcall-proto"]),
-    ("rollcall-bench", &["rollcall-harness", "rollcall-proto"]),
+    ("rollcall-cli", &["rollcall-ident", "rollcall-proto", "rollcall-tls"]),
+    ("rollcall-harness", &["rollcall-proto", "rollcall-tls"]),
+    ("rollcall-jepsen", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
+    ("rollcall-bench", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
     (
         "rollcall-sim",
         &[
@@ -29,6 +36,7 @@ const ARROWS: [(&str, &[&str]); 13] = [
             "rollcall-proto",
             "rollcall-rollout",
             "rollcall-steps",
+            "rollcall-tls",
             "rollcall-wire",
         ],
     ),

@@ -1,0 +1,1 @@
+//! Keys, certificates, invitations and TLS connections.
