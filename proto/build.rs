@@ -5,8 +5,21 @@ use std::error::Error;
 use std::path::PathBuf;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let files = ["agent", "channel", "cluster", "common", "event", "group", "node", "package", "rollout", "window"]
-        .map(|name| format!("rollcall/v1/{name}.proto"));
+    let files = [
+        "access",
+        "agent",
+        "channel",
+        "cluster",
+        "common",
+        "enrolment",
+        "event",
+        "group",
+        "node",
+        "package",
+        "rollout",
+        "window",
+    ]
+    .map(|name| format!("rollcall/v1/{name}.proto"));
     println!("cargo:rerun-if-changed=rollcall");
     let descriptors = protox::compile(&files, ["."])?;
     let out = PathBuf::from(env::var("OUT_DIR")?).join("rollcall_descriptor.bin");

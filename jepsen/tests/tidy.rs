@@ -8,7 +8,7 @@ use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
 const ARROWS: [(&str, &[&str]); 14] = [
-    ("rollcall-tls", &[]),
+    ("rollcall-tls", &["rollcall-proto"]),
     ("rollcall-codec", &[]),
     ("rollcall-ident", &["rollcall-codec"]),
     ("rollcall-proto", &[]),

@@ -1,0 +1,101 @@
+//! Files and folders that only their owner may access.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, chown, fchown};
+use std::path::{Path, PathBuf};
+
+use crate::Error;
+
+/// BOUND: a key, a chain or an invitation.
+const MAX_FILE_BYTES: u64 = 256 << 10;
+
+/// BOUND: `sun_path` holds 108 bytes, including the terminator.
+const MAX_SOCKET_PATH_BYTES: usize = 107;
+
+/// The path of the local socket of the peer whose data folder is `data_dir`.
+#[must_use]
+pub fn local_socket(data_dir: &Path) -> PathBuf {
+    let socket = fs::canonicalize(data_dir).unwrap_or_else(|_| data_dir.to_owned()).join("admin.sock");
+    let bytes = socket.as_os_str().as_encoded_bytes();
+    if bytes.len() <= MAX_SOCKET_PATH_BYTES {
+        return socket;
+    }
+    format!("/run/rollcall/{}.sock", data_encoding::HEXLOWER.encode(&crate::sha256(bytes)[..8])).into()
+}
+
+/// Creates a folder with mode 0700, or checks the mode of an existing one.
+pub fn create_private_folder(path: &Path) -> Result<(), Error> {
+    let create = || {
+        DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+        chown(path, inherited_owner(path, &path.metadata()?)?, None)?;
+        File::open(parent(path))?.sync_all()
+    };
+    if !path.exists() {
+        create().map_err(failed(path))?;
+    }
+    check_private(path)
+}
+
+/// Refuses a file or folder that others can access.
+pub fn check_private(path: &Path) -> Result<(), Error> {
+    let metadata = path.metadata().map_err(failed(path))?;
+    let (found, wanted) = (metadata.mode() & 0o777, if metadata.is_dir() { 0o700 } else { 0o600 });
+    if found & 0o077 == 0 { Ok(()) } else { Err(Error::Permissions { path: path.to_owned(), found, wanted }) }
+}
+
+/// Reads a small text file. Returns `None` if it doesn't exist.
+pub fn read(path: &Path) -> Result<Option<String>, Error> {
+    match File::open(path).and_then(read_text) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(failed(path)(error)),
+    }
+}
+
+/// Like [`read`], but refuses a file that others can access.
+pub fn read_private(path: &Path) -> Result<Option<String>, Error> {
+    read(path)?.map(|text| check_private(path).map(|()| text)).transpose()
+}
+
+/// Replaces a file atomically and durably, with mode 0600.
+pub fn write_private(path: &Path, text: &str) -> Result<(), Error> {
+    let write = || {
+        if path.metadata().is_ok_and(|existing| !existing.is_file()) {
+            return Err(io::Error::other("it isn't a regular file"));
+        }
+        let mut file = tempfile::NamedTempFile::new_in(parent(path))?;
+        fchown(&file, inherited_owner(path, &file.as_file().metadata()?)?, None)?;
+        file.write_all(text.as_bytes())?;
+        file.as_file().sync_all()?;
+        file.persist(path)?;
+        File::open(parent(path))?.sync_all()
+    };
+    write().map_err(failed(path))
+}
+
+/// Reads ASCII content in any encoding that an editor or a shell saves it in: UTF-8 or UTF-16, with or without a BOM.
+pub(crate) fn read_text(source: impl io::Read) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    if source.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
+        return Err(io::Error::other(format!("it is larger than {} KiB", MAX_FILE_BYTES >> 10)));
+    }
+    if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+        bytes = bytes[2..].iter().copied().filter(|byte| *byte != 0).collect();
+    }
+    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned())
+}
+
+/// What root creates under `sudo` must belong to the owner of the folder, or the service could not read it.
+fn inherited_owner(path: &Path, created: &fs::Metadata) -> io::Result<Option<u32>> {
+    let owner = parent(path).metadata()?.uid();
+    Ok((created.uid() == 0 && owner != 0).then_some(owner))
+}
+
+fn parent(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+fn failed(path: &Path) -> impl Fn(io::Error) -> Error {
+    move |error| Error::File { path: path.to_owned(), error }
+}

@@ -1,0 +1,96 @@
+//! Reads an invitation from the operator, and keeps secrets out of `ps` and of messages.
+
+use std::fs::{self, File};
+use std::io::{self, IsTerminal as _};
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+use crate::{Invitation, InvitationError, InvitationKind, files};
+
+/// Why no invitation could be read.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum InputError {
+    #[error(transparent)]
+    Invalid(#[from] InvitationError),
+    #[error("can't read the invitation: {0}")]
+    Unreadable(String),
+    #[error(
+        "an invitation for several uses isn't accepted as an argument, where other users can see it; pass it on standard \
+         input or with `--file FILE`"
+    )]
+    ReusableArgument,
+}
+
+/// Takes the invitation from the argument, else from the file, else from standard input. On a terminal, it asks
+/// without echo.
+pub fn read_invitation(
+    kind: InvitationKind,
+    argument: Option<&str>,
+    file: Option<&Path>,
+) -> Result<Invitation, InputError> {
+    let argument = argument.filter(|argument| *argument != "-");
+    let unreadable = |error: &dyn std::fmt::Display| InputError::Unreadable(redact(&error.to_string()));
+    let text = match (argument, file.filter(|file| *file != Path::new("-"))) {
+        (Some(argument), _) => argument.to_owned(),
+        (None, Some(file)) => files::read_private(file)
+            .map_err(|error| unreadable(&error))?
+            .ok_or_else(|| unreadable(&format!("{} doesn't exist", file.display())))?,
+        (None, None) if io::stdin().is_terminal() => {
+            rpassword::prompt_password("Paste the invitation (it stays hidden): ")
+                .map_err(|error| unreadable(&error))?
+        }
+        (None, None) => files::read_text(io::stdin()).map_err(|error| unreadable(&error))?,
+    };
+    let invitation = Invitation::parse_as(kind, &text)?;
+    if argument.is_some() && !invitation.is_single_use {
+        return Err(InputError::ReusableArgument);
+    }
+    Ok(invitation)
+}
+
+/// Replaces the payload of every invitation and bearer key in a text, such as a usage error that quotes an argument.
+#[must_use]
+pub fn redact(text: &str) -> String {
+    let mut redacted = text.to_owned();
+    for payload in payloads(text.as_bytes()).into_iter().rev() {
+        redacted.replace_range(payload, "…");
+    }
+    redacted
+}
+
+/// Overwrites invitations and bearer keys in this process's arguments and environment, which `ps` shows and children
+/// inherit. Call it after reading them and before starting threads. It does nothing without a writable `/proc`.
+pub fn wipe_from_process() {
+    // `arg_start` and `env_start` in proc_pid_stat(5).
+    let _ = wipe("/proc/self/cmdline", 48);
+    let _ = wipe("/proc/self/environ", 50);
+}
+
+fn wipe(content: &str, start_field: usize) -> Option<()> {
+    for payload in payloads(&fs::read(content).ok()?) {
+        let stat = fs::read_to_string("/proc/self/stat").ok()?;
+        // Field 3 follows the program's name.
+        let start: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(start_field - 3)?.parse().ok()?;
+        let memory = File::options().write(true).open("/proc/self/mem").ok()?;
+        memory.write_all_at(&vec![b'x'; payload.len()], start + payload.start as u64).ok()?;
+    }
+    Some(())
+}
+
+/// The positions of payloads. A run of under 58 characters ends before the secret, and may be a file name.
+fn payloads(text: &[u8]) -> Vec<Range<usize>> {
+    let (mut found, mut start) = (Vec::new(), 0);
+    for word in text.split(|byte| !byte.is_ascii_alphanumeric()) {
+        let follows =
+            |prefix: &&str| text[start - prefix.len().min(start)..start].eq_ignore_ascii_case(prefix.as_bytes());
+        if word.len() >= 58
+            && ["rollcall-node-", "rollcall-peer-", "rollcall-user-", "rollcall-key-"].iter().any(follows)
+        {
+            found.push(start..start + word.len());
+        }
+        start += word.len() + 1;
+    }
+    found
+}
