@@ -380,6 +380,7 @@ impl ClusterService for Service {
         self.answer(|script| {
             script.init_peers = request.into_inner().peers;
             InitClusterResponse {
+                security_mode: "open".to_owned(),
                 cluster_id: "c1000000-0000-4000-8000-000000000001".to_owned(),
                 peers: samples::peers(),
             }
@@ -400,6 +401,7 @@ impl ClusterService for Service {
             version: "0.1.0".to_owned(),
             snapshot_revision: 1000,
             log_entries: 43,
+            security_mode: "open".to_owned(),
         })
     }
 

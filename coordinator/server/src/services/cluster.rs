@@ -35,6 +35,7 @@ impl ClusterService for Clusters {
         let members = consensus.members().await;
         Ok(Response::new(v1::InitClusterResponse {
             cluster_id: cluster_id.to_string(),
+            security_mode: "open".to_owned(),
             peers: peers_of(&members, &consensus),
         }))
     }
@@ -76,6 +77,7 @@ impl ClusterService for Clusters {
             version,
             snapshot_revision: raft.snapshot.0,
             log_entries: raft.log_entries,
+            security_mode: "open".to_owned(),
         }))
     }
 

@@ -269,6 +269,7 @@ impl Session {
         let view = self.hub.consensus.state();
         v1::Welcome {
             epoch: self.epoch.0,
+            security: None,
             cluster_id: self.hub.consensus.cluster_id().to_string(),
             heartbeat_interval_ms: u64::try_from(HEARTBEAT_INTERVAL.as_millis()).unwrap_or(u64::MAX),
             former_cluster_ids: view.state.former_clusters().iter().map(ToString::to_string).collect(),
@@ -309,7 +310,7 @@ impl Reader {
                     Err(status) => return status,
                 },
                 Some(agent_message::Kind::ReleaseList(list)) => hub.release_queries.deliver((node, epoch), list),
-                Some(agent_message::Kind::Heartbeat(v1::Heartbeat {})) => {}
+                Some(agent_message::Kind::Heartbeat(_) | agent_message::Kind::ChainStored(_)) => {}
                 Some(agent_message::Kind::Hello(_)) => {
                     return Status::invalid_argument("only the first message may be a hello");
                 }

@@ -346,7 +346,7 @@ impl Session<'_> {
             Some(In::ListReleases(request)) => self.router.releases.answer(request, outgoing.clone()),
             Some(In::Refused(refused)) => return Some(SessionEnd::Refused(refused)),
             // Ignore message kinds from newer versions.
-            Some(In::Welcome(_)) | None => {}
+            Some(In::Welcome(_) | In::Security(_)) | None => {}
         }
         None
     }
@@ -374,7 +374,7 @@ async fn receive_welcome(incoming: &mut Streaming<PeerMessage>) -> Result<Welcom
     match message.map_err(Box::new)?.and_then(|message| message.kind) {
         Some(In::Welcome(welcome)) => Ok(welcome),
         Some(In::Refused(refused)) => Err(SessionEnd::Refused(refused)),
-        Some(In::Orders(_) | In::Answer(_) | In::ListReleases(_)) => Err(SessionEnd::Protocol),
+        Some(In::Orders(_) | In::Answer(_) | In::ListReleases(_) | In::Security(_)) => Err(SessionEnd::Protocol),
         None => Err(SessionEnd::Ended),
     }
 }

@@ -392,6 +392,7 @@ async fn host(
         heartbeat_interval_ms: 500,
         endpoints: vec![coordinator.address()],
         former_cluster_ids: Vec::new(),
+        security: None,
     };
     let _ = outgoing.send(message(ToAgent::Welcome(welcome))).await;
     let mut changes = coordinator.said.subscribe();
