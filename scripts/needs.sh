@@ -171,4 +171,4 @@ need_components() {
 }
 
 # What scripts/bench starts.
-BENCH_PROGRAMS="rollcall-coordinator rollcall-node rollcall-bench rollcall-fill"
+BENCH_PROGRAMS="rollcall rollcall-coordinator rollcall-node rollcall-bench rollcall-fill"

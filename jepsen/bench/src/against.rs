@@ -12,7 +12,7 @@ use rollcall_harness::procfs;
 
 use crate::drive::{read_for, write_for};
 use crate::reads;
-use crate::rollcall::Rollcall;
+use crate::rollcall::{Mode, Rollcall};
 use crate::system::System;
 use crate::times::median;
 
@@ -47,9 +47,13 @@ struct Turn {
 
 /// Measures this build and the builds in `folders`, and prints the comparison.
 pub async fn compare(folders: &[PathBuf]) -> Result<()> {
-    let mut builds = vec![("this build".to_owned(), Rollcall::start().await?)];
+    // Every release can run an open cluster.
+    let mut builds = vec![("this build".to_owned(), Rollcall::start_with(Binaries::find()?, Mode::Open).await?)];
     for folder in folders {
-        builds.push((folder.display().to_string(), Rollcall::start_with(Binaries::in_folder(folder)?).await?));
+        builds.push((
+            folder.display().to_string(),
+            Rollcall::start_with(Binaries::in_folder(folder)?, Mode::Open).await?,
+        ));
     }
     for (_, rollcall) in &builds {
         reads::declare_group(rollcall).await?;

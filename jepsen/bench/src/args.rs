@@ -49,6 +49,9 @@ pub enum Part {
     /// Cost and reconnection time of thousands of sessions.
     #[value(name = "P5", alias = "sessions")]
     Sessions,
+    /// CPU cost of full TLS handshakes.
+    #[value(name = "TLS", alias = "handshakes")]
+    Handshakes,
     /// Step throughput of a rollout over many nodes.
     #[value(name = "P6", alias = "rollout")]
     Rollout,
@@ -80,7 +83,7 @@ mod tests {
 
     #[test]
     fn parts_default_to_all_and_accept_aliases() {
-        assert_eq!(chosen(&[]).len(), 8);
+        assert_eq!(chosen(&[]), Part::value_variants());
         assert_eq!(chosen(&["p4", "P1", "failover"]), [Part::Writes, Part::Failover]);
         assert_eq!(chosen(&["start", "--quick"]), [Part::Start]);
     }

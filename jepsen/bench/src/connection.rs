@@ -12,6 +12,8 @@ use anyhow::{Context as _, Result};
 use h2::client::SendRequest;
 use http_body_util::combinators::WithTrailers;
 use http_body_util::{BodyExt as _, Full};
+use rollcall_tls::Connector;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tonic::body::Body;
 use tonic::codegen::http::uri::{Authority, Scheme};
@@ -32,11 +34,18 @@ pub struct Connection {
 type ResponseBody = WithTrailers<Full<Bytes>, Ready<Option<Result<HeaderMap, std::convert::Infallible>>>>;
 
 impl Connection {
-    /// Connects to `host:port`.
-    pub async fn open(address: &str) -> Result<Self> {
+    /// Connects to `host:port`, by TLS if there is a connector.
+    pub async fn open(address: &str, tls: Option<&Connector>) -> Result<Self> {
         let stream = tokio::time::timeout(CONNECT_WITHIN, TcpStream::connect(address)).await;
         let stream = stream.map_err(Into::into).and_then(|it| it).with_context(|| format!("connect to {address}"))?;
         stream.set_nodelay(true)?;
+        match tls {
+            Some(tls) => Self::over(tls.handshake(stream).await?, address).await,
+            None => Self::over(stream, address).await,
+        }
+    }
+
+    async fn over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, address: &str) -> Result<Self> {
         let (requests, connection) = h2::client::handshake(stream).await?;
         // If the connection ends, its requests return errors.
         tokio::spawn(connection);

@@ -4,14 +4,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use rollcall_harness::agent::AgentConfig;
+use rollcall_harness::binaries::Binaries;
 use tokio::sync::mpsc;
 
 use crate::client::Client;
-use crate::connection::Connection;
 use crate::drive::Acknowledged;
 use crate::etcd::Etcd;
 use crate::report::Findings;
-use crate::rollcall::Rollcall;
+use crate::rollcall::{Mode, Rollcall};
 use crate::row::Row;
 use crate::system::System;
 use crate::times::Times;
@@ -39,14 +39,18 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let kills = if quick { 6 } else { 20 };
     let mut rollcall = Rollcall::start().await?;
     let agents = (1..=AGENTS).map(|number| AgentConfig { name: format!("node-{number}"), ..AgentConfig::default() });
-    rollcall.add_agents(agents).await?;
+    rollcall.add_agents(agents.clone()).await?;
     // Alternate between the systems in two halves, so that both see similar machine load.
     let mut etcd = Etcd::start().await?;
+    let mut open = Rollcall::start_with(Binaries::find()?, Mode::Open).await?;
+    open.add_agents(agents).await?;
+    let mut without_tls = Vec::new();
     let (mut ours, mut theirs, mut departed) = (Vec::new(), Vec::new(), 0);
     for half in 0..2 {
         let since = rollcall.events_since(0).await.map(|(_, revision)| revision).unwrap_or_default();
         ours.extend(kill_leaders(&mut rollcall, half, kills / 2).await?);
         departed += rollcall.count_departed(since).await?;
+        without_tls.extend(kill_leaders(&mut open, half, kills / 2).await?);
         theirs.extend(kill_leaders(&mut etcd, half, kills / 2).await?);
     }
     let (ours, theirs) = (Times::new(ours), Times::new(theirs));
@@ -63,6 +67,9 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let rows = vec![
         row(50.0, "p50").at_most_times(0.5).note(of),
         row(100.0, "max").at_most_times(0.5),
+        Row::new("P4.tls", "the same p50, beside an open cluster", ours.percentile_ms(50.0), "ms")
+            .beside(Times::new(without_tls).percentile_ms(50.0))
+            .at_most_times(1.1),
         Row::new("P4.departed", "nodes declared departed meanwhile", departed as f64, "").at_most(0.0),
     ];
     Ok(Findings { rows })
@@ -98,7 +105,7 @@ async fn kill_one<S: System>(system: &mut S, leader: &str, run: &str) -> Result<
     // Connect first, to keep TCP set-up out of the measurement.
     let mut clients = Vec::new();
     for address in system.addresses().iter().filter(|address| *address != leader) {
-        clients.push(system.client(Connection::open(address).await?));
+        clients.push(system.client(system.connect(address).await?));
     }
     let (sender, mut outcomes) = mpsc::unbounded_channel();
     let writer = tokio::spawn(write_continuously(clients, run.to_owned(), sender));

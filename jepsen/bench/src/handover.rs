@@ -2,16 +2,17 @@
 //! real agents whose hooks log timestamps.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rollcall_harness::agent::{AgentConfig, ServiceConfig};
+use rollcall_harness::binaries::Binaries;
 use rollcall_harness::depot::Depot;
 use rollcall_proto::v1;
 
 use crate::report::Findings;
-use crate::rollcall::Rollcall;
+use crate::rollcall::{Mode, Rollcall};
 use crate::row::Row;
 use crate::times::Times;
 
@@ -22,37 +23,57 @@ const NODES: usize = 5;
 /// BOUND: timeout of one rollout.
 const ENDS_WITHIN: Duration = Duration::from_secs(120);
 
-/// Runs the benchmark.
+/// Runs the benchmark on a secure and an open cluster in turn.
 pub async fn measure(quick: bool) -> Result<Findings> {
-    let rollouts = if quick { 5 } else { 26 };
-    let mut rollcall = Rollcall::start().await?;
-    let marks = rollcall.run.path().join("marks");
-    let depot = Depot::create(rollcall.run.folder("depot")?)?;
-    let releases: Vec<String> =
-        (0..=rollouts).map(|number| add_release(&depot, rollcall.run.path(), &marks, number)).collect::<Result<_>>()?;
-    rollcall.add_agents((1..=NODES).map(|number| agent(&depot, number))).await?;
-    let policy = v1::Policy { min_healthy_time_ms: Some(0), ..Default::default() };
-    let spec = v1::GroupSpec {
-        name: GROUP.to_owned(),
-        package: Some(PACKAGE.to_owned()),
-        policy: Some(policy),
-        ..Default::default()
-    };
-    rollcall.api.apply_group(spec).await?;
-    let mut times = Vec::new();
-    for (number, release) in releases.iter().enumerate() {
-        roll(&rollcall, release).await?;
-        // Skip the first rollout, which has no running service to replace.
-        if number > 0 {
-            let text = std::fs::read_to_string(&marks)?;
-            times.extend(hand_overs(&parse(&text)?, release)?);
-        }
+    let rollouts = if quick { 5 } else { 50 };
+    let (secure, open) = (Group::start(Mode::Secure, rollouts).await?, Group::start(Mode::Open, rollouts).await?);
+    let (mut with_tls, mut without_tls) = (Vec::new(), Vec::new());
+    for number in 1..=rollouts {
+        with_tls.extend(secure.hand_overs(number).await?);
+        without_tls.extend(open.hand_overs(number).await?);
     }
-    let times = Times::new(times);
-    let row = Row::new("P3.p50", "hand-over, p50", times.percentile_ms(50.0), "ms")
-        .at_most(10.0)
-        .note(format!("of {}", times.count()));
-    Ok(Findings { rows: vec![row] })
+    let count = with_tls.len();
+    let [with_tls, without_tls] = [with_tls, without_tls].map(|times| Times::new(times).percentile_ms(50.0));
+    let rows = vec![
+        Row::new("P3.p50", "hand-over, p50", with_tls, "ms").at_most(10.0).note(format!("of {count}")),
+        Row::new("P3.tls", "the same, beside an open cluster", with_tls, "ms").beside(without_tls).at_most_times(1.1),
+    ];
+    Ok(Findings { rows })
+}
+
+/// A cluster whose nodes run the first of `releases`.
+struct Group {
+    rollcall: Rollcall,
+    marks: PathBuf,
+    releases: Vec<String>,
+}
+
+impl Group {
+    async fn start(mode: Mode, rollouts: usize) -> Result<Self> {
+        let mut rollcall = Rollcall::start_with(Binaries::find()?, mode).await?;
+        let marks = rollcall.run.path().join("marks");
+        let depot = Depot::create(rollcall.run.folder("depot")?)?;
+        let releases: Vec<String> = (0..=rollouts)
+            .map(|number| add_release(&depot, rollcall.run.path(), &marks, number))
+            .collect::<Result<_>>()?;
+        rollcall.add_agents((1..=NODES).map(|number| agent(&depot, number))).await?;
+        let policy = v1::Policy { min_healthy_time_ms: Some(0), ..Default::default() };
+        let spec = v1::GroupSpec {
+            name: GROUP.to_owned(),
+            package: Some(PACKAGE.to_owned()),
+            policy: Some(policy),
+            ..Default::default()
+        };
+        rollcall.api.apply_group(spec).await?;
+        roll(&rollcall, &releases[0]).await?;
+        Ok(Self { rollcall, marks, releases })
+    }
+
+    /// Rolls to a release and returns the hand-over times.
+    async fn hand_overs(&self, number: usize) -> Result<Vec<Duration>> {
+        roll(&self.rollcall, &self.releases[number]).await?;
+        hand_overs(&parse(&std::fs::read_to_string(&self.marks)?)?, &self.releases[number])
+    }
 }
 
 /// The config of an agent that runs the sample service.

@@ -14,6 +14,7 @@ mod etcd;
 mod failover;
 mod fleet;
 mod handover;
+mod handshakes;
 mod helper;
 mod idle;
 mod machine;
@@ -102,6 +103,7 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::HandOver => handover::measure(quick).await,
         Part::Failover => failover::measure(quick).await,
         Part::Sessions => sessions::measure(quick).await,
+        Part::Handshakes => handshakes::measure(quick).await,
         Part::Rollout => rollout::measure(quick).await,
         Part::Start => start::measure(quick).await,
         Part::Idle => idle::measure(quick).await,

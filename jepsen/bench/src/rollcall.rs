@@ -5,18 +5,20 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use rollcall_harness::agent::AgentConfig;
-use rollcall_harness::api::Api;
+use rollcall_harness::api::{Api, channel};
 use rollcall_harness::binaries::Binaries;
 use rollcall_harness::cluster::Cluster;
 use rollcall_harness::run_dir::RunDir;
+use rollcall_harness::secure::Login;
 use rollcall_proto::v1;
 use rollcall_proto::v1::event_service_client::EventServiceClient;
 use rollcall_proto::v1::node_service_client::NodeServiceClient;
-use tonic::transport::{Channel, Endpoint};
+use rollcall_tls::{Connector, InvitationKind};
 
 use crate::client::{Client, RollcallClient, promotion};
 use crate::connection::Connection;
 use crate::drive::Acknowledged;
+use crate::fleet::Fleet;
 use crate::system::{MEMBERS, System, put_first};
 
 /// BOUND: the wait for the cluster to become ready.
@@ -30,6 +32,13 @@ const PAGE: u32 = 1_000;
 /// The response size limit. All events of one revision arrive in one response.
 const EVENTS_BYTES: usize = 64 << 20;
 
+/// Whether a cluster uses TLS and checks its callers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    Open,
+    Secure,
+}
+
 /// A running cluster. Dropping it stops its processes and removes their folder.
 pub struct Rollcall {
     pub cluster: Cluster,
@@ -37,24 +46,31 @@ pub struct Rollcall {
     /// The number of real agent processes.
     agent_count: usize,
     addresses: Vec<String>,
+    /// Both are `None` in an open cluster.
+    admin: Option<Login>,
+    tls: Option<Connector>,
     pub run: RunDir,
 }
 
 impl Rollcall {
-    /// Starts three peers of a new cluster, and waits until they have a leader.
+    /// Starts three peers of a new, secure cluster, and waits until they have a leader.
     pub async fn start() -> Result<Self> {
-        Self::start_with(Binaries::find()?).await
+        Self::start_with(Binaries::find()?, Mode::Secure).await
     }
 
-    /// Like [`Self::start`], with the given binaries.
-    pub async fn start_with(binaries: Binaries) -> Result<Self> {
+    /// Like [`Self::start`], with the given binaries and mode.
+    pub async fn start_with(binaries: Binaries, mode: Mode) -> Result<Self> {
         let run = RunDir::create("rollcall-bench-")?;
         let mut cluster = Cluster::create(&run, binaries, MEMBERS)?;
         cluster.start_peers().await?;
         let addresses = cluster.endpoints();
-        let api = Api::new(&addresses)?;
-        api.init_cluster(&addresses[1..]).await?;
-        let mut rollcall = Self { cluster, api, agent_count: 0, addresses, run };
+        let admin = match mode {
+            Mode::Open => Api::new(&addresses)?.init_cluster(&addresses[1..]).await.map(|()| None)?,
+            Mode::Secure => Some(cluster.init_secure(&run).await?),
+        };
+        let tls = admin.as_ref().map(Login::connector).transpose()?;
+        let api = Api::with_tls(&addresses, tls.as_ref())?;
+        let mut rollcall = Self { cluster, api, agent_count: 0, addresses, admin, tls, run };
         rollcall.await_ready().await?;
         Ok(rollcall)
     }
@@ -66,9 +82,18 @@ impl Rollcall {
             self.cluster.add_agent(&self.run, config)?;
             self.agent_count += 1;
         }
+        if let Some(admin) = &self.admin {
+            self.cluster.join_agents(admin).await?;
+        }
         self.cluster.start_agents()?;
         self.await_ready().await?;
         Ok(())
+    }
+
+    /// Enrols `count` simulated nodes of a group and waits for their sessions.
+    pub async fn start_fleet(&self, count: usize, group: &str) -> Result<Fleet> {
+        let admin = self.admin.as_ref().context("simulated nodes need a secure cluster")?;
+        Fleet::start(count, group, admin.invite(InvitationKind::Node, &["--uses", &count.to_string()]).await?).await
     }
 
     async fn check_ready(&self) -> Result<String> {
@@ -81,7 +106,11 @@ impl Rollcall {
         }
         if self.agent_count > 0 {
             let request = v1::ListNodesRequest { page_size: 100, ..Default::default() };
-            let nodes = NodeServiceClient::new(connect(&leader.address).await?).list(request).await?.into_inner().nodes;
+            let nodes = NodeServiceClient::new(channel(&leader.address, self.tls.as_ref())?)
+                .list(request)
+                .await?
+                .into_inner()
+                .nodes;
             let present = nodes.iter().filter(|node| node.presence == "present").count();
             if present != self.agent_count {
                 bail!("only {present} nodes are present");
@@ -92,7 +121,7 @@ impl Rollcall {
 
     /// Reads the events after `revision` from the first peer. Also returns the last revision read.
     pub async fn events_since(&self, revision: u64) -> Result<(Vec<v1::Event>, u64)> {
-        let channel = connect(&self.addresses[0]).await?;
+        let channel = channel(&self.addresses[0], self.tls.as_ref())?;
         let mut client = EventServiceClient::new(channel).max_decoding_message_size(EVENTS_BYTES);
         let (mut since, mut events) = (revision, Vec::new());
         loop {
@@ -118,6 +147,10 @@ impl System for Rollcall {
 
     fn addresses(&self) -> &[String] {
         &self.addresses
+    }
+
+    async fn connect(&self, address: &str) -> Result<Connection> {
+        Connection::open(address, self.tls.as_ref()).await
     }
 
     fn client(&self, connection: Connection) -> Client {
@@ -176,9 +209,4 @@ impl System for Rollcall {
         }
         Ok(())
     }
-}
-
-/// Opens an ordinary tonic channel, for requests that are not measured.
-async fn connect(address: &str) -> Result<Channel> {
-    Ok(Endpoint::from_shared(format!("http://{address}"))?.connect().await?)
 }

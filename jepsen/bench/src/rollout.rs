@@ -5,11 +5,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use rollcall_proto::v1;
 
-use crate::fleet::{FIRST, Fleet, PACKAGE, SECOND};
+use crate::fleet::{FIRST, PACKAGE, SECOND};
 use crate::report::Findings;
 use crate::rollcall::Rollcall;
 use crate::row::Row;
-use crate::system::System;
 
 const GROUP: &str = "bench.rollout";
 
@@ -40,7 +39,7 @@ async fn roll(nodes: usize) -> Result<f64> {
         ..Default::default()
     };
     rollcall.api.apply_group(spec).await?;
-    let fleet = Fleet::start(nodes, GROUP, rollcall.addresses()).await?;
+    let fleet = rollcall.start_fleet(nodes, GROUP).await?;
     let began = Instant::now();
     rollcall.api.start_rollout(GROUP, SECOND, "bench").await?;
     let revision = fleet.await_finished(nodes, ENDS_WITHIN).await?;

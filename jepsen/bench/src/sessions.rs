@@ -28,7 +28,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let spec = v1::GroupSpec { name: GROUP.to_owned(), package: Some(PACKAGE.to_owned()), ..Default::default() };
     rollcall.api.apply_group(spec).await?;
     let empty = memory(&rollcall)?;
-    let fleet = Fleet::start(count, GROUP, rollcall.addresses()).await?;
+    let fleet = rollcall.start_fleet(count, GROUP).await?;
     change_health(&fleet, warm_up).await;
     let (cpu_before, answered_before, began) = (cpu(&rollcall)?, fleet.answered(), Instant::now());
     change_health(&fleet, duration).await;

@@ -17,6 +17,9 @@ pub trait System {
     /// The peers' addresses, leader first, so that a single client talks to the leader in both systems.
     fn addresses(&self) -> &[String];
 
+    /// Connects to one peer with a client's credentials.
+    async fn connect(&self, address: &str) -> Result<Connection>;
+
     /// Creates a client that uses `connection`.
     fn client(&self, connection: Connection) -> Client;
 
@@ -39,7 +42,7 @@ pub trait System {
     async fn clients(&self, count: usize) -> Result<Vec<Client>> {
         let mut clients = Vec::with_capacity(count);
         for address in self.addresses().iter().cycle().take(count) {
-            clients.push(self.client(Connection::open(address).await?));
+            clients.push(self.client(self.connect(address).await?));
         }
         Ok(clients)
     }

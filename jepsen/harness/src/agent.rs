@@ -82,6 +82,13 @@ impl Agent {
         Ok(())
     }
 
+    /// The program with this config, for a subcommand such as `join`.
+    pub fn command(&self) -> tokio::process::Command {
+        let mut command = tokio::process::Command::new(&self.program);
+        command.arg("--config").arg(&self.config);
+        command
+    }
+
     /// Sends SIGKILL to the agent only. Its services keep running.
     pub fn kill(&mut self) -> Result<()> {
         self.measure();

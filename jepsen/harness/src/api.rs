@@ -8,6 +8,7 @@ use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::group_service_client::GroupServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
+use rollcall_tls::Connector;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tonic::transport::{Channel, Endpoint};
@@ -29,6 +30,16 @@ fn rollouts(channel: Channel) -> RolloutServiceClient<Channel> {
     RolloutServiceClient::new(channel).max_decoding_message_size(MAX_RESPONSE_BYTES)
 }
 
+/// A lazy channel to one peer, by TLS if there is a connector.
+pub fn channel(address: &str, tls: Option<&Connector>) -> Result<Channel> {
+    let endpoint = Endpoint::from_shared(format!("http://{address}"))
+        .with_context(|| format!("{address} is no address"))?
+        .connect_timeout(Duration::from_secs(if tls.is_some() { 5 } else { 1 }))
+        .http2_keep_alive_interval(Duration::from_secs(2))
+        .keep_alive_timeout(Duration::from_secs(2));
+    Ok(tls.map_or_else(|| endpoint.connect_lazy(), |tls| tls.channel(&endpoint)))
+}
+
 /// A client of all peers.
 #[derive(Debug, Clone)]
 pub struct Api {
@@ -36,20 +47,14 @@ pub struct Api {
 }
 
 impl Api {
-    /// Connects lazily, so the first call discovers unreachable peers.
+    /// A client of an open cluster. It connects lazily, so the first call discovers unreachable peers.
     pub fn new(endpoints: &[String]) -> Result<Self> {
-        let channels = endpoints
-            .iter()
-            .map(|address| {
-                let endpoint = Endpoint::from_shared(format!("http://{address}"))
-                    .with_context(|| format!("{address} is no address"))?
-                    .connect_timeout(Duration::from_secs(1))
-                    .http2_keep_alive_interval(Duration::from_secs(2))
-                    .keep_alive_timeout(Duration::from_secs(2));
-                Ok(endpoint.connect_lazy())
-            })
-            .collect::<Result<_>>()?;
-        Ok(Self { channels })
+        Self::with_tls(endpoints, None)
+    }
+
+    /// Like [`Self::new`], by TLS if there is a connector.
+    pub fn with_tls(endpoints: &[String], tls: Option<&Connector>) -> Result<Self> {
+        Ok(Self { channels: endpoints.iter().map(|address| channel(address, tls)).collect::<Result<_>>()? })
     }
 
     /// The group's active or else latest rollout, or the one with this id.

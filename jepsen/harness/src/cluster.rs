@@ -20,7 +20,8 @@ pub struct Cluster {
     pub peers: Vec<Peer>,
     /// The agents, sorted by name.
     pub agents: Vec<Agent>,
-    binaries: Binaries,
+    /// The programs that they run.
+    pub binaries: Binaries,
 }
 
 impl Cluster {

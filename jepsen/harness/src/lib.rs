@@ -1,12 +1,12 @@
 //! Runs the product's programs as local processes, each with its own data folder. End-to-end tests and benchmarks use
 //! it.
 //!
-//! - [`cluster`] starts and kills [peers](peer) and [agents](agent).
+//! - [`cluster`] starts and kills [peers](peer) and [agents](agent), and [`secure`] enrols them.
 //! - [`binaries`] locates the programs, and [`run_dir`] holds their data.
 //! - [`api`] calls the peers, and [`depot`] provides releases.
 //! - [`process`], [`procfs`] and [`ports`] wrap the operating system.
 //!
-//! This crate deliberately depends on no product crate except the generated API.
+//! This crate deliberately depends on no product crate except the generated API and its TLS client.
 
 #![forbid(unsafe_code)]
 
@@ -22,3 +22,4 @@ pub mod ports;
 pub mod process;
 pub mod procfs;
 pub mod run_dir;
+pub mod secure;

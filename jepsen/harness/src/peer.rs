@@ -64,6 +64,18 @@ impl Peer {
         Ok(())
     }
 
+    /// The program with this config, for a subcommand such as `join`.
+    pub fn command(&self) -> tokio::process::Command {
+        let mut command = tokio::process::Command::new(&self.program);
+        command.arg("--config").arg(&self.config);
+        command
+    }
+
+    /// The folder with its config, its `log` and its `data`.
+    pub fn folder(&self) -> &Path {
+        self.config.parent().expect("the config is in the peer's folder")
+    }
+
     /// Kills the peer with SIGKILL.
     pub fn kill(&mut self) -> Result<()> {
         self.measure();

@@ -43,6 +43,7 @@ pub const SERVER_NAME: &str = "server.rollcall";
 /// The crypto provider for every TLS config.
 #[must_use]
 pub fn provider() -> std::sync::Arc<rustls::crypto::CryptoProvider> {
+    #[allow(deprecated, reason = "ring has no post-quantum key exchange, but it is small and builds quickly")]
     let mut provider = rustls::crypto::ring::default_provider();
     // This suite matches the strength of the keys, and most processors compute its hash in hardware.
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != rustls::CipherSuite::TLS13_AES_128_GCM_SHA256);

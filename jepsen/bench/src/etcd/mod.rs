@@ -1,4 +1,4 @@
-//! A cluster of three etcd processes with default settings.
+//! A cluster of three etcd processes with mutual TLS on both ports, and otherwise default settings.
 
 mod api;
 
@@ -10,10 +10,12 @@ use prost::Message as _;
 use rollcall_harness::ports::free_port;
 use rollcall_harness::process::Process;
 use rollcall_harness::run_dir::RunDir;
+use rollcall_tls::{Authority, Connector, Holder, UnixTime};
 
 use crate::client::{Client, GROUP, promotion};
 use crate::connection::Connection;
 use crate::drive::Acknowledged;
+use crate::handshakes::{client_of, identity};
 use crate::system::{MEMBERS, System, put_first};
 
 pub use api::{EtcdClient, key};
@@ -30,6 +32,7 @@ const PAGE: i64 = 2_000;
 pub struct Etcd {
     members: Vec<Member>,
     addresses: Vec<String>,
+    tls: Connector,
     _run: RunDir,
 }
 
@@ -44,16 +47,23 @@ impl Etcd {
     /// Starts three members of a new cluster, and waits until they have a leader.
     pub async fn start() -> Result<Self> {
         let run = RunDir::create("rollcall-bench-etcd-")?;
+        let authority = Authority::generate(UnixTime::now())?;
+        let (key, chain) = identity(&authority, Holder::Peer(1))?;
+        let write = |name: &str, pem: String| {
+            std::fs::write(run.path().join(name), pem).map(|()| run.path().join(name).display().to_string())
+        };
+        let (key, certificate) = (write("key.pem", key.to_pem())?, write("cert.pem", chain.to_pem())?);
+        let ca = write("ca.pem", authority.certificates().to_pem())?;
         let mut places = Vec::new();
         for number in 1..=MEMBERS {
             places.push((format!("etcd-{number}"), free_port()?, free_port()?));
         }
-        let peers: Vec<_> = places.iter().map(|(name, _, peer)| format!("{name}=http://127.0.0.1:{peer}")).collect();
+        let peers: Vec<_> = places.iter().map(|(name, _, peer)| format!("{name}=https://127.0.0.1:{peer}")).collect();
         let mut members = Vec::new();
         for (name, client, peer) in &places {
             let folder = run.folder(name)?;
             let data = folder.join("data");
-            let (client_url, peer_url) = (format!("http://127.0.0.1:{client}"), format!("http://127.0.0.1:{peer}"));
+            let (client_url, peer_url) = (format!("https://127.0.0.1:{client}"), format!("https://127.0.0.1:{peer}"));
             let arguments = [
                 ("--name", name.as_str()),
                 ("--data-dir", data.to_str().context("the run's path isn't UTF-8")?),
@@ -64,14 +74,23 @@ impl Etcd {
                 ("--initial-cluster", &peers.join(",")),
                 ("--initial-cluster-state", "new"),
                 ("--log-level", "error"),
+                // With HTTP on the same TLS port, etcd serves gRPC through Go's much slower HTTP server.
+                ("--listen-client-http-urls", &format!("https://127.0.0.1:{}", free_port()?)),
+                ("--key-file", &key),
+                ("--cert-file", &certificate),
+                ("--trusted-ca-file", &ca),
+                ("--client-cert-auth", "true"),
+                ("--peer-key-file", &key),
+                ("--peer-cert-file", &certificate),
+                ("--peer-trusted-ca-file", &ca),
+                ("--peer-client-cert-auth", "true"),
             ];
-            let arguments =
-                arguments.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value.to_owned()]).collect();
+            let arguments = arguments.into_iter().map(|(flag, value)| format!("{flag}={value}")).collect();
             let address = format!("127.0.0.1:{client}");
             members.push(Member { address, arguments, log: folder.join("log"), process: None });
         }
         let addresses = members.iter().map(|member| member.address.clone()).collect();
-        let mut cluster = Self { members, addresses, _run: run };
+        let mut cluster = Self { members, addresses, tls: client_of(&authority)?, _run: run };
         for address in cluster.addresses.clone() {
             cluster.start_member(&address)?;
         }
@@ -81,7 +100,7 @@ impl Etcd {
 
     /// Stores the value for the read benchmark.
     pub async fn store_group(&self, value: Vec<u8>) -> Result<()> {
-        EtcdClient::new(Connection::open(&self.addresses[0]).await?).put(GROUP, value).await?;
+        EtcdClient::new(self.connect(&self.addresses[0]).await?).put(GROUP, value).await?;
         Ok(())
     }
 
@@ -96,7 +115,7 @@ impl Etcd {
     async fn check_ready(&self) -> Result<String> {
         let mut found = None;
         for address in &self.addresses {
-            let (own, leader) = EtcdClient::new(Connection::open(address).await?).status().await?;
+            let (own, leader) = EtcdClient::new(self.connect(address).await?).status().await?;
             if leader == 0 {
                 bail!("{address} knows no leader");
             }
@@ -117,6 +136,10 @@ impl System for Etcd {
 
     fn addresses(&self) -> &[String] {
         &self.addresses
+    }
+
+    async fn connect(&self, address: &str) -> Result<Connection> {
+        Connection::open(address, Some(&self.tls)).await
     }
 
     fn client(&self, connection: Connection) -> Client {
@@ -155,7 +178,7 @@ impl System for Etcd {
     }
 
     async fn read_back(&self, run: &str, acknowledged: &[Acknowledged]) -> Result<()> {
-        let mut client = EtcdClient::new(Connection::open(&self.addresses[0]).await?);
+        let mut client = EtcdClient::new(self.connect(&self.addresses[0]).await?);
         let mut stored = std::collections::HashMap::new();
         let (mut from, end) = (format!("{run}/"), format!("{run}0"));
         loop {

@@ -1,4 +1,4 @@
-//! Simulates many nodes in one process. Each has its own connection and session, and its hooks finish instantly.
+//! Simulates many nodes in one process. Each has its own key, connection and session, and its hooks finish instantly.
 //!
 //! To a peer they look like agents, with the same messages, heartbeats, keep-alives and back-off. They have no disk or
 //! processes, because the benchmark measures the cluster.
@@ -12,8 +12,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
+use rollcall_tls::Invitation;
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
 use crate::times::Times;
 
@@ -53,14 +54,28 @@ struct Shared {
 }
 
 impl Fleet {
-    /// Starts `count` nodes of a group and waits for their sessions.
-    pub async fn start(count: usize, group: &str, endpoints: &[String]) -> Result<Self> {
+    /// Enrols `count` nodes of a group and waits for their sessions.
+    pub async fn start(count: usize, group: &str, invitation: Invitation) -> Result<Self> {
         let shared = Arc::new(Shared::default());
         let gate = Arc::new(tokio::sync::Semaphore::new(CONNECT_AT_ONCE));
-        let nodes = (0..count)
-            .map(|number| {
+        let mut enrolments = JoinSet::new();
+        for number in 0..count {
+            enrolments.spawn(node::Node::enrol(
+                number,
+                group.to_owned(),
+                invitation.clone(),
+                shared.clone(),
+                gate.clone(),
+            ));
+        }
+        let nodes = enrolments
+            .join_all()
+            .await
+            .into_iter()
+            .collect::<Result<Vec<_>>>()?
+            .into_iter()
+            .map(|node| {
                 let (order, orders) = mpsc::unbounded_channel();
-                let node = node::Node::new(number, group, endpoints, shared.clone(), gate.clone());
                 (order, tokio::spawn(node.run(orders)))
             })
             .collect();

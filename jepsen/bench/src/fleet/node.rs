@@ -13,6 +13,7 @@ use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::peer_message::Kind as In;
 use rollcall_proto::v1::report::Kind as ReportKind;
+use rollcall_tls::{Connector, Enrolment, Invitation, PrivateKey};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -43,6 +44,7 @@ pub enum Instruction {
 pub struct Node {
     number: usize,
     group: String,
+    tls: Connector,
     endpoints: Vec<String>,
     next: usize,
     shared: Arc<Shared>,
@@ -68,13 +70,25 @@ struct PendingReport {
 }
 
 impl Node {
-    pub fn new(number: usize, group: &str, endpoints: &[String], shared: Arc<Shared>, gate: Arc<Semaphore>) -> Self {
-        let mut endpoints = endpoints.to_vec();
-        endpoints.shuffle(&mut rand::rng());
-        Self {
+    /// Creates a node and registers its key.
+    pub async fn enrol(
+        number: usize,
+        group: String,
+        mut invitation: Invitation,
+        shared: Arc<Shared>,
+        gate: Arc<Semaphore>,
+    ) -> Result<Self> {
+        let _turn = gate.clone().acquire_owned().await?;
+        invitation.endpoints.shuffle(&mut rand::rng());
+        let (enrolment, key) = (Enrolment::from(invitation), PrivateKey::generate()?);
+        let applicant =
+            v1::NodeApplicant { node_id: node_id(number), node_name: node_name(number), ..Default::default() };
+        let enrolled = enrolment.enrol(&key, v1::enrol_request::Applicant::Node(applicant)).await?;
+        Ok(Self {
             number,
-            group: group.to_owned(),
-            endpoints,
+            group,
+            tls: Connector::new(enrolment.trust, Some((&key, &enrolled.chain)))?,
+            endpoints: enrolment.endpoints,
             next: 0,
             shared,
             gate,
@@ -86,7 +100,7 @@ impl Node {
             last_number: 0,
             last_epoch: 0,
             confirmed: 0,
-        }
+        })
     }
 
     /// Keeps a session open, and moves to the next peer when it fails.
@@ -108,11 +122,10 @@ impl Node {
         let may_connect = if self.last_epoch == 0 { Some(gate.acquire().await?) } else { None };
         let endpoint = Endpoint::from_shared(format!("http://{}", self.endpoints[self.next]))?
             .connect_timeout(CONNECT_LIMIT)
-            .tcp_nodelay(true)
             .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
             .keep_alive_timeout(KEEPALIVE_LIMIT)
             .keep_alive_while_idle(true);
-        let mut client = AgentServiceClient::new(endpoint.connect().await?);
+        let mut client = AgentServiceClient::new(endpoint.connect_with_connector(self.tls.clone()).await?);
         let (outgoing, stream) = mpsc::channel(OUTGOING);
         outgoing.try_send(message(Out::Hello(self.hello())))?;
         let opening = client.session(ReceiverStream::new(stream));
@@ -155,8 +168,8 @@ impl Node {
     fn hello(&self) -> v1::Hello {
         let number = self.number;
         v1::Hello {
-            node_id: format!("00000000-0000-4000-8000-{number:012x}"),
-            node_name: format!("node-{number:06}"),
+            node_id: node_id(number),
+            node_name: node_name(number),
             machine_id: format!("machine-{number}"),
             identity_locus: format!("disk-{number}"),
             boot_id: BOOT.to_owned(),
@@ -287,4 +300,12 @@ impl Drop for Open {
 
 fn message(kind: Out) -> v1::AgentMessage {
     v1::AgentMessage { kind: Some(kind) }
+}
+
+fn node_id(number: usize) -> String {
+    format!("00000000-0000-4000-8000-{number:012x}")
+}
+
+fn node_name(number: usize) -> String {
+    format!("node-{number:06}")
 }
