@@ -1,29 +1,5 @@
 //! The operator's command: `rollcall`.
-//!
-//! It parses arguments ([`args`]), calls a peer over gRPC ([`client`]), converts responses to views ([`view`]) and
-//! prints them as tables, JSON or YAML ([`output`]). It keeps no state. The cluster decides what is allowed.
 
-mod app;
-mod args;
-mod client;
-mod commands;
-mod config;
-mod dev;
-mod failure;
-mod group_file;
-mod live;
-mod logging;
-mod maintenance;
-mod output;
-mod release_arg;
-mod table;
-mod toml_advice;
-mod toml_error;
-mod view;
-mod when;
-
-use std::process::ExitCode;
-
-fn main() -> ExitCode {
-    app::run()
+fn main() -> std::process::ExitCode {
+    rollcall_cli::run()
 }

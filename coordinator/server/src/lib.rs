@@ -22,3 +22,7 @@ mod services;
 mod sessions;
 pub mod storage;
 mod task;
+
+/// The parsers of session messages, for fuzzing.
+#[doc(hidden)]
+pub use convert::{greeting, node_report};

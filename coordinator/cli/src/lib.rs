@@ -1,0 +1,27 @@
+//! The operator's command: `rollcall`.
+//!
+//! It parses arguments ([`args`]), calls a peer over gRPC ([`client`]), converts responses to views ([`view`]) and
+//! prints them as tables, JSON or YAML ([`output`]). It keeps no state. The cluster decides what is allowed.
+
+mod app;
+mod args;
+mod client;
+mod commands;
+mod config;
+mod dev;
+mod failure;
+mod group_file;
+mod live;
+mod logging;
+mod maintenance;
+mod output;
+mod release_arg;
+mod table;
+mod toml_advice;
+mod toml_error;
+mod view;
+mod when;
+
+pub use app::run;
+#[doc(hidden)]
+pub use group_file::parse as parse_group_file;
