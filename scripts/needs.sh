@@ -81,6 +81,11 @@ need_manual() {
     done
 }
 
+# debian_mirror ARCHIVE: the address of `debian` or `debian-security` in apt's configuration, if there is one.
+debian_mirror() {
+    apt-get --print-uris update | sed -n "s|^'\(.*/$1/\)dists/.*|\1|p" | sed -n 1p
+}
+
 # apt-get with the package lists of Debian's trixie suite, in a folder of their own: apt_of_trixie FOLDER ARGUMENT…
 apt_of_trixie() {
     local folder=$1
@@ -97,7 +102,7 @@ need_etcd() {
     folder=$(cd "$folder" && pwd)
     if [ ! -x "$folder/usr/bin/etcd" ]; then
         echo "unpacking etcd from Debian's trixie suite into $folder"
-        mirror=$(apt-get --print-uris update | sed -n "/\/debian\/dists\//{s|^'\(.*/debian/\)dists/.*|\1|p;q}")
+        mirror=$(debian_mirror debian)
         [ -n "$mirror" ] || {
             echo "no Debian mirror is configured on this machine: unpack etcd 3.5 or later into $folder/usr/bin" >&2
             return 1
@@ -136,6 +141,28 @@ need_machines() {
         echo "this kernel has no FUSE: load its module (modprobe fuse), or allow /dev/fuse to this container" >&2
         return 1
     }
+}
+
+# need_tool PROGRAM PACKAGE
+need_tool() {
+    command -v "$1" >/dev/null && return
+    echo "installing Debian's $2" >&2
+    install_without_service "$2"
+}
+
+# What scripts/package runs.
+need_packaging() {
+    need_tool dpkg-shlibdeps dpkg-dev
+    need_tool rpmbuild rpm
+}
+
+# What scripts/machines runs, and the Debian image that its machines boot.
+need_systemd_machines() {
+    need_tool ip iproute2
+    need_tool systemd-nspawn systemd-container
+    need_tool mmdebstrap mmdebstrap
+    need_tool dpkg-scanpackages dpkg-dev
+    as_root scripts/machines.d/image >/dev/null
 }
 
 # build_programs --bins OPTION…, or --bin NAME OPTION…. Also builds one test, so that cargo selects the same features as
