@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 14] = [
+const ARROWS: [(&str, &[&str]); 15] = [
     ("rollcall-tls", &["rollcall-proto"]),
     ("rollcall-codec", &[]),
     ("rollcall-ident", &["rollcall-codec"]),
@@ -26,6 +26,21 @@ const ARROWS: [(&str, &[&str]); 14] = [
     ("rollcall-cli", &["rollcall-ident", "rollcall-proto", "rollcall-tls"]),
     ("rollcall-harness", &["rollcall-proto", "rollcall-tls"]),
     ("rollcall-jepsen", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
+    (
+        "rollcall-parsers",
+        &[
+            "rollcall-cli",
+            "rollcall-codec",
+            "rollcall-coordinator",
+            "rollcall-ident",
+            "rollcall-node",
+            "rollcall-proto",
+            "rollcall-rollout",
+            "rollcall-steps",
+            "rollcall-tls",
+            "rollcall-wire",
+        ],
+    ),
     ("rollcall-bench", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
     (
         "rollcall-sim",

@@ -2,6 +2,8 @@
 //! `magic u8 | kind u8 | version u16 | length u32 | crc32 u32 | body`, little endian.
 
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
+use bincode::de::read::{Reader as _, SliceReader};
+use bincode::de::{Decoder as _, DecoderImpl};
 use bincode::enc::EncoderImpl;
 use bincode::enc::write::SizeWriter;
 use bincode::{Decode, Encode};
@@ -21,6 +23,9 @@ pub const MAX_BODY_BYTES: usize = 1 << 30;
 /// damaged length from causing a huge allocation.
 const CONFIG: Configuration<LittleEndian, Varint, Limit<MAX_BODY_BYTES>> =
     bincode::config::standard().with_limit::<MAX_BODY_BYTES>();
+
+/// BOUND: the memory that a value may reserve for each encoded byte. No stored type comes close to this ratio.
+const MAX_MEMORY_PER_BYTE: usize = 1_024;
 
 /// The initial buffer size. Most entries, messages and records fit.
 const INITIAL_CAPACITY: usize = 512;
@@ -158,10 +163,9 @@ pub fn open<T: Decode<()>>(kind: Kind, bytes: &[u8]) -> Result<T, CodecError> {
 /// [`CodecError`]: damage, another kind, or a newer version. `bytes` is then unchanged.
 pub fn open_next<T: Decode<()>>(kind: Kind, bytes: &mut &[u8]) -> Result<T, CodecError> {
     let envelope = decode_envelope(kind, bytes)?;
-    let (value, read) =
-        bincode::decode_from_slice(envelope.body, CONFIG).map_err(|error| CodecError::Malformed(error.to_string()))?;
-    if read != envelope.body.len() {
-        return Err(CodecError::Malformed(format!("{} bytes after the value", envelope.body.len() - read)));
+    let (value, is_whole) = decode_body(envelope.body)?;
+    if !is_whole {
+        return Err(CodecError::Malformed("there are bytes after the value".to_owned()));
     }
     *bytes = &bytes[envelope.consumed..];
     Ok(value)
@@ -173,9 +177,18 @@ pub fn open_next<T: Decode<()>>(kind: Kind, bytes: &mut &[u8]) -> Result<T, Code
 /// # Errors
 /// [`CodecError`]: damage, another kind, a newer version, or a body that does not start with a `T`.
 pub fn open_beginning<T: Decode<()>>(kind: Kind, bytes: &[u8]) -> Result<T, CodecError> {
-    let body = decode_envelope(kind, bytes)?.body;
-    let decoded = bincode::decode_from_slice(body, CONFIG);
-    decoded.map(|(value, _)| value).map_err(|error| CodecError::Malformed(error.to_string()))
+    decode_body(decode_envelope(kind, bytes)?.body).map(|(value, _)| value)
+}
+
+/// Decodes the first value of a body, and says whether it fills the body.
+fn decode_body<T: Decode<()>>(body: &[u8]) -> Result<(T, bool), CodecError> {
+    let mut decoder = DecoderImpl::new(SliceReader::new(body), CONFIG, ());
+    // bincode allocates what a length prefix announces. Its limit is a constant, so claim the part that isn't allowed.
+    let allowed = body.len().saturating_mul(MAX_MEMORY_PER_BYTE);
+    let decoded =
+        decoder.claim_bytes_read(MAX_BODY_BYTES.saturating_sub(allowed)).and_then(|()| T::decode(&mut decoder));
+    let value = decoded.map_err(|error| CodecError::Malformed(error.to_string()))?;
+    Ok((value, decoder.reader().peek_read(1).is_none()))
 }
 
 /// The CRC-32 of the kind, version, length and body.

@@ -27,6 +27,9 @@ use window::WindowTable;
 pub use diff::{Change, changes};
 pub use write::{to_config_table, to_file, to_policy_lines, to_window_lines};
 
+/// BOUND: the same as the largest request that a peer accepts.
+const MAX_FILE_BYTES: u64 = 4 << 20;
+
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
@@ -60,14 +63,17 @@ enum UpdateCondition {
 pub fn load(path: &Path) -> Result<v1::GroupSpec, Failure> {
     let is_stdin = path == Path::new("-");
     let path = if is_stdin { Path::new("<stdin>") } else { path };
-    let text = if is_stdin {
-        let mut text = String::new();
-        std::io::stdin().read_to_string(&mut text).map(|_| text)
-    } else {
-        std::fs::read_to_string(path)
-    };
+    let text = if is_stdin { read(std::io::stdin()) } else { std::fs::File::open(path).and_then(read) };
     let text = text.map_err(|error| Failure::Usage(format!("the group file {}: {error}", path.display())))?;
     parse(path, &text)
+}
+
+fn read(source: impl std::io::Read) -> std::io::Result<String> {
+    let mut bytes = Vec::new();
+    if source.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
+        return Err(std::io::Error::other(format!("it is larger than {} MiB", MAX_FILE_BYTES >> 20)));
+    }
+    String::from_utf8(bytes).map_err(|_| std::io::Error::other("it isn't UTF-8 text; save it as UTF-8"))
 }
 
 /// Parses the text of a group file.

@@ -1,8 +1,10 @@
 //! Reads tar archives from GNU tar and macOS, including concatenated ones.
 
+use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use flate2::bufread::GzDecoder;
 use tar::{Entry, EntryType};
@@ -10,6 +12,7 @@ use tar::{Entry, EntryType};
 use super::UnpackError;
 use super::contents::{Contents, FileNode, Node};
 use super::sparse::{SparseFile, is_named_sparse};
+use super::tree::MAX_BYTES;
 use crate::disk::DiskError;
 
 /// An archive's decompressed bytes.
@@ -52,6 +55,33 @@ impl<R: BufRead> Read for GzMembers<R> {
     }
 }
 
+/// BOUND: the headers and padding in front of one entry. The `tar` crate reads long names and attributes into memory.
+const MAX_HEADER_BYTES: u64 = 8 << 20;
+
+/// BOUND: the whole archive after decompression, including headers and replaced entries.
+const MAX_ARCHIVE_BYTES: u64 = 2 * MAX_BYTES;
+
+/// Fails when reading passes `limit`, which advances with each entry.
+struct Bounded {
+    archive: Decompressed,
+    position: u64,
+    limit: Rc<Cell<u64>>,
+}
+
+impl Read for Bounded {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.limit.get() > MAX_ARCHIVE_BYTES {
+            return Err(io::Error::other(format!("it unpacks to more than {MAX_ARCHIVE_BYTES} bytes")));
+        }
+        if self.position > self.limit.get() {
+            return Err(io::Error::other(format!("an entry has over {} MiB of headers", MAX_HEADER_BYTES >> 20)));
+        }
+        let read = self.archive.read(buffer)?;
+        self.position += read as u64;
+        Ok(read)
+    }
+}
+
 /// One entry of an archive.
 pub(super) struct Member {
     path: PathBuf,
@@ -86,13 +116,16 @@ pub(super) fn read_members(
     archive: Decompressed,
     mut visit: impl FnMut(usize, Member, &mut dyn Read) -> Result<(), UnpackError>,
 ) -> Result<(), UnpackError> {
-    let mut archive = tar::Archive::new(archive);
+    let limit = Rc::new(Cell::new(MAX_HEADER_BYTES));
+    let mut archive =
+        tar::Archive::<Decompressed>::new(Box::new(Bounded { archive, position: 0, limit: limit.clone() }));
     // Concatenated archives are separated by zero blocks.
     archive.set_ignore_zeros(true);
     let entries = archive.entries().map_err(|error| UnpackError::Damaged(error.to_string()))?;
     for (number, entry) in entries.enumerate() {
         let what = if number == 0 { "not a tar archive" } else { "the archive breaks off" };
         let mut entry = entry.map_err(|error| UnpackError::Damaged(format!("{what}: {error}")))?;
+        limit.set(end_of(&entry).saturating_add(MAX_HEADER_BYTES));
         if entry.header().entry_type() == EntryType::XGlobalHeader {
             continue;
         }
@@ -105,6 +138,14 @@ pub(super) fn read_members(
         }
     }
     Ok(())
+}
+
+/// The position in the archive at which an entry's content ends.
+fn end_of(entry: &Entry<'_, Decompressed>) -> u64 {
+    // The size of a GNU sparse file includes its holes, which are not stored.
+    let header = entry.header();
+    let stored = if header.entry_type().is_gnu_sparse() { header.entry_size().unwrap_or(0) } else { entry.size() };
+    entry.raw_file_position().saturating_add(stored)
 }
 
 /// Reads an entry's sparse headers. Refuses a file with an unreadable map, which would be restored truncated.

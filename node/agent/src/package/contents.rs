@@ -12,6 +12,12 @@ use super::tree::{MAX_BYTES, MAX_ENTRIES, is_inside, link_is_inside};
 /// The file name of a release's manifest.
 pub(super) const MANIFEST: &str = "rollcall.toml";
 
+/// BOUND: one path or link target, as Linux limits it.
+const MAX_PATH_BYTES: usize = 4_096;
+
+/// BOUND: all paths and link targets, which are held in memory.
+const MAX_NAME_BYTES: usize = 64 << 20;
+
 /// The entry at one path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Node {
@@ -51,6 +57,7 @@ impl Node {
 pub(super) struct Contents {
     nodes: BTreeMap<PathBuf, Node>,
     entry_count: usize,
+    name_bytes: usize,
     bytes: u64,
 }
 
@@ -60,6 +67,10 @@ impl Contents {
     /// # Errors
     /// The path leads out of the release, or the entry exceeds a size limit.
     pub(super) fn add(&mut self, path: &Path, node: Node) -> Result<(), UnpackError> {
+        self.count_name(path)?;
+        if let Node::Link { target } = &node {
+            self.count_name(target)?;
+        }
         let shown = path.display();
         if !is_inside(path) {
             return Err(UnpackError::Damaged(format!("the entry {shown} leads out of the release")));
@@ -78,11 +89,25 @@ impl Contents {
         Ok(())
     }
 
+    fn count_name(&mut self, name: &Path) -> Result<(), UnpackError> {
+        let bytes = name.as_os_str().len();
+        self.name_bytes += bytes;
+        if bytes > MAX_PATH_BYTES {
+            let start = name.to_string_lossy();
+            return Err(UnpackError::Damaged(format!("the path {start:.60}… is longer than {MAX_PATH_BYTES} bytes")));
+        }
+        if self.name_bytes > MAX_NAME_BYTES {
+            return Err(UnpackError::Damaged(format!("its paths have over {} MiB in all", MAX_NAME_BYTES >> 20)));
+        }
+        Ok(())
+    }
+
     /// Adds a hard link as a copy of the entry that is currently at `target`.
     ///
     /// # Errors
     /// As for [`Self::add`], or `target` is not an earlier file or symbolic link.
     pub(super) fn add_hard_link(&mut self, path: &Path, target: &Path) -> Result<(), UnpackError> {
+        self.count_name(target)?;
         if !is_inside(target) {
             return Err(leads_out(path, target));
         }

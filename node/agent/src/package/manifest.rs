@@ -168,7 +168,10 @@ impl Manifest {
             let problem = format!("its {MANIFEST} has {bytes} bytes; at most {MAX_MANIFEST_BYTES} are allowed");
             return Err(UnpackError::Damaged(problem));
         }
-        let text = fs::read(&path).map_err(DiskError::new("read", &path))?;
+        Self::parse(fs::read(&path).map_err(DiskError::new("read", &path))?)
+    }
+
+    pub(super) fn parse(text: Vec<u8>) -> Result<Self, UnpackError> {
         let text = String::from_utf8(text)
             .map_err(|_| UnpackError::Damaged(format!("{MANIFEST}: it isn't UTF-8 text; save it as UTF-8")))?;
         let manifest: Self = toml::from_str(&text).map_err(|error| {

@@ -11,6 +11,8 @@ mod elf;
 mod environment;
 mod error;
 mod finding;
+#[doc(hidden)]
+pub mod for_fuzzing;
 mod hook_file;
 mod inspect;
 mod listing;

@@ -66,16 +66,22 @@ fn copy_folder(from: &Path, into: &Path, durability: Durability) -> Result<(), U
     target.finish(&contents)
 }
 
+/// Lists and validates an archive.
+pub(super) fn contents_of_archive(archive: Decompressed) -> Result<Contents, UnpackError> {
+    let mut contents = Contents::default();
+    read_members(archive, |number, member, _| member.add_to(&mut contents, number))?;
+    contents.strip_top_folder();
+    contents.check()?;
+    Ok(contents)
+}
+
 /// Reads the archive twice: first to list and validate it, then to write the files.
 fn unpack(
     open: &dyn Fn() -> Result<Decompressed, UnpackError>,
     into: &Path,
     durability: Durability,
 ) -> Result<(), UnpackError> {
-    let mut contents = Contents::default();
-    read_members(open()?, |number, member, _| member.add_to(&mut contents, number))?;
-    contents.strip_top_folder();
-    contents.check()?;
+    let contents = contents_of_archive(open()?)?;
     let target = Target::prepare(into, &contents, durability)?;
     let files = contents.files_by_entry();
     read_members(open()?, |number, _, content| {
