@@ -19,7 +19,7 @@ use crate::leftover;
 use crate::metrics::Metrics;
 use crate::package::PackageStore;
 use crate::service::{Configs, FenceFloor, NodeContext, RebootNotice, Service, ServiceContext, ServiceError};
-use crate::session::{Outbox, Router, run_session};
+use crate::session::{Outbox, Router, Security, run_session};
 
 /// How long open HTTP requests may continue at shutdown.
 const HTTP_GRACE: Duration = Duration::from_secs(1);
@@ -65,9 +65,11 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     // ORDER: lock first. Preparing the folder removes temporary files, which another agent may still be writing.
     create_dir(&config.data_dir)?;
     let _lock = DataDirLock::acquire(&config.data_dir)?;
+    let setup = DataDirLock::for_setup(&config.data_dir)?;
     let layout = Layout::prepare(&config.data_dir)?;
     let mut memory = SessionMemory::load(&layout)?;
     let node = Arc::new(node_context(&config, &layout, &mut memory)?);
+    drop(setup);
     tracing::info!(
         name = %node.name, node_id = %node.node_id, boot_id = %node.boot_id,
         data_dir = %layout.root().display(), version = env!("CARGO_PKG_VERSION"), "agent"
@@ -86,7 +88,8 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     let http_shutdown = shutdown.child_token();
     let http =
         config.http.map(|address| tokio::spawn(http::serve(address, views, Arc::clone(&node), http_shutdown.clone())));
-    let session = tokio::spawn(run_session(Arc::clone(&node), config.endpoints, memory, router));
+    let security = Security::new(&config);
+    let session = tokio::spawn(run_session(Arc::clone(&node), config.endpoints, memory, security, router));
 
     let outcome = tokio::select! {
         () = shutdown.cancelled() => Ok(()),

@@ -6,15 +6,22 @@ use std::path::PathBuf;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use rollcall_ident::{GroupName, NodeName};
+use rollcall_tls::secret_input::redact;
+use rollcall_tls::{Invitation, InvitationKind};
 
 use crate::config::Overrides;
+use crate::session::JoinSource;
+
+/// The variable that holds an invitation.
+pub const JOIN_VARIABLE: &str = "ROLLCALL_JOIN";
+
+const DEFAULT_CONFIG: &str = "/etc/rollcall/node.toml";
 
 /// The Rollcall agent: installs releases, runs hooks and the service, reports to the coordinator.
 #[derive(Debug, Parser)]
 #[command(
     name = "rollcall-node",
     version,
-    subcommand_negates_reqs = true,
     after_help = "\
 Examples:
   rollcall-node --config /etc/rollcall/node.toml --log-format json
@@ -25,20 +32,28 @@ pub struct Args {
     #[command(subcommand)]
     pub command: Option<Command>,
 
-    /// The config file (TOML)
-    #[arg(long, env = "ROLLCALL_CONFIG", value_name = "FILE", required = true)]
+    /// The config file (TOML) [default: /etc/rollcall/node.toml]
+    #[arg(long, env = "ROLLCALL_CONFIG", value_name = "FILE", global = true)]
     pub config: Option<PathBuf>,
 
     /// The node's name (overrides the config)
-    #[arg(long, env = "ROLLCALL_NAME")]
+    #[arg(long, env = "ROLLCALL_NAME", global = true)]
     pub name: Option<NodeName>,
 
     /// The peers' gRPC addresses (overrides the config)
     #[arg(long, env = "ROLLCALL_ENDPOINTS", value_name = "HOST:PORT,…", value_delimiter = ',')]
     pub endpoints: Option<Vec<String>>,
 
+    /// A file with an invitation, with which the agent joins by itself; ROLLCALL_JOIN holds one directly
+    #[arg(long, env = "ROLLCALL_JOIN_FILE", hide_env_values = true, value_name = "FILE")]
+    pub join_file: Option<PathBuf>,
+
+    /// The content of `ROLLCALL_JOIN`
+    #[arg(skip)]
+    pub join_variable: Option<JoinSource>,
+
     /// The data folder (overrides the config)
-    #[arg(long, env = "ROLLCALL_DATA_DIR", value_name = "DIR")]
+    #[arg(long, env = "ROLLCALL_DATA_DIR", value_name = "DIR", global = true)]
     pub data_dir: Option<PathBuf>,
 
     /// The agent's HTTP listen address (overrides the config)
@@ -61,6 +76,18 @@ pub struct Args {
 /// The program's subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Join a secure cluster with an invitation from `rollcall invite node`; the agent may be running
+    #[command(after_help = "\
+Examples:
+  sudo rollcall-node join                          asks for the invitation
+  sudo rollcall-node join --file node.invitation")]
+    Join {
+        /// An invitation for one use [default: ROLLCALL_JOIN, or standard input]
+        invitation: Option<String>,
+        /// Read the invitation from this file
+        #[arg(long, value_name = "FILE", conflicts_with = "invitation")]
+        file: Option<PathBuf>,
+    },
     /// Check a release without a cluster; print all findings and exit with 1 if nodes would refuse it
     Check {
         /// A folder or an archive
@@ -96,13 +123,27 @@ impl Args {
     pub fn read() -> Self {
         let is_empty = |arg: &clap::Arg| arg.get_env().and_then(env::var_os).is_some_and(|value| value.is_empty());
         let command = Self::command().mut_args(|arg| if is_empty(&arg) { arg.env(None) } else { arg });
-        Self::from_arg_matches(&command.get_matches()).unwrap_or_else(|error| error.exit())
+        let parsed = command.try_get_matches().and_then(|matches| Self::from_arg_matches(&matches));
+        let mut args = parsed.unwrap_or_else(|error| exit_without_secrets(&error));
+        args.config = args
+            .config
+            .or_else(|| Some(PathBuf::from(DEFAULT_CONFIG)).filter(|path| path.try_exists().unwrap_or(true)));
+        if args.config.is_none() && args.command.is_none() {
+            let message = format!("--config <FILE> is required, because {DEFAULT_CONFIG} doesn't exist");
+            Self::command().error(clap::error::ErrorKind::MissingRequiredArgument, message).exit();
+        }
+        let text = env::var_os(JOIN_VARIABLE).filter(|text| !text.is_empty());
+        args.join_variable =
+            text.map(|text| JoinSource::Variable(Invitation::parse_as(InvitationKind::Node, &text.to_string_lossy())));
+        args
     }
 
     /// The options that override the config file.
     #[must_use]
     pub fn overrides(&self) -> Overrides {
+        let join_file = self.join_file.as_ref().and_then(|file| std::path::absolute(file).ok());
         Overrides {
+            join: self.join_variable.clone().or(join_file.map(JoinSource::File)),
             name: self.name.clone(),
             endpoints: self.endpoints.clone(),
             data_dir: self.data_dir.clone(),
@@ -110,4 +151,14 @@ impl Args {
             machine_id: self.machine_id.clone(),
         }
     }
+}
+
+/// A usage error quotes the wrong argument, which may be an invitation.
+fn exit_without_secrets(error: &clap::Error) -> ! {
+    let text = error.to_string();
+    if redact(&text) == text {
+        error.exit();
+    }
+    eprint!("{}", redact(&text));
+    std::process::exit(error.exit_code())
 }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Deserializer};
 
 use crate::driver::DriverKind;
 use crate::package::Source;
+use crate::session::JoinSource;
 
 /// BOUND: far larger than any hand-written config.
 const MAX_CONFIG_BYTES: u64 = 1 << 20;
@@ -25,8 +26,10 @@ pub struct Config {
     pub file: PathBuf,
     /// The node's display name.
     pub name: NodeName,
-    /// The peers' gRPC addresses as `host:port`. The agent connects to any of them.
+    /// The peers' gRPC addresses as `host:port`. The agent connects to any of them. A node that joins needs none.
     pub endpoints: Vec<String>,
+    /// The invitation with which the agent joins by itself.
+    pub join: Option<JoinSource>,
     /// The folder for all of the agent's state. Only one agent may use it.
     pub data_dir: PathBuf,
     /// Free-form labels that rollouts can order nodes by.
@@ -73,6 +76,8 @@ pub struct Overrides {
     pub name: Option<NodeName>,
     /// `--endpoints`
     pub endpoints: Option<Vec<String>>,
+    /// `ROLLCALL_JOIN` or `--join-file`
+    pub join: Option<JoinSource>,
     /// `--data-dir`
     pub data_dir: Option<PathBuf>,
     /// `--http`
@@ -139,6 +144,7 @@ struct File {
     #[serde(default, deserialize_with = "parsed_option")]
     name: Option<NodeName>,
     endpoints: Option<Vec<String>>,
+    join_file: Option<PathBuf>,
     data_dir: Option<PathBuf>,
     #[serde(default)]
     labels: BTreeMap<String, String>,
@@ -223,12 +229,19 @@ impl Config {
             (Some(given), _) => parse_endpoints(&given)
                 .map_err(|problem| ConfigError::WrongOption { option: "--endpoints (ROLLCALL_ENDPOINTS)", problem })?,
             (None, Some(written)) => parse_endpoints(&written).map_err(|problem| wrong(("endpoints", problem)))?,
-            (None, None) => return Err(missing("endpoints", "--endpoints", "ROLLCALL_ENDPOINTS")),
+            (None, None) => Vec::new(),
         };
+        let join_file = file.join_file.as_deref().map(absolute_path).transpose();
+        let join_file = join_file.map_err(|problem| wrong(("join_file", problem)))?;
         let config = Self {
             file: path.to_owned(),
-            name: overrides.name.or(file.name).ok_or_else(|| missing("name", "--name", "ROLLCALL_NAME"))?,
+            name: overrides
+                .name
+                .or(file.name)
+                .or_else(host_name)
+                .ok_or_else(|| missing("name", "--name", "ROLLCALL_NAME"))?,
             endpoints,
+            join: overrides.join.or(join_file.map(JoinSource::File)),
             data_dir,
             labels: file.labels,
             reboot_command: file.reboot_command,
@@ -269,6 +282,10 @@ impl Config {
         }
         Ok(())
     }
+}
+
+fn host_name() -> Option<NodeName> {
+    rustix::system::uname().nodename().to_str().ok().filter(|name| !name.starts_with("localhost"))?.parse().ok()
 }
 
 fn parse_endpoints(items: &[String]) -> Result<Vec<String>, String> {
@@ -350,7 +367,7 @@ config = { port = 6379 }
             ),
             (GOOD.replace("redis.default", "redis"), vec!["line 8", "is not a group name", "service.group"]),
             (GOOD.replace("dir:/srv/depot", "ftp://x"), vec!["line 9", "dir:"]),
-            (GOOD.replace("name = \"redis-1\"", ""), vec!["node.toml", "`name` is missing", "ROLLCALL_NAME"]),
+            (GOOD.replace("data_dir", "# data_dir"), vec!["node.toml", "`data_dir` is missing", "ROLLCALL_DATA_DIR"]),
             (GOOD.replace("10.0.0.1:7400", "10.0.0.1"), vec!["`endpoints`", "host:port"]),
             (GOOD.replace("10.0.0.1:7400", "http://10.0.0.1:7400"), vec!["`endpoints`", "write", "\"10.0.0.1:7400\""]),
             (GOOD.replace("/var/lib", "~"), vec!["`data_dir`", "~/rollcall-node", "write"]),

@@ -47,6 +47,7 @@ pub fn run() -> io::Result<ExitCode> {
     signals.thread_block()?;
     // A separate process group keeps the agent from getting a terminal's signals twice.
     let child = Command::new(env::current_exe()?).args(env::args_os().skip(1)).process_group(0).spawn()?;
+    rollcall_tls::secret_input::wipe_from_process();
     let agent = Pid::from_raw(child.id().cast_signed());
     loop {
         match signals.wait()? {

@@ -16,6 +16,7 @@ pub mod driver;
 pub mod hooks;
 mod http;
 pub mod init;
+pub mod join;
 mod leftover;
 pub mod metrics;
 pub mod package;

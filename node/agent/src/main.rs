@@ -8,7 +8,8 @@ use rollcall_ident::{escape_controls, normalize_log_filter};
 use rollcall_node::cli::{Args, Command, LogFormat};
 use rollcall_node::config::Config;
 use rollcall_node::process::raise_open_file_limit;
-use rollcall_node::{app, check, init, retire};
+use rollcall_node::{app, check, init, join, retire};
+use rollcall_tls::secret_input::{redact, wipe_from_process};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
@@ -24,7 +25,7 @@ fn main() -> ExitCode {
     match outcome {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("rollcall-node: {}", explain(&error));
+            eprintln!("rollcall-node: {}", redact(&explain(&error)));
             ExitCode::FAILURE
         }
     }
@@ -40,13 +41,17 @@ fn explain(error: &anyhow::Error) -> String {
 }
 
 fn run(args: &Args) -> Result<ExitCode> {
+    wipe_from_process();
     init::unblock_signals()?;
     if let Some(Command::Check { release }) = &args.command {
         return check::run(release);
     }
-    start_logging(args)?;
     let path = args.config.as_ref().context("--config FILE (ROLLCALL_CONFIG) is missing")?;
     let config = Config::load(path, args.overrides())?;
+    if let Some(Command::Join { invitation, file }) = &args.command {
+        return join::run(&config, invitation.as_deref(), file.as_deref());
+    }
+    start_logging(args)?;
     if let Some(Command::Retire { group, delete_data }) = &args.command {
         return retire::run(&config, group, *delete_data);
     }

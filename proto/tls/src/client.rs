@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fmt, io};
 
 use hyper_util::rt::TokioIo;
@@ -127,6 +128,23 @@ impl Connector {
         let name = ServerName::try_from(SERVER_NAME).expect("the name is a valid DNS name");
         let connected = TlsConnector::from(self.0.clone()).connect(name, stream).await;
         connected.map_err(|error| TrustError::from_handshake(&error).map_or(error, io::Error::other))
+    }
+
+    /// Connects at once. `tcp_limit` lets an unreachable host fail sooner than the endpoint's connect timeout, which
+    /// includes the handshake.
+    pub async fn open(&self, endpoint: &Endpoint, tcp_limit: Duration) -> Result<Channel, tonic::transport::Error> {
+        let connector = self.clone();
+        let dial = service_fn(move |uri: Uri| {
+            let (connector, address) =
+                (connector.clone(), uri.authority().map(ToString::to_string).unwrap_or_default());
+            async move {
+                let stream = tokio::time::timeout(tcp_limit, TcpStream::connect(address)).await;
+                let stream = stream.map_err(|_| io::ErrorKind::TimedOut)??;
+                stream.set_nodelay(true)?;
+                connector.handshake(stream).await.map(TokioIo::new)
+            }
+        });
+        endpoint.connect_with_connector(dial).await
     }
 
     /// A channel that connects and reconnects on demand.

@@ -3,13 +3,16 @@
 use std::time::Duration;
 
 use rollcall_proto::v1;
+use rollcall_proto::v1::access_service_client::AccessServiceClient;
 use rollcall_proto::v1::enrol_request::Applicant;
 use rollcall_proto::v1::enrolment_service_client::EnrolmentServiceClient;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Endpoint;
 use tonic::{Code, Status};
 
-use crate::{Chain, Connector, Error, Invitation, Pinned, PrivateKey, Secret, TrustError, UnixTime, unix_time};
+use crate::{
+    Chain, Connector, Credentials, Error, Invitation, Pinned, PrivateKey, Secret, TrustError, UnixTime, unix_time,
+};
 
 /// BOUND: the connection and the handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -52,6 +55,9 @@ pub enum EnrolError {
     /// No peer decided; each line names a peer and its problem. A retry with the same key is safe.
     #[error("no peer accepted the enrolment:\n  {}", .0.join("\n  "))]
     Unreachable(Vec<String>),
+    /// Like `Unreachable`, but at least one peer failed the check of its certificate.
+    #[error("no peer could be trusted:\n  {}", .0.join("\n  "))]
+    Untrusted(Vec<String>),
     /// The key or the returned certificate is unusable.
     #[error(transparent)]
     Certificate(#[from] Error),
@@ -71,10 +77,13 @@ impl Enrolment {
         let request = v1::EnrolRequest { secret, applicant: Some(applicant) };
         let deadline = Instant::now() + RETRY_FOR;
         loop {
-            let (mut problems, mut was_reached) = (Vec::new(), false);
+            let (mut problems, mut was_reached, mut was_untrusted) = (Vec::new(), false, false);
             for address in &self.endpoints {
                 let problem = match connect(address, &connector).await {
-                    Err(error) => root_cause(&error),
+                    Err(error) => {
+                        was_untrusted |= TrustError::find(&error).is_some();
+                        root_cause(&error)
+                    }
                     Ok(channel) => match EnrolmentServiceClient::new(channel).enrol(request.clone()).await {
                         Ok(answer) => return Ok(self.accept(key, answer.into_inner())?),
                         Err(status) if is_final(&status) => return Err(EnrolError::Refused(Box::new(status))),
@@ -86,11 +95,28 @@ impl Enrolment {
                 };
                 problems.push(format!("{address}: {problem}"));
             }
+            if was_untrusted && !was_reached {
+                return Err(EnrolError::Untrusted(problems));
+            }
             if !was_reached || Instant::now() >= deadline {
                 return Err(EnrolError::Unreachable(problems));
             }
             sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Asks the peers who holds `credentials`. Returns `None` unless one of them knows the key.
+    pub async fn identify(&self, credentials: &Credentials) -> Option<v1::WhoAmIResponse> {
+        let connector = credentials.connector().ok()?;
+        for address in &self.endpoints {
+            let Ok(channel) = connect(address, &connector).await else { continue };
+            match AccessServiceClient::new(channel).who_am_i(v1::WhoAmIRequest {}).await {
+                Ok(answer) => return Some(answer.into_inner()).filter(|caller| caller.kind != "unauthenticated"),
+                Err(status) if is_final(&status) => return None,
+                Err(_) => {}
+            }
+        }
+        None
     }
 
     fn accept(&self, key: &PrivateKey, answer: v1::EnrolResponse) -> Result<Enrolled, Error> {

@@ -22,6 +22,7 @@ mod invitation;
 mod key;
 pub mod secret_input;
 mod server;
+mod staging;
 #[cfg(test)]
 mod tests;
 

@@ -5,6 +5,7 @@
 //!   lock                      held while an agent runs
 //!   identity, identity.copy   the node's UUID
 //!   session                   cluster id, epoch, endpoints received from the cluster
+//!   tls/, tls.lock            the key and certificates for a secure cluster
 //!   pkgs/origin/name/version/release/
 //!   pkgs/.new/                fetches in progress
 //!   svc/.retired/journal      the highest fence of services that were retired

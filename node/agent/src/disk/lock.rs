@@ -34,6 +34,15 @@ pub enum LockError {
 }
 
 impl DataDirLock {
+    /// Waits for a second, short lock that keeps a starting agent and `rollcall-node join` from creating two identities.
+    ///
+    /// # Errors
+    /// [`DiskError`]
+    pub fn for_setup(data_dir: &Path) -> Result<Self, DiskError> {
+        let folder = File::open(data_dir).and_then(|folder| folder.lock().map(|()| folder));
+        Ok(Self { _file: folder.map_err(DiskError::new("lock", data_dir))? })
+    }
+
     /// Takes the lock.
     ///
     /// # Errors

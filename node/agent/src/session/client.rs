@@ -2,7 +2,7 @@
 //!
 //! A session holds no state that matters. It can end at any time, and the agent then connects to another peer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,9 +12,11 @@ use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::peer_message::Kind as In;
 use rollcall_proto::v1::{
-    AgentMessage, ClusterStatusRequest, Heartbeat, Hello, Orders, PeerMessage, ReadOptions, Refused, Welcome,
+    AgentMessage, ClusterStatusRequest, Heartbeat, Hello, Orders, PeerMessage, ReadOptions, Refused, SessionSecurity,
+    Welcome,
 };
 use rollcall_steps::{GroupOrders, ReportReply};
+use rollcall_tls::{Connector, TrustError};
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -23,12 +25,16 @@ use tonic::{Code, Streaming};
 
 use super::endpoints::Endpoints;
 use super::release_list::ReleaseLister;
+use super::security::{Reaction, Security};
 use crate::disk::SessionMemory;
 use crate::package::Source;
 use crate::service::{NodeContext, Service};
 
 /// How long a peer has to accept the connection.
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+
+/// How long the connection and its TLS handshake may take. All agents of a dead peer arrive at once.
+const HANDSHAKE_LIMIT: Duration = Duration::from_secs(4);
 
 /// How long to wait for the welcome. Opening a session writes to the log, so it may have to wait for an election.
 const WELCOME_LIMIT: Duration = Duration::from_secs(10);
@@ -40,9 +46,6 @@ const KEEPALIVE_LIMIT: Duration = Duration::from_secs(2);
 
 /// How long the first hello waits for a health sample of each service. A health check may take 10 s.
 const FIRST_SAMPLE_LIMIT: Duration = Duration::from_secs(12);
-
-/// The retry delay after a refusal that only an operator can resolve.
-const REFUSED_PAUSE: Duration = Duration::from_secs(30);
 
 /// BOUND: the size of a message. Orders name a few groups, and a failure carries at most 4 KiB of output.
 const MESSAGE_BYTES: usize = 1 << 20;
@@ -66,11 +69,17 @@ pub struct Router {
 
 /// Why a session ended.
 #[derive(Debug, thiserror::Error)]
-enum SessionEnd {
+pub(super) enum SessionEnd {
+    #[error("the peer isn't trusted: {0}")]
+    Untrusted(TrustError),
+    #[error("refused: {0}")]
+    Denied(String),
+    #[error("the agent has pinned the cluster's CA")]
+    Pinned,
     #[error("can't connect: {}", with_causes(.0))]
     Connect(#[source] tonic::transport::Error),
     #[error("{0}")]
-    Status(#[from] Box<tonic::Status>),
+    Status(Box<tonic::Status>),
     #[error("no welcome within {WELCOME_LIMIT:?}")]
     NoWelcome,
     #[error("refused ({}): {}", .0.reason, .0.message)]
@@ -86,6 +95,37 @@ enum SessionEnd {
     OtherCluster { own: String, found: String },
 }
 
+impl From<Box<tonic::Status>> for SessionEnd {
+    fn from(status: Box<tonic::Status>) -> Self {
+        match status.code() {
+            Code::Unauthenticated | Code::PermissionDenied => Self::Denied(status.message().to_owned()),
+            _ => Self::Status(status),
+        }
+    }
+}
+
+impl SessionEnd {
+    /// Whether joining with a new invitation could help.
+    pub(super) fn is_about_credentials(&self) -> bool {
+        matches!(
+            self,
+            Self::Denied(_)
+                | Self::Untrusted(TrustError::OtherAuthority { .. })
+                | Self::Refused(Refused { retry: false, .. })
+        )
+    }
+
+    /// Names a refusal by either side, so that each kind is logged once.
+    pub(super) fn refusal_kind(&self) -> Option<String> {
+        match self {
+            Self::Refused(refused) => Some(refused.reason.clone()),
+            Self::Denied(message) => Some(message.clone()),
+            Self::Untrusted(error) => Some(format!("{:?}", std::mem::discriminant(error))),
+            _ => None,
+        }
+    }
+}
+
 impl Router {
     /// Creates a router for `services`.
     #[must_use]
@@ -95,7 +135,7 @@ impl Router {
     }
 
     /// Waits for a first health sample of every service, with a timeout because a health check may hang.
-    async fn wait_for_first_sample(&self) {
+    pub(super) async fn wait_for_first_sample(&self) {
         let all = async {
             for service in self.services.values() {
                 service.wait_for_first_sample().await;
@@ -138,68 +178,26 @@ impl Router {
     }
 }
 
-/// Keeps a session open, reconnecting to the next peer whenever it ends. Never returns.
-pub async fn run_session(
-    node: Arc<NodeContext>,
-    configured: Vec<String>,
-    mut memory: SessionMemory,
-    mut router: Router,
-) {
-    router.wait_for_first_sample().await;
-    let mut endpoints = Endpoints::new(&configured, memory.endpoints());
-    let mut feature_level = 0;
-    let mut logged_refusals = BTreeSet::new();
-    loop {
-        let endpoint = endpoints.current().to_owned();
-        let mut session =
-            Session { node: &node, memory: &mut memory, router: &mut router, feature_level: &mut feature_level };
-        let end = session.run(&endpoint, &configured, &mut endpoints).await;
-        node.metrics.note_session(false);
-        if endpoints.failure_count() == 0 {
-            logged_refusals.clear();
-        }
-        let pause = match &end {
-            // The hello carried an old epoch, so the peer took it for a delayed one. Retry with the new epoch.
-            SessionEnd::Refused(refused) if memory.learn(refused.revision) => {
-                tracing::debug!(endpoint, revision = refused.revision, "saying hello again");
-                continue;
-            }
-            SessionEnd::Refused(refused) if !refused.retry => {
-                tracing::error!(
-                    endpoint, node_id = %node.node_id, name = %node.name, reason = refused.reason,
-                    "the coordinator refuses this node: {}. Trying again every {REFUSED_PAUSE:?}", refused.message
-                );
-                endpoints.advance();
-                REFUSED_PAUSE
-            }
-            end => {
-                let pause = endpoints.advance();
-                // Warn once per peer and once per kind of refusal, then log at debug level.
-                let is_new_refusal =
-                    matches!(end, SessionEnd::Refused(it) if logged_refusals.insert(it.reason.clone()));
-                if is_new_refusal || endpoints.failure_count() <= endpoints.count() {
-                    tracing::warn!(endpoint, %end, next = endpoints.current(), "no session");
-                } else {
-                    tracing::debug!(endpoint, %end, ?pause, next = endpoints.current(), "no session");
-                }
-                pause
-            }
-        };
-        tokio::time::sleep(pause).await;
-    }
-}
-
-struct Session<'a> {
-    node: &'a Arc<NodeContext>,
-    memory: &'a mut SessionMemory,
-    router: &'a mut Router,
+/// The state that lasts from one session to the next.
+pub(super) struct Session {
+    pub(super) node: Arc<NodeContext>,
+    pub(super) memory: SessionMemory,
+    pub(super) router: Router,
+    pub(super) security: Security,
     /// The cluster's last known feature level, or 0 if the agent has not asked yet.
-    feature_level: &'a mut u32,
+    pub(super) feature_level: u32,
 }
 
-impl Session<'_> {
-    async fn run(&mut self, endpoint: &str, configured: &[String], endpoints: &mut Endpoints) -> SessionEnd {
-        let (outgoing, mut incoming) = match self.open(endpoint).await {
+impl Session {
+    /// Runs one session, over TLS if there is a connector.
+    pub(super) async fn run(
+        &mut self,
+        endpoint: &str,
+        connector: Option<Connector>,
+        configured: &[String],
+        endpoints: &mut Endpoints,
+    ) -> SessionEnd {
+        let (outgoing, mut incoming) = match self.open(endpoint, connector).await {
             Ok(streams) => streams,
             Err(end) => return end,
         };
@@ -219,6 +217,11 @@ impl Session<'_> {
         self.memory.store(&welcome.cluster_id, welcome.epoch, &welcome.endpoints);
         endpoints.learn(configured, &welcome.endpoints);
         endpoints.worked();
+        if let Some(message) = &welcome.security
+            && let Some(end) = self.receive_security(message, &outgoing).await
+        {
+            return end;
+        }
         self.node.outbox.begin_session();
         self.serve(&outgoing, &mut incoming, welcome.heartbeat_interval_ms).await
     }
@@ -226,14 +229,14 @@ impl Session<'_> {
     /// Reads the cluster's feature level. The hello carries the raw machine id below level 2, and its hash from then
     /// on.
     async fn read_feature_level(&mut self, channel: &Channel) -> Result<(), SessionEnd> {
-        if *self.feature_level >= 2 || matches!(self.node.machine_id, MachineId::Given(_)) {
+        if self.feature_level >= 2 || matches!(self.node.machine_id, MachineId::Given(_)) {
             return Ok(());
         }
         let options = Some(ReadOptions { stale: true });
         let mut client = ClusterServiceClient::new(channel.clone());
         let asked = client.status(ClusterStatusRequest { options });
         match timeout(WELCOME_LIMIT, asked).await.map_err(|_| SessionEnd::NoWelcome)? {
-            Ok(status) => *self.feature_level = status.into_inner().feature_level,
+            Ok(status) => self.feature_level = status.into_inner().feature_level,
             Err(status) if status.code() == Code::Unimplemented => {}
             Err(status) => return Err(Box::new(status).into()),
         }
@@ -243,8 +246,9 @@ impl Session<'_> {
     async fn open(
         &mut self,
         endpoint: &str,
+        connector: Option<Connector>,
     ) -> Result<(mpsc::Sender<AgentMessage>, Streaming<PeerMessage>), SessionEnd> {
-        let channel = connect(endpoint).await.map_err(SessionEnd::Connect)?;
+        let channel = connect(endpoint, connector).await?;
         self.read_feature_level(&channel).await?;
         let mut client = AgentServiceClient::new(channel)
             .max_decoding_message_size(MESSAGE_BYTES)
@@ -258,11 +262,11 @@ impl Session<'_> {
     }
 
     fn hello(&self) -> Hello {
-        let node = self.node;
+        let node = &self.node;
         Hello {
             node_id: node.node_id.to_string(),
             node_name: node.name.to_string(),
-            machine_id: node.machine_id.told_at(*self.feature_level),
+            machine_id: node.machine_id.told_at(self.feature_level),
             identity_locus: node.identity_locus.clone(),
             boot_id: node.boot_id.to_string(),
             agent_version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -288,7 +292,7 @@ impl Session<'_> {
         loop {
             let sent = tokio::select! {
                 message = incoming.message() => match message.map_err(Box::new) {
-                    Ok(Some(message)) => match self.receive(message, outgoing) {
+                    Ok(Some(message)) => match self.receive(message, outgoing).await {
                         Some(end) => return end,
                         None => Ok(()),
                     },
@@ -330,7 +334,22 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn receive(&mut self, message: PeerMessage, outgoing: &mpsc::Sender<AgentMessage>) -> Option<SessionEnd> {
+    async fn receive_security(
+        &mut self,
+        message: &SessionSecurity,
+        outgoing: &mpsc::Sender<AgentMessage>,
+    ) -> Option<SessionEnd> {
+        match self.security.receive(message).await {
+            Reaction::Continue => None,
+            Reaction::Reconnect => Some(SessionEnd::Pinned),
+            Reaction::Confirm(stored) => {
+                let sent = outgoing.send(AgentMessage { kind: Some(Out::ChainStored(stored)) }).await;
+                sent.is_err().then_some(SessionEnd::Ended)
+            }
+        }
+    }
+
+    async fn receive(&mut self, message: PeerMessage, outgoing: &mpsc::Sender<AgentMessage>) -> Option<SessionEnd> {
         match message.kind {
             Some(In::Orders(orders)) => {
                 self.record_cluster_fence(Fence(orders.highest_fence));
@@ -345,8 +364,9 @@ impl Session<'_> {
             }
             Some(In::ListReleases(request)) => self.router.releases.answer(request, outgoing.clone()),
             Some(In::Refused(refused)) => return Some(SessionEnd::Refused(refused)),
+            Some(In::Security(message)) => return self.receive_security(&message, outgoing).await,
             // Ignore message kinds from newer versions.
-            Some(In::Welcome(_) | In::Security(_)) | None => {}
+            Some(In::Welcome(_)) | None => {}
         }
         None
     }
@@ -358,15 +378,19 @@ fn with_causes(error: &dyn std::error::Error) -> String {
         .fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
-async fn connect(endpoint: &str) -> Result<Channel, tonic::transport::Error> {
-    Endpoint::from_shared(format!("http://{endpoint}"))?
-        .connect_timeout(CONNECT_LIMIT)
+async fn connect(endpoint: &str, connector: Option<Connector>) -> Result<Channel, SessionEnd> {
+    let endpoint = Endpoint::from_shared(format!("http://{endpoint}"))
+        .map_err(SessionEnd::Connect)?
         .tcp_nodelay(true)
         .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
         .keep_alive_timeout(KEEPALIVE_LIMIT)
-        .keep_alive_while_idle(true)
-        .connect()
-        .await
+        .keep_alive_while_idle(true);
+    let connected = match connector {
+        Some(connector) => connector.open(&endpoint.connect_timeout(HANDSHAKE_LIMIT), CONNECT_LIMIT).await,
+        None => endpoint.connect_timeout(CONNECT_LIMIT).connect().await,
+    };
+    connected
+        .map_err(|error| TrustError::find(&error).cloned().map_or(SessionEnd::Connect(error), SessionEnd::Untrusted))
 }
 
 async fn receive_welcome(incoming: &mut Streaming<PeerMessage>) -> Result<Welcome, SessionEnd> {

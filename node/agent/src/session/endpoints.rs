@@ -28,15 +28,20 @@ impl Endpoints {
         Self { list: shuffled(configured, learnt), next: 0, pause: FIRST_PAUSE, failure_count: 0 }
     }
 
-    /// The endpoint to try now.
+    /// The endpoint to try now. The list must not be empty.
     pub(super) fn current(&self) -> &str {
         &self.list[self.next]
+    }
+
+    /// All endpoints, starting with the current one.
+    pub(super) fn in_order(&self) -> Vec<String> {
+        [&self.list[self.next..], &self.list[..self.next]].concat()
     }
 
     /// Records a failure, moves to the next endpoint and returns the delay before trying it. The delay has 50% jitter
     /// so that agents do not all reconnect at once.
     pub(super) fn advance(&mut self) -> Duration {
-        self.next = (self.next + 1) % self.list.len();
+        self.next = (self.next + 1) % self.list.len().max(1);
         self.failure_count += 1;
         let pause = self.pause.mul_f64(rand::rng().random_range(0.5..1.5));
         self.pause = (self.pause * 2).min(LONGEST_PAUSE);
@@ -63,6 +68,9 @@ impl Endpoints {
     pub(super) fn learn(&mut self, configured: &[String], learnt: &[String]) {
         let current = self.current().to_owned();
         self.list = shuffled(configured, learnt);
+        if self.list.is_empty() {
+            self.list.push(current.clone());
+        }
         self.next = self.list.iter().position(|endpoint| *endpoint == current).unwrap_or(0);
     }
 }

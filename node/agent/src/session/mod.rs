@@ -1,9 +1,16 @@
 //! The agent's session with a peer: orders come in, and reports go out through the [`Outbox`].
 
 mod client;
+mod credential_store;
 mod endpoints;
+mod file_watch;
 mod outbox;
+mod reconnect;
 mod release_list;
+mod security;
 
-pub use client::{Router, run_session};
+pub use client::Router;
+pub use credential_store::{CredentialStore, Joined};
 pub use outbox::Outbox;
+pub use reconnect::run_session;
+pub use security::{JoinSource, Security};

@@ -92,7 +92,12 @@ async fn run_command(command: &[String]) -> Result<(), String> {
     let (program, arguments) = command.split_first().ok_or("it is empty in the agent's config")?;
     tracing::warn!(?command, "rebooting");
     let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    command
+        .env_remove(crate::cli::JOIN_VARIABLE)
+        .args(arguments)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
     let mut process = Process::spawn(&mut command).await.map_err(|error| error.to_string())?;
     process.exited().await;
     match process.reap().map(Exit::from) {

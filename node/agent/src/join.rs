@@ -1,0 +1,46 @@
+//! `rollcall-node join`: enrols the node in a secure cluster. The agent may be running.
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result};
+use rollcall_proto::v1::NodeApplicant;
+use rollcall_tls::InvitationKind;
+use rollcall_tls::secret_input::read_invitation;
+
+use crate::config::Config;
+use crate::disk::{DataDirLock, DiskError, Identity, Layout, SessionMemory, create_dir};
+use crate::session::{CredentialStore, JoinSource};
+
+/// Takes the invitation from the argument, the file, `ROLLCALL_JOIN` or standard input.
+///
+/// # Errors
+/// The cause and the command that mends it. The node's former credentials are unchanged.
+pub fn run(config: &Config, argument: Option<&str>, file: Option<&Path>) -> Result<ExitCode> {
+    let invitation = match (&config.join, argument, file) {
+        (Some(source @ JoinSource::Variable(_)), None, None) => source.read().context("ROLLCALL_JOIN")?,
+        _ => read_invitation(InvitationKind::Node, argument, file)?,
+    };
+    let applicant =
+        applicant(config).context("can't use the data folder; run this as the agent's user or with sudo")?;
+    let store = CredentialStore::new(&config.data_dir, config.name.as_str());
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let joined = runtime.block_on(store.join(invitation, applicant))?;
+    let verb = if joined.has_new_key { "joined" } else { "has already joined" };
+    println!("node {} {verb} cluster {}", config.name, joined.cluster_id);
+    Ok(ExitCode::SUCCESS)
+}
+
+fn applicant(config: &Config) -> Result<NodeApplicant, DiskError> {
+    create_dir(&config.data_dir)?;
+    let _setup = DataDirLock::for_setup(&config.data_dir)?;
+    // The machine id only affects the identity's location, which is not used here.
+    let identity = Identity::load_or_create(&config.data_dir, "")?;
+    let memory = Layout::open(&config.data_dir).ok().map(|layout| SessionMemory::load(&layout)).transpose()?;
+    Ok(NodeApplicant {
+        node_id: identity.node_id.to_string(),
+        node_name: config.name.to_string(),
+        last_epoch: memory.as_ref().map_or(0, SessionMemory::epoch),
+        cluster_id: memory.as_ref().map_or("", SessionMemory::cluster_id).to_owned(),
+    })
+}

@@ -1,0 +1,104 @@
+//! The node's credentials in `DATA/tls`, shared by the agent and `rollcall-node join`.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
+use std::path::{Path, PathBuf};
+
+use rollcall_proto::v1::NodeApplicant;
+use rollcall_proto::v1::enrol_request::Applicant;
+use rollcall_tls::{CredentialFolder, Credentials, EnrolError, Enrolment, Error, Holder, Invitation};
+use tonic::Code;
+
+/// The folder of credentials and its lock.
+#[derive(Debug, Clone)]
+pub struct CredentialStore {
+    data_dir: PathBuf,
+    pub(super) folder: CredentialFolder,
+}
+
+/// The result of a successful join.
+#[derive(Debug)]
+pub struct Joined {
+    /// The node's cluster.
+    pub cluster_id: String,
+    /// `false` if the cluster still knows the stored key. The invitation was then not used.
+    pub has_new_key: bool,
+}
+
+impl CredentialStore {
+    /// `node_name` appears in the advice for damaged files.
+    #[must_use]
+    pub fn new(data_dir: &Path, node_name: &str) -> Self {
+        let remedy = format!("get an invitation with `rollcall node replace {node_name}` and run `rollcall-node join`");
+        Self { data_dir: data_dir.to_owned(), folder: CredentialFolder::new(data_dir.join("tls"), remedy) }
+    }
+
+    /// Waits until no other process changes the credentials. Dropping the file releases the lock.
+    pub(super) async fn lock(&self) -> Result<File, Error> {
+        let path = self.data_dir.join("tls.lock");
+        let lock = async {
+            let file = File::options().create(true).append(true).mode(0o600).open(&path)?;
+            if file.metadata()?.uid() == 0 {
+                fchown(&file, Some(self.data_dir.metadata()?.uid()), None)?;
+            }
+            tokio::task::spawn_blocking(move || file.lock().map(|()| file)).await?
+        };
+        lock.await.map_err(|error| Error::File { path, error })
+    }
+
+    /// Returns `None` only if the node has no pin.
+    pub(super) fn load(&self) -> Result<Option<Credentials>, Error> {
+        // ORDER: a concurrent join renames the folder, so check for its traces after the read.
+        let (credentials, path) = (self.folder.load()?, self.folder.path());
+        if credentials.is_none() && (self.folder.is_half_replaced() || path.join("peer-time").exists()) {
+            let error =
+                io::Error::other("the certificates are missing; restore them, or run `rollcall-node join` again");
+            return Err(Error::File { path: path.to_owned(), error });
+        }
+        Ok(credentials)
+    }
+
+    /// Enrols a new key. A key that the cluster still knows stays, unless the invitation takes this node over.
+    ///
+    /// # Errors
+    /// [`EnrolError`]. The stored credentials are unchanged.
+    pub async fn join(&self, invitation: Invitation, mut applicant: NodeApplicant) -> Result<Joined, EnrolError> {
+        let _lock = self.lock().await?;
+        let stored = match self.folder.load() {
+            Err(error @ Error::Permissions { .. }) => return Err(error.into()),
+            loaded => loaded.ok().flatten(),
+        };
+        // Only an unused single-use invitation can be meant to replace a working key.
+        let may_replace = invitation.is_single_use && !self.folder.was_enrolled_with(&invitation.secret);
+        let mut enrolment = Enrolment::from(invitation);
+        let mut unchanged = None;
+        if let Some(stored) = &stored
+            && let Some(subject) = stored.chain.as_ref().and_then(|chain| chain.first().subject.as_ref())
+        {
+            enrolment.trust.peer_time = stored.trust.peer_time;
+            if applicant.cluster_id.is_empty() {
+                applicant.cluster_id.clone_from(&subject.cluster);
+            }
+            if subject.holder == Holder::Node(applicant.node_id.clone())
+                && let Some(known) = enrolment.identify(stored).await
+            {
+                self.folder.save_endpoints(&enrolment.endpoints)?;
+                unchanged = Some(Joined { cluster_id: known.cluster_id, has_new_key: false });
+            }
+        }
+        if let Some(unchanged) = unchanged.take_if(|_| !may_replace) {
+            return Ok(unchanged);
+        }
+        let staging = CredentialFolder::new(self.data_dir.join(".tls.new"), "delete its folder");
+        let enrolled = match (staging.stage(&enrolment, Applicant::Node(applicant)).await, unchanged) {
+            (Err(EnrolError::Refused(refusal)), Some(unchanged)) if refusal.code() == Code::AlreadyExists => {
+                return Ok(unchanged);
+            }
+            (enrolled, _) => enrolled?,
+        };
+        staging.save_peer_time(enrolled.peer_time)?;
+        self.folder.replace_with(&staging)?;
+        Ok(Joined { cluster_id: enrolled.cluster_id, has_new_key: true })
+    }
+}
