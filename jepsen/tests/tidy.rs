@@ -7,7 +7,8 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 15] = [
+const ARROWS: [(&str, &[&str]); 16] = [
+    ("rollcall-daemon", &["rollcall-ident"]),
     ("rollcall-tls", &["rollcall-proto"]),
     ("rollcall-codec", &[]),
     ("rollcall-ident", &["rollcall-codec"]),
@@ -16,11 +17,19 @@ const ARROWS: [(&str, &[&str]); 15] = [
     ("rollcall-steps", &["rollcall-codec", "rollcall-ident"]),
     (
         "rollcall-coordinator",
-        &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-rollout", "rollcall-tls"],
+        &["rollcall-codec", "rollcall-daemon", "rollcall-ident", "rollcall-proto", "rollcall-rollout", "rollcall-tls"],
     ),
     (
         "rollcall-node",
-        &["rollcall-codec", "rollcall-ident", "rollcall-proto", "rollcall-steps", "rollcall-wire", "rollcall-tls"],
+        &[
+            "rollcall-codec",
+            "rollcall-daemon",
+            "rollcall-ident",
+            "rollcall-proto",
+            "rollcall-steps",
+            "rollcall-wire",
+            "rollcall-tls",
+        ],
     ),
     ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
     ("rollcall-cli", &["rollcall-ident", "rollcall-proto", "rollcall-tls"]),

@@ -70,8 +70,8 @@ init_of() {
 on() (
     init=$(init_of "$1") || exit
     # systemd must find the command in the machine's cgroup tree.
-    cgroup=/proc/$init/root/sys/fs/cgroup/init.scope
-    echo 0 >"$cgroup/cgroup.procs" || exit
+    root=/proc/$init/root
+    echo 0 >"$root/sys/fs/cgroup/init.scope/cgroup.procs" || exit
     exec nsenter --all -t "$init" env -iC /root HOME=/root USER=root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive \
         PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin "${@:2}"
 )

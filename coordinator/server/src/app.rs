@@ -92,6 +92,7 @@ pub enum AppError {
 /// [`AppError`] names the cause and the remedy.
 pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(), AppError> {
     let app = App::start(config).await?;
+    rollcall_daemon::systemd::notify_ready();
     let failure = tokio::select! {
         () = shutdown => None,
         failure = app.failed() => Some(failure),

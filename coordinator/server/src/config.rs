@@ -73,6 +73,9 @@ pub enum Command {
     /// Recover after a majority of the peers is permanently lost.
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// `man` and `completions`.
+    #[command(flatten)]
+    Describe(rollcall_daemon::help::HelpCommand),
 }
 
 /// Commands on the data directory of a stopped peer.

@@ -1,10 +1,9 @@
 //! Logs, to stderr.
 
-use rollcall_ident::{escape_controls, normalize_log_filter};
+use rollcall_daemon::log::{self, Format};
+use rollcall_ident::normalize_log_filter;
 use tracing_subscriber::EnvFilter;
-use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::filter::LevelFilter;
-use tracing_subscriber::fmt::format::debug_fn;
 
 use crate::config::LogFormat;
 
@@ -17,22 +16,11 @@ pub fn init(filter: &str, format: LogFormat) -> anyhow::Result<()> {
         normalize_log_filter(filter, "info").map_err(|error| anyhow::anyhow!("--log (ROLLCALL_LOG): {error}"))?;
     let filter = EnvFilter::try_new(limit_libraries(&normal))
         .map_err(|error| anyhow::anyhow!("--log {filter:?} (ROLLCALL_LOG) is no filter: {error}"))?;
-    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
-    // Fields may hold the output of hooks.
-    let escaped = debug_fn(|line, field, value| {
-        if field.name() != "message" {
-            write!(line, "{field}=")?;
-        }
-        line.write_str(&escape_controls(&format!("{value:?}")))
-    });
-    let done = match format {
-        LogFormat::Text => builder
-            .fmt_fields(escaped.delimited(" "))
-            .with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))
-            .try_init(),
-        LogFormat::Json => builder.json().flatten_event(true).try_init(),
+    let format = match format {
+        LogFormat::Text => Format::Text,
+        LogFormat::Json => Format::Json { flatten: true },
     };
-    done.map_err(|error| anyhow::anyhow!("logging can't begin: {error}"))
+    Ok(log::init(filter, format)?)
 }
 
 /// Libraries log only warnings by default. openraft warns at every message to a dead peer, which Rollcall reports once.

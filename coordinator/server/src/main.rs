@@ -5,6 +5,7 @@ use std::num::NonZero;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
+use clap::CommandFactory as _;
 use rollcall_coordinator::config::{Args, ClusterCommand, Command, Config, Origin, RefoundArgs, SnapshotCommand};
 use rollcall_coordinator::{app, inspect, logging, open_files, refound};
 use tokio::signal::unix::{SignalKind, signal};
@@ -40,19 +41,20 @@ fn main() -> ExitCode {
     match run(&args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("rollcall-coordinator: {error:#}");
+            rollcall_daemon::log::print_fatal(&format!("rollcall-coordinator: {error:#}"));
             ExitCode::FAILURE
         }
     }
 }
 
-/// Runs an offline command and returns its result as JSON.
-fn offline(args: &Args, command: &Command) -> anyhow::Result<serde_json::Value> {
+/// Runs an offline command and prints its result.
+fn offline(args: &Args, command: &Command) -> anyhow::Result<()> {
     let refounding = |origin: &Origin| {
         let Config { data_dir, advertise, .. } = Config::load(args)?;
         anyhow::Ok((data_dir, RefoundArgs { advertise, origin: origin.clone() }))
     };
-    Ok(match command {
+    let result = match command {
+        Command::Describe(command) => return Ok(command.run(Args::command())?),
         Command::Snapshot(SnapshotCommand::Inspect { file }) => inspect::snapshot(file)?,
         Command::Snapshot(SnapshotCommand::Restore { file, origin }) => {
             let (data_dir, refounding) = refounding(origin)?;
@@ -62,7 +64,8 @@ fn offline(args: &Args, command: &Command) -> anyhow::Result<serde_json::Value> 
             let (data_dir, refounding) = refounding(origin)?;
             refound::peer(&data_dir, refounding, *force)?
         }
-    })
+    };
+    Ok(writeln!(std::io::stdout(), "{result}")?)
 }
 
 /// Test switches of debug builds: act as the next release if the program's path says so, and plant a fault.
@@ -85,7 +88,7 @@ fn run(args: &Args) -> anyhow::Result<()> {
     #[cfg(debug_assertions)]
     apply_test_switches()?;
     if let Some(command) = &args.command {
-        return Ok(writeln!(std::io::stdout(), "{}", offline(args, command)?)?);
+        return offline(args, command);
     }
     logging::init(&args.log, args.log_format)?;
     let config = Config::load(args)?;

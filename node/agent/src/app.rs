@@ -91,6 +91,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     let security = Security::new(&config);
     let session = tokio::spawn(run_session(Arc::clone(&node), config.endpoints, memory, security, router));
 
+    rollcall_daemon::systemd::notify_ready();
     let outcome = tokio::select! {
         () = shutdown.cancelled() => Ok(()),
         Some(ended) = tasks.join_next() => match ended {

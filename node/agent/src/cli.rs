@@ -106,6 +106,9 @@ Example (the other services keep running while the agent is stopped):
         #[arg(long)]
         delete_data: bool,
     },
+    /// `man` and `completions`.
+    #[command(flatten)]
+    Describe(rollcall_daemon::help::HelpCommand),
 }
 
 /// The log format.

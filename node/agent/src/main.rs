@@ -1,10 +1,11 @@
 //! `rollcall-node`: parses its options and runs the agent.
 
-use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, anyhow};
-use rollcall_ident::{escape_controls, normalize_log_filter};
+use clap::CommandFactory as _;
+use rollcall_daemon::log::{self, Format};
+use rollcall_ident::normalize_log_filter;
 use rollcall_node::cli::{Args, Command, LogFormat};
 use rollcall_node::config::Config;
 use rollcall_node::process::raise_open_file_limit;
@@ -13,8 +14,6 @@ use rollcall_tls::secret_input::{redact, wipe_from_process};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
-use tracing_subscriber::field::MakeExt;
-use tracing_subscriber::fmt::format::debug_fn;
 
 fn main() -> ExitCode {
     let args = Args::read();
@@ -25,7 +24,7 @@ fn main() -> ExitCode {
     match outcome {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("rollcall-node: {}", redact(&explain(&error)));
+            log::print_fatal(&format!("rollcall-node: {}", redact(&explain(&error))));
             ExitCode::FAILURE
         }
     }
@@ -45,6 +44,10 @@ fn run(args: &Args) -> Result<ExitCode> {
     init::unblock_signals()?;
     if let Some(Command::Check { release }) = &args.command {
         return check::run(release);
+    }
+    if let Some(Command::Describe(command)) = &args.command {
+        command.run(Args::command())?;
+        return Ok(ExitCode::SUCCESS);
     }
     let path = args.config.as_ref().context("--config FILE (ROLLCALL_CONFIG) is missing")?;
     let config = Config::load(path, args.overrides())?;
@@ -83,20 +86,10 @@ fn start_logging(args: &Args) -> Result<()> {
     let filter = EnvFilter::try_new(filter).with_context(|| {
         format!("--log (ROLLCALL_LOG) {:?}: a level, or a filter like info,rollcall_node=debug", args.log)
     })?;
-    let subscriber = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_ansi(std::io::stderr().is_terminal())
-        .with_writer(std::io::stderr);
-    // Fields may hold the output of hooks.
-    let escaped = debug_fn(|line, field, value| {
-        if field.name() != "message" {
-            write!(line, "{field}=")?;
-        }
-        line.write_str(&escape_controls(&format!("{value:?}")))
-    });
-    match args.log_format {
-        LogFormat::Text => subscriber.fmt_fields(escaped.delimited(" ")).init(),
-        LogFormat::Json => subscriber.json().init(),
-    }
+    let format = match args.log_format {
+        LogFormat::Text => Format::Text,
+        LogFormat::Json => Format::Json { flatten: false },
+    };
+    log::init(filter, format)?;
     Ok(())
 }
