@@ -227,7 +227,7 @@ impl NodeService for Service {
 impl TokenService for Service {
     async fn list(&self, _: Request<ListTokensRequest>) -> Result<Response<ListTokensResponse>, Status> {
         let tokens = vec![samples::token()];
-        self.answer(|_| ListTokensResponse { revision: REVISION, now: samples::ago(0), tokens })
+        self.answer(|_| ListTokensResponse { revision: REVISION, now: samples::ago(0), tokens, locks: Vec::new() })
     }
 
     async fn revoke(&self, request: Request<RevokeTokenRequest>) -> Result<Response<RevokeTokenResponse>, Status> {

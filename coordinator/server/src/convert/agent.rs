@@ -104,6 +104,7 @@ pub fn node_report(
             Report::FetchedToReboot(prefetch_report(prefetch)?)
         }
         v1::report::Kind::Prefetch(prefetch) => Report::Prefetch(prefetch_report(prefetch)?),
+        v1::report::Kind::Machine(_) => return Err(FieldError::new("machine", "needs feature level 5")),
     };
     Ok(NodeReport { node, epoch, report })
 }
@@ -237,6 +238,7 @@ pub fn orders(orders: &Orders) -> v1::Orders {
         revision: orders.revision.0,
         groups: orders.groups.iter().map(group_orders).collect(),
         highest_fence: orders.highest_fence.0,
+        machine: None,
     }
 }
 

@@ -54,6 +54,10 @@ impl RolloutService for Rollouts {
         self.start_with(&caller, options, command).await
     }
 
+    async fn restart(&self, _: Request<v1::RestartRolloutRequest>) -> Started {
+        Err(Status::unimplemented("restarts need feature level 5"))
+    }
+
     async fn undo(&self, request: Request<v1::UndoRolloutRequest>) -> Started {
         let caller = Caller::of(&request);
         let v1::UndoRolloutRequest { group, to_rollout_id, options } = request.into_inner();

@@ -42,6 +42,11 @@ impl RolloutService for Service {
         self.write(request.into_inner().options, answer)
     }
 
+    async fn restart(&self, request: Request<RestartRolloutRequest>) -> Result<Response<StartRolloutResponse>, Status> {
+        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
+        self.write(request.into_inner().options, answer)
+    }
+
     async fn get(&self, _: Request<GetRolloutRequest>) -> Result<Response<GetRolloutResponse>, Status> {
         self.answer(|script| GetRolloutResponse {
             revision: REVISION,
