@@ -21,7 +21,7 @@ use tonic::transport::{Channel, Endpoint, Uri};
 use tower::{Service, service_fn};
 
 use crate::certificate::date;
-use crate::{Chain, Error, Holder, KeyId, PrivateKey, SERVER_NAME, UnixTime, provider};
+use crate::{Chain, Error, Holder, KeyId, PrivateKey, SERVER_NAME, UnixTime, cluster_provider};
 
 /// Why a client does not trust a server.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -101,7 +101,7 @@ pub struct Connector(pub(crate) Arc<ClientConfig>);
 impl Connector {
     /// `identity` is absent for a caller with a bearer key.
     pub fn new(trust: impl PeerTrust, identity: Option<(&PrivateKey, &Chain)>) -> Result<Self, Error> {
-        let provider = provider();
+        let provider = cluster_provider();
         let verifier = Verifier { trust: Box::new(trust), algorithms: provider.signature_verification_algorithms };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])?

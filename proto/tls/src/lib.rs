@@ -51,6 +51,14 @@ pub fn provider() -> std::sync::Arc<rustls::crypto::CryptoProvider> {
     provider.into()
 }
 
+/// The provider for connections to a peer. It leaves out P-384, which rustls would prefer: that curve makes a handshake
+/// five times slower, and a dead peer's agents all reconnect at once.
+fn cluster_provider() -> std::sync::Arc<rustls::crypto::CryptoProvider> {
+    let mut provider = provider();
+    std::sync::Arc::make_mut(&mut provider).kx_groups.retain(|group| group.name() != rustls::NamedGroup::secp384r1);
+    provider
+}
+
 /// Converts seconds since 1970.
 #[must_use]
 pub fn unix_time(seconds: u64) -> UnixTime {

@@ -9,14 +9,14 @@ use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, ServerConfig, SignatureScheme};
 
-use crate::{Chain, Error, PrivateKey, UnixTime, provider};
+use crate::{Chain, Error, PrivateKey, UnixTime, cluster_provider};
 
 /// A config that accepts any client, with or without a certificate.
 ///
 /// The handshake proves only that the client holds the key in its certificate. The peer must look that key up for each
 /// call. This way a refused client gets a gRPC status with the cause, and not a TLS alert.
 pub fn server_config(key: &PrivateKey, chain: &Chain) -> Result<Arc<ServerConfig>, Error> {
-    let provider = provider();
+    let provider = cluster_provider();
     let verifier = Arc::new(PossessionOnly(provider.signature_verification_algorithms));
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])?

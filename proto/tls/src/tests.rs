@@ -37,7 +37,7 @@ fn pinned(authority: &Authority) -> Pinned {
 async fn handshake(client: &Connector, server: Arc<rustls::ServerConfig>) -> std::io::Result<Option<KeyId>> {
     let (near, far) = tokio::io::duplex(1 << 16);
     let (client, server) = tokio::join!(client.handshake(near), TlsAcceptor::from(server).accept(far));
-    client?;
+    assert_eq!(client?.get_ref().1.handshake_kind(), Some(rustls::HandshakeKind::Full), "it took an extra round trip");
     Ok(server
         .ok()
         .map(|server| Chain::from_der(server.get_ref().1.peer_certificates().unwrap()).unwrap().first().key_id))
