@@ -33,6 +33,11 @@ impl Depot {
         fs::write(folder.join("rollcall.toml"), format!("ident = \"{ident}\"\n{manifest}"))?;
         Ok(())
     }
+
+    /// Copies the folder `from` into a release, as `name`.
+    pub fn add_folder(&self, ident: &str, name: &str, from: &Path) -> Result<()> {
+        copy_tree(from, &self.folder.join(ident).join(name))
+    }
 }
 
 /// Copies files with their permissions.

@@ -30,3 +30,6 @@ witnessed() {
     }
     trap 'tell_witness end "$hook" $$ $?' EXIT
 }
+
+# The power is also cut during this hook.
+[ "${0##*/}" != ready-to-update ] || witnessed ready-to-update

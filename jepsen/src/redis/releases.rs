@@ -20,11 +20,13 @@ pub struct Releases {
 }
 
 impl Releases {
-    /// Builds the releases from `templates`. Files in `over` replace the templates' files.
+    /// Builds the releases from the Redis pack and `templates`. Files in `over` replace the templates' files.
     pub fn lay_out(depot: &Depot, templates: &Path, over: Option<&Path>) -> Result<Self> {
         let (witness, redis) = (templates.join("witness"), templates.join("redis"));
         let base = redis.join("base");
-        if !base.join("hooks").is_dir() {
+        let packs = templates.join("../../node/packs");
+        let pack = packs.join("redis-cluster");
+        if !base.is_dir() || !pack.is_dir() {
             bail!("{} holds no Redis package: start from the repository, or use --packages", templates.display());
         }
         let version = redis_version()?;
@@ -35,8 +37,9 @@ impl Releases {
             [(&releases.first, "release-1"), (&releases.second, "release-2"), (&releases.failing, "release-3")]
         {
             let release = redis.join(layer);
-            let layers: Vec<&Path> = [&*witness, &*base, &*release].into_iter().chain(over).collect();
+            let layers: Vec<&Path> = [&*pack, &*witness, &*base, &*release].into_iter().chain(over).collect();
             depot.add(ident, &layers, MANIFEST)?;
+            depot.add_folder(ident, "common", &packs.join("common"))?;
         }
         Ok(releases)
     }

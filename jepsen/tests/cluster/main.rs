@@ -15,7 +15,6 @@ mod peers_upgrade;
 mod power_disk;
 mod power_machine;
 mod reboots;
-mod redis_hooks;
 mod site;
 mod stops;
 mod stored_data;

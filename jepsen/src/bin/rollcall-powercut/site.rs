@@ -172,9 +172,8 @@ impl<'a> Maker<'a> {
 
     fn hook_config(&self, reboots_itself: bool) -> BTreeMap<String, toml::Value> {
         BTreeMap::from([
-            ("appendfsync".to_owned(), "always".into()),
             // The machines' network is private to this run.
-            ("protected_mode".to_owned(), "no".into()),
+            ("options".to_owned(), "protected-mode no\nappendfsync always".into()),
             ("reboots_itself".to_owned(), reboots_itself.into()),
             ("reboot_command".to_owned(), self.reboot_command().join(" ").into()),
         ])

@@ -1,0 +1,89 @@
+# The start of every hook of every pack: the settings, exit helpers, and what to do when the server does not answer.
+
+set -u
+
+data=$ROLLCALL_DATA_DIR
+# Empty with the driver `supervise`.
+unit=${ROLLCALL_UNIT:-}
+
+. "$ROLLCALL_PKG_PATH/settings.sh"
+
+case $bin_dir in
+    "" | /*) ;;
+    *) bin_dir=$ROLLCALL_PKG_PATH/$bin_dir ;;
+esac
+PATH=${bin_dir:+$bin_dir:}$PATH
+
+# finish CODE MESSAGE: ends the hook. Rollcall shows the last line, so the message is one line.
+finish() {
+    set -f
+    code=$1
+    set -- $2
+    printf '%s\n' "$*"
+    exit "$code"
+}
+
+fail() { finish 1 "$1"; }
+not_yet() { finish 75 "$1"; }
+warning() { record_healthy; finish 1 "$1"; }
+healthy() { record_healthy; finish 0 "$1"; }
+critical() { finish 2 "$1"; }
+unknown() { finish 3 "$1"; }
+
+# The file exists from a start until the first good health check.
+record_start() { : >"$data/never-healthy"; }
+record_healthy() { [ ! -e "$data/never-healthy" ] || rm -f "$data/never-healthy"; }
+
+# state_unknown MESSAGE: ends a hook before the stop. The server may be a primary, so the step waits. The exception is
+# the rollback of a release that never worked, whose own settings may be the cause.
+state_unknown() {
+    if [ "${ROLLCALL_REASON:-}" = rollback ] && [ -e "$data/never-healthy" ]; then
+        finish 0 "$1; rolling back, because this release was never healthy"
+    fi
+    not_yet "$1"
+}
+
+# not_listening ADDRESS: ends a hook before the stop. The server is down, unless the hook has the wrong address.
+not_listening() {
+    # Without D-Bus, only root can use systemctl.
+    if [ -n "$unit" ] && grep -qsF "/$unit" /proc/[0-9]*/cgroup; then
+        state_unknown "$unit runs, but nothing listens on $1: check the pack's settings"
+    fi
+    finish 0 "nothing listens on $1: the server is down"
+}
+
+require_programs() {
+    [ -z "$bin_dir" ] || [ -d "$bin_dir" ] || fail "bin_dir is $bin_dir, which is not a folder"
+    for program; do
+        command -v "$program" >/dev/null || fail "$program is missing: install it, or set bin_dir"
+    done
+}
+
+# require_numbers SETTING…
+require_numbers() {
+    for setting; do
+        eval "value=\$$setting"
+        case $value in "" | *[!0-9]*) fail "$setting must be a whole number, not '$value'" ;; esac
+    done
+}
+
+# require_files SETTING…: each is empty or names a readable file.
+require_files() {
+    for setting; do
+        eval "value=\$$setting"
+        [ -z "$value" ] || [ -r "$value" ] || fail "$setting is $value, which user $(id -un) can't read"
+    done
+}
+
+# first_line FILE [SED_SCRIPT]: without a byte order mark or carriage return.
+first_line() {
+    LC_ALL=C sed -e 's/^\xef\xbb\xbf//; s/\r$//' -e "${2:-}" -e q "$1"
+}
+
+# series VERSION: prints MAJOR * 1000 + MINOR for a version such as 7.0.15 or 5:7.0.15-1.
+series() {
+    printf '%s\n' "${1#*:}" | awk -F '[^0-9]+' '{ print $1 * 1000 + $2 }'
+}
+
+# A release may add its own code to all hooks.
+[ ! -f "$ROLLCALL_PKG_PATH/local.sh" ] || . "$ROLLCALL_PKG_PATH/local.sh"
