@@ -104,6 +104,7 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Cluster(command) => commands::cluster::run(command, app).await,
         Command::Snapshot(command) => commands::snapshot::run(command, app).await,
         Command::Doctor(args) => commands::doctor::run(args, app).await,
+        Command::Pack(args) => commands::pack::run(&args, app),
         Command::Dev(args) => crate::dev::run(args, app).await,
         Command::Completions(args) => commands::completions::run(&args).await,
         Command::Man(args) => commands::man::run(&args).map(|()| Exit::Done),

@@ -148,6 +148,7 @@ pub enum Command {
     #[command(subcommand)]
     Snapshot(commands::snapshot::SnapshotCommand),
     Doctor(commands::doctor::DoctorArgs),
+    Pack(commands::pack::PackArgs),
     Dev(crate::dev::DevArgs),
     Completions(commands::completions::CompletionsArgs),
     Man(commands::man::ManArgs),

@@ -13,6 +13,7 @@ mod group_apply;
 pub mod local;
 pub mod man;
 pub mod node;
+pub mod pack;
 pub mod package;
 mod pages;
 pub mod quarantine;

@@ -1,0 +1,35 @@
+//! Embeds the files of `node/packs`, so that `rollcall pack` needs nothing but the program.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+fn main() -> io::Result<()> {
+    let packs = Path::new("../../node/packs");
+    println!("cargo::rerun-if-changed={}", packs.display());
+    let mut files = Vec::new();
+    collect(packs, &mut files)?;
+    files.sort();
+    let mut table = String::new();
+    for file in &files {
+        let name = file.strip_prefix(packs).map_err(io::Error::other)?;
+        table += &format!("({name:?}, {:?}),\n", fs::read_to_string(file)?);
+    }
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
+    fs::write(out.join("packs.rs"), format!("&[{table}]"))
+}
+
+/// Skips hidden files and editors' backups.
+fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_name().to_str().is_none_or(|name| name.starts_with(['.', '_']) || name.ends_with('~')) {
+            continue;
+        }
+        if entry.file_type()?.is_dir() {
+            collect(&entry.path(), files)?;
+        } else {
+            files.push(entry.path());
+        }
+    }
+    Ok(())
+}

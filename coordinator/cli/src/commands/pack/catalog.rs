@@ -1,0 +1,48 @@
+//! The packs in this program. Each folder of `node/packs` with a manifest is one.
+
+use super::setting::Setting;
+
+/// Each file's path below `node/packs` and its text, sorted by path.
+const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/packs.rs"));
+
+pub const MANIFEST: &str = "rollcall.toml";
+const SETTINGS: &str = "settings.sh";
+
+/// A built-in pack.
+#[derive(Debug, Clone, Copy)]
+pub struct Pack {
+    pub name: &'static str,
+}
+
+impl Pack {
+    pub fn all() -> impl Iterator<Item = Self> {
+        FILES.iter().filter_map(|(path, _)| Some(Self { name: path.strip_suffix(MANIFEST)?.strip_suffix('/')? }))
+    }
+
+    pub fn find(name: &str) -> Result<Self, String> {
+        Self::all().find(|pack| pack.name.eq_ignore_ascii_case(name.trim())).ok_or_else(|| {
+            format!("the packs are {}", Self::all().map(|pack| pack.name).collect::<Vec<_>>().join(", "))
+        })
+    }
+
+    /// The pack's own files and the common ones, by their paths in a release.
+    pub fn files(self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        FILES.iter().filter_map(move |&(path, text)| match path.split_once('/')? {
+            ("common", _) => Some((path, text)),
+            (folder, own_path) => (folder == self.name).then_some((own_path, text)),
+        })
+    }
+
+    /// The heading of the pack's README.
+    pub fn service(self) -> &'static str {
+        self.text("README.md").lines().next().unwrap_or_default().trim_start_matches("# ")
+    }
+
+    pub fn settings(self) -> Vec<Setting> {
+        [SETTINGS, MANIFEST].into_iter().flat_map(|file| Setting::all_in(file, self.text(file))).collect()
+    }
+
+    fn text(self, file: &str) -> &'static str {
+        self.files().find(|(path, _)| *path == file).expect("every pack has this file").1
+    }
+}

@@ -1,0 +1,69 @@
+//! `rollcall pack`: writes a release from a built-in pack. It needs no cluster.
+
+mod catalog;
+mod release;
+mod setting;
+mod view;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use rollcall_ident::ReleaseIdent;
+
+use self::catalog::Pack;
+use self::release::Release;
+use self::view::{PackView, PacksView, WrittenView};
+use crate::app::App;
+use crate::failure::{Exit, Outcome};
+
+/// Write a release for Redis Cluster, PostgreSQL, Patroni or etcd from ready-made hooks
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  rollcall pack
+  rollcall pack redis-cluster
+  rollcall pack redis-cluster acme/redis/7.0.15 --depot /srv/depot --set version=5:7.0.15-1")]
+pub struct PackArgs {
+    /// The pack; without it, list the packs
+    #[arg(value_name = "PACK", value_parser = Pack::find)]
+    pack: Option<Pack>,
+
+    /// The release to write, with or without a timestamp; without it, list the pack's settings
+    #[arg(value_name = "ORIGIN/NAME/VERSION", value_parser = parse_ident, requires = "depot")]
+    ident: Option<ReleaseIdent>,
+
+    /// The folder that holds the releases
+    #[arg(long, value_name = "DIR", requires = "ident")]
+    depot: Option<PathBuf>,
+
+    /// Change a setting; repeat it for more settings, or for more lines of `options`
+    #[arg(long, value_name = "KEY=VALUE", requires = "ident")]
+    set: Vec<String>,
+}
+
+/// Runs the command.
+pub fn run(args: &PackArgs, app: &App) -> Outcome {
+    match (args.pack, &args.ident, &args.depot) {
+        (Some(pack), Some(ident), Some(depot)) => {
+            // An agent's `source` names the same folder with this prefix.
+            let depot = depot.to_str().and_then(|text| text.strip_prefix("dir:")).map_or(depot.clone(), PathBuf::from);
+            let path = Release::build(pack, ident, &args.set)?.store(&depot)?;
+            let view = WrittenView { ident: ident.to_string(), path: path.display().to_string() };
+            app.output.show_change(&view, &view.ident)?;
+        }
+        (Some(pack), ..) => app.output.show(&PackView::of(pack))?,
+        (None, ..) => app.output.show(&PacksView { items: Pack::all().map(PackView::of).collect() })?,
+    }
+    Ok(Exit::Done)
+}
+
+/// Adds the current time to an ident without a timestamp.
+fn parse_ident(text: &str) -> Result<ReleaseIdent, String> {
+    let text = text.trim().trim_end_matches('/');
+    let stamped = || format!("{text}/{}", jiff::Timestamp::now().strftime("%Y%m%d%H%M%S")).parse();
+    let ident: Option<ReleaseIdent> = text.parse().or_else(|_| stamped()).ok();
+    ident.filter(|ident| ident.config().is_none()).ok_or_else(|| {
+        "expected origin/name/version, like acme/redis/7.0.15; a package's full version goes into --set version=…"
+            .to_owned()
+    })
+}
