@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::Stream;
 use futures::future::BoxFuture;
+use futures::{Stream, StreamExt as _, stream};
 use rollcall_proto::v1::{
     agent_service_server::AgentServiceServer, channel_service_server::ChannelServiceServer,
     cluster_service_server::ClusterServiceServer, event_service_server::EventServiceServer,
@@ -24,11 +24,12 @@ use tonic::transport::server::{Connected, Router};
 
 use rollcall_ident::MachineId;
 
+use crate::advertise::{self, AdvertiseError};
 use crate::announce::announce;
 use crate::config::Config;
 use crate::http::{self, Page};
 use crate::leader;
-use crate::listener::{self, LimitedListener};
+use crate::listener::{self, HttpCertificate, LimitedListener, LocalSocket, Port};
 use crate::metrics::Metrics;
 use crate::open_files::{self, FileBudget};
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
@@ -67,14 +68,12 @@ pub enum AppError {
         /// The system's error.
         source: std::io::Error,
     },
-    /// The peer listens on a wildcard address and has no `advertise`.
-    #[error(
-        "the peer listens at {listens}, which others can't reach by that name; say how they do with `--advertise HOST:PORT`"
-    )]
-    Advertise {
-        /// Where it listens.
-        listens: SocketAddr,
-    },
+    /// The peer has no address to advertise.
+    #[error(transparent)]
+    Advertise(#[from] AdvertiseError),
+    /// The HTTP port's certificate is unusable.
+    #[error(transparent)]
+    HttpCertificate(#[from] rollcall_tls::Error),
     /// Consensus or storage doesn't start.
     #[error(transparent)]
     Start(#[from] StartError),
@@ -138,10 +137,16 @@ impl App {
         Box::pin(async move {
             let (grpc_listener, grpc) = listen(&config.grpc, "gRPC", "--grpc").await?;
             let (http_listener, http) = listen(&config.http, "HTTP", "--http").await?;
-            let budget = FileBudget::of(open_files::limit());
-            let incoming = LimitedListener::new(grpc_listener, budget.grpc).into_stream();
-            let http_listener = LimitedListener::new(http_listener, budget.http);
-            let (mut app, page) = Self::assemble(config, grpc, incoming).await?;
+            let certificate = config.security.http_files.clone().map(|(chain, key)| HttpCertificate::load(chain, key));
+            let http_port = Port::Http(certificate.transpose()?.map(Arc::new));
+            let (peer, metrics) = start_peer(&config, grpc).await?;
+            let (budget, security) = (FileBudget::of(open_files::limit()), peer.security());
+            let remote = LimitedListener::new(grpc_listener, budget.grpc, Port::Grpc, security.clone()).into_stream();
+            let local = LocalSocket::bind(&config.data_dir)
+                .inspect_err(|error| tracing::warn!(%error, "this peer runs without its local socket"));
+            let incoming = stream::select(remote, stream::iter(local.ok().map(LocalSocket::into_stream)).flatten());
+            let http_listener = LimitedListener::new(http_listener, budget.http, http_port, security.clone());
+            let (mut app, page) = Self::assemble(config, peer, metrics, grpc, incoming)?;
             app.servers.push(spawn(http::serve(http_listener, page, app.closing.clone())));
             app.http = Some(http);
             tracing::info!(%grpc, %http, advertise = app.peer.address(), "listening");
@@ -158,28 +163,18 @@ impl App {
         grpc: SocketAddr,
         incoming: impl Stream<Item = std::io::Result<IO>> + Send + 'static,
     ) -> Result<Self, AppError> {
-        Ok(Self::assemble(config, grpc, incoming).await?.0)
+        let (peer, metrics) = start_peer(&config, grpc).await?;
+        Ok(Self::assemble(config, peer, metrics, grpc, incoming)?.0)
     }
 
     /// Starts everything except the HTTP server, and returns that server's state.
-    async fn assemble<IO: Incoming>(
+    fn assemble<IO: Incoming>(
         config: Config,
+        peer: Peer,
+        metrics: Metrics,
         grpc: SocketAddr,
         incoming: impl Stream<Item = std::io::Result<IO>> + Send + 'static,
     ) -> Result<(Self, Page), AppError> {
-        let address = match config.advertise {
-            Some(address) => address,
-            None if grpc.ip().is_unspecified() => return Err(AppError::Advertise { listens: grpc }),
-            None => grpc.to_string(),
-        };
-        let metrics = Metrics::default();
-        let peer = Peer::start(PeerConfig {
-            data_dir: config.data_dir,
-            address,
-            tuning: config.tuning,
-            observers: metrics.observers(),
-        })
-        .await?;
         let (stopping, closing) = (CancellationToken::new(), CancellationToken::new());
         let clock = ClusterClock::default();
         let api = Api::new(peer.clone(), clock.clone(), stopping.clone());
@@ -247,6 +242,23 @@ impl App {
 pub trait Incoming: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static> Incoming for T {}
+
+/// Opens the data directory and, unless the peer is blank, starts consensus.
+async fn start_peer(config: &Config, grpc: SocketAddr) -> Result<(Peer, Metrics), AppError> {
+    let metrics = Metrics::default();
+    let peer = Peer::start(PeerConfig {
+        data_dir: config.data_dir.clone(),
+        address: advertise::resolve(config.advertise.as_deref(), grpc, &config.data_dir)?,
+        tuning: config.tuning,
+        observers: metrics.observers(),
+        security: config.security.clone(),
+    })
+    .await?;
+    if config.advertise.as_deref() == Some(advertise::AUTO) {
+        advertise::remember(peer.address(), &config.data_dir);
+    }
+    Ok((peer, metrics))
+}
 
 async fn listen(
     address: &str,

@@ -4,11 +4,15 @@ use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use clap::{Args as ClapArgs, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, ValueEnum};
 use rollcall_ident::{Endpoint, EndpointError, MachineId, Millis, refuse_shell_words};
+use rustls::pki_types::ServerName;
 use serde::Deserialize;
 
+use crate::advertise::AUTO;
 use crate::raft::Tuning;
+use crate::security::{Adopt, SecurityConfig};
+pub use crate::subcommands::{ClusterCommand, Command, Origin, RefoundArgs, SnapshotCommand};
 
 const DEFAULT_DATA_DIR: &str = "/var/lib/rollcall-coordinator";
 const DEFAULT_GRPC: &str = "127.0.0.1:7400";
@@ -19,7 +23,7 @@ const DEFAULT_HTTP: &str = "127.0.0.1:7480";
 #[command(name = "rollcall-coordinator", version, about, long_about = None, after_help = EXAMPLE)]
 pub struct Args {
     /// TOML file with any of: data_dir, grpc, advertise, http, machine_id, history_revisions, snapshot_every,
-    /// heartbeat_interval, leader_timeout, election_timeout.
+    /// heartbeat_interval, leader_timeout, election_timeout, adopt, san, http_cert, http_key.
     #[arg(long, global = true, value_name = "FILE", env = "ROLLCALL_CONFIG")]
     pub config: Option<PathBuf>,
     /// This peer's own folder: its log, its snapshots, its identity [default: /var/lib/rollcall-coordinator].
@@ -28,12 +32,24 @@ pub struct Args {
     /// Where to listen for gRPC: agents, operators and the other peers [default: 127.0.0.1:7400].
     #[arg(long, value_name = "HOST:PORT", env = "ROLLCALL_GRPC")]
     pub grpc: Option<String>,
-    /// The address at which other peers and agents reach it [default: the address of --grpc].
+    /// The address at which other peers and agents reach it, or `auto` [default: the address of --grpc].
     #[arg(long, global = true, value_name = "HOST:PORT", env = "ROLLCALL_ADVERTISE")]
     pub advertise: Option<String>,
     /// Where to listen for HTTP: status page, metrics, probes [default: 127.0.0.1:7480].
     #[arg(long, value_name = "HOST:PORT", env = "ROLLCALL_HTTP")]
     pub http: Option<String>,
+    /// Who may make this peer part of a cluster while it is blank [default: network].
+    #[arg(long, value_enum, ignore_case = true, env = "ROLLCALL_ADOPT")]
+    pub adopt: Option<Adopt>,
+    /// Further DNS names or IP addresses for this peer's certificate.
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', env = "ROLLCALL_SAN")]
+    pub san: Vec<String>,
+    /// Your own PEM certificate chain for the HTTP port; reloaded when it changes [default: the peer's certificate].
+    #[arg(long, value_name = "FILE", env = "ROLLCALL_HTTP_CERT")]
+    pub http_cert: Option<PathBuf>,
+    /// The private key for --http-cert.
+    #[arg(long, value_name = "FILE", env = "ROLLCALL_HTTP_KEY")]
+    pub http_key: Option<PathBuf>,
     /// The machine's id; an agent on the same machine must use the same [default: from /etc/machine-id].
     #[arg(long, value_name = "ID", env = "ROLLCALL_MACHINE_ID")]
     pub machine_id: Option<String>,
@@ -62,82 +78,6 @@ pub struct Args {
     /// An offline command to run instead of the peer.
     #[command(subcommand)]
     pub command: Option<Command>,
-}
-
-/// The offline commands.
-#[derive(Debug, Subcommand)]
-pub enum Command {
-    /// Inspect and restore snapshots.
-    #[command(subcommand)]
-    Snapshot(SnapshotCommand),
-    /// Recover after a majority of the peers is permanently lost.
-    #[command(subcommand)]
-    Cluster(ClusterCommand),
-    /// `man` and `completions`.
-    #[command(flatten)]
-    Describe(rollcall_daemon::help::HelpCommand),
-}
-
-/// Commands on the data directory of a stopped peer.
-#[derive(Debug, Subcommand)]
-pub enum ClusterCommand {
-    /// Create a new cluster of one peer from this peer's data.
-    #[command(after_help = "\
-Example: preview the recovery, then run it
-  rollcall-coordinator cluster recover --data-dir /var/lib/rollcall
-  rollcall-coordinator cluster recover --data-dir /var/lib/rollcall --force")]
-    Recover {
-        /// Recover instead of showing a preview. The other peers' data becomes unusable.
-        #[arg(long)]
-        force: bool,
-        /// For the audit trail.
-        #[command(flatten)]
-        origin: Origin,
-    },
-}
-
-/// The actor and reason for the audit trail.
-#[derive(Debug, Clone, ClapArgs)]
-pub struct Origin {
-    /// The name to record in the audit trail.
-    #[arg(long, value_name = "NAME", default_value = "rollcall-coordinator", env = "ROLLCALL_ACTOR")]
-    pub actor: String,
-    /// The reason to record in the audit trail.
-    #[arg(long, value_name = "TEXT", env = "ROLLCALL_REASON")]
-    pub reason: Option<String>,
-}
-
-/// The options for a recovered or restored cluster.
-#[derive(Debug, Clone)]
-pub struct RefoundArgs {
-    /// The peer's new address; `None` keeps the old one.
-    pub advertise: Option<String>,
-    /// For the audit trail.
-    pub origin: Origin,
-}
-
-/// Commands on a snapshot file. They need no running peer.
-#[derive(Debug, Subcommand)]
-pub enum SnapshotCommand {
-    /// Verify a snapshot and print a summary as JSON; `rollcall snapshot inspect` prints it as a table.
-    #[command(after_help = "Example:\n  rollcall-coordinator snapshot inspect /var/lib/rollcall/snapshots/*.snap")]
-    Inspect {
-        /// The file.
-        #[arg(value_name = "FILE")]
-        file: PathBuf,
-    },
-    /// Make a new cluster of one peer from a file, in an empty data directory.
-    #[command(after_help = "\
-Example:
-  rollcall-coordinator snapshot restore /backup/rollcall.snap --data-dir /var/lib/rollcall --advertise 10.0.0.1:7400")]
-    Restore {
-        /// The file.
-        #[arg(value_name = "FILE")]
-        file: PathBuf,
-        /// For the audit trail.
-        #[command(flatten)]
-        origin: Origin,
-    },
 }
 
 const EXAMPLE: &str = "\
@@ -170,6 +110,8 @@ pub struct Config {
     pub machine_id: MachineId,
     /// Timeouts and sizes.
     pub tuning: Tuning,
+    /// Adoption and certificates.
+    pub security: SecurityConfig,
 }
 
 /// The keys of the config file.
@@ -180,6 +122,11 @@ struct File {
     grpc: Option<String>,
     advertise: Option<String>,
     http: Option<String>,
+    adopt: Option<Adopt>,
+    #[serde(default)]
+    san: Vec<String>,
+    http_cert: Option<PathBuf>,
+    http_key: Option<PathBuf>,
     machine_id: Option<String>,
     history_revisions: Option<NonZeroU64>,
     snapshot_every: Option<NonZeroU64>,
@@ -237,17 +184,42 @@ impl Config {
         let file = args.config.as_deref().map(File::read).transpose()?.unwrap_or_default();
         args.check()?;
         let tuning = tuning(args, &file)?;
+        let security = security(args, &file)?;
         let pick = |flag: &Option<String>, file: Option<String>| flag.clone().or(file);
         let address = |flag, file| pick(flag, file).map(|text| text.trim().to_owned());
         Ok(Self {
             data_dir: args.data_dir.clone().or(file.data_dir).unwrap_or_else(|| DEFAULT_DATA_DIR.into()),
             grpc: address(&args.grpc, file.grpc).unwrap_or_else(|| DEFAULT_GRPC.to_owned()),
-            advertise: address(&args.advertise, file.advertise),
+            advertise: address(&args.advertise, file.advertise)
+                .map(|text| if is_auto(&text) { AUTO.to_owned() } else { text }),
             http: address(&args.http, file.http).unwrap_or_else(|| DEFAULT_HTTP.to_owned()),
             machine_id: pick(&args.machine_id, file.machine_id).map_or_else(machine_id, MachineId::Given),
             tuning,
+            security,
         })
     }
+}
+
+/// BOUND: names of the greatest length still fit into a certificate of 8 KiB.
+const MAX_SAN: usize = 24;
+
+fn security(args: &Args, file: &File) -> Result<SecurityConfig, ConfigError> {
+    let invalid = |option, what| Err(ConfigError::InvalidOption { option, what });
+    let given = if args.san.is_empty() { &file.san } else { &args.san };
+    let names = given.iter().map(|name| name.trim().trim_matches(['[', ']']).trim_end_matches('.').to_lowercase());
+    let san: Vec<_> = names.filter(|name| !name.is_empty()).collect();
+    if let Some(name) = san.iter().find(|name| ServerName::try_from(name.strip_prefix("*.").unwrap_or(name)).is_err()) {
+        return invalid("san", format!("{name:?} is not a DNS name or an IP address; leave out any scheme and port"));
+    }
+    if san.len() > MAX_SAN {
+        return invalid("san", format!("has {} names; at most {MAX_SAN}", san.len()));
+    }
+    let certificate = args.http_cert.clone().or_else(|| file.http_cert.clone());
+    let key = args.http_key.clone().or_else(|| file.http_key.clone());
+    if certificate.is_some() != key.is_some() {
+        return invalid("http_cert and http_key", String::from("only one is set; set both or neither"));
+    }
+    Ok(SecurityConfig { adopt: args.adopt.or(file.adopt).unwrap_or_default(), san, http_files: certificate.zip(key) })
 }
 
 /// BOUND: the leader must hear from a follower well within the 2 s after which it counts as silent.
@@ -328,8 +300,12 @@ fn check_listen(address: &Option<String>) -> Result<(), EndpointError> {
     address.iter().try_for_each(|text| Endpoint::parse_listen(text).map(drop))
 }
 
+fn is_auto(address: &str) -> bool {
+    address.trim().eq_ignore_ascii_case(AUTO)
+}
+
 fn check_advertise(address: &Option<String>) -> Result<(), EndpointError> {
-    address.iter().try_for_each(|text| text.parse::<Endpoint>().map(drop))
+    address.iter().filter(|text| !is_auto(text)).try_for_each(|text| text.parse::<Endpoint>().map(drop))
 }
 
 fn ignore_empty_variables(command: clap::Command) -> clap::Command {
@@ -385,6 +361,17 @@ mod tests {
     }
 
     #[test]
+    fn security_settings_are_normalised_or_refused() {
+        let config = load("advertise = \" Auto\"", &["--san", "Peer.Example., [::1],"]).unwrap();
+        assert_eq!(config.advertise.as_deref(), Some(AUTO));
+        assert_eq!(config.security.san, ["peer.example", "::1"]);
+        for (text, advice) in [("san = [\"a:1\"]", "port"), ("http_cert = \"/c\"", "set both")] {
+            let error = load(text, &[]).unwrap_err().to_string();
+            assert!(error.contains(advice), "{error}");
+        }
+    }
+
+    #[test]
     fn retention_is_configurable_and_not_zero() {
         let retained = |file: &str, flags: &[&str]| load(file, flags).map(|config| config.tuning.history_revisions);
         assert_eq!(retained("", &[]).unwrap(), Tuning::default().history_revisions);
@@ -427,6 +414,7 @@ mod tests {
             ("data_dir = \"$HOME/peer\"", "`data_dir`", "write \"/"),
             ("grpc = \"::1:7400\"", "`grpc`", "\"[::1]:7400\""),
             ("advertise = \"a:1,\"", "`advertise`", "write \"a:1\""),
+            ("adopt = \"nobody\"", "adopt", "`local`"),
             ("advertise = \"http://10.0.0.1:7400\"", "`advertise`", "\"10.0.0.1:7400\""),
         ] {
             let error = load(text, &[]).unwrap_err().to_string();

@@ -3,6 +3,7 @@
 //! [`app`] assembles the parts. `services`, `sessions` and `leader` write to the log through [`raft`], and derive
 //! responses, orders and plans from the applied state.
 
+pub mod advertise;
 mod announce;
 pub mod app;
 pub mod config;
@@ -18,9 +19,11 @@ mod metrics;
 pub mod open_files;
 pub mod raft;
 pub mod refound;
+pub mod security;
 mod services;
 mod sessions;
 pub mod storage;
+mod subcommands;
 mod task;
 
 /// The parsers of session messages, for fuzzing.

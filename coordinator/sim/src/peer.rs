@@ -40,6 +40,7 @@ pub async fn run(peer: usize, machines: Arc<Machines>, tuning: Tuning, judge: Ju
         advertise: Some(address(&name)),
         http: String::new(),
         tuning,
+        security: Default::default(),
     };
     let listens = (std::net::Ipv4Addr::UNSPECIFIED, PORT).into();
     match App::start_on(config, listens, network::listen().await?).await {

@@ -56,6 +56,8 @@ impl Kind {
     pub const JOURNAL: Self = Self { id: 7, version: 1 };
     /// A log id (committed, purged) or other small Raft bookkeeping.
     pub const LOG_META: Self = Self { id: 8, version: 1 };
+    /// A peer's copy of the CA certificates and the peers' keys.
+    pub const PEER_ROSTER: Self = Self { id: 9, version: 1 };
 }
 
 /// A decoded and verified envelope.

@@ -1,5 +1,6 @@
 //! The cluster's certificate authority (CA).
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use rcgen::{
@@ -68,9 +69,23 @@ impl Authority {
     /// Signs a certificate for `public_key`. Only a peer's certificate is valid for a server, and only it gets `hosts`,
     /// which are DNS names or IP addresses.
     pub fn issue(&self, public_key: &[u8], subject: &Subject, hosts: &[String], now: UnixTime) -> Result<Chain, Error> {
+        self.issue_between(public_key, subject, hosts, now..=now)
+    }
+
+    /// Like [`issue`](Self::issue), for a signer that knows only a range in which the current time lies.
+    pub fn issue_between(
+        &self,
+        public_key: &[u8],
+        subject: &Subject,
+        hosts: &[String],
+        now: RangeInclusive<UnixTime>,
+    ) -> Result<Chain, Error> {
+        let spread =
+            Duration::from_secs(now.end().as_secs().min(LATEST_START.as_secs()).saturating_sub(now.start().as_secs()));
         let is_peer = matches!(subject.holder, Holder::Peer(_));
         let names = if is_peer { [&[SERVER_NAME.to_owned()], hosts].concat() } else { Vec::new() };
-        let mut parameters = parameters(&subject.holder.to_string(), names, now, CERTIFICATE_LIFETIME)?;
+        let mut parameters =
+            parameters(&subject.holder.to_string(), names, *now.start(), spread + CERTIFICATE_LIFETIME)?;
         parameters.subject_alt_names.push(SanType::URI(subject.to_uri().try_into()?));
         parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];

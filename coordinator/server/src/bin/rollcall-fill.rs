@@ -30,6 +30,7 @@ async fn main() -> anyhow::Result<()> {
         address: address.clone(),
         tuning: Tuning::default(),
         observers: Observers::default(),
+        security: Default::default(),
     };
     let peer = Peer::start(config).await?;
     peer.init_cluster(&[], Origin::default()).await?;

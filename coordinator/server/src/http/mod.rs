@@ -34,7 +34,8 @@ pub async fn serve(listener: LimitedListener, page: Page, closing: CancellationT
         .route("/healthz", get(probes::healthz))
         .route("/readyz", get(probes::readyz))
         .route("/metrics", get(metrics))
-        .with_state(page);
+        .with_state(page)
+        .into_make_service_with_connect_info::<crate::security::ConnectionInfo>();
     if let Err(error) = axum::serve(listener, routes).with_graceful_shutdown(closing.cancelled_owned()).await {
         tracing::error!(%error, "the HTTP listener has failed");
     }

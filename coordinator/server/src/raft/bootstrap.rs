@@ -63,7 +63,7 @@ impl Peer {
                 return Err(bad("an address of another peer, named once"));
             }
         }
-        let clients = Clients::new(me);
+        let clients = Clients::new(me, self.security().clone());
         for address in others {
             let unreachable = |what| MembershipError::Unreachable { address: address.clone(), what };
             let client = clients.to(wire::ANYBODY, address).map_err(unreachable)?;

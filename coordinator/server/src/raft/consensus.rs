@@ -22,6 +22,7 @@ use super::view::{StateWatch, View};
 use super::wire::{Clients, Directory, Network};
 use super::writing::{CommitObserver, Proposer, Writer};
 use crate::environment;
+use crate::security::Security;
 use crate::storage::types::{Raft, WriteOutcome};
 use crate::storage::{
     AppliedState, ApplyObserver, DataDir, History, Identity, LogMetrics, LogStore, Sizes, SnapshotStore, Storage,
@@ -89,6 +90,7 @@ impl Consensus {
         address: String,
         tuning: Tuning,
         observers: Observers,
+        security: Security,
     ) -> Result<Self, StartError> {
         let opened = dir.clone();
         // Reads the whole log.
@@ -98,7 +100,7 @@ impl Consensus {
         let state_machine = state_machine.observed_by(observers.apply);
         let config = tuning.to_config(&identity.cluster.to_string());
         let config = Arc::new(config.map_err(|error| StartError::Tuning { what: error.to_string() })?);
-        let clients = Clients::new(identity);
+        let clients = Clients::new(identity, security);
         let network = Network::new(clients.clone(), Duration::from_millis(tuning.election_max_ms));
         let raft = Raft::new(identity.peer.0, config, network, log.clone(), state_machine)
             .await
@@ -173,6 +175,11 @@ impl Consensus {
     /// The cluster's id.
     pub fn cluster_id(&self) -> ClusterId {
         self.inner.identity.cluster
+    }
+
+    /// This peer's keys.
+    pub fn security(&self) -> &Security {
+        self.inner.directory.clients().security()
     }
 
     /// This peer's id.

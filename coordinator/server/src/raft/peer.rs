@@ -12,6 +12,7 @@ use super::start_error::StartError;
 use super::tuning::Tuning;
 use super::wire::{RefusalV1, check_address};
 use crate::environment::run_blocking;
+use crate::security::{NotAdmitted, Security, SecurityConfig};
 use crate::storage::{DataDir, Identity};
 
 /// A peer's configuration.
@@ -25,6 +26,8 @@ pub struct PeerConfig {
     pub tuning: Tuning,
     /// Callbacks for the metrics.
     pub observers: Observers,
+    /// Adoption and certificates.
+    pub security: SecurityConfig,
 }
 
 /// A peer. Clones share their state.
@@ -36,6 +39,7 @@ pub struct Peer {
 pub(super) struct Inner {
     pub config: PeerConfig,
     pub dir: Arc<DataDir>,
+    pub security: Security,
     pub running: watch::Sender<Option<Consensus>>,
     /// Held while this peer creates or joins a cluster.
     pub joining: Mutex<()>,
@@ -49,23 +53,28 @@ impl Peer {
     pub async fn start(config: PeerConfig) -> Result<Self, StartError> {
         check_address(&config.address)
             .map_err(|expected| StartError::Address { address: config.address.clone(), expected })?;
-        let path = config.data_dir.clone();
-        let (dir, identity) = run_blocking(move || {
+        let PeerConfig { data_dir: path, address, security, .. } = config.clone();
+        let (dir, identity, security) = run_blocking(move || {
             let dir = DataDir::lock(&path)?;
             let identity = dir.load_identity()?;
             identity.map_or(Ok(()), |identity| dir.check_not_outdated(identity))?;
-            Ok::<_, crate::storage::StorageError>((Arc::new(dir), identity))
+            Ok::<_, StartError>((Arc::new(dir), identity, Security::load(&path, &address, &security)?))
         })
         .await??;
         let running = watch::Sender::new(None);
-        let peer = Self { inner: Arc::new(Inner { config, dir, running, joining: Mutex::new(()) }) };
+        let peer = Self { inner: Arc::new(Inner { config, dir, security, running, joining: Mutex::new(()) }) };
         match identity {
             Some(identity) => {
                 peer.run_as(identity).await?.announce_address();
             }
+            None if peer.security().adopts_from_network() => tracing::warn!(
+                address = peer.address(),
+                "this peer is blank, and anybody who reaches its port can adopt it with `rollcall cluster init`; run \
+                 `rollcall-coordinator init` or `rollcall-coordinator join` for a secure cluster"
+            ),
             None => tracing::info!(
                 address = peer.address(),
-                "this peer is blank: it waits for `rollcall cluster init` or `rollcall cluster add-peer`"
+                "this peer is blank: it waits for `rollcall-coordinator init` or `rollcall-coordinator join`"
             ),
         }
         Ok(peer)
@@ -79,6 +88,11 @@ impl Peer {
     /// The running peer; `None` while it is blank.
     pub fn consensus(&self) -> Option<Consensus> {
         self.inner.running.borrow().clone()
+    }
+
+    /// This peer's keys.
+    pub fn security(&self) -> &Security {
+        &self.inner.security
     }
 
     /// The advertised address.
@@ -100,7 +114,9 @@ impl Peer {
     pub(super) fn run_as(&self, identity: Identity) -> BoxFuture<'_, Result<Consensus, StartError>> {
         Box::pin(async move {
             let PeerConfig { address, tuning, observers, .. } = self.inner.config.clone();
-            let consensus = Consensus::start(self.inner.dir.clone(), identity, address, tuning, observers).await?;
+            let (dir, security) = (self.inner.dir.clone(), self.security().clone());
+            security.run_as(identity)?;
+            let consensus = Consensus::start(dir, identity, address, tuning, observers, security).await?;
             tracing::info!(cluster = %identity.cluster, peer = identity.peer.0, "this peer runs");
             self.inner.running.send_replace(Some(consensus.clone()));
             Ok(consensus)
@@ -124,6 +140,9 @@ impl Peer {
             let Identity { cluster, peer } = consensus.inner.identity;
             let same = consensus.inner.identity == wanted;
             return if same { Ok(()) } else { Err(RefusalV1::AlreadyJoined { cluster, peer }.into()) };
+        }
+        if !self.security().adopts_from_network() {
+            return Err(RefusalV1::NotAdmitted { what: NotAdmitted::NotAdoptable.to_string() }.into());
         }
         self.store_identity_and_run(wanted).await?;
         Ok(())

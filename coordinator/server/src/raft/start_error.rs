@@ -1,5 +1,6 @@
 //! Why a peer can't start.
 
+use crate::security::KeyError;
 use crate::storage::StorageError;
 
 /// Why a peer can't start; its message says what to do.
@@ -8,6 +9,9 @@ pub enum StartError {
     /// The data directory can't be used.
     #[error(transparent)]
     Storage(#[from] StorageError),
+    /// The peer's keys can't be used.
+    #[error(transparent)]
+    Keys(#[from] KeyError),
     /// The advertised address is invalid.
     #[error("the advertised address {address:?} is invalid: expected {expected}")]
     Address {

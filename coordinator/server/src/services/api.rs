@@ -75,7 +75,7 @@ impl Caller {
 /// Returns the caller's address. A listener on `[::]` reports IPv4 callers as `::ffff:a.b.c.d`. They are mapped back, so
 /// a caller is the same actor on every peer.
 pub fn caller_address<T>(request: &Request<T>) -> Option<SocketAddr> {
-    request.remote_addr().map(|address| SocketAddr::new(address.ip().to_canonical(), address.port()))
+    request.extensions().get::<crate::security::ConnectionInfo>()?.address()
 }
 
 /// Parses the `grpc-timeout` header: digits and a unit.
@@ -305,7 +305,9 @@ mod tests {
     fn ipv4_caller_is_the_same_actor_on_an_ipv6_listener() {
         let mut request = Request::new(());
         let remote_addr = "[::ffff:10.0.0.9]:50000".parse().ok();
-        request.extensions_mut().insert(tonic::transport::server::TcpConnectInfo { local_addr: None, remote_addr });
+        request
+            .extensions_mut()
+            .insert(crate::security::ConnectionInfo::new(remote_addr, crate::security::Transport::Plain));
         assert_eq!(actor(&Caller::of(&request), String::new()).unwrap(), Actor("10.0.0.9".into()));
     }
 

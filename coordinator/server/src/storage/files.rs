@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::Write;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use super::error::{IoContext as _, StorageError};
@@ -14,16 +15,20 @@ pub(super) fn sync_dir(dir: &Path) -> Result<(), StorageError> {
     File::open(dir).and_then(|dir| dir.sync_all()).at("sync the folder", dir)
 }
 
-/// Durably creates a folder and its missing parents.
+/// Durably creates a folder and its missing parents. Only the folder itself is private; others may share the parents.
 pub(super) fn create_dir_durable(dir: &Path) -> Result<(), StorageError> {
+    create_with_mode(dir, 0o700)
+}
+
+fn create_with_mode(dir: &Path, mode: u32) -> Result<(), StorageError> {
     if dir.is_dir() {
         return Ok(());
     }
     let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty());
     if let Some(parent) = parent {
-        create_dir_durable(parent)?;
+        create_with_mode(parent, 0o777)?;
     }
-    match fs::create_dir(dir) {
+    match fs::DirBuilder::new().mode(mode).create(dir) {
         Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {}
         result => result.at("create the folder", dir)?,
     }
@@ -48,7 +53,7 @@ pub(super) fn rename_durable(from: &Path, to: &Path) -> Result<(), StorageError>
 }
 
 /// Replaces a small file atomically. A power cut leaves the old or the new content.
-pub(super) fn write_atomic(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
+pub(crate) fn write_atomic(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     let temp = temp_path(path);
     let mut file = File::create(&temp).at("create", &temp)?;
     file.write_all(bytes).at("write", &temp)?;

@@ -46,6 +46,7 @@ mod wal;
 
 pub use disk::{EntryV1, LogIdV1, MembershipV1, PayloadV1, StoredMembershipV1, VoteV1};
 pub use error::StorageError;
+pub(crate) use files::write_atomic;
 pub use history::{History, HistoryBounds, HistoryError, HistoryPage, RETAINED_REVISIONS};
 pub use identity::{DataDir, DiskSpace, Identity};
 pub use log_store::{LogMetrics, LogStore, watch_purged_reads};

@@ -15,6 +15,8 @@ use super::error::{IoContext as _, StorageError};
 use super::files::{create_dir_durable, sync_dir};
 use super::identity::{DataDir, IDENTITY_FILE, LOCK_FILE, read_identity};
 use super::recover::{HISTORY_DIR, LOG_DIR, SNAPSHOT_DIR};
+use crate::advertise::ADDRESS_FILE;
+use crate::security::TLS_DIR;
 
 /// The folder in which the replacement is built. Each attempt first removes an unfinished one.
 const STAGING: &str = "replacement-unfinished";
@@ -26,7 +28,7 @@ const READY: &str = "replacement";
 const FORMER: &str = "former";
 
 /// The parts in the order they are moved. The identity is last, because it marks the directory as a complete peer.
-const PARTS: [&str; 4] = [LOG_DIR, SNAPSHOT_DIR, HISTORY_DIR, IDENTITY_FILE];
+const PARTS: [&str; 5] = [LOG_DIR, SNAPSHOT_DIR, HISTORY_DIR, TLS_DIR, IDENTITY_FILE];
 
 /// A data directory under construction, inside the one that it will replace.
 pub(super) struct Replacement<'a> {
@@ -123,7 +125,8 @@ fn next_move(dir: &Path) -> Result<Option<Move>, StorageError> {
 pub(super) fn first_in(dir: &DataDir) -> Result<Option<String>, StorageError> {
     for entry in fs::read_dir(dir.path()).at("read", dir.path())? {
         let name = entry.at("read", dir.path())?.file_name().to_string_lossy().into_owned();
-        if name != LOCK_FILE && name != STAGING {
+        // A blank peer leaves its lock, its address and, if it is killed, its local socket.
+        if ![LOCK_FILE, STAGING, ADDRESS_FILE].contains(&name.as_str()) && !name.ends_with(".sock") {
             return Ok(Some(name));
         }
     }

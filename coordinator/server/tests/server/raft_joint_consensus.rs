@@ -18,7 +18,13 @@ async fn start(disk: &std::path::Path) -> Peer {
     // Long timeouts prevent elections on a busy machine.
     let tuning =
         Tuning { election_min_ms: 60_000, election_max_ms: 90_000, leader_timeout_ms: 60_000, ..Tuning::default() };
-    let config = PeerConfig { data_dir: disk.to_owned(), address, tuning, observers: Observers::default() };
+    let config = PeerConfig {
+        data_dir: disk.to_owned(),
+        address,
+        tuning,
+        observers: Observers::default(),
+        security: Default::default(),
+    };
     let peer = Peer::start(config).await.unwrap();
     let incoming = tonic::transport::server::TcpIncoming::from(listener);
     tokio::spawn(Server::builder().add_service(peer.peer_service()).serve_with_incoming(incoming));

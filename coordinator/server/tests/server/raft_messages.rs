@@ -20,6 +20,7 @@ async fn blank_peer() -> (tempfile::TempDir, tonic::client::Grpc<Channel>) {
         address: address.clone(),
         tuning: Tuning::default(),
         observers: Observers::default(),
+        security: Default::default(),
     };
     let service = Peer::start(config).await.unwrap().peer_service();
     let incoming = tonic::transport::server::TcpIncoming::from(listener);

@@ -266,6 +266,7 @@ async fn two_peers_with_one_data_directory_and_bad_addresses_are_refused() {
         address: unused,
         tuning: quick(),
         observers: Observers::default(),
+        security: Default::default(),
     };
     let error = rollcall_coordinator::raft::Peer::start(config).await.map(drop).unwrap_err();
     assert!(error.to_string().contains("in use by another process"), "{error}");

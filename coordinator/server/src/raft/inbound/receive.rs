@@ -20,6 +20,7 @@ use crate::raft::api::{NotProposed, ProposeError, ReadError};
 use crate::raft::consensus::Consensus;
 use crate::raft::peer::{JoinError, Peer};
 use crate::raft::wire::{self, BodyV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1};
+use crate::security::{ConnectionInfo, NotAdmitted, Sender};
 use crate::storage::types::TypeConfig;
 use crate::storage::{LogIdV1, SnapshotReceiver};
 
@@ -29,20 +30,54 @@ const LOGGED: usize = 64;
 /// BOUND: the longest timeout that a forwarded read or write may ask for.
 const MAX_FORWARDED_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Answers other peers.
+/// The time for answers that are under way when a peer is removed.
+const CLOSE_AFTER: Duration = Duration::from_secs(10);
+
+/// Answers one call of another peer.
 #[derive(Clone)]
 pub struct Receiver {
     peer: Peer,
-    /// Without this, every heartbeat would log the same refusal.
-    logged: Arc<Mutex<Vec<Logged>>>,
+    connection: ConnectionInfo,
+    logged: LoggedRefusals,
 }
 
-/// The sender and the kind of refusal.
-type Logged = (PeerId, Discriminant<RefusalV1>);
+/// Senders and kinds of refusal. Without this, every heartbeat would log the same refusal.
+pub type LoggedRefusals = Arc<Mutex<Vec<(PeerId, Discriminant<RefusalV1>)>>>;
 
 impl Receiver {
-    pub fn new(peer: Peer) -> Self {
-        Self { peer, logged: Arc::default() }
+    pub fn new(peer: Peer, connection: ConnectionInfo, logged: LoggedRefusals) -> Self {
+        Self { peer, connection, logged }
+    }
+
+    /// Checks that the connection may carry a peer's messages.
+    pub fn admit_connection(&self) -> Result<Sender, NotAdmitted> {
+        let security = self.peer.security();
+        let sender = security.sender(&self.connection).inspect_err(|_| {
+            if self.connection.is_authenticated() {
+                self.connection.close_after(CLOSE_AFTER);
+            }
+        })?;
+        if self.connection.mark_authenticated()
+            && let Sender::Certified(peer) | Sender::Registered(peer) = sender
+        {
+            security.note_connected(peer, &self.connection);
+        }
+        Ok(sender)
+    }
+
+    /// Checks that the connection may speak for `from`. This runs for each frame, so a removal also ends streams.
+    fn admit_sender(&self, from: PeerId) -> Result<Sender, RefusalV1> {
+        let what = match self.admit_connection() {
+            Ok(Sender::WithoutKey) if !self.peer.security().roster().lacks_key(from) => {
+                NotAdmitted::NeedsTls.to_string()
+            }
+            Ok(Sender::Certified(peer) | Sender::Registered(peer)) if peer != from => {
+                format!("peer {peer} can't speak for peer {from}")
+            }
+            Ok(sender) => return Ok(sender),
+            Err(refusal) => refusal.to_string(),
+        };
+        Err(RefusalV1::NotAdmitted { what })
     }
 
     /// Answers one message.
@@ -82,11 +117,12 @@ impl Receiver {
         if consensus.was_removed(request.from) {
             return Err(RefusalV1::Removed { cluster, peer: request.from });
         }
+        self.admit_sender(request.from)?;
         Ok(consensus)
     }
 
     fn refuse(&self, request: &RequestV1, refusal: RefusalV1) -> ReplyV1 {
-        if matches!(refusal, RefusalV1::Stopping | RefusalV1::Busy { .. }) {
+        if matches!(refusal, RefusalV1::Stopping | RefusalV1::Busy { .. } | RefusalV1::NotAdmitted { .. }) {
             return ReplyV1::Refused(refusal);
         }
         let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
@@ -210,6 +246,9 @@ impl Receiver {
         if receiver.bytes() != head.bytes {
             let came = receiver.bytes();
             return Err(Status::data_loss(format!("{came} of {} bytes of the snapshot came", head.bytes)));
+        }
+        if let Err(refusal) = self.admit_sender(request.from) {
+            return Ok(ReplyV1::Refused(refusal));
         }
         install(&consensus, &head, receiver).await
     }

@@ -12,9 +12,10 @@ use tonic::codegen::{BoxFuture, Service, StdError, http};
 use tonic::server::{ClientStreamingService, Grpc, NamedService, StreamingService, UnaryService};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::receive::Receiver;
+use super::receive::{LoggedRefusals, Receiver};
 use crate::raft::peer::Peer;
 use crate::raft::wire::{self, FrameCodec, MAX_FRAME_BYTES};
+use crate::security::{ConnectionInfo, Transport};
 
 type Frames = std::pin::Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 type FrameFuture = BoxFuture<Response<Bytes>, Status>;
@@ -22,14 +23,15 @@ type FrameFuture = BoxFuture<Response<Bytes>, Status>;
 /// The service, to be added to a tonic server.
 #[derive(Clone)]
 pub struct PeerService {
-    receiver: Receiver,
+    peer: Peer,
+    logged: LoggedRefusals,
 }
 
 impl Peer {
     /// The gRPC service that peers use among themselves: to be served at [`address`](Self::address), beside the public
     /// API.
     pub fn peer_service(&self) -> PeerService {
-        PeerService { receiver: Receiver::new(self.clone()) }
+        PeerService { peer: self.clone(), logged: LoggedRefusals::default() }
     }
 }
 
@@ -51,8 +53,14 @@ where
     }
 
     fn call(&mut self, request: http::Request<B>) -> Self::Future {
-        let receiver = self.receiver.clone();
+        let connection =
+            request.extensions().get().cloned().unwrap_or_else(|| ConnectionInfo::new(None, Transport::Plain));
+        let receiver = Receiver::new(self.peer.clone(), connection, self.logged.clone());
         Box::pin(async move {
+            // ORDER: before the body is read.
+            if let Err(refusal) = receiver.admit_connection() {
+                return Ok(Status::unauthenticated(refusal.to_string()).into_http());
+            }
             let mut grpc = Grpc::new(FrameCodec)
                 .max_decoding_message_size(MAX_FRAME_BYTES)
                 .max_encoding_message_size(MAX_FRAME_BYTES);

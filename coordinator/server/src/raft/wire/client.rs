@@ -8,20 +8,17 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::{Stream, TryFutureExt as _};
-use hyper_util::rt::TokioIo;
+use futures::Stream;
 use rollcall_ident::PeerId;
 use tonic::client::Grpc;
-use tonic::codegen::http::Uri;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status, Streaming};
-use tower::service_fn;
 
 use super::codec::{FrameCodec, MAX_FRAME_BYTES};
 use super::messages::{self, BodyV1, RefusalV1, ReplyV1, RequestV1};
-use crate::environment::simulated;
 use crate::raft::api::PeerProblem;
+use crate::security::{Route, Security};
 use crate::storage::Identity;
 
 /// BOUND: a machine that is off never answers. Raft's deadlines couldn't hold on a network with slower handshakes.
@@ -81,12 +78,13 @@ impl CallError {
 #[derive(Debug, Clone)]
 pub struct Clients {
     me: Identity,
+    security: Security,
     shared: Arc<Shared>,
 }
 
 #[derive(Debug, Default)]
 struct Shared {
-    connections: Mutex<BTreeMap<String, Connections>>,
+    connections: Mutex<BTreeMap<(String, Route), Connections>>,
     problems: Mutex<BTreeMap<PeerId, PeerProblem>>,
     /// The addresses in the current membership.
     addresses: Mutex<BTreeMap<PeerId, String>>,
@@ -108,8 +106,12 @@ pub fn check_address(address: &str) -> Result<(), String> {
 }
 
 impl Clients {
-    pub fn new(me: Identity) -> Self {
-        Self { me, shared: Arc::default() }
+    pub fn new(me: Identity, security: Security) -> Self {
+        Self { me, security, shared: Arc::default() }
+    }
+
+    pub fn security(&self) -> &Security {
+        &self.security
     }
 
     /// A client for one peer. Nothing is connected yet.
@@ -119,12 +121,16 @@ impl Clients {
     pub fn to(&self, peer: PeerId, address: &str) -> Result<PeerClient, String> {
         check_address(address)?;
         let mut connections = self.shared.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        let connections = match connections.get(address) {
+        let route = self.security.route(peer);
+        let target = (address.to_owned(), route);
+        let connections = match connections.get(&target) {
             Some(known) => known.clone(),
             None => {
                 let endpoint = endpoint(address)?;
-                let new = Connections { control: connect(&endpoint), bulk: connect(&endpoint) };
-                connections.insert(address.to_owned(), new.clone());
+                let connect = || self.security.connect(&endpoint, route);
+                let new = Connections { control: connect(), bulk: connect() };
+                connections.retain(|(known, _), _| known != address);
+                connections.insert(target, new.clone());
                 new
             }
         };
@@ -143,7 +149,7 @@ impl Clients {
     /// Updates the members' addresses, and drops the connections and problems of former members.
     pub fn set_members(&self, peers: BTreeMap<PeerId, String>) {
         let mut connections = self.shared.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        connections.retain(|address, _| peers.values().any(|known| known == address));
+        connections.retain(|(address, _), _| peers.values().any(|known| known == address));
         let mut problems = self.shared.problems.lock().unwrap_or_else(PoisonError::into_inner);
         problems.retain(|peer, _| peers.contains_key(peer));
         *self.shared.addresses.lock().unwrap_or_else(PoisonError::into_inner) = peers;
@@ -189,17 +195,6 @@ fn endpoint(address: &str) -> Result<Endpoint, String> {
         .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES))
-}
-
-/// A channel that connects and reconnects on demand.
-fn connect(endpoint: &Endpoint) -> Channel {
-    match simulated() {
-        Some(environment) => endpoint.connect_with_connector_lazy(service_fn(move |to: Uri| {
-            let address = to.authority().map(ToString::to_string).unwrap_or_default();
-            environment.connect(address).map_ok(TokioIo::new)
-        })),
-        None => endpoint.connect_lazy(),
-    }
 }
 
 /// Calls to one peer.
@@ -299,6 +294,12 @@ impl PeerClient {
         if let Some(connect) = find_source::<tonic::ConnectError>(status) {
             return CallError::NotConnected { address, what: innermost(connect) };
         }
+        if status.code() == tonic::Code::Unauthenticated {
+            return CallError::Refused {
+                address,
+                refusal: RefusalV1::NotAdmitted { what: status.message().to_owned() },
+            };
+        }
         CallError::Broken { address, what: describe(status) }
     }
 
@@ -342,6 +343,10 @@ impl PeerClient {
                 RefusalV1::WrongCluster { ours, peer, .. } => PeerProblem::SomebodyElse { found: peer, cluster: ours },
                 RefusalV1::WrongPeer { cluster, ours, .. } => PeerProblem::SomebodyElse { found: ours, cluster },
                 RefusalV1::Removed { .. } => PeerProblem::WeAreRemoved,
+                RefusalV1::NotAdmitted { .. } => {
+                    self.clients.security.note_asked_for_tls(self.to);
+                    PeerProblem::Unreachable { what: error.to_string() }
+                }
                 RefusalV1::AlreadyJoined { .. } | RefusalV1::Stopping | RefusalV1::Busy { .. } => return,
             },
             CallError::NotConnected { .. }

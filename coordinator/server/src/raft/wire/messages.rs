@@ -196,6 +196,9 @@ pub enum RefusalV1 {
     /// The receiver is at its concurrency limit.
     #[error("busy: {what}")]
     Busy { what: String },
+    /// The connection does not prove that the sender is this peer.
+    #[error("{what}")]
+    NotAdmitted { what: String },
 }
 
 /// The reply to a vote or pre-vote request.

@@ -61,6 +61,7 @@ impl TestPeer {
             advertise: None,
             http: "127.0.0.1:0".to_owned(),
             tuning,
+            security: Default::default(),
         };
         let app = match runtime.spawn(App::start(config)).await.unwrap() {
             Ok(app) => app,

@@ -63,7 +63,13 @@ impl TestPeer {
         let started = runtime.spawn(async move {
             let listener = bind_soon(&bind).await;
             let address = listener.local_addr().unwrap().to_string();
-            let config = PeerConfig { data_dir, address: address.clone(), tuning, observers: Observers::default() };
+            let config = PeerConfig {
+                data_dir,
+                address: address.clone(),
+                tuning,
+                observers: Observers::default(),
+                security: Default::default(),
+            };
             let peer = Peer::start(config).await.unwrap();
             let service = peer.peer_service();
             let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));

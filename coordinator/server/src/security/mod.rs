@@ -1,0 +1,31 @@
+//! This peer's keys and certificates, and what it knows about each connection.
+//!
+//! # Invariants
+//! - A peer signs its own certificate from its own disk. It needs neither a majority nor a correct clock.
+//! - What a peer trusts never goes back in time, even while it replays its log: see [`Roster`].
+//! - A simulated peer has no keys and uses no TLS.
+//!
+//! # Deliberately absent
+//! The roles of nodes and people, and the calls that move the CA key.
+
+mod admission;
+mod connection;
+mod folder;
+mod handle;
+mod own_certificate;
+mod roster;
+mod stream;
+
+pub use admission::{NotAdmitted, Route, Sender};
+pub use connection::{ConnectionInfo, Presented, Transport};
+pub use folder::{KeyError, KeyFolder, TLS_DIR};
+pub use handle::{Adopt, Security, SecurityConfig};
+pub use own_certificate::is_clock_set;
+pub use rollcall_tls::KeyId;
+pub use roster::Roster;
+pub use stream::Connection;
+
+/// Locks a mutex whose content stays valid after a panic.
+pub(crate) fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -1,0 +1,111 @@
+//! This peer's certificate. It exists only in memory.
+//!
+//! Each handshake checks whether it is due and signs a new one if so. Unlike a timer, this also follows a clock that
+//! jumps.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use rollcall_ident::WallTime;
+use rollcall_tls::{
+    Authority, CERTIFICATE_LIFETIME, Chain, Connector, Error, Holder, PrivateKey, Subject, UnixTime, server_config,
+    unix_time,
+};
+use rustls::ServerConfig;
+
+use super::{Security, lock};
+use crate::environment::wall_clock;
+
+/// 2025-01-01, in seconds. A clock that shows an earlier time was never set.
+const EARLIEST_TIME: u64 = 1_735_689_600;
+
+/// Whether this machine's clock shows a possible time.
+pub fn is_clock_set() -> bool {
+    wall_clock().0 / 1_000 >= EARLIEST_TIME
+}
+
+pub(super) struct OwnCertificate {
+    key: PrivateKey,
+    chain: Chain,
+    grpc: Arc<ServerConfig>,
+    http: Arc<ServerConfig>,
+    /// The times at which it needs no renewal.
+    fresh: Range<UnixTime>,
+}
+
+impl Security {
+    /// The time to put into certificates and to tell agents: the clock's, or the log's if the clock was never set.
+    pub fn signing_time(&self) -> UnixTime {
+        let clock = unix_time(wall_clock().0 / 1_000);
+        if is_clock_set() {
+            return clock;
+        }
+        let ca_created_at = self.ca_certificates().map(|certificates| certificates.first().not_before);
+        self.log_time().max(ca_created_at).unwrap_or(clock)
+    }
+
+    /// Records the wall time of the last applied entry.
+    pub fn note_log_time(&self, time: WallTime) {
+        if time.0 / 1_000 >= EARLIEST_TIME {
+            self.0.log_time.store(time.0 / 1_000, Ordering::Relaxed);
+        }
+    }
+
+    fn log_time(&self) -> Option<UnixTime> {
+        Some(self.0.log_time.load(Ordering::Relaxed)).filter(|seconds| *seconds > 0).map(unix_time)
+    }
+
+    /// Whether the gRPC port accepts TLS. It does from before the enrolment on, whose answer may be lost.
+    pub(crate) fn serves_tls(&self) -> bool {
+        self.0.identity.get().is_some() && self.0.keys.load().own.is_some()
+    }
+
+    pub(crate) fn grpc_config(&self) -> Result<Arc<ServerConfig>, Error> {
+        Ok(self.certificate()?.grpc.clone())
+    }
+
+    pub(crate) fn http_config(&self) -> Result<Arc<ServerConfig>, Error> {
+        Ok(self.certificate()?.http.clone())
+    }
+
+    /// Connects to other peers by mutual TLS.
+    pub(super) fn connector(&self) -> Result<Connector, Error> {
+        let own = self.certificate()?;
+        Connector::new(self.clone(), Some((&own.key, &own.chain)))
+    }
+
+    /// The certificate covers both this machine's time and the log's, so it stays valid if either is wrong.
+    fn certificate(&self) -> Result<Arc<OwnCertificate>, Error> {
+        let clock = self.signing_time();
+        let log = self.log_time().unwrap_or(clock);
+        let mut cached = lock(&self.0.certificate);
+        match &*cached {
+            Some(own) if own.fresh.contains(&clock) && own.fresh.contains(&log) => Ok(own.clone()),
+            _ => Ok(cached.insert(Arc::new(self.sign(clock.min(log), clock.max(log))?)).clone()),
+        }
+    }
+
+    fn sign(&self, earliest: UnixTime, latest: UnixTime) -> Result<OwnCertificate, Error> {
+        let (keys, identity) = (self.0.keys.load(), self.0.identity.get());
+        let key = keys.own.clone().map_or_else(PrivateKey::generate, Ok)?;
+        let subject = Subject {
+            cluster: identity.map(|identity| identity.cluster.to_string()).unwrap_or_default(),
+            holder: Holder::Peer(identity.map_or(0, |identity| identity.peer.0)),
+        };
+        let issue = |by: &Authority| by.issue_between(&key.public_key(), &subject, &self.0.hosts, earliest..=latest);
+        let chain = match (&keys.signer, &keys.enrolled) {
+            (Some(signer), _) => issue(signer)?,
+            (None, Some(enrolled)) => enrolled.clone(),
+            // Other peers accept a registered key in any certificate, and health probes don't verify theirs.
+            (None, None) => issue(&Authority::generate(earliest)?)?,
+        };
+        Ok(OwnCertificate {
+            grpc: server_config(&key, &chain)?,
+            http: crate::listener::https_config(chain.to_der(), key.to_der())?,
+            fresh: earliest..unix_time(latest.as_secs() + CERTIFICATE_LIFETIME.as_secs() / 2),
+            key,
+            chain,
+        })
+    }
+}

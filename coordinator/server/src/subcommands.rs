@@ -1,0 +1,81 @@
+//! The subcommands of `rollcall-coordinator`.
+
+use std::path::PathBuf;
+
+use clap::{Args as ClapArgs, Subcommand};
+
+/// The offline commands.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Inspect and restore snapshots.
+    #[command(subcommand)]
+    Snapshot(SnapshotCommand),
+    /// Recover after a majority of the peers is permanently lost.
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
+    /// `man` and `completions`.
+    #[command(flatten)]
+    Describe(rollcall_daemon::help::HelpCommand),
+}
+
+/// Commands on the data directory of a stopped peer.
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Create a new cluster of one peer from this peer's data.
+    #[command(after_help = "\
+Example: preview the recovery, then run it
+  rollcall-coordinator cluster recover --data-dir /var/lib/rollcall
+  rollcall-coordinator cluster recover --data-dir /var/lib/rollcall --force")]
+    Recover {
+        /// Recover instead of showing a preview. The other peers' data becomes unusable.
+        #[arg(long)]
+        force: bool,
+        /// For the audit trail.
+        #[command(flatten)]
+        origin: Origin,
+    },
+}
+
+/// The actor and reason for the audit trail.
+#[derive(Debug, Clone, ClapArgs)]
+pub struct Origin {
+    /// The name to record in the audit trail.
+    #[arg(long, value_name = "NAME", default_value = "rollcall-coordinator", env = "ROLLCALL_ACTOR")]
+    pub actor: String,
+    /// The reason to record in the audit trail.
+    #[arg(long, value_name = "TEXT", env = "ROLLCALL_REASON")]
+    pub reason: Option<String>,
+}
+
+/// The options for a recovered or restored cluster.
+#[derive(Debug, Clone)]
+pub struct RefoundArgs {
+    /// The peer's new address; `None` keeps the old one.
+    pub advertise: Option<String>,
+    /// For the audit trail.
+    pub origin: Origin,
+}
+
+/// Commands on a snapshot file. They need no running peer.
+#[derive(Debug, Subcommand)]
+pub enum SnapshotCommand {
+    /// Verify a snapshot and print a summary as JSON; `rollcall snapshot inspect` prints it as a table.
+    #[command(after_help = "Example:\n  rollcall-coordinator snapshot inspect /var/lib/rollcall/snapshots/*.snap")]
+    Inspect {
+        /// The file.
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+    },
+    /// Make a new cluster of one peer from a file, in an empty data directory.
+    #[command(after_help = "\
+Example:
+  rollcall-coordinator snapshot restore /backup/rollcall.snap --data-dir /var/lib/rollcall --advertise 10.0.0.1:7400")]
+    Restore {
+        /// The file.
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+        /// For the audit trail.
+        #[command(flatten)]
+        origin: Origin,
+    },
+}
