@@ -245,6 +245,10 @@ pub enum Command {
         /// What a killed service does to a rollout.
         kill_action: KillAction,
     },
+    /// A command with the proof of its caller, made by [`Command::proved`]. Since feature level 4.
+    Proved(Box<crate::Proved>),
+    /// Changes keys, people, invitations or the CA. Since feature level 4.
+    Access(Box<crate::AccessCommand>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::NewLevel),

@@ -9,11 +9,12 @@
 //! | 1 | 0.1.0 | everything of that version |
 //! | 2 | 0.2.0 | `apply/level_2.rs`: a soak ends with a health check, killed services pause the rollout |
 //! | 3 | 0.2.0 | `apply/level_3.rs`: natural order, request ids kept by time, a deletion counts as a change |
+//! | 4 | 0.2.0 | `access`: keys, roles and invitations. An open cluster decides as at level 3 |
 
 use crate::{Command, LogEntry, State};
 
 /// The highest level of this release.
-const LEVEL: u32 = 3;
+const LEVEL: u32 = 4;
 
 /// The highest level that this build knows.
 #[must_use]

@@ -1,6 +1,7 @@
 //! Rollcall's replicated state machine and planner, as pure functions.
 //!
 //! - [`State::apply`] takes one log entry at a time and checks every safety rule; it refuses with a [`Rejection`].
+//! - [`State::authorize`] says whether a caller may run a command. `apply` asks it first.
 //! - [`plan()`] chooses what the leader proposes next. It can be slow or wrong, never unsafe.
 //! - [`orders_for`] derives what a node should be doing now.
 //! - [`ChainHead`] is the head of the audit trail's hash chain.
@@ -17,6 +18,7 @@
 
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod access;
 mod apply;
 mod audit;
 mod check;
@@ -46,7 +48,11 @@ mod schedule;
 mod state;
 mod waiting_on;
 
-pub use apply::{Applied, Recovered, Recovery, recovered_revision};
+pub use access::{
+    Access, AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Enrolment, Expiry, Grant, Identity,
+    Invitation, Invitee, Key, KeyHolder, NodeAccess, Patterns, PendingCaller, Proof, Proved, Role, SecurityMode, User,
+};
+pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_revision};
 pub use audit::{ChainHead, ChainedRecord, canonical_bytes};
 pub use check::{Violation, check};
 pub use command::{Command, RolloutVerb};

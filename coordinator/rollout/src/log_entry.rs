@@ -28,6 +28,10 @@ impl Actor {
     pub fn coordinator() -> Self {
         Self(COORDINATOR.to_owned())
     }
+
+    pub(crate) fn is_coordinator(&self) -> bool {
+        self.0 == COORDINATOR
+    }
 }
 
 /// A command that a client, a session or the planner submits to the log.
@@ -55,7 +59,7 @@ impl Proposal {
     /// Whether the coordinator itself asks.
     #[must_use]
     pub fn is_internal(&self) -> bool {
-        self.actor.0 == COORDINATOR
+        self.actor.is_coordinator()
     }
 }
 

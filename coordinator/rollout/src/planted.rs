@@ -38,6 +38,8 @@ pub enum Planted {
     SilenceCounts,
     /// A reboot ignores the other groups on the machine.
     RebootUnasked,
+    /// `apply` identifies the caller but does not check the role.
+    RoleUnchecked,
 }
 
 #[cfg(debug_assertions)]

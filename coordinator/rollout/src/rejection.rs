@@ -32,6 +32,8 @@ pub enum Reply {
     SessionOpened(SessionEpoch),
     /// The answer to each report of a batch.
     Reported(Vec<Result<(), Rejection>>),
+    /// The holder of an enrolled key. Since feature level 4.
+    Enrolled(crate::KeyHolder),
 }
 
 /// Why a well-formed command had no effect. Every peer computes the same rejection.
@@ -447,6 +449,9 @@ pub enum Rejection {
         /// The leader's wall clock.
         leader_time: WallTime,
     },
+    /// The caller lacks a right, or a change of access is invalid. Since feature level 4.
+    #[error(transparent)]
+    Access(#[from] crate::AccessRejection),
 }
 
 impl Rejection {
@@ -455,6 +460,7 @@ impl Rejection {
     pub fn name(&self) -> &'static str {
         match self {
             Self::NotGrantable(waiting_on) => waiting_on.name(),
+            Self::Access(rejection) => rejection.into(),
             other => other.into(),
         }
     }

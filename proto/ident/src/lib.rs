@@ -8,6 +8,7 @@
 
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod access;
 mod endpoint;
 mod escape;
 mod id;
@@ -21,6 +22,7 @@ mod text;
 mod time;
 mod written;
 
+pub use access::{KeyId, Pattern, SecretHash, UserName};
 pub use endpoint::{Endpoint, EndpointError};
 pub use escape::escape_controls;
 pub use id::{

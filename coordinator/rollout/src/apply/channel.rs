@@ -32,6 +32,7 @@ impl Transition<'_> {
         }
         self.expect_channel(channel)?;
         self.state.channels.remove(channel);
+        self.state.access.0.promoters.remove(channel);
         self.note_deleted(Deletable::Channel(channel.clone()));
         self.emit(Event::ChannelDeleted { channel: channel.clone() });
         Ok(Reply::Done)
@@ -59,6 +60,7 @@ impl Transition<'_> {
                 return Err(Rejection::AlreadySo(format!("{release} is in channel {channel}")));
             }
             found.releases.insert(release.clone(), ChannelRelease { digest, promoted_at });
+            self.note_promoter(channel, release);
             self.emit(Event::ReleasePromoted { release: release.clone(), channel: channel.clone(), digest });
         }
         let releases: Vec<ReleaseIdent> = releases.iter().map(|(release, _)| release.clone()).collect();
@@ -76,6 +78,7 @@ impl Transition<'_> {
             if found.releases.remove(release).is_none() {
                 return Err(Rejection::NotInChannel { release: release.clone(), channel: channel.clone() });
             }
+            self.forget_promoter(channel, release);
             self.emit(Event::ReleaseDemoted { release: release.clone(), channel: channel.clone() });
         }
         let mut ended = Vec::new();

@@ -57,7 +57,7 @@ impl Transition<'_> {
     }
 
     /// Registers a peer. Its id is this entry's revision, so no id is used twice.
-    pub(super) fn add_peer(&mut self, address: &str) -> Result<Reply, Rejection> {
+    pub(super) fn add_peer(&mut self, address: &str) -> Result<PeerId, Rejection> {
         if let Some(peer) = self.state.peers.values().find(|peer| peer.address == address) {
             return Err(Rejection::PeerAddressTaken { address: address.to_owned(), peer: peer.id });
         }
@@ -66,7 +66,7 @@ impl Transition<'_> {
         self.state.peers.insert(id, Peer::new(id, address.to_owned()));
         self.emit(Event::PeerAdded { peer: id, address: address.to_owned() });
         self.find_hosts();
-        Ok(Reply::PeerAdded(id))
+        Ok(id)
     }
 
     pub(super) fn move_peer(&mut self, id: PeerId, address: &str) -> Result<Reply, Rejection> {
@@ -89,6 +89,7 @@ impl Transition<'_> {
         }
         self.state.leader = self.state.leader.filter(|leader| *leader != peer);
         self.emit(Event::PeerRemoved { peer });
+        self.revoke_peer(peer);
         self.find_hosts();
         Ok(Reply::Done)
     }

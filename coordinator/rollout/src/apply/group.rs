@@ -67,6 +67,7 @@ impl Transition<'_> {
         if let Some(channel) = group.channel.clone() {
             self.ensure_channel(&channel);
         }
+        self.note_group_change(&group, is_new_config)?;
         self.state.groups.insert(patch.name.clone(), group);
         if let Some(kill_action) = kill_action {
             self.state.added.0.kill_actions.put(patch.name.clone(), Some(kill_action));
@@ -158,6 +159,7 @@ impl Transition<'_> {
         }
         self.state.groups.remove(name);
         self.state.added.0.kill_actions.remove(name);
+        self.state.access.0.groups.remove(name);
         self.note_deleted(Deletable::Group(name.clone()));
         self.forget_rollouts(name, 0);
         self.emit(Event::GroupDeleted { group: name.clone() });

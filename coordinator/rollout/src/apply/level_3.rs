@@ -16,7 +16,7 @@ impl Transition<'_> {
         let section = &mut self.state.level_3.0;
         section.deletions = Deletions::after(self.revision);
         for (id, first) in std::mem::take(&mut self.state.requests).iter() {
-            section.outcomes.insert(id, &first.command, &first.outcome, first.revision, self.now);
+            section.outcomes.insert(None, id, &first.command, &first.outcome, first.revision, self.now);
         }
     }
 

@@ -5,13 +5,14 @@
 //!
 //! # Invariants
 //! - A rejected command changes nothing. Its entry still advances the clock, fires deadlines and records the request's
-//!   outcome.
+//!   outcome. The one exception is the alarm for a second key (`access/migration.rs`).
 //! - Strings that go into the state, an event or an outcome are stored bytes. Rewording one needs a feature level.
 //! - After every entry the state passes the linter ([`crate::check()`]); debug builds assert it.
 //!
 //! # Deliberately absent
 //! Choosing the next node. The planner does that, and `apply` never calls it.
 
+mod access;
 mod batch;
 mod channel;
 mod cluster;
@@ -39,6 +40,7 @@ mod step_report;
 mod verification;
 mod window;
 
+pub use access::{NewCa, RecoveredAccess};
 pub(crate) use index::MemberSets;
 pub use recovery::{Recovered, Recovery, recovered_revision};
 
@@ -47,7 +49,7 @@ use std::collections::BTreeSet;
 use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, GroupName, NodeId, Revision};
 
-use crate::{Actor, Command, Event, HistoryRecord, LogEntry, Rejection, Reply, Stamp, State};
+use crate::{AccessCommand, Actor, Command, Event, HistoryRecord, LogEntry, Proof, Rejection, Reply, Stamp, State};
 
 /// The result of applying an entry.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -66,6 +68,8 @@ pub(crate) struct Transition<'a> {
     revision: Revision,
     now: Stamp,
     actor: &'a Actor,
+    /// How the actor was proved. `None` for the coordinator.
+    proof: Option<Proof>,
     reason: Option<&'a str>,
     expected_revision: Option<Revision>,
     events: Vec<Event>,
@@ -102,12 +106,23 @@ impl State {
         self.now = now;
         self.revision = revision;
         let proposal = &entry.proposal;
-        let (actor, reason) = (&proposal.actor, proposal.reason.as_deref());
+        // ORDER: the rights come before the request id, so a refused caller neither reads nor stores an outcome.
+        let proved_actor = self.authorize(proposal, now).map(|identity| identity.actor(&proposal.actor));
+        let (actor, reason, proof) = match &proved_actor {
+            Ok(proved) => (proved.as_ref().unwrap_or(&proposal.actor), proposal.reason.as_deref(), proposal.proof()),
+            // Deadlines may fire in this entry. Their record must not carry a refused caller's name or text.
+            Err(_) => (&Actor::coordinator(), None, None),
+        };
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
+        transition.proof = proof;
         transition.fire_deadlines();
-        let (decided_at, outcome) = transition.run_once(proposal);
+        let (decided_at, outcome) = match &proved_actor {
+            Ok(_) => transition.run_once(proposal),
+            Err(refusal) => (revision, Err(refusal.clone())),
+        };
         transition.fire_deadlines();
         transition.reconcile();
+        transition.note_proof();
         let record = transition.into_record();
         self.chain(&record);
         Applied { revision: decided_at, outcome, record }
@@ -124,7 +139,7 @@ impl<'a> Transition<'a> {
         expected_revision: Option<Revision>,
     ) -> Self {
         let (events, touched, touched_members) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-        Self { state, revision, now, actor, reason, expected_revision, events, touched, touched_members }
+        Self { state, revision, now, actor, proof: None, reason, expected_revision, events, touched, touched_members }
     }
 
     /// The history record of this entry.
@@ -145,11 +160,14 @@ impl Transition<'_> {
         let (before, event_count) = (self.state.clone(), self.events.len());
         let (touched, touched_members) = (self.touched.clone(), self.touched_members.clone());
         let outcome = self.run(command);
-        if outcome.is_err() {
+        if let Err(rejection) = &outcome {
             *self.state = before;
             self.events.truncate(event_count);
             self.touched = touched;
             self.touched_members = touched_members;
+            self.note_second_key(command, rejection);
+        } else {
+            self.note_clear_writer();
         }
         // INVARIANT I-23: every accepted operator command has an event in the history.
         let is_reported = outcome.is_err() || self.events.len() > event_count || may_emit_no_event(command);
@@ -160,7 +178,7 @@ impl Transition<'_> {
     fn run(&mut self, command: &Command) -> Result<Reply, Rejection> {
         match command {
             Command::InitCluster { cluster_id } => self.init_cluster(*cluster_id),
-            Command::AddPeer { address } => self.add_peer(address),
+            Command::AddPeer { address } => self.add_peer(address).map(Reply::PeerAdded),
             Command::RemovePeer { peer } => self.remove_peer(*peer),
             Command::MovePeer { peer, address } => self.move_peer(*peer, address),
             Command::AdvanceClock => Ok(Reply::Done),
@@ -198,6 +216,8 @@ impl Transition<'_> {
             #[cfg(debug_assertions)]
             Command::TryLevel(level) => self.try_level(*level),
             Command::NotePeers { leader, standings } => self.note_peers(*leader, standings),
+            Command::Proved(_) => self.run(command.without_proof()),
+            Command::Access(command) => self.change_access(command),
         }
     }
 
@@ -216,6 +236,9 @@ impl Transition<'_> {
 
 /// Whether the command is an internal one that may produce no event.
 fn may_emit_no_event(command: &Command) -> bool {
+    if let Command::Access(command) = command {
+        return matches!(**command, AccessCommand::Enrol(_) | AccessCommand::NoteCaFollowed { .. });
+    }
     matches!(
         command,
         Command::AdvanceClock

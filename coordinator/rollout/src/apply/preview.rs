@@ -20,6 +20,7 @@ impl State {
             revision,
             now,
             actor: &actor,
+            proof: None,
             reason: None,
             expected_revision: None,
             events: Vec::new(),

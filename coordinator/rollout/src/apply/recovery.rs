@@ -11,7 +11,7 @@
 
 use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, WallTime};
 
-use super::Transition;
+use super::{NewCa, RecoveredAccess, Transition};
 use crate::state::Peer;
 use crate::{Actor, Event, HistoryRecord, Stamp, State};
 
@@ -46,6 +46,8 @@ pub struct Recovered {
     pub freeze: FreezeId,
     /// The history record of the recovery.
     pub record: HistoryRecord,
+    /// What happened to credentials.
+    pub access: RecoveredAccess,
 }
 
 /// The first revision of a cluster recovered from one that had reached `last`.
@@ -67,6 +69,19 @@ impl State {
         actor: &Actor,
         reason: Option<&str>,
         recovery: &Recovery,
+    ) -> Recovered {
+        self.recover_with(last, wall_time, actor, reason, recovery, None)
+    }
+
+    /// Like [`Self::recover`]. If the CA key is lost, `new_ca` replaces the CA.
+    pub fn recover_with(
+        &mut self,
+        last: Revision,
+        wall_time: WallTime,
+        actor: &Actor,
+        reason: Option<&str>,
+        recovery: &Recovery,
+        new_ca: Option<&NewCa>,
     ) -> Recovered {
         let revision = recovered_revision(last.max(self.revision));
         // Cluster time continues from its last value, as after any period without a leader.
@@ -93,6 +108,7 @@ impl State {
             peer,
         });
         transition.find_hosts();
+        let access = transition.recover_access(&given_up, new_ca);
         // The freeze starts at time 0, because the next leader's clock may be behind this machine's.
         let frozen = transition.create_freeze(&[], Some(WallTime(0)), None);
         assert!(frozen.is_ok(), "a freeze of all groups without an end is never refused: {frozen:?}");
@@ -101,7 +117,7 @@ impl State {
         self.chain(&record);
         let violations = if cfg!(debug_assertions) { crate::check(self) } else { Vec::new() };
         assert!(violations.is_empty(), "a recovery at {revision} breaks invariants: {violations:?}");
-        Recovered { revision, peer, given_up, freeze: FreezeId(revision.0), record }
+        Recovered { revision, peer, given_up, freeze: FreezeId(revision.0), record, access }
     }
 }
 

@@ -11,6 +11,16 @@ impl Transition<'_> {
     /// Removes the old node, which frees its name. If the new node has joined under another name, it keeps that name
     /// and takes the old node's place in inventories.
     pub(super) fn replace_node(&mut self, old: NodeId, new: NodeId, force: bool) -> Result<Reply, Rejection> {
+        self.replace_node_by(old, new, self.state.nodes.get(&new).map(|node| node.name.clone()), force)
+    }
+
+    pub(super) fn replace_node_by(
+        &mut self,
+        old: NodeId,
+        new: NodeId,
+        new_name: Option<NodeName>,
+        force: bool,
+    ) -> Result<Reply, Rejection> {
         if old == new {
             return Err(Rejection::ReplacedByItself(new));
         }
@@ -20,7 +30,6 @@ impl Transition<'_> {
         let before = self.state.nodes.get(&old).ok_or_else(|| Rejection::UnknownNode(old.to_string()))?;
         let (name, groups) = (before.name.clone(), before.services.keys().cloned().collect::<Vec<_>>());
         self.remove_node(old, force)?;
-        let new_name = self.state.nodes.get(&new).map(|node| node.name.clone());
         for group in new_name.iter().flat_map(|new_name| groups.iter().map(move |group| (group, new_name))) {
             self.replace_in_inventory(group.0, &name, group.1);
         }

@@ -4,7 +4,7 @@ use rollcall_ident::{RequestId, Revision};
 
 use super::Transition;
 use crate::state::{Deletable, StoredRequest};
-use crate::{Command, Proposal, Rejection, Reply};
+use crate::{Actor, Command, Proposal, Rejection, Reply};
 
 /// An outcome and the revision of the entry that produced it.
 type Decided = (Revision, Result<Reply, Rejection>);
@@ -12,10 +12,12 @@ type Decided = (Revision, Result<Reply, Rejection>);
 impl Transition<'_> {
     /// Runs the proposal's command. A retry gets the first outcome instead.
     pub(super) fn run_once(&mut self, proposal: &Proposal) -> Decided {
-        let (command, revision, now) = (&proposal.command, self.revision, self.now);
+        let (command, revision, now) = (proposal.command.without_proof(), self.revision, self.now);
         self.state.level_3.0.outcomes.remove_expired(now.cluster_time);
+        self.forget_clear_writer(proposal);
+        let owner = self.is_proved().then_some(self.actor);
         let Some(id) = &proposal.request_id else { return (revision, self.run_or_undo(command)) };
-        if let Some(first) = self.first_outcome(id, command) {
+        if let Some(first) = self.first_outcome(owner, id, command) {
             return first;
         }
         if self.has_level_3()
@@ -25,7 +27,7 @@ impl Transition<'_> {
         }
         let outcome = self.run_or_undo(command);
         if self.has_level_3() {
-            self.state.level_3.0.outcomes.insert(id, command, &outcome, revision, now);
+            self.state.level_3.0.outcomes.insert(owner, id, command, &outcome, revision, now);
         } else {
             let answered = StoredRequest { revision, command: command.clone(), outcome: outcome.clone() };
             self.state.requests.remember(id.clone(), answered);
@@ -33,9 +35,9 @@ impl Transition<'_> {
         (revision, outcome)
     }
 
-    fn first_outcome(&self, id: &RequestId, command: &Command) -> Option<Decided> {
+    fn first_outcome(&self, owner: Option<&Actor>, id: &RequestId, command: &Command) -> Option<Decided> {
         let (revision, outcome) = if self.has_level_3() {
-            let first = self.state.level_3().outcomes.get(id, self.clock())?;
+            let first = self.state.level_3().outcomes.get(owner, id, self.clock())?;
             (first.revision, first.result_of(command))
         } else {
             let first = self.state.requests.get(id)?;

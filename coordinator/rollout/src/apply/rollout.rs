@@ -83,7 +83,9 @@ impl Transition<'_> {
                 // The superseded rollout moved no node, so the new one inherits its starting point.
                 (previous, was_settled) = (active.previous.clone(), active.was_settled);
             }
-            let active = active.id;
+        }
+        self.note_starters(name, target);
+        if let Some(active) = self.state.active_rollout(name).map(|active| active.id) {
             self.end_rollout(active, RolloutStatus::Superseded, format!("superseded by a rollout to {target}"));
         }
         let id = self.free_id();

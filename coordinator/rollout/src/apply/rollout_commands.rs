@@ -107,6 +107,9 @@ impl Transition<'_> {
             rollout.modified_revision = self.revision;
             let group = rollout.group.clone();
             self.touch(&group);
+            if matches!(verb, RolloutVerb::Retry { .. } | RolloutVerb::RetryPast { .. }) {
+                self.add_starter(&group);
+            }
         }
         Ok(Reply::Done)
     }
@@ -122,6 +125,7 @@ impl Transition<'_> {
     }
 
     fn approve(&mut self, id: RolloutId) -> Result<(), Rejection> {
+        self.expect_second_person(id)?;
         let (now, actor) = (self.now, self.actor.clone());
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return Err(Rejection::UnknownRollout(id)) };
         if rollout.started_by == actor {

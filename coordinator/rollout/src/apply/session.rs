@@ -54,6 +54,7 @@ impl Transition<'_> {
             services: before.as_ref().map(|before| before.services.clone()).unwrap_or_default(),
         };
         self.state.nodes.insert(id, node);
+        self.note_session_proof(hello);
         self.find_hosted(id);
         self.state.node_names.insert(hello.name.clone(), id);
         self.state.sessions.insert((host, epoch), id);
@@ -266,6 +267,7 @@ impl Transition<'_> {
         }
         self.state.nodes.remove(&id);
         self.forget_node(id);
+        self.revoke_node(id);
         self.find_hosted(id);
         self.state.node_names.remove(&name);
         self.state.deadlines.clear(&DeadlineKey::StaleAfter(id));

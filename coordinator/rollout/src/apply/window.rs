@@ -17,6 +17,7 @@ impl Transition<'_> {
         }
         let id = self.put_window(name, window.clone());
         self.update_openness(name);
+        self.add_starter(name);
         Ok(Reply::WindowAdded(id))
     }
 
@@ -27,6 +28,7 @@ impl Transition<'_> {
             return Err(Rejection::UnknownWindow { group: name.clone(), window: id });
         }
         self.drop_window(name, id);
+        self.add_starter(name);
         self.update_openness(name);
         Ok(Reply::Done)
     }

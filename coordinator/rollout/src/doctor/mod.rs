@@ -29,6 +29,8 @@ pub enum Severity {
     Error,
     /// Something works but needs attention.
     Warning,
+    /// Something is worth knowing. It does not change the exit code.
+    Note,
 }
 
 /// A problem, with advice.

@@ -46,6 +46,7 @@ impl Event {
             | Self::ReleaseChanged { group, .. }
             | Self::ReleasePrefetched { group, .. }
             | Self::PrefetchFailed { group, .. } => Some(group),
+            Self::Access(event) => event.group(),
             Self::ClusterInitialized { .. }
             | Self::ClusterRecovered { .. }
             | Self::PeerAdded { .. }
@@ -142,6 +143,7 @@ impl Event {
             | Self::ReleaseChanged { node, name, .. }
             | Self::ReleasePrefetched { node, name, .. }
             | Self::PrefetchFailed { node, name, .. } => Some((*node, name)),
+            Self::Access(event) => event.node(),
             _ => None,
         }
     }

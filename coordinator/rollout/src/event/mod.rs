@@ -358,6 +358,8 @@ pub enum Event {
         node: NodeId,
         name: NodeName,
     },
+    /// Since feature level 4.
+    Access(crate::AccessEvent),
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
@@ -380,6 +382,9 @@ impl Event {
     /// The event's name, in snake_case.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        self.into()
+        match self {
+            Self::Access(event) => event.into(),
+            other => other.into(),
+        }
     }
 }

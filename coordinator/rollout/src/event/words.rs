@@ -25,6 +25,7 @@ impl fmt::Display for Event {
             Self::ClusterRecovered { cluster_id, former_cluster_id: None, peer, .. } => {
                 write!(f, "cluster {cluster_id} made of an empty one, with peer {peer} alone")
             }
+            Self::Access(event) => event.fmt(f),
             Self::PeerAdded { peer, address } => write!(f, "peer {peer} at {address} added"),
             Self::PeerMoved { peer, address } => write!(f, "peer {peer} is at {address} from now on"),
             Self::PeerRemoved { peer } => write!(f, "peer {peer} removed"),

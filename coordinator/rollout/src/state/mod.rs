@@ -43,7 +43,7 @@ use rollcall_ident::{
     RequestId, Revision, RolloutId, SessionEpoch, WallTime,
 };
 
-use crate::{ChainHead, Freeze, KillAction, Map, Stamp};
+use crate::{Access, Actor, ChainHead, Freeze, KillAction, Map, Proof, Stamp};
 
 /// The replicated state. A clone is cheap because it shares all maps.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
@@ -78,6 +78,8 @@ pub struct State {
     pub(crate) added: StoredApart<Added>,
     /// What feature level 3 adds.
     pub(crate) level_3: StoredApart<Level3>,
+    /// What feature level 4 adds.
+    pub(crate) access: StoredApart<Access>,
 }
 
 impl State {
@@ -223,9 +225,16 @@ impl State {
     /// The node that an earlier request with this id asked to remove or replace. A retry can no longer resolve its name.
     #[must_use]
     pub fn node_removed_by(&self, id: &RequestId) -> Option<NodeId> {
+        self.node_removed_for(Proof::Claimed, &Actor::default(), id)
+    }
+
+    /// Like [`Self::node_removed_by`], among the requests of one caller.
+    #[must_use]
+    pub fn node_removed_for(&self, proof: Proof, claimed: &Actor, id: &RequestId) -> Option<NodeId> {
+        let owner = self.identify(proof, self.now).ok()?.actor(claimed);
         match self.requests.get(id) {
             Some(answered) => answered.command.removed_node(),
-            None => self.level_3().outcomes.get(id, self.clock())?.removed_node,
+            None => self.level_3().outcomes.get(owner.as_ref(), id, self.clock())?.removed_node,
         }
     }
 

@@ -9,7 +9,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, Millis, NodeId, RequestId, Revision};
 
 use crate::planted::{Planted, is_planted};
-use crate::{Command, Map, Rejection, Reply, Stamp};
+use crate::{Actor, Command, Map, Rejection, Reply, Stamp};
 
 /// BOUND: outcomes in the table. That allows over 750 requests with an id per second, sustained.
 const MAX_OUTCOMES: usize = 500_000;
@@ -35,6 +35,11 @@ fn encode(value: &impl Encode) -> Vec<u8> {
 
 fn fingerprint(value: &impl Encode) -> Fingerprint {
     *blake3::hash(&encode(value)).as_bytes().first_chunk().expect("a hash has 32 bytes")
+}
+
+/// Each proved caller has its own request ids. Unauthenticated callers share theirs.
+fn key_of(owner: Option<&Actor>, id: &RequestId) -> Fingerprint {
+    owner.map_or_else(|| fingerprint(id), |owner| fingerprint(&(id, owner)))
 }
 
 /// The table of outcomes.
@@ -75,8 +80,8 @@ impl Outcome {
 
 impl Outcomes {
     /// The outcome of a request, unless it has expired.
-    pub fn get(&self, id: &RequestId, now: ClusterTime) -> Option<&Outcome> {
-        self.by_id.get(&fingerprint(id)).filter(|outcome| now <= outcome.kept_until)
+    pub fn get(&self, owner: Option<&Actor>, id: &RequestId, now: ClusterTime) -> Option<&Outcome> {
+        self.by_id.get(&key_of(owner, id)).filter(|outcome| now <= outcome.kept_until)
     }
 
     /// Checks that a request whose id is not in the table may run.
@@ -96,13 +101,14 @@ impl Outcomes {
     /// Stores the result of the request that was applied at `revision`.
     pub fn insert(
         &mut self,
+        owner: Option<&Actor>,
         id: &RequestId,
         command: &Command,
         result: &Result<Reply, Rejection>,
         revision: Revision,
         now: Stamp,
     ) {
-        let key = fingerprint(id);
+        let key = key_of(owner, id);
         // An expired outcome with this id may still be in the table.
         self.remove(key);
         let ahead = id.made_at().map(|made_at| made_at.0.saturating_sub(now.wall_time.0).min(MAX_CLIENT_SKEW.0));
@@ -146,7 +152,7 @@ mod tests {
         let id = |number: usize| number.to_string().parse::<RequestId>().unwrap();
         let (mut table, mut now, mut count) = (Outcomes::default(), Stamp::default(), 0);
         while table.admit(&id(count), now).is_ok() && count <= MAX_OUTCOMES {
-            table.insert(&id(count), &Command::AdvanceClock, result, Revision(1), now);
+            table.insert(None, &id(count), &Command::AdvanceClock, result, Revision(1), now);
             count += 1;
         }
         now.cluster_time = now.cluster_time + RequestId::RETENTION;

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use rollcall_rollout::Rejection;
+use rollcall_rollout::{AccessRejection, Rejection};
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
@@ -78,6 +78,7 @@ pub fn refused(rejection: &Rejection) -> Status {
         | Rejection::OtherPackage { .. }
         | Rejection::ReplacedByItself(_)
         | Rejection::RequestIdReused(_) => Code::InvalidArgument,
+        Rejection::Access(rejection) => access_code(rejection),
         Rejection::RevisionMoved { .. } => Code::Aborted,
         Rejection::Busy { .. } => Code::ResourceExhausted,
         Rejection::GroupBusy { .. }
@@ -118,10 +119,60 @@ pub fn refused(rejection: &Rejection) -> Status {
         // A client whose clock is behind can make a valid id with this time.
         details.set_error_info(rejection.name(), DOMAIN, [("leader_time_ms".to_owned(), leader_time.0.to_string())]);
     }
-    if let Rejection::InvalidGroup { field, problem, .. } | Rejection::InvalidTime { field, problem } = rejection {
+    if let Rejection::InvalidGroup { field, problem, .. }
+    | Rejection::InvalidTime { field, problem }
+    | Rejection::Access(AccessRejection::InvalidArgument { field, problem }) = rejection
+    {
         details.add_bad_request_violation(field, problem);
     }
     Status::with_error_details(code, rejection.to_string(), details)
+}
+
+fn access_code(rejection: &AccessRejection) -> Code {
+    match rejection {
+        AccessRejection::Unauthenticated
+        | AccessRejection::UnknownKey
+        | AccessRejection::KeyRevoked
+        | AccessRejection::KeyExpired(_)
+        | AccessRejection::UserSuspended(_)
+        | AccessRejection::CredentialRequired
+        | AccessRejection::ActorNeedsKey(_)
+        | AccessRejection::NodeNeedsKey(_)
+        | AccessRejection::UnknownInvitation { .. }
+        | AccessRejection::InvitationExpired { .. }
+        | AccessRejection::InvitationUsed { .. }
+        | AccessRejection::InvitationRequired { .. } => Code::Unauthenticated,
+        AccessRejection::RoleMissing { .. }
+        | AccessRejection::GroupNotAllowed { .. }
+        | AccessRejection::GroupHostsPeer(_)
+        | AccessRejection::ApprovalNeedsAdmin(_)
+        | AccessRejection::LocalOnly
+        | AccessRejection::CoordinatorOnly
+        | AccessRejection::WrongNode(_)
+        | AccessRejection::NameNotInvited { .. }
+        | AccessRejection::GroupNotInvited { .. }
+        | AccessRejection::WrongInvitation { .. }
+        | AccessRejection::SecondKey(_) => Code::PermissionDenied,
+        AccessRejection::NodeExists(_)
+        | AccessRejection::PeerHasKey(_)
+        | AccessRejection::KeyInUse
+        | AccessRejection::UserExists(_)
+        | AccessRejection::KeyNameTaken(_) => Code::AlreadyExists,
+        AccessRejection::ApprovalPending(_)
+        | AccessRejection::ApprovalBySamePerson { .. }
+        | AccessRejection::ClusterOpen
+        | AccessRejection::ClusterSecure
+        | AccessRejection::LevelTooLow
+        | AccessRejection::PeerWithoutKey(_)
+        | AccessRejection::CallersWithoutKey { .. }
+        | AccessRejection::KeyOfPeer(_) => Code::FailedPrecondition,
+        AccessRejection::CaChanged => Code::Aborted,
+        AccessRejection::UnknownUser(_) | AccessRejection::NoSuchKey | AccessRejection::NoSuchInvitation => {
+            Code::NotFound
+        }
+        AccessRejection::AmbiguousId | AccessRejection::InvalidArgument { .. } => Code::InvalidArgument,
+        AccessRejection::LimitReached { .. } => Code::ResourceExhausted,
+    }
 }
 
 /// The write may or may not have taken effect. Clients don't retry it automatically.

@@ -260,7 +260,7 @@ impl Source {
         let Tail { mut state, mut records, .. } = self.tail;
         let before = state.audit_head();
         let recovery = Recovery { cluster_id: *cluster, peer, address: address.clone() };
-        let Recovered { revision, peer, given_up, freeze, record } =
+        let Recovered { revision, peer, given_up, freeze, record, .. } =
             state.recover(Revision(self.last.index), *wall_time, actor, reason.as_deref(), &recovery);
         records.push(ChainedRecord::new(before, record));
         // Start above every term that this peer saw in the old cluster.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use bincode::{CodecError, Decode, Encode, HEADER_BYTES, Kind};
 use bytes::Bytes;
 use rollcall_ident::Revision;
-use rollcall_rollout::{Added, ChainHead, ChainedRecord, Level3, State, check_level};
+use rollcall_rollout::{Access, Added, ChainHead, ChainedRecord, Level3, State, check_level};
 
 use super::disk::{LogIdV1, StoredMembershipV1};
 use super::error::{IoContext as _, StorageError};
@@ -49,6 +49,8 @@ enum SectionV1 {
     Added(Added),
     /// What feature level 3 adds to the state. Written from that level on.
     Level3(Level3),
+    /// What feature level 4 adds to the state. Written from that level on.
+    Access(Access),
 }
 
 /// The zstd level. It is low because the peer keeps serving during a snapshot.
@@ -142,7 +144,11 @@ impl SnapshotFile {
                     state = state.with_level_3(section);
                     continue;
                 }
-                SectionV1::Added(_) | SectionV1::Level3(_) => {
+                SectionV1::Access(section) if found == 0 => {
+                    state = state.with_access(section);
+                    continue;
+                }
+                SectionV1::Added(_) | SectionV1::Level3(_) | SectionV1::Access(_) => {
                     return Err(damaged("a part of the state stands behind its history"));
                 }
                 SectionV1::End { pages, history_floor, anchor } => break (pages, history_floor, anchor),
@@ -281,7 +287,8 @@ impl SnapshotWriter {
         writer.section(&SectionV1::Head(head))?;
         let level_2 = (state.feature_level() >= 2).then(|| SectionV1::Added(state.added().clone()));
         let level_3 = (state.feature_level() >= 3).then(|| SectionV1::Level3(state.level_3().clone()));
-        for section in [Some(SectionV1::State(state)), level_2, level_3].iter().flatten() {
+        let level_4 = (state.feature_level() >= 4).then(|| SectionV1::Access(state.access().clone()));
+        for section in [Some(SectionV1::State(state)), level_2, level_3, level_4].iter().flatten() {
             writer.packed(section)?;
         }
         Ok(writer)
@@ -355,6 +362,9 @@ mod tests {
             state.apply(Revision(level.into()), &LogEntry::new(state.now(), proposal)).outcome.unwrap();
         }
         assert_ne!(*state.level_3(), Level3::default());
+        let mut access = Access::default();
+        access.is_ca_exported = true;
+        let state = state.with_access(access);
         let file = tempfile::NamedTempFile::new().unwrap();
         let membership = MembershipV1 { configs: Vec::new(), nodes: BTreeMap::new() };
         let head = HeadV1 { last_log_id: None, membership: StoredMembershipV1 { log_id: None, membership } };
@@ -364,6 +374,7 @@ mod tests {
         // The tags of the sections are stored bytes.
         let tag = |section| bincode::seal(Kind::SNAPSHOT, &section)[HEADER_BYTES];
         assert_eq!([SectionV1::Added(Added::default()), SectionV1::Level3(Level3::default())].map(tag), [5, 6]);
+        assert_eq!(tag(SectionV1::Access(Access::default())), 7);
     }
 
     #[test]

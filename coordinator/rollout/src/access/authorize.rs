@@ -1,0 +1,262 @@
+//! The rule for each command: who may run it, and on which groups.
+//!
+//! A check passes if its object does not exist. The command then fails with its own rejection, or is a retry.
+
+use rollcall_ident::{ChannelName, GroupName, NodeId, ReleaseIdent, RolloutId};
+
+use super::{AccessCommand, AccessRejection, Identity, Role, SecurityMode};
+use crate::planted::{Planted, is_planted};
+use crate::{Command, Group, GroupPatch, Hello, Proposal, Rejection, RolloutKind, RolloutVerb, Stamp, State};
+
+type Verdict = Result<(), Rejection>;
+
+impl State {
+    /// Checks that the author of `proposal` may run its command, and returns the author.
+    ///
+    /// INVARIANT I-25: a command takes effect only if its author has the right to it at that revision.
+    ///
+    /// # Errors
+    /// The rejection names the missing right and how to get it.
+    pub fn authorize(&self, proposal: &Proposal, now: Stamp) -> Result<Identity<'_>, Rejection> {
+        let (identity, command) = (self.author_of(proposal, now)?, proposal.command.without_proof());
+        let is_open = self.access().mode == SecurityMode::Open && !matches!(command, Command::Access(_));
+        if !is_open && !is_planted(Planted::RoleUnchecked) {
+            Rules { state: self, identity }.check(command)?;
+        }
+        Ok(identity)
+    }
+
+    /// Whether a member of the group runs on a peer's machine. Its hooks can then read the CA key.
+    #[must_use]
+    pub fn group_hosts_peer(&self, name: &GroupName) -> bool {
+        let is_host = |node: &NodeId| self.peers.keys().any(|peer| self.hosts.contains_key(&(*peer, *node)));
+        let is_member = |node| self.nodes.get(node).is_some_and(|node| node.services.contains_key(name));
+        match self.groups.get(name) {
+            Some(group) if group.members.len() < self.hosts.len() => group.members.keys().any(is_host),
+            // Nodes may declare a group before it exists.
+            _ => self.hosts.keys().any(|(_, node)| is_member(node)),
+        }
+    }
+
+    /// Whether only admins may choose what the group runs.
+    #[must_use]
+    pub fn is_admin_only(&self, group: &GroupName) -> bool {
+        self.access().mode != SecurityMode::Open
+            && !self.access().allows_operators(group)
+            && self.group_hosts_peer(group)
+    }
+}
+
+struct Rules<'a> {
+    state: &'a State,
+    identity: Identity<'a>,
+}
+
+impl Rules<'_> {
+    fn check(&self, command: &Command) -> Verdict {
+        if matches!(self.identity, Identity::Coordinator | Identity::Peer(_)) {
+            return Ok(());
+        }
+        let (state, access) = (self.state, self.state.access());
+        match command {
+            // A catch-up needs no approval, so no caller may start one.
+            Command::StartRollout { kind: RolloutKind::CatchUp, .. }
+            | Command::AdvanceClock
+            | Command::GrantToken { .. }
+            | Command::CloseSession { .. }
+            | Command::OrphanSessions { .. }
+            | Command::Reports { .. }
+            | Command::DescribePeer { .. }
+            | Command::NotePeers { .. }
+            | Command::RaiseFeatureLevel { .. }
+            | Command::Proved(_) => Err(AccessRejection::CoordinatorOnly.into()),
+            #[cfg(debug_assertions)]
+            Command::TryLevel(_) => Err(AccessRejection::CoordinatorOnly.into()),
+            Command::OpenSession { hello, .. } => self.may_open_session(hello),
+            Command::Access(command) => self.may_change_access(command),
+
+            Command::AddPeer { .. } => self.is_proved_admin(),
+            Command::RemovePeer { peer } | Command::MovePeer { peer, .. } if access.peer_keys.contains_key(peer) => {
+                self.is_proved_admin()
+            }
+            Command::RemoveNode { node, .. } | Command::ReplaceNode { old: node, .. }
+                if access.nodes.contains_key(node) =>
+            {
+                self.is_proved_admin()
+            }
+            Command::InitCluster { .. }
+            | Command::RemovePeer { .. }
+            | Command::MovePeer { .. }
+            | Command::RemoveNode { .. }
+            | Command::ReplaceNode { .. } => self.identity.require(Role::Admin),
+
+            Command::ApplyGroup { patch } | Command::ApplyGroupWith { patch, .. } => self.may_apply(patch),
+            // A group could otherwise be deleted and declared again without approval.
+            Command::DeleteGroup { group } => self.may_operate([group]).and_then(|()| self.may_drop_approval(group)),
+            Command::StartRollout { group, .. } | Command::UndoRollout { group, .. } => self.may_start(group),
+            Command::Steer { rollout, verb } => self.may_steer(*rollout, verb),
+            Command::AddWindow { group, .. } | Command::RemoveWindow { group, .. } => self.may_operate([group]),
+            Command::CreateFreeze { groups, .. } => self.may_operate_or_all(groups),
+            Command::LiftFreeze { freeze } => match state.freezes.get(freeze) {
+                Some(freeze) => self.may_operate_or_all(&freeze.groups),
+                None => self.may_operate([]),
+            },
+
+            Command::CreateChannel { .. } => self.may_operate([]),
+            Command::DeleteChannel { .. } => self.may_operate_or_all([]),
+            Command::Promote { releases, channel } => self.may_change_channel(channel, releases.iter().map(|it| &it.0)),
+            Command::Demote { releases, channel } => self.may_change_channel(channel, releases),
+            Command::AddQuarantine { release } | Command::RemoveQuarantine { release } => {
+                self.may_operate_or_all(self.groups_running(release).map(|group| &group.name))
+            }
+
+            // A hold or a health override counts in every group of the node.
+            Command::HoldNode { node, .. } | Command::ReleaseNode { node } | Command::SetHealth { node, .. } => {
+                match state.nodes.get(node) {
+                    Some(node) => self.may_operate_or_all(node.services.keys()),
+                    None => self.may_operate([]),
+                }
+            }
+            Command::RevokeToken { node, .. } => self.may_operate(state.tokens.get(node).map(|token| &token.group)),
+        }
+    }
+
+    fn may_change_access(&self, command: &AccessCommand) -> Verdict {
+        match command {
+            AccessCommand::Secure { .. } | AccessCommand::ConfirmUser(_) => {
+                refuse_unless(self.identity == Identity::Local, || AccessRejection::LocalOnly)
+            }
+            AccessCommand::Enrol(_) | AccessCommand::NoteCaFollowed { .. } | AccessCommand::SetPeerKey { .. } => {
+                Err(AccessRejection::CoordinatorOnly.into())
+            }
+            _ if self.state.access().mode == SecurityMode::Open => Err(AccessRejection::ClusterOpen.into()),
+            AccessCommand::FinishSecuring { .. }
+            | AccessCommand::RotateCa { .. }
+            | AccessCommand::NoteCaExported { .. }
+            | AccessCommand::Invite { .. }
+            | AccessCommand::RevokeInvitation(_)
+            | AccessCommand::CreateKey { .. }
+            | AccessCommand::RevokeKey(_)
+            | AccessCommand::SetRoles { .. }
+            | AccessCommand::RemoveUser(_)
+            | AccessCommand::AllowClear(_)
+            | AccessCommand::AllowOperators { .. } => self.is_proved_admin(),
+        }
+    }
+
+    fn is_proved_admin(&self) -> Verdict {
+        refuse_unless(self.identity != Identity::Claimed, || AccessRejection::CredentialRequired)?;
+        self.identity.require(Role::Admin)
+    }
+
+    fn is_admin(&self) -> bool {
+        self.identity.require(Role::Admin).is_ok()
+    }
+
+    /// Checks the caller's group limit. `None` stands for all groups.
+    fn covers(&self, group: Option<&GroupName>) -> Verdict {
+        let (name, grant, remedy) = match self.identity {
+            Identity::User { name, grant } => (name, grant, "rollcall user role"),
+            Identity::Bearer { name, grant } => (name, grant, "rollcall key create"),
+            _ => return Ok(()),
+        };
+        refuse_unless(group.map_or(grant.groups.allow_all(), |group| grant.groups.allow(group.as_str())), || {
+            AccessRejection::GroupNotAllowed {
+                caller: format!("{name} is {grant}"),
+                affected: group.map_or_else(|| "all groups".to_owned(), ToString::to_string),
+                command: remedy.to_owned(),
+            }
+        })
+    }
+
+    fn may_operate<'g>(&self, groups: impl IntoIterator<Item = &'g GroupName>) -> Verdict {
+        self.identity.require(Role::Operator)?;
+        groups.into_iter().try_for_each(|group| self.covers(Some(group)))
+    }
+
+    /// Like `may_operate`, but what belongs to no group needs an operator without a limit.
+    fn may_operate_or_all<'g>(&self, groups: impl IntoIterator<Item = &'g GroupName>) -> Verdict {
+        let mut groups = groups.into_iter().peekable();
+        let is_global = groups.peek().is_none();
+        self.may_operate(groups)?;
+        if is_global { self.covers(None) } else { Ok(()) }
+    }
+
+    /// Checks that the caller may choose which hooks run on the group's machines.
+    fn may_start(&self, group: &GroupName) -> Verdict {
+        self.may_operate([group])?;
+        refuse_unless(!self.state.is_admin_only(group) || self.is_admin(), || {
+            AccessRejection::GroupHostsPeer(group.clone())
+        })
+    }
+
+    /// A group change counts as a start even if it starts nothing now. The next rollout delivers its channel and configuration.
+    fn may_apply(&self, patch: &GroupPatch) -> Verdict {
+        self.may_start(&patch.name)?;
+        if patch.policy.approval_required == Some(false) { self.may_drop_approval(&patch.name) } else { Ok(()) }
+    }
+
+    fn may_drop_approval(&self, name: &GroupName) -> Verdict {
+        let is_required = self.state.groups.get(name).is_some_and(|group| group.policy.approval_required);
+        refuse_unless(!is_required || self.is_admin(), || AccessRejection::ApprovalNeedsAdmin(name.clone()))
+    }
+
+    fn may_steer(&self, rollout: RolloutId, verb: &RolloutVerb) -> Verdict {
+        let is_decision = matches!(verb, RolloutVerb::Approve | RolloutVerb::Deny);
+        self.identity.require(if is_decision { Role::Approver } else { Role::Operator })?;
+        self.state.rollouts.get(&rollout).map_or(Ok(()), |rollout| self.covers(Some(&rollout.group)))
+    }
+
+    /// A release needs the rights for each group that takes it from this channel. If there is none, it needs them for each
+    /// group that runs its package, because those may follow the channel later.
+    fn may_change_channel<'r>(
+        &self,
+        channel: &ChannelName,
+        releases: impl IntoIterator<Item = &'r ReleaseIdent>,
+    ) -> Verdict {
+        self.identity.require(Role::Operator)?;
+        for release in releases {
+            let mut followers =
+                self.groups_running(release).filter(|it| it.channel.as_ref() == Some(channel)).peekable();
+            if followers.peek().is_none() {
+                self.may_operate_or_all(self.groups_running(release).map(|group| &group.name))?;
+            }
+            for group in followers {
+                if group.policy.auto_start { self.may_start(&group.name) } else { self.may_operate([&group.name]) }?;
+            }
+        }
+        Ok(())
+    }
+
+    fn groups_running(&self, release: &ReleaseIdent) -> impl Iterator<Item = &Group> {
+        self.state.groups.values().filter(move |group| group.package == *release.package())
+    }
+
+    /// Reports need no check of their own. They count only in the session that this admits, and only for its groups.
+    fn may_open_session(&self, hello: &Hello) -> Verdict {
+        let access = self.state.access();
+        let (enrolled, name) = (access.nodes.get(&hello.node), || hello.name.clone());
+        if self.identity == Identity::Claimed {
+            refuse_unless(enrolled.is_none_or(|node| node.allows_clear), || AccessRejection::NodeNeedsKey(name()))?;
+        } else {
+            refuse_unless(self.identity == Identity::Node(hello.node), || AccessRejection::WrongNode(hello.node))?;
+        }
+        let is_free = access.node_names.get(&hello.name).is_none_or(|owner| *owner == hello.node);
+        refuse_unless(is_free, || AccessRejection::NodeExists(name()))?;
+        let Some(enrolled) = enrolled else { return Ok(()) };
+        refuse_unless(enrolled.name == hello.name || enrolled.names.allow(hello.name.as_str()), || {
+            AccessRejection::NameNotInvited { name: name(), allowed: enrolled.names.clone() }
+        })?;
+        hello.services.iter().try_for_each(|service| {
+            refuse_unless(enrolled.groups.allow(service.group.as_str()), || AccessRejection::GroupNotInvited {
+                node: enrolled.name.clone(),
+                group: service.group.clone(),
+                allowed: enrolled.groups.clone(),
+            })
+        })
+    }
+}
+
+pub(crate) fn refuse_unless(holds: bool, rejection: impl FnOnce() -> AccessRejection) -> Verdict {
+    if holds { Ok(()) } else { Err(rejection().into()) }
+}
