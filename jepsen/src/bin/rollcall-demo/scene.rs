@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use rollcall_harness::secure::Login;
 use rollcall_jepsen::agent::AgentConfig;
 use rollcall_jepsen::api::Api;
 use rollcall_jepsen::binaries::Binaries;
@@ -47,7 +48,6 @@ impl Scene {
         let clock = Clock::start();
         let screen = Arc::new(Screen::new(clock));
         let binaries = Binaries::find()?;
-        let cli = binaries.cli()?;
         let run = RunDir::create("rollcall-demo-")?;
         let mut cluster = Cluster::create(&run, binaries.clone(), PEER_COUNT)?;
         let endpoints = cluster.endpoints();
@@ -63,9 +63,13 @@ impl Scene {
             let config = redis.agent_config(member, &endpoints, "1s", BTreeMap::new());
             cluster.add_agent(&run, AgentConfig { hosts_peer, ..config })?;
         }
-        let mut scene = Self {
-            rollcall: Rollcall::new(cli, &endpoints, screen.clone()),
-            api: Api::new(&endpoints)?,
+        let admin = start(&mut cluster, &run, &screen).await?;
+        for (node, peer) in &hosts {
+            screen.say(&format!("{node} hosts the peer at {peer}, so they go down together"));
+        }
+        let scene = Self {
+            api: Api::with_tls(&endpoints, Some(&admin.connector()?))?,
+            rollcall: Rollcall::new(admin, screen.clone()),
             hosts,
             screen,
             clock,
@@ -73,21 +77,8 @@ impl Scene {
             cluster,
             run,
         };
-        scene.start().await?;
+        scene.rollcall.show(&["whoami"]).await?;
         Ok(scene)
-    }
-
-    async fn start(&mut self) -> Result<()> {
-        self.screen.heading("Three permanent peers, six nodes with an agent each");
-        self.cluster.start_peers().await?;
-        self.screen.say(&format!("{PEER_COUNT} peers listen on {}", self.cluster.endpoints().join(", ")));
-        self.rollcall.show(&["cluster", "init"]).await?;
-        self.cluster.start_agents()?;
-        self.screen.say(&format!("{NODE_COUNT} agents start, each with its own data folder"));
-        for (node, peer) in &self.hosts {
-            self.screen.say(&format!("{node} hosts the peer at {peer}, so they go down together"));
-        }
-        Ok(())
     }
 
     /// Declares the group, installs release 1 on all nodes, and forms the Redis Cluster.
@@ -127,6 +118,24 @@ impl Scene {
         self.run.keep();
         self.screen.say(&format!("logs and data are kept in {}", self.run.path().display()));
     }
+}
+
+/// Forms a secure cluster and starts its agents.
+async fn start(cluster: &mut Cluster, run: &RunDir, screen: &Screen) -> Result<Login> {
+    screen.heading("Three permanent peers, six nodes with an agent each");
+    cluster.start_peers().await?;
+    screen.say(&format!("{PEER_COUNT} peers listen on {}", cluster.endpoints().join(", ")));
+    screen.command("rollcall-coordinator init    # on the first peer; prints the invitations");
+    screen.command("rollcall-coordinator join    # on the other peers");
+    screen.command("rollcall login");
+    let admin = cluster.init_secure(run).await?;
+    screen.command("rollcall-node join           # on each node");
+    cluster.join_agents(&admin).await?;
+    cluster.start_agents()?;
+    screen.say(&format!(
+        "{NODE_COUNT} agents start, each with its own key and data folder; all connections use mutual TLS"
+    ));
+    Ok(admin)
 }
 
 /// The group as an operator would write it for `rollcall group apply`.
