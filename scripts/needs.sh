@@ -71,6 +71,18 @@ need_grpcurl() {
     PATH=$PATH:$folder/bin
 }
 
+# cargo-deny, from conda-forge if micromamba is there, or else compiled.
+need_deny() {
+    command -v cargo-deny >/dev/null && return
+    local folder
+    folder=$(realpath -m "${CARGO_TARGET_DIR:-target}/deny")
+    PATH=$PATH:$folder/bin
+    [ ! -x "$folder/bin/cargo-deny" ] || return 0
+    echo "installing cargo-deny into $folder"
+    command -v micromamba >/dev/null && micromamba create -q -y -p "$folder" -c conda-forge cargo-deny && return
+    cargo install --locked --quiet --debug --root "$folder" cargo-deny
+}
+
 # The other tools that the manual's examples use.
 need_manual() {
     local tool
