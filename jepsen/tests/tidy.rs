@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 16] = [
+const ARROWS: [(&str, &[&str]); 17] = [
     ("rollcall-daemon", &["rollcall-ident"]),
     ("rollcall-tls", &["rollcall-proto"]),
     ("rollcall-codec", &[]),
@@ -50,6 +50,7 @@ const ARROWS: [(&str, &[&str]); 16] = [
             "rollcall-wire",
         ],
     ),
+    ("rollcall-fill", &["rollcall-coordinator", "rollcall-rollout"]),
     ("rollcall-bench", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
     (
         "rollcall-sim",

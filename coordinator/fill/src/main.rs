@@ -1,5 +1,4 @@
-//! Fills a single-peer data directory with applied entries for benchmarks. It is not installed. It is a binary instead
-//! of an example, so that it is built together with the programs under test.
+//! Fills a single-peer data directory with applied entries for benchmarks.
 //!
 //! `rollcall-fill DIR HOST:PORT ENTRIES` initialises a cluster with one peer at that address, applies the entries and
 //! shuts down cleanly.
