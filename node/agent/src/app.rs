@@ -175,9 +175,12 @@ async fn start_service(
         group: group.clone(),
         configs: Configs::new(service_layout.root().to_owned(), config.config.clone()),
         layout: service_layout,
-        store: store.clone(),
+        store: if config.unit.is_some() { store.without_run_hook() } else { store.clone() },
         source: config.source.clone(),
+        unit: config.unit.clone(),
+        preflight_turn: Arc::default(),
+        wants_sample: Default::default(),
         health_check_interval: config.health_check_interval,
     });
-    Service::start(context, tasks).await.map_err(|source| AppError::Service { group, source })
+    Service::start(context, config.adopt.as_ref(), tasks).await.map_err(|source| AppError::Service { group, source })
 }

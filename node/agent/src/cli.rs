@@ -90,8 +90,8 @@ Examples:
     },
     /// Check a release without a cluster; print all findings and exit with 1 if nodes would refuse it
     Check {
-        /// A folder or an archive
-        release: PathBuf,
+        /// A folder or an archive. Without it, the config and its systemd units are checked
+        release: Option<PathBuf>,
     },
     /// Stop and remove a service that is no longer in the config
     #[command(after_help = "\

@@ -14,7 +14,9 @@ use serde::{Deserialize, Deserializer};
 
 use crate::driver::DriverKind;
 use crate::package::Source;
+use crate::service::ReleaseToAdopt;
 use crate::session::JoinSource;
+use crate::systemd::UnitName;
 
 /// BOUND: far larger than any hand-written config.
 const MAX_CONFIG_BYTES: u64 = 1 << 20;
@@ -58,6 +60,12 @@ pub struct ServiceConfig {
     /// The driver that starts and stops the service.
     #[serde(default)]
     pub driver: DriverKind,
+    /// The unit that the `systemd` driver rolls.
+    #[serde(default, deserialize_with = "parsed_option")]
+    pub unit: Option<UnitName>,
+    /// The release that describes what the unit runs before its first rollout.
+    #[serde(default, deserialize_with = "parsed_option")]
+    pub adopt: Option<ReleaseToAdopt>,
     /// Where its releases come from.
     #[serde(deserialize_with = "parsed")]
     pub source: Source,
@@ -273,6 +281,7 @@ impl Config {
             if self.services[..i].iter().any(|other| other.group == service.group) {
                 return Err(("service.group", format!("{} is listed twice", service.group)));
             }
+            service.check_unit_keys(&self.services[..i])?;
             if service.health_check_interval < Millis(250) {
                 return Err((
                     "service.health_check_interval",
@@ -286,6 +295,22 @@ impl Config {
 
 fn host_name() -> Option<NodeName> {
     rustix::system::uname().nodename().to_str().ok().filter(|name| !name.starts_with("localhost"))?.parse().ok()
+}
+
+impl ServiceConfig {
+    fn check_unit_keys(&self, others: &[Self]) -> Result<(), (&'static str, String)> {
+        let group = &self.group;
+        let needs_driver = |key| Err((key, format!("{group} needs driver = \"systemd\" to use this key")));
+        match (self.driver == DriverKind::Systemd, &self.unit) {
+            (true, None) => Err(("service.unit", format!("{group} needs a line like unit = \"redis-server.service\""))),
+            (true, Some(unit)) if others.iter().any(|other| other.unit == self.unit) => {
+                Err(("service.unit", format!("{unit} is listed twice")))
+            }
+            (false, Some(_)) => needs_driver("service.unit"),
+            (false, None) if self.adopt.is_some() => needs_driver("service.adopt"),
+            _ => Ok(()),
+        }
+    }
 }
 
 fn parse_endpoints(items: &[String]) -> Result<Vec<String>, String> {
@@ -372,6 +397,9 @@ config = { port = 6379 }
             (GOOD.replace("10.0.0.1:7400", "http://10.0.0.1:7400"), vec!["`endpoints`", "write", "\"10.0.0.1:7400\""]),
             (GOOD.replace("/var/lib", "~"), vec!["`data_dir`", "~/rollcall-node", "write"]),
             (GOOD.replace("dir:/srv", "dir:~"), vec!["`service.source`", "~/depot", "write"]),
+            (format!("{GOOD}driver = 'systemd'"), vec!["`service.unit`", "redis-server.service"]),
+            (format!("{GOOD}unit = 'redis'"), vec!["`service.unit`", "systemd"]),
+            (format!("{GOOD}adopt = 'acme/redis/7.0'"), vec!["`service.adopt`", "systemd"]),
             (GOOD.replace("config = {", "driver = \"docker\"\nconfig = {"), vec!["line 10", "supervise"]),
         ];
         for (text, expected) in cases {

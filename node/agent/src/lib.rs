@@ -25,3 +25,4 @@ pub mod retire;
 pub mod service;
 pub mod session;
 mod step;
+pub mod systemd;

@@ -42,7 +42,7 @@ fn explain(error: &anyhow::Error) -> String {
 fn run(args: &Args) -> Result<ExitCode> {
     wipe_from_process();
     init::unblock_signals()?;
-    if let Some(Command::Check { release }) = &args.command {
+    if let Some(Command::Check { release: Some(release) }) = &args.command {
         return check::run(release);
     }
     if let Some(Command::Describe(command)) = &args.command {
@@ -55,6 +55,9 @@ fn run(args: &Args) -> Result<ExitCode> {
         return join::run(&config, invitation.as_deref(), file.as_deref());
     }
     start_logging(args)?;
+    if let Some(Command::Check { release: None }) = &args.command {
+        return check::services(&config);
+    }
     if let Some(Command::Retire { group, delete_data }) = &args.command {
         return retire::run(&config, group, *delete_data);
     }

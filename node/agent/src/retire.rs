@@ -20,12 +20,13 @@ use crate::config::Config;
 use crate::disk::{
     Claims, DataDirLock, Layout, LockError, ServiceLayout, SessionMemory, keep_highest_fence, read_optional, read_state,
 };
-use crate::driver::{Found, Supervisor, find_running};
+use crate::driver::{Found, ServiceStartPolicy, StartBlock, Supervisor, UnitRecord, find_running};
 use crate::hooks::{Exit, HOOK_TOKEN, HookReason};
 use crate::package::{PackageStore, Source};
 use crate::process::kill_by_environment;
 use crate::service::{Configs, NodeContext, ServiceContext, new_token};
 use crate::step::{remove_release, uninstall};
+use crate::systemd::Bus;
 
 /// Stops the service's remaining processes and removes its folder.
 ///
@@ -68,7 +69,15 @@ async fn retire(config: &Config, layout: &Layout, group: &GroupName, delete_data
     let release = running.as_ref().map(|found| found.instance.release.clone()).or_else(|| state.current.clone());
     let context = Arc::new(service_context(&node, layout, group, release.as_ref())?);
     end_hook(&state).await;
-    stop(&context, running, release.as_ref()).await?;
+    if let Some(unit) = &context.unit {
+        StartBlock::of(unit).uninstall()?;
+        ServiceStartPolicy::of_machine().restore();
+        // Best effort: the condition that systemd still knows is always met now.
+        let _ = Bus::default().call("Reload", &()).await;
+        println!("{group}: {unit} and its packages are left as they are");
+    } else {
+        stop(&context, running, release.as_ref()).await?;
+    }
     remove_releases(&context, layout, &state).await?;
     // CRASH: save the highest fence before the journal that holds it is removed.
     keep_highest_fence(layout)?;
@@ -96,6 +105,9 @@ fn service_context(
         store: PackageStore::open(&layout.packages())?,
         // Unused: retiring fetches nothing.
         source: Source::Dir(layout.packages()),
+        unit: UnitRecord::load(&service).name.parse().ok(),
+        preflight_turn: Arc::default(),
+        wants_sample: Default::default(),
         health_check_interval: rollcall_ident::Millis::from_secs(30),
         layout: service,
     })

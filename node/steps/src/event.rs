@@ -221,6 +221,8 @@ pub enum FailureReason {
     RebootFailed,
     /// The cluster refused the reboot because another group needs the machine.
     RebootRefused,
+    /// The systemd unit is unusable, has failed, or was restarted by somebody else.
+    UnitFailed,
 }
 
 impl FailureReason {
@@ -240,6 +242,7 @@ impl FailureReason {
             Self::JournalBehind => "journal_behind",
             Self::RebootFailed => "reboot_failed",
             Self::RebootRefused => "reboot_refused",
+            Self::UnitFailed => "unit_failed",
         }
     }
 }

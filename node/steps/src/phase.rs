@@ -100,11 +100,13 @@ pub enum Hook {
     Probe,
     /// When a release is removed.
     Uninstall,
+    /// Checks the machine and downloads what `install` needs, while the old release still runs.
+    Preflight,
 }
 
 impl Hook {
     /// Every hook that a release can have.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Install,
         Self::ReadyToUpdate,
         Self::Drain,
@@ -118,6 +120,7 @@ impl Hook {
         Self::Suitability,
         Self::Probe,
         Self::Uninstall,
+        Self::Preflight,
     ];
 
     /// The name of its file in `hooks/`.
@@ -137,6 +140,7 @@ impl Hook {
             Self::Suitability => "suitability",
             Self::Probe => "probe",
             Self::Uninstall => "uninstall",
+            Self::Preflight => "preflight",
         }
     }
 

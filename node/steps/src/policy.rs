@@ -53,6 +53,7 @@ fn default_policy(hook: Hook, has_probe: bool) -> Rerun {
         | Hook::HealthCheck
         | Hook::Suitability
         | Hook::Probe
+        | Hook::Preflight
         | Hook::Uninstall => Rerun::Rerun,
     }
 }

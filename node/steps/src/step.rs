@@ -428,6 +428,7 @@ fn hook_phase(hook: Hook) -> Option<Phase> {
         | Hook::HealthCheck
         | Hook::Suitability
         | Hook::Probe
+        | Hook::Preflight
         | Hook::Uninstall => None,
     }
 }

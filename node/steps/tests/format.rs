@@ -75,8 +75,10 @@ fn samples() -> Vec<Event> {
     ];
     events.extend([Reason::Update, Reason::Rollback, Reason::CatchUp].map(opened));
     events.extend(PHASES.map(|phase| Event::PhaseBegun { phase, boot_id: BOOT }));
-    events.extend(Hook::ALL.map(|hook| Event::HookStarted { hook, token: RunToken([4; 16]) }));
-    events.extend(Hook::ALL.map(|hook| Event::HookEnded { hook }));
+    // `preflight` is never journalled.
+    let hooks = Hook::ALL.into_iter().filter(|hook| *hook != Hook::Preflight);
+    events.extend(hooks.clone().map(|hook| Event::HookStarted { hook, token: RunToken([4; 16]) }));
+    events.extend(hooks.map(|hook| Event::HookEnded { hook }));
     let failed =
         |reason| Outcome::Failed(Failure { reason, detail: "why".to_owned(), output: "last words".to_owned() });
     let outcomes = REASONS.map(failed).into_iter().chain([Outcome::Done { hook_ran: true }, Outcome::Forced]);

@@ -135,6 +135,24 @@ impl Journal {
         Ok(())
     }
 
+    /// Records that the service ran `release` before its first step.
+    ///
+    /// # Errors
+    /// [`JournalError`]. The journal is unchanged.
+    pub fn adopt(&mut self, release: &rollcall_ident::ReleaseIdent) -> Result<(), JournalError> {
+        let (mut baseline, rest) = match self.events.as_slice() {
+            [Event::Baseline(baseline), rest @ ..] => (baseline.clone(), rest),
+            all => (Default::default(), all),
+        };
+        baseline.current = Some(release.clone());
+        let events = [&[Event::Baseline(baseline)], rest].concat();
+        let state = ServiceState::from_events(&events)
+            .map_err(|source| JournalError::Impossible { path: self.path.clone(), source })?;
+        self.rewrite(events)?;
+        self.state = state;
+        Ok(())
+    }
+
     fn append_or_rewrite(&mut self, events: &[Event]) -> Result<(), JournalError> {
         if !self.needs_rewrite {
             match self.write(events) {

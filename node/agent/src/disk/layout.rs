@@ -13,6 +13,7 @@
 //!     journal                 the authoritative record of steps
 //!     current                 the current release, for operators and as a backup
 //!     instance, instance.copy the process that runs
+//!     unit                    with driver `systemd`: the unit, and the last installation
 //!     config.toml             the service's `config`, passed to hooks
 //!     config.c42.toml         the same, merged over configuration c42 of the group
 //!     configs/c42.toml        configuration c42 of the group, as received from the coordinator
@@ -163,6 +164,12 @@ impl ServiceLayout {
         [self.root.join("instance"), self.root.join("instance.copy")]
     }
 
+    /// The record of a systemd unit.
+    #[must_use]
+    pub fn unit(&self) -> PathBuf {
+        self.root.join("unit")
+    }
+
     /// Where the service writes its role.
     #[must_use]
     pub fn status(&self) -> PathBuf {
@@ -229,6 +236,7 @@ fn is_agent_file(path: &Path) -> bool {
         "instance.copy",
         "status.toml",
         "drained",
+        "unit",
     ];
     is_config || files.contains(&name) || ["configs", "logs"].contains(&name)
 }

@@ -1,4 +1,4 @@
-//! The actor that owns a service's process.
+//! The `supervise` driver: an actor that runs `init`, then `run`, and restarts the process when it exits.
 
 use std::process::Stdio;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::log::bound_log;
 use super::output::{OutputSink, supervise_adopted_writer};
 use super::record::{Found, INSTANCE_MARK, mark_of, mark_prefix, store_record};
 use super::supervise::{KILL_LIMIT, NO_STOP_TIMEOUT};
-use super::{Backoff, ProcessView, StopFailed, Stopped};
+use super::{Backoff, ProcessView, StartFailed, StopFailed, Stopped};
 use crate::hooks::{Exit, HOOK_TOKEN, HookEnd, HookReason, StepFacts};
 use crate::package::{Release, StopSignal, hook_command};
 use crate::process::{Process, SpawnError, kill_by_environment};
@@ -49,7 +49,7 @@ pub(super) enum Request {
         release: Arc<Release>,
         step: Box<StepFacts>,
         reason: HookReason,
-        reply: oneshot::Sender<Result<Instance, SpawnError>>,
+        reply: oneshot::Sender<Result<Instance, StartFailed>>,
     },
     Stop {
         /// A change on this channel kills the process at once.
@@ -160,7 +160,7 @@ impl Actor {
                 if started.is_err() {
                     self.state = State::Down;
                 }
-                let _ = reply.send(started);
+                let _ = reply.send(started.map_err(StartFailed::Spawn));
             }
             Request::Stop { kill, reply } => {
                 self.wanted = None;
@@ -355,7 +355,7 @@ impl Actor {
             tracing::warn!(group = %self.context.group, pid = instance.pid, "killed: {why}");
             process.signal_group(Signal::KILL);
             if timeout(KILL_LIMIT, process.exited()).await.is_err() {
-                return Err((Box::new(process), StopFailed { pid: instance.pid }));
+                return Err((Box::new(process), StopFailed::Unkillable(instance.pid)));
             }
         }
         process.reap();

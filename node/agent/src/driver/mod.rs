@@ -6,12 +6,14 @@ mod log;
 mod output;
 mod record;
 mod supervise;
+mod unit;
 
 use serde::Deserialize;
 
 pub use backoff::Backoff;
 pub use record::{Found, find_running};
-pub use supervise::{NO_STOP_TIMEOUT, ProcessView, StopFailed, Stopped, Supervisor};
+pub use supervise::{NO_STOP_TIMEOUT, ProcessView, StartFailed, StopFailed, Stopped, Supervisor};
+pub use unit::{Installation, ServiceStartPolicy, StartBlock, UNATTENDED, UnitRecord, prepare_unit};
 
 /// The driver of a service, as the config names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
@@ -28,7 +30,7 @@ pub enum DriverKind {
 
 /// The configured driver is not implemented.
 #[derive(Debug, thiserror::Error)]
-#[error("driver = {name:?} is not built yet: use driver = \"supervise\"")]
+#[error("driver = {name:?} is not built yet: use driver = \"supervise\" or \"systemd\"")]
 pub struct NotBuilt {
     name: &'static str,
 }
@@ -40,8 +42,7 @@ impl DriverKind {
     /// [`NotBuilt`], whose message names the supported driver.
     pub fn check_built(self) -> Result<(), NotBuilt> {
         match self {
-            Self::Supervise => Ok(()),
-            Self::Systemd => Err(NotBuilt { name: "systemd" }),
+            Self::Supervise | Self::Systemd => Ok(()),
             Self::Hooks => Err(NotBuilt { name: "hooks" }),
         }
     }

@@ -1,21 +1,23 @@
-//! The `supervise` driver: runs `init`, then `run`, and restarts the process when it exits.
+//! The handle through which steps start and stop a service.
 //!
-//! The process leads its own process group and outlives the agent. An actor owns it and publishes a [`ProcessView`].
+//! Each driver is an actor that takes the same requests and publishes a [`ProcessView`]. The service outlives the agent.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_ident::Millis;
+use rollcall_ident::{Millis, ReleaseIdent};
 use rollcall_steps::Instance;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::actor::{Actor, Request};
 use super::record::Found;
+use super::unit::UnitActor;
 use crate::hooks::{HookReason, StepFacts};
 use crate::package::Release;
 use crate::process::SpawnError;
 use crate::service::ServiceContext;
+use crate::systemd::UnitName;
 
 /// How long to wait after SIGKILL. Only a process blocked in the kernel, as on a dead disk or mount, takes this long.
 pub(super) const KILL_LIMIT: Duration = Duration::from_secs(60);
@@ -38,6 +40,10 @@ pub struct ProcessView {
     pub last_exit: Option<String>,
     /// No process runs yet, but `init` is running or about to run.
     pub is_starting: bool,
+    /// The unit is down, and neither systemd nor the agent is going to start it.
+    pub stays_down: bool,
+    /// How often somebody else has restarted the unit since the agent started.
+    pub foreign_start_count: u64,
 }
 
 /// The result of a completed stop.
@@ -47,11 +53,26 @@ pub struct Stopped {
     pub killed: bool,
 }
 
-/// The process did not exit after SIGKILL.
+/// Why the service did not stop.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("process {pid} is still there {KILL_LIMIT:?} after it was killed")]
-pub struct StopFailed {
-    pub(super) pid: u32,
+pub enum StopFailed {
+    /// This process did not exit after SIGKILL.
+    #[error("process {0} is still there {KILL_LIMIT:?} after it was killed")]
+    Unkillable(u32),
+    /// systemd did not stop the unit.
+    #[error("{0}")]
+    Unit(String),
+}
+
+/// Why the service did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartFailed {
+    /// The `run` hook can't be executed.
+    #[error(transparent)]
+    Spawn(#[from] SpawnError),
+    /// The unit did not become active.
+    #[error("{0}")]
+    Unit(String),
 }
 
 /// A handle to the actor that owns the process.
@@ -75,6 +96,14 @@ impl Supervisor {
         Self { commands, view, kills: Arc::default() }
     }
 
+    /// Starts the actor for a systemd unit. If the unit is active, it counts as running `release`.
+    pub async fn for_unit(context: Arc<ServiceContext>, unit: UnitName, release: ReleaseIdent) -> Self {
+        let (commands, inbox) = mpsc::channel(4);
+        let (sender, view) = watch::channel(ProcessView::default());
+        tokio::spawn(UnitActor::new(context, unit, release, sender).await.run(inbox));
+        Self { commands, view, kills: Arc::default() }
+    }
+
     /// Subscribes to the state of the process.
     #[must_use]
     pub fn view(&self) -> watch::Receiver<ProcessView> {
@@ -91,13 +120,13 @@ impl Supervisor {
     /// Starts `release` for a step and keeps it running. The caller has already run `init`.
     ///
     /// # Errors
-    /// [`SpawnError`]
+    /// [`StartFailed`]
     pub async fn start(
         &self,
         release: Arc<Release>,
         reason: HookReason,
         step: StepFacts,
-    ) -> Result<Instance, SpawnError> {
+    ) -> Result<Instance, StartFailed> {
         let (reply, answer) = oneshot::channel();
         self.send(Request::Start { release, step: Box::new(step), reason, reply }).await;
         wait_for_reply(answer).await

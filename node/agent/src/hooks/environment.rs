@@ -10,6 +10,11 @@ use rollcall_steps::{Phase, Reason, StepState};
 
 use crate::package::HookConfig;
 use crate::process::Account;
+use crate::systemd::UnitName;
+
+/// Variables by which systemd addresses the agent. A service that saw them would report its state as the agent's.
+const AGENT_UNIT_VARIABLES: [&str; 5] =
+    ["NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "JOURNAL_STREAM", "INVOCATION_ID"];
 
 /// Why a hook runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +53,12 @@ pub struct StepFacts {
 }
 
 impl StepFacts {
+    /// The same step in the opposite direction.
+    #[must_use]
+    pub fn reversed(self) -> Self {
+        Self { from: self.to, to: self.from, ..self }
+    }
+
     /// Collects the step's current values for a hook of `phase`.
     #[must_use]
     pub fn of(step: &StepState, phase: Phase) -> Self {
@@ -80,6 +91,8 @@ pub struct HookEnvironment {
     pub package_path: PathBuf,
     /// The release that the hook belongs to.
     pub release: String,
+    /// The unit, if the driver is `systemd`.
+    pub unit: Option<UnitName>,
     /// Why the hook runs.
     pub reason: HookReason,
     /// The open step, if any.
@@ -90,7 +103,7 @@ impl HookEnvironment {
     /// Sets the documented variables. The command inherits the agent's environment except for `ROLLCALL_*`.
     pub fn apply(&self, command: &mut Command) {
         for (name, _) in std::env::vars_os() {
-            if name.to_string_lossy().starts_with("ROLLCALL_") {
+            if name.to_string_lossy().starts_with("ROLLCALL_") || AGENT_UNIT_VARIABLES.iter().any(|own| name == *own) {
                 command.env_remove(name);
             }
         }
@@ -108,6 +121,7 @@ impl HookEnvironment {
             .env("ROLLCALL_PKG_PATH", &self.package_path)
             .env("ROLLCALL_PKG_IDENT", &self.release)
             .env("ROLLCALL_REASON", self.reason.name());
+        command.envs(self.unit.iter().map(|unit| ("ROLLCALL_UNIT", unit.as_str())));
         let none = StepFacts {
             rollout: String::new(),
             from: self.release.clone(),

@@ -4,6 +4,8 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use rollcall_steps::Hook;
+
 use super::HookOutput;
 
 /// How a hook ended.
@@ -31,6 +33,15 @@ pub struct HookEnd {
     pub output: HookOutput,
     /// The duration of the run.
     pub took: Duration,
+}
+
+impl HookEnd {
+    /// How the hook ended, with its last line of output.
+    #[must_use]
+    pub fn summary(&self, hook: Hook) -> String {
+        let line = self.output.tail.lines().map(str::trim).rfind(|line| !line.is_empty());
+        format!("hook {} {}{}", hook.name(), self.exit, line.map(|line| format!(": {line}")).unwrap_or_default())
+    }
 }
 
 impl Exit {

@@ -15,6 +15,7 @@ use super::output::{Collector, Stream};
 use super::pipes::Pipes;
 use super::stuck::{HOOK_LOG, describe, kill_leftovers, mark_stuck, stuck_process};
 use super::{Exit, HookEnd, HookEnvironment, HookOutput};
+use crate::driver::UNATTENDED;
 use crate::package::hook_command;
 use crate::process::{Account, Process, members_of_group, open_pipe};
 
@@ -60,7 +61,7 @@ impl HookRun {
     /// Runs the hook until it ends or `cancel` completes. Does not start it while a process of an earlier run is stuck.
     pub async fn run_unless(self, cancel: impl Future<Output = ()>) -> HookEnd {
         let begun = Instant::now();
-        if self.is_periodic_check() {
+        if self.is_periodic_check() || self.hook == Hook::Preflight {
             kill_leftovers(&self.log).await;
         }
         let (exit, output) = match stuck_process(&self.log) {
@@ -83,6 +84,9 @@ impl HookRun {
         let mut command = hook_command(&self.path);
         command.current_dir(&self.folder).stdin(Stdio::null()).stdout(out_end).stderr(err_end);
         self.environment.apply(&mut command);
+        if self.environment.unit.is_some() {
+            command.envs(UNATTENDED);
+        }
         self.environment.hand_over_config(account);
         command.env(HOOK_TOKEN, self.token.to_string()).env(HOOK_LOG, &self.log);
         let process = Process::spawn_as(&mut command, account).await.map_err(|error| error.to_string())?;
@@ -176,6 +180,7 @@ mod tests {
                 release: "acme/app/1.0/20260101000000".to_owned(),
                 reason: HookReason::Start,
                 step: None,
+                unit: None,
             },
             timeout: limit,
             user: Ok(None),

@@ -11,7 +11,7 @@ use super::inspect::{inspect, install_text};
 use super::unpack::{Durability, contents_of_folder, copy_or_unpack};
 use super::unpack_error::format_size;
 use super::user::find_user;
-use super::{FetchError, Found, Manifest, UnpackError};
+use super::{FetchError, Found, Manifest, Problem, UnpackError};
 use crate::disk::DiskError;
 
 /// The result of checking a release.
@@ -94,7 +94,12 @@ impl CheckedRelease {
             self.problems.push(format!("rollcall.toml: it says that this is {ident}, but its path says {named}"));
         }
         for finding in inspect(folder, self.ident.as_ref(), &install_text(folder))? {
-            let list = if finding.problem.is_machine_specific() { &mut self.notes } else { &mut self.problems };
+            let suits_systemd = finding.problem == Problem::NoRun && folder.join("hooks").is_dir();
+            let list = if suits_systemd || finding.problem.is_machine_specific() {
+                &mut self.notes
+            } else {
+                &mut self.problems
+            };
             list.push(finding.to_string());
         }
         if let Some(Err(problem)) = manifest.and_then(|manifest| manifest.service.user).map(|name| find_user(&name)) {

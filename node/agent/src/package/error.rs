@@ -84,6 +84,12 @@ pub enum FetchError {
         /// The problem and how to fix it.
         problem: String,
     },
+    /// The service's systemd unit can't be rolled.
+    #[error("{0}")]
+    Unit(String),
+    /// The release's `preflight` hook did not succeed.
+    #[error("{0}")]
+    Preflight(String),
     /// An I/O error on the source or the store.
     #[error("{}: {source}", path.display())]
     Io {
@@ -118,6 +124,8 @@ impl FetchError {
             Self::WrongIdent { .. } => "wrong_ident",
             Self::HookNotExecutable { .. } => "hook_not_executable",
             Self::Config { .. } => "config",
+            Self::Unit(_) => "unit",
+            Self::Preflight(_) => "preflight",
             Self::Io { .. } => "io",
         }
     }

@@ -219,6 +219,7 @@ fn default_timeout(hook: Hook) -> Duration {
         | Hook::PostStop
         | Hook::Init
         | Hook::Run
+        | Hook::Preflight
         | Hook::Uninstall => LONG_HOOK_TIMEOUT,
     }
 }

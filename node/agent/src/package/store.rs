@@ -24,6 +24,7 @@ const OPEN_TO_ALL: u32 = 0o055;
 #[derive(Debug, Clone)]
 pub struct PackageStore {
     root: PathBuf,
+    needs_run_hook: bool,
 }
 
 impl PackageStore {
@@ -32,7 +33,7 @@ impl PackageStore {
     /// # Errors
     /// [`DiskError`]
     pub fn open(root: &Path) -> Result<Self, DiskError> {
-        let store = Self { root: root.to_owned() };
+        let store = Self { root: root.to_owned(), needs_run_hook: true };
         let new = store.new_folder();
         if new.exists() {
             fs::remove_dir_all(&new).map_err(DiskError::new("remove", &new))?;
@@ -40,6 +41,12 @@ impl PackageStore {
         create_dir(&new)?;
         open_if_closed(root)?;
         Ok(store)
+    }
+
+    /// The same store for a driver that does not use the `run` hook.
+    #[must_use]
+    pub fn without_run_hook(&self) -> Self {
+        Self { needs_run_hook: false, ..self.clone() }
     }
 
     fn new_folder(&self) -> PathBuf {
@@ -150,6 +157,7 @@ impl PackageStore {
         // A release that has run is already installed, so `install` provides nothing more.
         let install = if has_run { Vec::new() } else { install_text(folder) };
         let mut findings = inspect(folder, Some(ident), &install)?;
+        findings.retain(|finding| self.needs_run_hook || finding.problem != Problem::NoRun);
         if has_run {
             // Misnamed hooks and templates did no harm before, so they must not block a rollback.
             findings.retain(|Finding { problem, .. }| problem.is_machine_specific() || *problem == Problem::NoRun);

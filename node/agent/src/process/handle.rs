@@ -19,7 +19,7 @@ use super::{Account, group_exists, members_of_group, read_stat};
 const BUSY_RETRIES: u32 = 20;
 const BUSY_PAUSE: Duration = Duration::from_millis(5);
 
-/// A process that leads its own process group.
+/// A process. One that an agent started leads its own process group.
 #[derive(Debug)]
 pub struct Process {
     pid: u32,
@@ -117,6 +117,19 @@ impl Process {
             pidfd,
             child: None,
         })
+    }
+
+    /// Watches any process that has not been reaped yet.
+    #[must_use]
+    pub fn watch(pid: u32) -> Option<Self> {
+        let pidfd = open_pidfd(pid).ok()?;
+        Some(Self { pid, start_time: read_stat(pid)?.start_time, pidfd, child: None })
+    }
+
+    /// Whether the process has not exited yet.
+    #[must_use]
+    pub fn is_alive(&self) -> bool {
+        read_stat(self.pid).is_some_and(|stat| stat.start_time == self.start_time && !stat.is_zombie)
     }
 
     /// The process id, which is also the process group id.

@@ -9,6 +9,7 @@ use rollcall_ident::{BootId, Fence, GroupName, MachineId, Millis, NodeId, NodeNa
 use rollcall_steps::{Fences, Hook, RunToken};
 use tokio::sync::watch;
 
+use super::adoption::{is_placeholder, load_placeholder};
 use super::{Configs, RebootNotice};
 use crate::disk::ServiceLayout;
 use crate::hooks::{HookEnvironment, HookReason, HookRun, StepFacts};
@@ -16,6 +17,7 @@ use crate::metrics::Metrics;
 use crate::package::{FetchError, PackageStore, Release, Source};
 use crate::process::Account;
 use crate::session::Outbox;
+use crate::systemd::UnitName;
 
 /// What all services of a node share.
 #[derive(Debug)]
@@ -141,6 +143,12 @@ pub struct ServiceContext {
     pub configs: Configs,
     /// The time between health checks outside a step.
     pub health_check_interval: Millis,
+    /// The unit, if the driver is `systemd`.
+    pub unit: Option<UnitName>,
+    /// Held while `preflight` runs, because both the prefetch and the step call it.
+    pub preflight_turn: Arc<tokio::sync::Mutex<()>>,
+    /// Set to request a health sample at once. The sampler clears it when that sample is published.
+    pub wants_sample: watch::Sender<bool>,
 }
 
 impl ServiceContext {
@@ -149,6 +157,9 @@ impl ServiceContext {
     /// # Errors
     /// [`FetchError`] if either is missing or damaged.
     pub fn load(&self, ident: &ReleaseIdent) -> Result<Release, FetchError> {
+        if self.unit.is_some() && is_placeholder(ident) {
+            return load_placeholder(self, ident);
+        }
         let release = self.store.load(ident)?;
         Ok(Release { config: self.configs.load(ident)?, ..release })
     }
@@ -164,6 +175,7 @@ impl ServiceContext {
             status_file: self.layout.status(),
             package_path: release.path.clone(),
             release: release.package_ident().to_string(),
+            unit: self.unit.clone(),
             reason,
             step,
         }
@@ -199,7 +211,7 @@ impl ServiceContext {
     pub fn user_for(&self, release: &Release, hook: Hook) -> Result<Option<Account>, String> {
         let Some(name) = &release.manifest.service.user else { return Ok(None) };
         match hook {
-            Hook::Install | Hook::Uninstall | Hook::Probe => Ok(None),
+            Hook::Preflight | Hook::Install | Hook::Uninstall | Hook::Probe => Ok(None),
             Hook::ReadyToUpdate
             | Hook::Drain
             | Hook::Undrain

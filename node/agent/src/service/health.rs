@@ -182,16 +182,23 @@ async fn watch_instance(
     let interval = Duration::from_millis(context.health_check_interval.0);
     let mut backoff = Backoff::new(FIRST_DELAY, interval);
     let mut streaks = Streaks::default();
+    let mut wants_sample = context.wants_sample.subscribe();
     loop {
+        let is_requested = *wants_sample.borrow();
         let Some(sample) = sample_detached(context, instance, since.elapsed()).await else { return };
         let sampled_at = Instant::now();
         let now = *settings.borrow_and_update();
         let HealthSettings { rules, mut mode, mut soak_request } = now;
         let (before, confirmed) = (view.borrow().health, view.borrow().confirmed);
+        // A requested sample comes from other hooks, so a bad one counts at once.
+        let before = if is_requested && !sample.health.is_good(rules) { Health::Unknown } else { before };
         let health = streaks.record(sample.health, before, now.effective_rules());
         // A sample confirms the soak if it began while the service was healthy and ended after the request arrived.
         let confirms_soak = before.is_good(rules) && health.is_good(rules) && sample.health.is_good(rules);
         publish(view, instance, health, sample, if confirms_soak { soak_request.max(confirmed) } else { confirmed });
+        if is_requested {
+            context.wants_sample.send_replace(false);
+        }
         loop {
             let delay = match (health.is_good(rules), mode) {
                 (true, SamplingMode::Idle) => interval,
@@ -200,6 +207,7 @@ async fn watch_instance(
             };
             tokio::select! {
                 () = tokio::time::sleep_until(sampled_at + delay) => break,
+                _ = wants_sample.wait_for(|is_wanted| *is_wanted) => break,
                 changed = settings.changed() => if changed.is_err() { return },
             }
             let now = *settings.borrow_and_update();

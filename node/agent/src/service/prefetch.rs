@@ -1,7 +1,7 @@
 //! Fetches releases ahead of a step. Fetching needs no token and does not affect the running service.
 
 use std::process::Command;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use rollcall_ident::{Digest, ReleaseIdent};
@@ -9,7 +9,8 @@ use rollcall_steps::{GroupOrders, PrefetchOutcome, Target};
 use tokio::sync::watch;
 
 use super::ServiceContext;
-use crate::disk::Journal;
+use super::adoption::{check_placeholder_target, is_placeholder};
+use super::preflight::EarlyChecks;
 use crate::driver::Backoff;
 use crate::hooks::HookReason;
 use crate::package::{FetchError, Manifest, check_environment};
@@ -33,6 +34,10 @@ pub struct Fetched {
 /// # Errors
 /// [`FetchError`]
 pub async fn fetch(context: &Arc<ServiceContext>, target: &Target) -> Result<Fetched, FetchError> {
+    if context.unit.is_some() && is_placeholder(&target.release) {
+        check_placeholder_target(context)?;
+        return Ok(Fetched { digest: Digest(blake3::hash(&[]).into()), rollback: true, reboots: false });
+    }
     let _one_at_a_time = context.node.fetching.lock().await;
     let (context, target) = (Arc::clone(context), target.clone());
     let work = move || {
@@ -65,7 +70,7 @@ fn has_run(context: &ServiceContext, release: &ReleaseIdent) -> bool {
 pub(super) async fn run_prefetch(
     context: Arc<ServiceContext>,
     mut orders: watch::Receiver<Option<GroupOrders>>,
-    journal: Arc<Mutex<Journal>>,
+    checks: EarlyChecks,
     prefetched: watch::Sender<Option<ReleaseIdent>>,
 ) {
     let mut sessions = context.node.outbox.sessions();
@@ -74,7 +79,7 @@ pub(super) async fn run_prefetch(
         let target = target_of(&orders.borrow_and_update());
         let work = async {
             if let Some(target) = &target {
-                fetch_with_retries(&context, target, &journal, &prefetched).await;
+                fetch_with_retries(&context, target, &checks, &prefetched).await;
                 // Report again in the next session: a recovered or restored cluster may have lost the report.
                 let _ = sessions.changed().await;
             } else {
@@ -95,20 +100,23 @@ fn target_of(orders: &Option<GroupOrders>) -> Option<Target> {
 async fn fetch_with_retries(
     context: &Arc<ServiceContext>,
     target: &Target,
-    journal: &Mutex<Journal>,
+    checks: &EarlyChecks,
     prefetched: &watch::Sender<Option<ReleaseIdent>>,
 ) {
     let mut backoff = Backoff::new(Duration::from_secs(1), RETRY_LIMIT);
     let mut last_failure = None;
     loop {
-        let fetched = fetch(context, target).await;
+        let fetched = match fetch(context, target).await {
+            Ok(fetched) => checks.run(context, &target.release).await.map(|()| fetched),
+            failed => failed,
+        };
         let failure = fetched.as_ref().err().map(|error| (error.name(), error.to_string()));
         // Report a repeated failure only once.
         if failure.is_none() || failure != last_failure {
             report(context, target, &fetched);
         }
         if fetched.is_ok() {
-            let current = journal.lock().unwrap_or_else(PoisonError::into_inner).state().current.clone();
+            let current = checks.journal.lock().unwrap_or_else(PoisonError::into_inner).state().current.clone();
             prefetched.send_replace(Some(target.release.clone()).filter(|release| Some(release) != current.as_ref()));
             return;
         }

@@ -8,10 +8,12 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::ServiceContext;
+use super::adoption::{ReleaseToAdopt, placeholder, register_unit};
 use super::health::{HealthSettings, HealthView, watch_health};
 use super::neighbours::drain_for_reboots;
 use super::post_run::run_post_run;
 use super::prefetch::{fetch, run_prefetch};
+use super::preflight::EarlyChecks;
 use super::status::{Inputs, publish_status};
 use crate::disk::{DiskError, Journal, JournalError, read_sealed_text};
 use crate::driver::{Supervisor, find_running};
@@ -27,6 +29,14 @@ pub enum ServiceError {
     /// The service's journal cannot be used.
     #[error(transparent)]
     Journal(#[from] JournalError),
+    /// The release that `adopt` names is unavailable.
+    #[error("adopt = {release:?}: {problem}")]
+    Adopt {
+        /// The configured value.
+        release: String,
+        /// Why it can't be fetched.
+        problem: String,
+    },
     /// One of the service's tasks ended, which is a bug.
     #[error("the {part} of {group} has ended unexpectedly")]
     Ended {
@@ -52,10 +62,22 @@ impl Service {
     /// [`ServiceError`] if the service's files cannot be used.
     pub async fn start(
         context: Arc<ServiceContext>,
+        adopt: Option<&ReleaseToAdopt>,
         tasks: &mut JoinSet<Result<(), ServiceError>>,
     ) -> Result<Self, ServiceError> {
         let mut journal = Journal::open(&context.layout.journal())?;
         restore_current(&context, &mut journal)?;
+        if let Some(unit) = context.unit.clone() {
+            register_unit(&context, &mut journal, &unit, adopt).await?;
+            let current = journal.state().current.clone();
+            let release = current.clone().unwrap_or_else(placeholder);
+            let supervisor = Supervisor::for_unit(Arc::clone(&context), unit, release.clone()).await;
+            let seen = supervisor.view().borrow().clone();
+            if current.is_none() && (seen.instance.is_some() || seen.is_starting) {
+                journal.adopt(&release)?;
+            }
+            return Ok(Self::spawn_tasks(context, journal, supervisor, tasks));
+        }
         let facts = Facts { boot_id: context.node.boot_id };
         let recovery = recover(journal.events(), &facts).expect("opening the journal has folded it");
         let running = find_running(
@@ -101,7 +123,9 @@ impl Service {
         part("post-run", Box::pin(run_post_run(Arc::clone(&context), supervisor.view())));
         part("reboot drain", Box::pin(drain));
         part("status", Box::pin(publish_status(Arc::clone(&context), inputs, status)));
-        let prefetch = run_prefetch(Arc::clone(&context), orders_seen.clone(), Arc::clone(&journal), prefetched);
+        let checks =
+            EarlyChecks { journal: Arc::clone(&journal), health: health_seen.clone(), status: status_seen.clone() };
+        let prefetch = run_prefetch(Arc::clone(&context), orders_seen.clone(), checks, prefetched);
         part("prefetch", Box::pin(prefetch));
         let channels =
             EngineChannels { orders: orders_seen, health: health_seen, settings, current, status_requests, hook_says };

@@ -69,7 +69,9 @@ impl Engine {
 
 /// Runs a release's `uninstall` hook, then removes the release. Logs the cause and returns false if it stays.
 pub(crate) async fn uninstall(context: &ServiceContext, release: &ReleaseIdent) -> bool {
-    if let Ok(loaded) = context.load(release)
+    // A unit's releases share their system packages, so the hook would remove what is running.
+    if context.unit.is_none()
+        && let Ok(loaded) = context.load(release)
         && let Some(run) = context.hook_run(&loaded, Hook::Uninstall, HookReason::Start, None, new_token())
     {
         let end = run.run().await;

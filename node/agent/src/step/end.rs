@@ -27,8 +27,10 @@ impl Engine {
         }
         let step = self.step();
         if let Some(release) = self.release_to_keep_up() {
+            self.restore_packages().await;
             self.supervisor.keep_up(release, HookReason::Step(step.opened.reason)).await;
         }
+        self.end_installation(None);
         if step.owes_undrain()
             && let Some(end) = self.undrain().await?
         {

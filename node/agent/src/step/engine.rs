@@ -41,6 +41,8 @@ pub struct Engine {
     pub(super) turned_back: Option<(Fence, u32)>,
     /// The service's exit count before this step started it.
     pub(super) exits_before: u64,
+    /// The count of restarts by others before this step drained or started the unit.
+    pub(super) foreign_starts_before: u64,
 }
 
 /// The channels between the engine and the service's other tasks.
@@ -71,6 +73,7 @@ impl Engine {
     ) -> Self {
         let EngineChannels { orders, health, settings, current, status_requests, hook_says } = channels;
         let process = supervisor.view();
+        let exits_before = process.borrow().exit_count;
         let submitted_count = lock(&journal).state().step.as_ref().map_or(0, |step| step.reported);
         Self {
             context,
@@ -87,7 +90,8 @@ impl Engine {
             clock: StepClock::start(),
             submitted_count,
             turned_back: None,
-            exits_before: 0,
+            exits_before,
+            foreign_starts_before: 0,
         }
     }
 
@@ -104,7 +108,7 @@ impl Engine {
             let orders = self.orders.borrow_and_update().clone();
             let Some(step) = self.open_step() else {
                 if !self.open_if_ordered(orders.and_then(|orders| orders.step)).await? {
-                    self.orders_changed().await;
+                    self.rest().await;
                 }
                 continue;
             };
@@ -264,7 +268,7 @@ impl Engine {
         Ok(())
     }
 
-    fn publish_current_release(&mut self) {
+    pub(super) fn publish_current_release(&mut self) {
         let state = lock(&self.journal).state().clone();
         let in_use = [&state.current, &state.previous].into_iter().flatten().cloned().collect();
         self.context.node.note_in_use(&self.context.group, in_use);

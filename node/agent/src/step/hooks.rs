@@ -11,7 +11,7 @@ use crate::driver::Backoff;
 use crate::hooks::{Exit, HOOK_TOKEN, HookEnd, HookReason, StepFacts};
 use crate::package::Release;
 use crate::process::kill_by_environment;
-use crate::service::new_token;
+use crate::service::{new_token, run_preflight};
 
 /// `EX_TEMPFAIL`: the hook asks to be retried.
 const NOT_YET: i32 = 75;
@@ -92,6 +92,43 @@ impl Engine {
     /// hook if the orders stop waiting for it: see [`until_abandoned`].
     pub(super) async fn poll_hook(&mut self, hook: Hook, phase: Phase, next: Go) -> Result<Polled, JournalError> {
         let polled = self.poll_with_backoff(hook, phase, next).await;
+        self.publish_hook_message("");
+        polled
+    }
+
+    /// Polls the target's `preflight` hook.
+    pub(super) async fn poll_preflight(&mut self, target: &Release) -> Polled {
+        let step = self.step();
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let (context, hook_says) = (Arc::clone(&self.context), self.hook_says.clone());
+        let begun = std::time::Instant::now();
+        let mut polling = std::pin::pin!(async {
+            loop {
+                let facts = Some(StepFacts::of(&step, Phase::Preparing));
+                match run_preflight(&context, target, HookReason::Step(step.opened.reason), facts).await {
+                    None => return Polled::Ready { hook_ran: false },
+                    Some(end) if end.exit == Exit::Code(0) => return Polled::Ready { hook_ran: true },
+                    Some(end) if end.exit == Exit::Code(NOT_YET) => {
+                        hook_says.send_replace(end.summary(Hook::Preflight))
+                    }
+                    Some(end) => {
+                        let detail = end.summary(Hook::Preflight);
+                        return Polled::Failed(Failure { detail, ..failure_of(Hook::Preflight, end) });
+                    }
+                };
+                tokio::time::sleep(backoff.next_delay()).await;
+            }
+        });
+        let polled = loop {
+            if let Some(polled) = self.override_by_orders(Go::Drain) {
+                break polled;
+            }
+            tokio::select! {
+                polled = &mut polling => break polled,
+                () = self.orders_changed() => {}
+            }
+        };
+        self.clock.add_hook(begun.elapsed());
         self.publish_hook_message("");
         polled
     }

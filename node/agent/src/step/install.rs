@@ -1,10 +1,11 @@
-//! The installing phase. `install` succeeds at most once per release, service and node.
+//! The installing phase. `install` succeeds at most once per release, service and node. For a systemd unit it
+//! runs again after another release was installed.
 
 use std::sync::Arc;
 
 use rollcall_steps::{Event, Failure, FailureReason, Hook, Phase, StepOpened, Target};
 
-use super::engine::{Engine, failure, lock};
+use super::engine::{Engine, failure};
 use super::hooks::failure_of;
 use crate::disk::JournalError;
 use crate::driver::Backoff;
@@ -27,7 +28,7 @@ impl Engine {
     pub(super) async fn install(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Installing).await?;
         let step = self.step();
-        if lock(&self.journal).state().installed.contains(&step.opened.to.bare()) {
+        if self.is_installed(&step.opened.to) {
             return self.done(Phase::Installing, false).await;
         }
         let release = match self.target().await {
@@ -41,6 +42,9 @@ impl Engine {
         }
         if self.is_end_ordered() {
             return Ok(());
+        }
+        if let Err(error) = self.begin_installation(&release.ident) {
+            return self.fail(Phase::Installing, failure(FailureReason::Io, error)).await;
         }
         match self.run_install(&release).await? {
             Installed::Done { hook_ran } => {

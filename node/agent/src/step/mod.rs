@@ -13,6 +13,7 @@ mod settle;
 mod start;
 mod startup;
 mod stop;
+mod unit;
 
 pub(crate) use cleanup::{remove_release, uninstall};
 pub use engine::{Engine, EngineChannels};

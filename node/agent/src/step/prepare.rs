@@ -5,10 +5,11 @@ use rollcall_steps::{FailureReason, Go, Hook, Phase};
 use super::engine::{Engine, failure};
 use super::hooks::Polled;
 use crate::disk::JournalError;
+use crate::driver::prepare_unit;
 use crate::service::fetch;
 
 impl Engine {
-    /// Fetches the target if needed, then polls the running release's `ready-to-update` hook.
+    /// Fetches the target if needed, checks the unit, polls `preflight`, and then polls the running release's `ready-to-update` hook.
     pub(super) async fn prepare(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Preparing).await?;
         let opened = self.step().opened;
@@ -16,12 +17,27 @@ impl Engine {
         if let Err(error) = fetch(&self.context, &target).await {
             return self.fail(Phase::Preparing, failure(FailureReason::PackageUnavailable, error)).await;
         }
+        if let Some(unit) = &self.context.unit
+            && let Err(problem) = prepare_unit(unit).await
+        {
+            return self.fail(Phase::Preparing, failure(FailureReason::UnitFailed, problem)).await;
+        }
+        let checked = match self.target().await {
+            Ok(release) => self.poll_preflight(&release).await,
+            Err(failure) => Polled::Failed(failure),
+        };
+        match checked {
+            Polled::Ready { .. } | Polled::Forced => {}
+            Polled::Failed(failure) => return self.fail(Phase::Preparing, failure).await,
+            Polled::Interrupted => return Ok(()),
+        }
         self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await
     }
 
     /// Polls the running release's `drain` hook.
     pub(super) async fn drain(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Draining).await?;
+        self.foreign_starts_before = self.process.borrow().foreign_start_count;
         self.run_polled_phase(Hook::Drain, Phase::Draining, Go::Replace).await
     }
 

@@ -10,7 +10,9 @@ use rollcall_steps::{Action, Event, Facts, Failure, FailureReason, Hook, Instanc
 use super::engine::{Engine, failure};
 use super::hooks::failure_of;
 use crate::disk::JournalError;
+use crate::driver::StartFailed;
 use crate::hooks::{Exit, HookReason, StepFacts, TAIL_BYTES};
+use crate::service::is_placeholder;
 
 /// The number of exits after which a new release counts as crash-looping.
 const CRASH_LOOP_EXITS: u64 = 5;
@@ -20,7 +22,8 @@ impl Engine {
     pub(super) async fn start(&mut self, with_init: bool) -> Result<(), JournalError> {
         self.begin(Phase::Starting).await?;
         let step = self.step();
-        if let Some(instance) = self.instance_of(&step.opened.to) {
+        self.end_installation(Some(&step.opened.to));
+        if let Some(instance) = self.instance_of(&step.opened.to).filter(|_| !self.is_unit_blocked()) {
             // The agent started this process and crashed before journalling it.
             return self.record_instance(instance).await;
         }
@@ -30,6 +33,7 @@ impl Engine {
         };
         self.context.hand_over(&release);
         if with_init
+            && !is_placeholder(&release.ident)
             && !self.is_end_ordered()
             && let Some(end) = self.run_hook(&release, Hook::Init, Phase::Starting).await?
         {
@@ -46,9 +50,16 @@ impl Engine {
         }
         let facts = StepFacts::of(&step, Phase::Starting);
         self.exits_before = self.process.borrow().exit_count;
+        self.foreign_starts_before = self.process.borrow().foreign_start_count;
         match self.supervisor.start(release, HookReason::Step(step.opened.reason), facts).await {
             Ok(instance) => self.record_instance(instance).await,
-            Err(error) => self.fail(Phase::Starting, failure(FailureReason::HookNotExecutable, error)).await,
+            Err(StartFailed::Unit(detail)) => {
+                let failure = self.unit_failure(detail).await;
+                self.fail(Phase::Starting, failure).await
+            }
+            Err(StartFailed::Spawn(error)) => {
+                self.fail(Phase::Starting, failure(FailureReason::HookNotExecutable, error)).await
+            }
         }
     }
 
@@ -70,7 +81,14 @@ impl Engine {
             self.update_sampling();
             let seen = self.process.borrow_and_update().clone();
             if seen.exit_count.saturating_sub(self.exits_before) >= CRASH_LOOP_EXITS {
-                let failure = self.crash_loop(seen.last_exit.as_deref());
+                let failure = self.crash_loop(seen.last_exit.as_deref()).await;
+                return self.fail(Phase::Verifying, failure).await;
+            }
+            if seen.stays_down {
+                let failure = self.unit_failure(seen.last_exit.unwrap_or_default()).await;
+                return self.fail(Phase::Verifying, failure).await;
+            }
+            if let Some(failure) = self.foreign_restart().await {
                 return self.fail(Phase::Verifying, failure).await;
             }
             if let Some(instance) =
@@ -100,12 +118,12 @@ impl Engine {
         }
     }
 
-    fn crash_loop(&self, last_exit: Option<&str>) -> Failure {
+    async fn crash_loop(&self, last_exit: Option<&str>) -> Failure {
         let last = last_exit.unwrap_or("it has exited");
         Failure {
             reason: FailureReason::CrashLoop,
             detail: format!("the service has ended {CRASH_LOOP_EXITS} times since its start; most recently, {last}"),
-            output: last_output(&self.context.layout.log("run")),
+            output: self.unit_journal().await.unwrap_or_else(|| last_output(&self.context.layout.log("run"))),
         }
     }
 }

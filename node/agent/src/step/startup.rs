@@ -29,6 +29,7 @@ impl Engine {
         };
         let is_running = self.process.borrow().instance.is_some();
         if plan == ServicePlan::KeepUp || (plan == ServicePlan::KeepIfUp && is_running) {
+            self.restore_packages().await;
             keep_up(&self.context, &self.supervisor, current.as_ref(), is_running).await;
         }
         let facts = Facts { boot_id: self.context.node.boot_id };

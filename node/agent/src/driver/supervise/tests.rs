@@ -47,6 +47,9 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         layout: service,
         store: PackageStore::open(&layout.packages()).unwrap(),
         source: Source::Dir(dir.join("depot")),
+        unit: None,
+        preflight_turn: Arc::default(),
+        wants_sample: Default::default(),
         health_check_interval: Millis::from_secs(1),
     })
 }

@@ -1,0 +1,344 @@
+//! The actor that starts, stops and watches a unit.
+//!
+//! A signal or the exit of the main process makes it read the unit again. Every decision rests on such a reading, so
+//! signals that are lost in a `daemon-reexec` do not matter.
+//!
+//! # Invariants
+//! - A step's start lifts the [`StartBlock`] only when the unit is down, and succeeds only with a new `InvocationID`.
+//! - A shutdown of the machine fails no step.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rollcall_ident::ReleaseIdent;
+use rollcall_steps::{Hook, Instance};
+use rustix::process::Signal;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{StartBlock, UnitRecord};
+use crate::disk::DiskError;
+use crate::driver::actor::Request;
+use crate::driver::{Backoff, ProcessView, StartFailed, StopFailed, Stopped};
+use crate::hooks::{Exit, HookReason};
+use crate::package::Release;
+use crate::process::Process;
+use crate::service::{ServiceContext, is_placeholder, new_token};
+use crate::systemd::{Bus, BusError, UnitName, UnitState, last_output};
+
+/// The pause before the next attempt to reach systemd.
+const RECONNECT_DELAY: Duration = Duration::from_secs(5);
+
+/// BOUND: the journal lines in a health detail, and the length of each. The coordinator keeps 1 KiB.
+const DETAIL_LINES: u32 = 3;
+const LINE_CHARS: usize = 200;
+
+#[derive(Debug, thiserror::Error)]
+enum UnitError {
+    #[error(transparent)]
+    Bus(#[from] BusError),
+    #[error(transparent)]
+    Disk(#[from] DiskError),
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// A start outside a step.
+struct DueStart {
+    release: Arc<Release>,
+    reason: HookReason,
+    at: Instant,
+    backoff: Backoff,
+}
+
+/// Manages one unit.
+pub(in crate::driver) struct UnitActor {
+    context: Arc<ServiceContext>,
+    name: UnitName,
+    block: StartBlock,
+    bus: Bus,
+    is_reachable: bool,
+    view: watch::Sender<ProcessView>,
+    /// The release that a new invocation runs.
+    release: ReleaseIdent,
+    state: UnitState,
+    main: Option<Process>,
+    /// The last invocation that was seen running. `None` if the next one is expected.
+    invocation: Option<String>,
+    due: Option<DueStart>,
+}
+
+impl UnitActor {
+    /// Creates the actor and publishes the unit's state.
+    pub(in crate::driver) async fn new(
+        context: Arc<ServiceContext>,
+        name: UnitName,
+        release: ReleaseIdent,
+        view: watch::Sender<ProcessView>,
+    ) -> Self {
+        let mut actor = Self {
+            context,
+            block: StartBlock::of(&name),
+            name,
+            bus: Bus::default(),
+            is_reachable: true,
+            view,
+            release,
+            state: UnitState::default(),
+            main: None,
+            invocation: None,
+            due: None,
+        };
+        actor.observe().await;
+        actor.view.send_modify(|view| view.is_adopted = view.instance.is_some());
+        actor
+    }
+
+    pub(in crate::driver) async fn run(mut self, mut inbox: mpsc::Receiver<Request>) {
+        loop {
+            let due_at = self.due.as_ref().map(|due| due.at);
+            tokio::select! {
+                request = inbox.recv() => match request {
+                    Some(request) => self.handle(request).await,
+                    None => return,
+                },
+                () = self.changed() => self.observe().await,
+                () = sleep_until(due_at.unwrap_or_else(Instant::now)), if due_at.is_some() => self.start_due().await,
+            }
+        }
+    }
+
+    async fn handle(&mut self, request: Request) {
+        self.due = None;
+        match request {
+            Request::KeepUp { release, reason, reply } => {
+                self.release = release.ident.clone();
+                // A unit that an operator stopped in this boot stays down, also when the agent restarts.
+                let was_started = UnitRecord::load(&self.context.layout).started_in_boot == Some(self.boot());
+                if self.block.is_set() || !was_started {
+                    self.due = Some(DueStart { release, reason, at: Instant::now(), backoff: Backoff::standard() });
+                    self.view.send_modify(|view| (view.is_starting, view.stays_down) = (true, false));
+                }
+                let _ = reply.send(());
+            }
+            Request::Start { release, reply, .. } => {
+                let started = self.start(&release).await;
+                let _ = reply.send(self.unless_shutting_down(started).await.map_err(StartFailed::Unit));
+            }
+            Request::Stop { kill, reply } => {
+                let stopped = self.stop(Some(kill)).await;
+                let _ = reply.send(self.unless_shutting_down(stopped).await.map_err(StopFailed::Unit));
+            }
+        }
+    }
+
+    /// Withholds a failure during a shutdown. The step continues after the boot.
+    async fn unless_shutting_down<T>(&mut self, result: Result<T, UnitError>) -> Result<T, String> {
+        if result.is_err() && self.bus.is_shutting_down().await {
+            tracing::info!(unit = %self.name, "the machine is shutting down; the step continues after the boot");
+            pending::<()>().await;
+        }
+        result.map_err(|error| error.to_string())
+    }
+
+    fn boot(&self) -> String {
+        self.context.node.boot_id.to_string()
+    }
+
+    async fn stop(&mut self, mut kill: Option<watch::Receiver<u64>>) -> Result<Stopped, UnitError> {
+        self.read().await?;
+        let old = Process::watch(self.state.main_pid);
+        self.block.set()?;
+        UnitRecord::update(&self.context.layout, |record| record.started_in_boot = None)?;
+        self.bus.call("StopUnit", &(self.name.as_str(), "replace")).await?;
+        self.read().await?;
+        let mut killed = false;
+        while !self.state.is_at_rest() {
+            if self.state.job.is_none() && self.state.is_active() {
+                return Err(UnitError::Failed(format!("somebody else cancelled the stop: {}", self.state)));
+            }
+            tokio::select! {
+                () = self.changed() => {}
+                Some(()) = async { kill.as_mut()?.changed().await.ok() } => {
+                    // The call fails if the processes have just exited.
+                    let arguments = (self.name.as_str(), "all", Signal::KILL.as_raw());
+                    killed |= self.bus.call("KillUnit", &arguments).await.is_ok();
+                }
+            }
+            self.read().await?;
+        }
+        if let Some(old) = old.as_ref().filter(|old| old.is_alive()) {
+            let problem = format!("{}, but process {} still runs: check its KillMode=", self.state, old.pid());
+            return Err(UnitError::Failed(problem));
+        }
+        Ok(Stopped { killed: killed || (old.is_some() && self.state.has_timed_out()) })
+    }
+
+    async fn start(&mut self, release: &Release) -> Result<Instance, UnitError> {
+        self.read().await?;
+        // CRASH: otherwise this step's own start is already under way, or the boot has started the installed release.
+        let is_first_try = self.block.is_set() || self.release != release.ident;
+        if is_first_try && !self.state.is_at_rest() {
+            tracing::warn!(unit = %self.name, "somebody else started the unit during the step; stopping it again");
+            self.stop(None).await?;
+        }
+        let old_invocation = self.state.is_at_rest().then(|| self.state.invocation.clone());
+        self.release = release.ident.clone();
+        self.request_start().await?;
+        let job = self.state.job;
+        while job.is_some() && self.state.job == job && !self.state.awaits_restart() {
+            self.changed().await;
+            self.read().await?;
+        }
+        let instance = self.view.borrow().instance.clone();
+        match instance.filter(|_| old_invocation.as_ref() != Some(&self.state.invocation)) {
+            Some(instance) => Ok(instance),
+            None => Err(UnitError::Failed(self.explain().await)),
+        }
+    }
+
+    /// Queues the start job.
+    async fn request_start(&mut self) -> Result<(), UnitError> {
+        if self.state.needs_reload {
+            self.bus.call("Reload", &()).await?;
+        }
+        self.block.lift()?;
+        if self.main.is_none() {
+            self.invocation = None;
+            // Resets the start limit. The call fails for a unit that is not in memory, which has nothing to reset.
+            let _ = self.bus.call("ResetFailedUnit", &self.name.as_str()).await;
+        }
+        self.bus.call("StartUnit", &(self.name.as_str(), "replace")).await?;
+        let boot = self.boot();
+        if let Err(error) = UnitRecord::update(&self.context.layout, |record| record.started_in_boot = Some(boot)) {
+            tracing::warn!(unit = %self.name, %error, "could not record the start");
+        }
+        Ok(self.read().await?)
+    }
+
+    async fn start_due(&mut self) {
+        let Some(mut due) = self.due.take() else { return };
+        match self.init_and_start(&due).await {
+            Ok(()) => self.observe().await,
+            Err(error) => {
+                tracing::error!(unit = %self.name, %error, "can't start the unit");
+                self.view.send_modify(|view| (view.is_starting, view.last_exit) = (false, Some(error.to_string())));
+                due.at = Instant::now() + due.backoff.next_delay();
+                self.due = Some(due);
+            }
+        }
+    }
+
+    async fn init_and_start(&mut self, due: &DueStart) -> Result<(), UnitError> {
+        self.context.hand_over(&due.release);
+        self.state = self.bus.read(self.name.as_str()).await?;
+        let init = self.context.hook_run(&due.release, Hook::Init, due.reason, None, new_token());
+        if let Some(init) = init.filter(|_| self.state.is_at_rest() && !is_placeholder(&due.release.ident)) {
+            let exit = init.run().await.exit;
+            if exit != Exit::Code(0) {
+                return Err(UnitError::Failed(format!("hook init {exit}")));
+            }
+        }
+        self.request_start().await
+    }
+
+    /// Completes when the unit should be read again. Cancel safe.
+    async fn changed(&mut self) {
+        let Self { bus, main, is_reachable, view, .. } = self;
+        let exited = async {
+            match main.as_ref() {
+                Some(main) => main.exited().await,
+                None => pending().await,
+            }
+        };
+        let has_exited = tokio::select! {
+            () = bus.changed(), if *is_reachable => false,
+            () = sleep(RECONNECT_DELAY), if !*is_reachable => false,
+            () = exited => true,
+        };
+        if has_exited {
+            // Report the exit at once, even if systemd is busy.
+            *main = None;
+            view.send_modify(|view| note_instance(view, None));
+        }
+    }
+
+    /// Reads the unit, and explains it if it is down.
+    async fn observe(&mut self) {
+        if let Err(error) = self.read().await {
+            let detail = Some(format!("{}: {error}", self.name));
+            if self.view.send_if_modified(|view| std::mem::replace(&mut view.last_exit, detail.clone()) != detail) {
+                tracing::error!(unit = %self.name, %error, "can't read the unit");
+            }
+        } else if (self.state.is_at_rest() || self.state.awaits_restart()) && !self.block.is_set() {
+            self.explain().await;
+        }
+    }
+
+    /// Publishes and returns the state of a unit that is down, with its last output.
+    async fn explain(&mut self) -> String {
+        let output = last_output(&self.state.id, DETAIL_LINES).await;
+        let lines: Vec<String> = output.lines().map(|line| line.trim().chars().take(LINE_CHARS).collect()).collect();
+        let mut detail = self.describe();
+        if !lines.is_empty() {
+            detail = format!("{detail}; last journal lines: {}", lines.join(" | "));
+        }
+        let stays_down = self.state.is_at_rest() && self.due.is_none() && !self.bus.is_shutting_down().await;
+        self.view.send_modify(|view| (view.last_exit, view.stays_down) = (Some(detail.clone()), stays_down));
+        detail
+    }
+
+    fn describe(&self) -> String {
+        match self.state.problem() {
+            Some(problem) => problem,
+            None if self.block.is_set() => format!("{}; a step has stopped it", self.state),
+            None => self.state.to_string(),
+        }
+    }
+
+    /// Reads the unit and publishes its state.
+    async fn read(&mut self) -> Result<(), BusError> {
+        let state = self.bus.read(self.name.as_str()).await;
+        self.is_reachable = state.is_ok();
+        let before = std::mem::replace(&mut self.state, state?);
+        let state = &self.state;
+        let is_same = self.main.as_ref().is_some_and(|main| main.pid() == state.main_pid && main.is_alive());
+        let mut view = self.view.borrow().clone();
+        if !is_same {
+            self.main = Process::watch(state.main_pid).filter(|main| state.is_active() && main.is_alive());
+            let boot_id = self.context.node.boot_id;
+            let instance = self.main.as_ref().map(|main| Instance {
+                pid: main.pid(),
+                start_time: main.start_time(),
+                boot_id,
+                release: self.release.clone(),
+            });
+            note_instance(&mut view, instance);
+        }
+        if let Some(main) = self.main.as_ref().filter(|_| !is_same) {
+            tracing::info!(unit = %self.name, pid = main.pid(), invocation = state.invocation, "the unit runs");
+            view.up_since = Instant::now().checked_sub(main.age());
+            let last = self.invocation.replace(state.invocation.clone());
+            if last.is_some_and(|last| last != state.invocation) && state.restart_count == 0 {
+                tracing::warn!(unit = %self.name, "somebody else restarted the unit");
+                view.foreign_start_count += 1;
+            }
+        }
+        view.exit_count += u64::from(state.restart_count.saturating_sub(before.restart_count));
+        view.is_starting = self.main.is_none() && state.job.is_some() && state.restart_count == 0;
+        view.stays_down &= state.is_at_rest();
+        let detail = self.describe();
+        // Keep the journal lines while the state is the same, and while systemd tries again after a failure.
+        let is_retrying = state.restart_count > 0 && !state.is_at_rest();
+        if !view.last_exit.as_ref().is_some_and(|last| is_retrying || last.starts_with(&detail)) {
+            view.last_exit = self.main.is_none().then_some(detail);
+        }
+        self.view.send_replace(view);
+        Ok(())
+    }
+}
+
+fn note_instance(view: &mut ProcessView, instance: Option<Instance>) {
+    (view.instance, view.up_since, view.is_adopted) = (instance, None, false);
+}

@@ -1,0 +1,126 @@
+//! Adopts a unit that existed before the agent, so that budgets, health and draining apply to its first rollout.
+//!
+//! The unit gets a current release without a restart: the one that `adopt` names, or else a placeholder. The placeholder
+//! has no files. It borrows the hooks of the release that is being rolled out.
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use rollcall_ident::ReleaseIdent;
+use rollcall_steps::Target;
+
+use super::{ServiceContext, ServiceError, fetch};
+use crate::disk::Journal;
+use crate::driver::{Installation, UnitRecord};
+use crate::package::{FetchError, Release};
+use crate::systemd::UnitName;
+
+const PLACEHOLDER: &str = "adopted/unit/0/19700101000000";
+
+/// The release of a unit that was adopted without one.
+#[must_use]
+pub fn placeholder() -> ReleaseIdent {
+    PLACEHOLDER.parse().expect("the constant is an ident")
+}
+
+/// Whether this is the [`placeholder`], with any configuration.
+#[must_use]
+pub fn is_placeholder(release: &ReleaseIdent) -> bool {
+    release.bare() == placeholder()
+}
+
+/// The value of `adopt`: a release, or a version that stands for its newest release.
+#[derive(Debug, Clone)]
+pub struct ReleaseToAdopt {
+    text: String,
+    ident: ReleaseIdent,
+}
+
+impl FromStr for ReleaseToAdopt {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let text = text.trim().to_owned();
+        let ident = text.parse::<ReleaseIdent>();
+        let ident = ident.or_else(|error| format!("{text}/19700101000000").parse().map_err(|_| error.to_string()))?;
+        Ok(Self { text, ident })
+    }
+}
+
+impl fmt::Display for ReleaseToAdopt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl ReleaseToAdopt {
+    async fn fetch(&self, context: &Arc<ServiceContext>) -> Result<ReleaseIdent, String> {
+        let release = if self.ident.to_string() == self.text {
+            self.ident.bare()
+        } else {
+            let releases = context.source.list(&self.ident.package()).map_err(|error| error.to_string())?;
+            let newest = releases.into_iter().rfind(|found| found.to_string().starts_with(&format!("{self}/")));
+            newest.ok_or("the source has no release of this version")?
+        };
+        let target = Target { release, digest: None, config: None };
+        fetch(context, &target).await.map_err(|error| error.to_string())?;
+        Ok(target.release)
+    }
+}
+
+/// Records the unit, and adopts it as `release` unless a step has already changed it.
+pub(super) async fn register_unit(
+    context: &Arc<ServiceContext>,
+    journal: &mut Journal,
+    name: &UnitName,
+    release: Option<&ReleaseToAdopt>,
+) -> Result<(), ServiceError> {
+    let state = journal.state();
+    UnitRecord::update(&context.layout, |record| {
+        if record.name.is_empty() && state.current.is_none() {
+            // Adoption starts nothing.
+            record.started_in_boot = Some(context.node.boot_id.to_string());
+        }
+        record.name = name.to_string();
+    })?;
+    let is_untouched = state.current.as_ref().is_none_or(is_placeholder)
+        && state.open_step().is_none()
+        && UnitRecord::load(&context.layout).installation.is_none();
+    let Some(release) = release.filter(|_| is_untouched) else { return Ok(()) };
+    let failed = |problem| ServiceError::Adopt { release: release.to_string(), problem };
+    let release = release.fetch(context).await.map_err(failed)?;
+    journal.adopt(&release)?;
+    UnitRecord::update(&context.layout, |record| record.installation = Some(Installation::complete(&release)))?;
+    if let Ok(loaded) = context.load(&release) {
+        context.hand_over(&loaded);
+    }
+    tracing::info!(unit = %name, %release, "adopted the unit");
+    Ok(())
+}
+
+/// Loads the placeholder with its borrowed hooks, if it has any yet.
+pub(super) fn load_placeholder(context: &ServiceContext, ident: &ReleaseIdent) -> Result<Release, FetchError> {
+    let lender = UnitRecord::load(&context.layout).hooks_from.and_then(|lender| lender.parse().ok());
+    if let Some(lender) = lender.filter(|lender| !is_placeholder(lender)) {
+        return Ok(Release { ident: ident.clone(), ..context.load(&lender)? });
+    }
+    Ok(Release {
+        ident: ident.clone(),
+        config: context.configs.load(&ident.bare())?,
+        manifest: toml::from_str(&format!("ident = {PLACEHOLDER:?}")).expect("a manifest needs only an ident"),
+        path: context.layout.node().packages().join(PLACEHOLDER),
+    })
+}
+
+/// Checks that a step may have the placeholder as its target. A restart may, but nothing can install it again.
+pub(super) fn check_placeholder_target(context: &ServiceContext) -> Result<(), FetchError> {
+    match UnitRecord::load(&context.layout).installation {
+        None => Ok(()),
+        Some(_) => Err(FetchError::Unit(format!(
+            "the unit was adopted without a release, so nothing installs its former version. Make a release for that \
+             version, and run `rollcall rollout start {} --to IDENT`",
+            context.group
+        ))),
+    }
+}

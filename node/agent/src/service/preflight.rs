@@ -1,0 +1,90 @@
+//! The checks between fetching a release and disturbing the service: the unit, and the release's `preflight` hook.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use rollcall_ident::ReleaseIdent;
+use rollcall_steps::{Hook, ServiceStatus};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::{HealthView, ServiceContext, is_placeholder, new_token};
+use crate::disk::Journal;
+use crate::driver::{UnitRecord, prepare_unit};
+use crate::hooks::{Exit, HookEnd, HookReason, StepFacts};
+use crate::package::{FetchError, Release};
+
+/// BOUND: the wait for the first sample with borrowed hooks. The prefetch is repeated after it.
+const SAMPLE_LIMIT: Duration = Duration::from_secs(60);
+
+/// Runs the `preflight` hook, if there is one. Dropping the future kills the hook. The run is not journalled, because the
+/// hook must be repeatable.
+pub async fn run_preflight(
+    context: &Arc<ServiceContext>,
+    release: &Release,
+    reason: HookReason,
+    step: Option<StepFacts>,
+) -> Option<HookEnd> {
+    let run = context.hook_run(release, Hook::Preflight, reason, step, new_token());
+    let run = run.filter(|_| !is_placeholder(&release.ident))?;
+    let turn = Arc::clone(&context.preflight_turn).lock_owned().await;
+    let cancel = CancellationToken::new();
+    let _cancel_on_drop = cancel.clone().drop_guard();
+    let task = tokio::spawn(async move {
+        let _turn = turn;
+        run.run_unless(cancel.cancelled()).await
+    });
+    match task.await {
+        Ok(end) => Some(end),
+        // The runtime is shutting down.
+        Err(_) => std::future::pending().await,
+    }
+}
+
+/// Checks a prefetched release, so that a problem on any node is known before the first one stops.
+pub(super) struct EarlyChecks {
+    pub journal: Arc<Mutex<Journal>>,
+    pub health: watch::Receiver<HealthView>,
+    pub status: watch::Receiver<ServiceStatus>,
+}
+
+impl EarlyChecks {
+    pub(super) async fn run(&self, context: &Arc<ServiceContext>, target: &ReleaseIdent) -> Result<(), FetchError> {
+        let state = self.journal.lock().unwrap_or_else(PoisonError::into_inner).state().clone();
+        // A step runs these checks itself, and its `install` may be using the package manager now.
+        if state.open_step().is_some() {
+            return Ok(());
+        }
+        if let Some(unit) = &context.unit {
+            prepare_unit(unit).await.map_err(FetchError::Unit)?;
+        }
+        let release = context.load(target)?;
+        if let Some(end) = run_preflight(context, &release, HookReason::Start, None).await
+            && end.exit != Exit::Code(0)
+        {
+            return Err(FetchError::Preflight(end.summary(Hook::Preflight)));
+        }
+        if state.current.as_ref().is_some_and(is_placeholder) && !is_placeholder(target) {
+            context.hand_over(&release);
+            UnitRecord::update(&context.layout, |record| record.hooks_from = Some(target.to_string()))?;
+            let sampled = tokio::time::timeout(SAMPLE_LIMIT, self.report_new_sample(context)).await;
+            sampled.map_err(|_| FetchError::Unit("the first health check has not ended yet".to_owned()))?;
+        }
+        Ok(())
+    }
+
+    /// ORDER: the cluster must know the health and the role before the prefetch report lets the rollout begin.
+    async fn report_new_sample(&self, context: &ServiceContext) {
+        context.wants_sample.send_replace(true);
+        let (mut wanted, mut health) = (context.wants_sample.subscribe(), self.health.clone());
+        tokio::select! {
+            _ = wanted.wait_for(|is_wanted| !is_wanted) => {}
+            _ = health.wait_for(|view| view.instance.is_none() && !view.is_pending) => {}
+        }
+        let is_current = |status: &ServiceStatus| {
+            let view = health.borrow();
+            (status.health, status.primary, status.priority) == (Some(view.health), view.primary, view.priority)
+        };
+        let _ = self.status.clone().wait_for(is_current).await;
+    }
+}

@@ -1,0 +1,142 @@
+//! What a step does in addition for a systemd unit. With another driver, none of this has an effect.
+
+use rollcall_ident::ReleaseIdent;
+use rollcall_steps::{Failure, FailureReason, Hook, Phase, Reason};
+
+use super::engine::{Engine, failure, lock};
+use crate::disk::DiskError;
+use crate::driver::{Installation, ServiceStartPolicy, StartBlock, UnitRecord};
+use crate::hooks::{Exit, HookReason, StepFacts, TAIL_BYTES, wait_for_survivor};
+use crate::service::{is_placeholder, placeholder};
+use crate::systemd::{Bus, check_unit, last_messages};
+
+/// BOUND: the journal lines in a failure.
+const FAILURE_LINES: u32 = 20;
+
+impl Engine {
+    /// Waits for orders between steps. Meanwhile, adopts a unit that runs without a release.
+    pub(super) async fn rest(&mut self) {
+        if self.context.unit.is_none() || lock(&self.journal).state().current.is_some() {
+            return self.orders_changed().await;
+        }
+        let mut process = self.process.clone();
+        tokio::select! {
+            () = self.orders_changed() => return,
+            _ = process.wait_for(|view| view.instance.is_some()) => {}
+        }
+        let adopted = lock(&self.journal).adopt(&placeholder());
+        match adopted {
+            Ok(()) => self.publish_current_release(),
+            Err(error) => {
+                tracing::error!(group = %self.context.group, %error, "can't record the adoption of the unit");
+                self.orders_changed().await;
+            }
+        }
+    }
+
+    /// Whether the step can skip `install`.
+    pub(super) fn is_installed(&self, release: &ReleaseIdent) -> bool {
+        match self.context.unit {
+            None => lock(&self.journal).state().installed.contains(&release.bare()),
+            Some(_) => is_placeholder(release) || self.installation() == Some(Installation::complete(release)),
+        }
+    }
+
+    fn installation(&self) -> Option<Installation> {
+        UnitRecord::load(&self.context.layout).installation
+    }
+
+    /// Records that the packages are about to change, and keeps their scripts from starting services.
+    pub(super) fn begin_installation(&self, release: &ReleaseIdent) -> Result<(), DiskError> {
+        if self.context.unit.is_none() {
+            return Ok(());
+        }
+        if let Err(error) = ServiceStartPolicy::of_machine().deny_starts() {
+            tracing::warn!(%error, "package scripts may start services other than this unit");
+        }
+        UnitRecord::update(&self.context.layout, |record| record.installation = Some(Installation::begun(release)))
+    }
+
+    /// Undoes [`Self::begin_installation`]. `installed` is the release whose `install` has succeeded, if any.
+    pub(super) fn end_installation(&self, installed: Option<&ReleaseIdent>) {
+        if self.context.unit.is_none() {
+            return;
+        }
+        ServiceStartPolicy::of_machine().restore();
+        let Some(release) = installed.filter(|release| !is_placeholder(release)) else { return };
+        let complete = Some(Installation::complete(release));
+        if let Err(error) = UnitRecord::update(&self.context.layout, |record| record.installation = complete) {
+            tracing::warn!(%error, "the next step to this release runs `install` again");
+        }
+    }
+
+    /// Installs the current release again if another release's `install` has changed the machine since. Otherwise the
+    /// unit would start the wrong version. There is one attempt, and the unit starts whatever its outcome.
+    pub(super) async fn restore_packages(&mut self) {
+        let Some(step) = self.open_step().filter(|step| self.is_unit_blocked() && !step.switched) else { return };
+        let Some(current) = self.current_release().filter(|current| !is_placeholder(&current.ident)) else { return };
+        let Some(last) = self.installation().and_then(|last| last.release()) else { return };
+        // The token follows from the step, so that the next agent finds the hook after a crash.
+        let seed = format!("{}/{:?}", self.context.node.node_id, step.opened.key());
+        let token = rollcall_steps::RunToken(std::array::from_fn(|i| blake3::hash(seed.as_bytes()).as_bytes()[i]));
+        let (reason, facts) = (HookReason::Step(Reason::Rollback), StepFacts::of(&step, Phase::Installing).reversed());
+        let Some(run) = self.context.hook_run(&current, Hook::Install, reason, Some(facts), token) else { return };
+        if last == current.ident.bare() {
+            return wait_for_survivor(token, run.timeout, &run.log, std::future::pending()).await;
+        }
+        if current.manifest.reboots || self.context.store.load(&last).is_ok_and(|last| !last.manifest.rollback) {
+            return tracing::warn!(group = %self.context.group, "the unit starts with the packages that {last} left");
+        }
+        if let Err(error) = self.begin_installation(&current.ident) {
+            return tracing::error!(group = %self.context.group, %error, "can't install the former release again");
+        }
+        let end = run.run().await;
+        if end.exit == Exit::Code(0) {
+            self.end_installation(Some(&current.ident));
+        } else {
+            let cause = end.summary(Hook::Install);
+            tracing::error!(group = %self.context.group, "can't install the former release again: {cause}");
+        }
+    }
+
+    /// Whether a step has stopped the unit, and nothing has allowed it to start since.
+    pub(super) fn is_unit_blocked(&self) -> bool {
+        self.context.unit.as_ref().is_some_and(|unit| StartBlock::of(unit).is_set())
+    }
+
+    /// Why a running unit must not be stopped now. It may have changed since the step began.
+    pub(super) async fn obstacle_to_stop(&self) -> Option<Failure> {
+        let is_up = self.process.borrow().instance.is_some() && !self.is_unit_blocked();
+        let unit = self.context.unit.as_ref().filter(|_| is_up)?;
+        match check_unit(&mut Bus::default(), unit).await {
+            Ok(_) => self.foreign_restart().await,
+            Err(problem) => Some(failure(FailureReason::UnitFailed, problem)),
+        }
+    }
+
+    /// A failure if somebody else has restarted the unit. The new process is not the one that was drained or started.
+    pub(super) async fn foreign_restart(&self) -> Option<Failure> {
+        let is_restarted = self.process.borrow().foreign_start_count > self.foreign_starts_before;
+        let unit = self.context.unit.as_ref().filter(|_| is_restarted)?;
+        let rollout = self.step().opened.rollout;
+        let detail = format!(
+            "{unit} was restarted by somebody else during the step. Find the cause with `journalctl -u {unit}`, then run \
+             `rollcall rollout retry {rollout}`"
+        );
+        Some(self.unit_failure(detail).await)
+    }
+
+    /// A failure with the unit's last journal lines.
+    pub(super) async fn unit_failure(&self, detail: String) -> Failure {
+        Failure { reason: FailureReason::UnitFailed, detail, output: self.unit_journal().await.unwrap_or_default() }
+    }
+
+    /// The unit's last journal lines.
+    pub(super) async fn unit_journal(&self) -> Option<String> {
+        let name = self.context.unit.as_ref()?.as_str();
+        // The journal does not know aliases.
+        let id = Bus::default().read(name).await.map_or_else(|_| name.to_owned(), |state| state.id);
+        let mut lines = last_messages(&id, FAILURE_LINES).await;
+        Some(lines.split_off(lines.ceil_char_boundary(lines.len().saturating_sub(TAIL_BYTES))))
+    }
+}

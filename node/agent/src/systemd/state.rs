@@ -1,0 +1,190 @@
+//! The state of a unit, and the reasons why a unit can't be rolled.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::Read;
+use std::path::Path;
+
+use zbus::{OwnedObjectPath, OwnedVariant};
+
+use super::bus::PROPERTIES;
+use super::{Bus, BusError, UnitName};
+
+/// `ExecMainCode` for a normal exit. Higher values mean a signal.
+const EXITED: i32 = 1;
+
+/// A consistent reading of a unit's properties.
+#[derive(Debug, Clone, Default)]
+pub struct UnitState {
+    /// The unit's name, with aliases resolved.
+    pub id: String,
+    /// `InvocationID` in hexadecimal. Each start has a new one.
+    pub invocation: String,
+    /// The main process, or 0.
+    pub main_pid: u32,
+    /// The id of the queued or running job, if any.
+    pub job: Option<u32>,
+    /// Restarts through `Restart=` since the last explicit start.
+    pub restart_count: u32,
+    /// The unit's files have changed since systemd read them.
+    pub needs_reload: bool,
+    /// The drop-in files that systemd has read.
+    pub drop_ins: Vec<String>,
+    load: String,
+    active: String,
+    sub: String,
+    result: String,
+    kind: String,
+    pid_file: String,
+    exit_code: i32,
+    exit_status: i32,
+    has_failed_condition: bool,
+    refuses_manual_jobs: bool,
+}
+
+struct Properties(BTreeMap<String, OwnedVariant>);
+
+impl Properties {
+    fn take<T: TryFrom<OwnedVariant> + Default>(&mut self, name: &str) -> T {
+        self.0.remove(name).and_then(|value| value.try_into().ok()).unwrap_or_default()
+    }
+}
+
+impl Bus {
+    /// Reads a unit, and makes it the subject of [`Self::changed`].
+    ///
+    /// # Errors
+    /// [`BusError`]. A missing unit is not an error.
+    pub async fn read(&mut self, unit: &str) -> Result<UnitState, BusError> {
+        let path: OwnedObjectPath = self.call("LoadUnit", &unit).await?.body().deserialize()?;
+        let reply = self.call_object(path.as_str(), PROPERTIES, "GetAll", &"").await?;
+        let mut all = Properties(reply.body().deserialize()?);
+        let (job, _): (u32, OwnedObjectPath) = all.take("Job");
+        let state = UnitState {
+            id: all.take("Id"),
+            invocation: all.take::<Vec<u8>>("InvocationID").iter().map(|byte| format!("{byte:02x}")).collect(),
+            main_pid: all.take("MainPID"),
+            job: (job != 0).then_some(job),
+            restart_count: all.take("NRestarts"),
+            needs_reload: all.take("NeedDaemonReload"),
+            drop_ins: all.take("DropInPaths"),
+            load: all.take("LoadState"),
+            active: all.take("ActiveState"),
+            sub: all.take("SubState"),
+            result: all.take("Result"),
+            kind: all.take("Type"),
+            pid_file: all.take("PIDFile"),
+            exit_code: all.take("ExecMainCode"),
+            exit_status: all.take("ExecMainStatus"),
+            has_failed_condition: all.take::<u64>("ConditionTimestamp") > 0 && !all.take::<bool>("ConditionResult"),
+            refuses_manual_jobs: all.take("RefuseManualStart") || all.take("RefuseManualStop"),
+        };
+        // Messages arrive in order, so the reply covers every signal before it.
+        (self.watched_path, self.watched_id, self.has_changed) = (path.to_string(), state.id.clone(), false);
+        Ok(state)
+    }
+}
+
+/// Reads a unit that is to be rolled.
+///
+/// # Errors
+/// Why it can't be rolled, and how to fix that.
+pub async fn check_unit(bus: &mut Bus, name: &UnitName) -> Result<UnitState, String> {
+    let state = bus.read(name.as_str()).await.map_err(|error| format!("{name}: {error}"))?;
+    state.problem().map_or(Ok(state), Err)
+}
+
+impl UnitState {
+    /// Whether the start has completed and no stop has begun.
+    #[must_use]
+    pub fn is_active(&self) -> bool {
+        matches!(self.active.as_str(), "active" | "reloading" | "refreshing")
+    }
+
+    /// Whether the unit is down, and systemd has no plan to change that.
+    #[must_use]
+    pub fn is_at_rest(&self) -> bool {
+        matches!(self.active.as_str(), "inactive" | "failed") && self.job.is_none() && !self.awaits_restart()
+    }
+
+    /// Whether the unit waits for `RestartSec=`.
+    #[must_use]
+    pub fn awaits_restart(&self) -> bool {
+        self.sub.contains("auto-restart")
+    }
+
+    /// Whether systemd sent SIGKILL after a timeout.
+    #[must_use]
+    pub fn has_timed_out(&self) -> bool {
+        self.result == "timeout"
+    }
+
+    /// Why the unit can't be rolled, and how to fix that.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let id = &self.id;
+        let problem = match self.load.as_str() {
+            "not-found" => "does not exist: install its package, or correct `unit` in the agent's config".to_owned(),
+            "masked" => format!("is masked: run `systemctl unmask {id}`"),
+            "loaded" => self.problem_with_settings()?,
+            other => format!("can't be loaded ({other}): see `systemctl status {id}`"),
+        };
+        Some(format!("{id} {problem}"))
+    }
+
+    fn problem_with_settings(&self) -> Option<String> {
+        let problem = if self.refuses_manual_jobs {
+            "sets RefuseManualStart or RefuseManualStop, so the agent can't restart it"
+        } else if self.main_pid == std::process::id() {
+            "is the agent's own unit: name the unit that runs the server"
+        } else if self.kind == "oneshot" {
+            "is Type=oneshot and has no lasting process: name the unit that runs the server"
+        } else if self.is_active() && self.main_pid == 0 {
+            "is active without a main process: set PIDFile= in the unit, and restart it"
+        } else {
+            return self.stale_pid_file();
+        };
+        Some(problem.to_owned())
+    }
+
+    /// `ExecStop=` may signal the process that this file names, and a daemon may refuse to start while it exists.
+    fn stale_pid_file(&self) -> Option<String> {
+        let Self { pid_file, main_pid, .. } = self;
+        if self.kind != "forking" || !Path::new(pid_file).is_file() {
+            return None;
+        }
+        let mut head = Vec::new();
+        std::fs::File::open(pid_file).ok()?.take(32).read_to_end(&mut head).ok()?;
+        let written = String::from_utf8_lossy(&head).split_whitespace().next().and_then(|pid| pid.parse::<u32>().ok());
+        let advice = if self.is_at_rest() {
+            "the unit is down. Make sure that the server does not run outside systemd, and remove the file".to_owned()
+        } else if self.active == "active" && written != Some(*main_pid) {
+            format!("the main process is {main_pid}. Write that number into the file")
+        } else {
+            return None;
+        };
+        let named = written.map_or_else(|| "no process".to_owned(), |pid| format!("process {pid}"));
+        Some(format!("has a stale PID file: {pid_file} names {named}, but {advice}"))
+    }
+}
+
+impl fmt::Display for UnitState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} is {}", self.id, self.active)?;
+        if self.sub != self.active {
+            write!(f, " ({})", self.sub)?;
+        }
+        if self.has_failed_condition {
+            write!(f, ", a start condition was not met")?;
+        }
+        if matches!(self.result.as_str(), "success" | "") {
+            return Ok(());
+        }
+        write!(f, ", result {}", self.result)?;
+        match self.exit_code {
+            0 => Ok(()),
+            EXITED => write!(f, ": the process exited with {}", self.exit_status),
+            _ => write!(f, ": the process was ended by signal {}", self.exit_status),
+        }
+    }
+}
