@@ -177,6 +177,20 @@ need_systemd_machines() {
     as_root scripts/machines.d/image >/dev/null
 }
 
+# QEMU and Debian's kernel, for the test of an OOM kill.
+need_emulator() {
+    local kernel=/var/cache/rollcall-machines/vmlinuz folder
+    need_tool qemu-system-x86_64 qemu-system-x86
+    need_tool cpio cpio
+    [ ! -f $kernel ] || return 0
+    folder=$(mktemp -d)
+    env -C "$folder" apt-get -qq -o APT::Sandbox::User=root download \
+        "$(apt-cache depends linux-image-cloud-amd64 | sed -n 's/.*Depends: //p')"
+    dpkg-deb --extract "$folder"/*.deb "$folder"
+    as_root install -D "$folder"/boot/vmlinuz-* $kernel
+    rm -r "$folder"
+}
+
 # build_programs --bins OPTION…, or --bin NAME OPTION…. Also builds one test, so that cargo selects the same features as
 # for the tests and compiles the dependencies only once.
 build_programs() {

@@ -25,7 +25,6 @@ pages! {
     first_cluster_page_works: "docs/first-cluster.md",
     groups_page_works: "docs/groups.md",
     hooks_page_works: "docs/hooks.md",
-    install_page_works: "docs/install.md",
     machines_page_works: "docs/machines.md",
     monitoring_page_works: "docs/monitoring.md",
     rollouts_page_works: "docs/rollouts.md",
@@ -44,7 +43,8 @@ fn run_page(path: &str) {
 
 #[test]
 fn every_page_has_a_test() {
-    assert_eq!(Page::manual().iter().map(|page| page.path.as_str()).collect::<Vec<_>>(), PAGES);
+    let tested: BTreeSet<&str> = PAGES.iter().copied().chain(crate::machines::PAGES).collect();
+    assert_eq!(Page::manual().iter().map(|page| page.path.as_str()).collect::<BTreeSet<_>>(), tested);
 }
 
 #[test]

@@ -37,11 +37,3 @@ crash() {
         eventually test ! -e "/proc/$(cat "$name.pid")"
     done
 }
-
-# start_unit NAME: runs the command of a systemd unit as its user, with its state directory.
-start_unit() {
-    local unit=/etc/systemd/system/$1.service user
-    user=$(sed -n 's/^User=//p' "$unit")
-    install -d -o "${user:=root}" "/var/lib/$(sed -n 's/^StateDirectory=//p' "$unit")"
-    env -C / setpriv --reuid "$user" --regid "$user" --init-groups $(sed -n 's/^ExecStart=//p' "$unit") 2>"$1.log" &
-}

@@ -7,6 +7,7 @@
 
 mod commands;
 mod links;
+mod machines;
 mod output;
 mod page;
 mod reference;

@@ -9,21 +9,18 @@ use crate::page::{Action, Page};
 use crate::shell::Shell;
 
 /// The commands that can't run inside a test, each with the check that replaces it.
-pub const NOT_RUN: [(&str, &str); 5] = [
+pub const NOT_RUN: [(&str, &str); 3] = [
     // Takes minutes. Cargo parses the options, and the programs under test stand in target/release.
     ("cargo build --release --locked", concat!(env!("CARGO"), " build --release --locked --help")),
     // Starts this test.
     ("scripts/test", "test -x scripts/test && bash -n scripts/test"),
     // Starts a release build. scripts/test runs the demo itself.
     ("scripts/demo", "test -x scripts/demo && bash -n scripts/demo"),
-    // The session has no systemd.
-    ("systemctl enable --now rollcall-coordinator", "start_unit rollcall-coordinator"),
-    ("systemctl enable --now rollcall-node", "start_unit rollcall-node"),
 ];
 
 /// BOUND: how long the cluster may take to reach the state that a page shows.
-const STATE_TIMEOUT: Duration = Duration::from_secs(60);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub const STATE_TIMEOUT: Duration = Duration::from_secs(60);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs a whole page. An error names the page and the line.
 pub fn run(shell: &mut Shell, page: &Page) -> Result<()> {
@@ -83,7 +80,7 @@ fn run_command(shell: &mut Shell, text: &str, shown: &str) -> Result<()> {
 }
 
 /// Whether the command only looks at a state that changes with time, so that a reader would repeat it.
-fn is_query(command: &str) -> bool {
+pub fn is_query(command: &str) -> bool {
     let words: Vec<&str> = command.split_whitespace().collect();
     !words.contains(&"--watch")
         && matches!(

@@ -1,0 +1,64 @@
+//! Follows a page on several machines. `<!-- test: at m1 m2 -->` says where the next commands run and files go.
+
+use std::time::Instant;
+
+use super::site::Site;
+use crate::output;
+use crate::page::{Action, Page};
+use crate::runner::{POLL_INTERVAL, STATE_TIMEOUT, is_query, without_comment};
+
+pub fn follow(site: &Site, page: &Page) {
+    let (mut machines, mut printed) = (Vec::new(), String::new());
+    for (line, action) in &page.actions {
+        println!("{}:{line} on {machines:?}", page.path);
+        match action {
+            Action::Hidden(script) => match script.strip_prefix("at ") {
+                Some(names) => machines = names.split(' ').collect(),
+                None => print!("{}", site.run(script)),
+            },
+            _ if machines.is_empty() => panic!("the page names no machine"),
+            Action::Command { text, output } => {
+                let code = text.split_once("  # exit code ").map_or(0, |(_, code)| code.parse().unwrap());
+                let command = pasted(without_comment(text), &printed).to_owned();
+                // At the same time, as with a parallel ssh.
+                let outputs: Vec<String> = std::thread::scope(|scope| {
+                    let runs: Vec<_> = machines
+                        .iter()
+                        .map(|machine| scope.spawn(|| run(site, machine, &command, code, output)))
+                        .collect();
+                    runs.into_iter().map(|run| run.join().unwrap()).collect()
+                });
+                print!("$ {text}\n{}", outputs[0]);
+                printed.extend(outputs);
+            }
+            Action::File { path, text } => {
+                for machine in &machines {
+                    run(site, machine, &format!("cat >{path} <<'END'\n{text}END"), 0, "");
+                }
+            }
+            Action::Continue(_) | Action::CleanUp | Action::Untested => panic!("this block is not tested"),
+        }
+    }
+}
+
+/// A command with `…` stands for a line that an earlier command printed.
+fn pasted<'a>(command: &'a str, printed: &'a str) -> &'a str {
+    let Some((start, end)) = command.split_once('…') else { return command };
+    let line = printed.lines().map(str::trim).rfind(|line| line.starts_with(start) && line.ends_with(end));
+    line.unwrap_or_else(|| panic!("no command printed `{command}`"))
+}
+
+fn run(site: &Site, machine: &str, command: &str, expected: i32, shown: &str) -> String {
+    let deadline = Instant::now() + STATE_TIMEOUT;
+    loop {
+        let (code, real) = site.try_run(r#"on "$1" bash -eo pipefail -c "$2""#, &[machine, command]);
+        if code == expected && output::matches(shown, &real) {
+            return real;
+        }
+        assert!(
+            is_query(command) && Instant::now() < deadline,
+            "{machine}$ {command}\n--- the page shows exit code {expected} and:{shown}\n--- got exit code {code} and:\n{real}"
+        );
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
