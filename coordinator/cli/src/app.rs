@@ -4,9 +4,10 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
+use rollcall_tls::secret_input::{redact, wipe_from_process};
 
-use crate::args::{Cli, Command};
-use crate::client::Client;
+use crate::args::{Cli, Command, DEFAULT_PEER_DATA};
+use crate::client::{Client, Transport};
 use crate::commands;
 use crate::config::Config;
 use crate::failure::{Exit, Failure, Outcome};
@@ -25,6 +26,15 @@ impl App {
         Self { client: Client::new(&config), output: Output::new(&config), config }
     }
 
+    /// Returns a copy that uses the default local socket, unless the settings name a cluster.
+    pub fn local_by_default(&self) -> Self {
+        let mut config = self.config.clone();
+        if !config.names_cluster {
+            config.transport = Transport::local(DEFAULT_PEER_DATA.as_ref());
+        }
+        Self::new(config)
+    }
+
     /// Returns a copy that uses another client.
     pub fn with_client(&self, client: Client) -> Self {
         Self { client, output: Output::new(&self.config), config: self.config.clone() }
@@ -33,15 +43,16 @@ impl App {
 
 /// Runs the command that the process's arguments name.
 pub fn run() -> ExitCode {
-    let matches = command().get_matches();
-    let cli = match Cli::from_arg_matches(&matches) {
-        Ok(cli) => cli,
-        Err(error) => error.exit(),
-    };
+    let matches = command().try_get_matches().unwrap_or_else(|error| exit_without_secrets(&error));
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| exit_without_secrets(&error));
+    // Completion reads the environment a second time.
+    if !matches!(cli.command, Command::Completions(_)) {
+        wipe_from_process();
+    }
     match start(cli, &matches) {
         Ok(exit) => ExitCode::from(exit.code()),
         Err(failure) => {
-            let text = escape_lines(&failure.to_string());
+            let text = escape_lines(&redact(&failure.to_string()));
             if !text.is_empty() {
                 // If stderr is closed, there is nowhere to report that.
                 drop(writeln!(std::io::stderr(), "{}", for_stderr(&text)));
@@ -49,6 +60,16 @@ pub fn run() -> ExitCode {
             ExitCode::from(failure.code())
         }
     }
+}
+
+/// A usage error quotes the wrong argument, which may be an invitation.
+fn exit_without_secrets(error: &clap::Error) -> ! {
+    let text = error.to_string();
+    if redact(&text) == text {
+        error.exit();
+    }
+    crate::output::print_note(redact(&text).trim_end());
+    std::process::exit(error.exit_code())
 }
 
 /// Wraps text between words. A terminal would break inside words, which makes commands hard to copy.
@@ -103,6 +124,13 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Audit(args) => commands::audit::run(args, app).await,
         Command::Cluster(command) => commands::cluster::run(command, app).await,
         Command::Snapshot(command) => commands::snapshot::run(command, app).await,
+        Command::Login(args) => commands::access::login::run(args, app).await,
+        Command::Whoami => commands::access::login::whoami(app).await,
+        Command::Context(command) => commands::access::context::run(command, app),
+        Command::Invite(command) => commands::access::invite::run(command, app).await,
+        Command::User(command) => commands::access::user::run(command, app).await,
+        Command::Key(command) => commands::access::key::run(command, app).await,
+        Command::Dashboard(args) => commands::dashboard::run(args, app).await,
         Command::Doctor(args) => commands::doctor::run(args, app).await,
         Command::Pack(args) => commands::pack::run(&args, app),
         Command::Dev(args) => crate::dev::run(args, app).await,

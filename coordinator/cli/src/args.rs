@@ -9,12 +9,17 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use rollcall_ident::{Digest, GroupName, Millis, RequestId, RolloutId};
 
 use crate::commands;
+use crate::contexts::ContextName;
 use crate::release_arg::ReleaseArg;
+
+/// The data folder of a packaged peer.
+pub const DEFAULT_PEER_DATA: &str = "/var/lib/rollcall-coordinator";
 
 const AFTER_HELP: &str = "\
 Examples:
   rollcall dev                                        try Rollcall on this machine
-  rollcall --endpoints 10.0.0.1:7400 cluster status   show the peers
+  rollcall login                                      log in with an invitation
+  rollcall cluster status                             show the peers
   rollcall group apply -f redis.toml                  declare a service group
   rollcall rollout start redis.default --to acme/redis/7.2.1/20261130101500
   rollcall rollout status redis.default --watch       watch it, node by node
@@ -36,7 +41,7 @@ pub struct Cli {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct GlobalArgs {
-    /// Peer addresses, tried in order [default: 127.0.0.1:7400]
+    /// Peer addresses, tried in order [default: those of the context, or 127.0.0.1:7400]
     #[arg(long, global = true, env = "ROLLCALL_ENDPOINTS", hide_env_values = true, value_name = "HOST:PORT,…")]
     pub endpoints: Vec<String>,
 
@@ -54,7 +59,16 @@ pub struct GlobalArgs {
     #[arg(long, global = true, env = "ROLLCALL_TIMEOUT", hide_env_values = true, value_name = "DURATION")]
     pub timeout: Option<Millis>,
 
-    /// Certificates of the authorities that sign the peers' certificates (PEM)
+    /// The login to use [default: the one for --endpoints, or the current one]
+    #[arg(long, global = true, env = "ROLLCALL_CONTEXT", hide_env_values = true, value_name = "CONTEXT")]
+    pub context: Option<ContextName>,
+
+    /// Act as admin through the local socket of the peer on this machine [default folder: /var/lib/rollcall-coordinator]
+    #[arg(long, global = true, env = "ROLLCALL_LOCAL", hide_env_values = true, value_name = "DATA_DIR")]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = DEFAULT_PEER_DATA)]
+    pub local: Option<PathBuf>,
+
+    /// The cluster's CA certificate (PEM), for use with --key
     #[arg(long, global = true, env = "ROLLCALL_CA", hide_env_values = true, value_name = "FILE")]
     pub ca: Option<PathBuf>,
 
@@ -62,7 +76,7 @@ pub struct GlobalArgs {
     #[arg(long, global = true, env = "ROLLCALL_CERT", hide_env_values = true, value_name = "FILE")]
     pub cert: Option<PathBuf>,
 
-    /// This client's private key (PEM)
+    /// A file with a bearer key, or with the private key of --cert; the variable may hold the bearer key itself
     #[arg(long, global = true, env = "ROLLCALL_KEY", hide_env_values = true, value_name = "FILE")]
     pub key: Option<PathBuf>,
 
@@ -147,6 +161,23 @@ pub enum Command {
     /// Save, inspect and restore snapshots of the cluster
     #[command(subcommand)]
     Snapshot(commands::snapshot::SnapshotCommand),
+    Login(commands::access::login::LoginArgs),
+    /// Show your name and roles in the cluster
+    #[command(after_help = "Example:\n  rollcall whoami")]
+    Whoami,
+    /// List, select and remove the logins on this machine
+    #[command(subcommand)]
+    Context(commands::access::context::ContextCommand),
+    /// Invite nodes, peers and people to a secure cluster
+    #[command(subcommand)]
+    Invite(commands::access::invite::InviteCommand),
+    /// Manage people and their roles
+    #[command(subcommand)]
+    User(commands::access::user::UserCommand),
+    /// Create bearer keys, and list and revoke all keys
+    #[command(subcommand)]
+    Key(commands::access::key::KeyCommand),
+    Dashboard(commands::dashboard::DashboardArgs),
     Doctor(commands::doctor::DoctorArgs),
     Pack(commands::pack::PackArgs),
     Dev(crate::dev::DevArgs),
@@ -161,7 +192,7 @@ pub struct WriteArgs {
     #[arg(long, env = "ROLLCALL_REASON", hide_env_values = true, value_name = "TEXT")]
     pub reason: Option<String>,
 
-    /// Your name, for the audit trail and approvals (default: user@host)
+    /// Your name in an open cluster, for the audit trail and approvals (default: user@host)
     #[arg(long, env = "ROLLCALL_ACTOR", hide_env_values = true, value_name = "NAME")]
     pub actor: Option<String>,
 

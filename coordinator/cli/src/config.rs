@@ -12,6 +12,8 @@ use rollcall_ident::{Endpoint, EndpointError, Millis};
 use serde::{Deserialize, Deserializer};
 
 use crate::args::{Format, GlobalArgs, LogFormat, OutputChoice};
+use crate::client::{Transport, TransportOptions, inline_secret};
+use crate::contexts::ContextName;
 use crate::failure::Failure;
 use crate::toml_error::TomlSource;
 
@@ -22,6 +24,13 @@ const DEFAULT_TIMEOUT: Millis = Millis::from_secs(10);
 #[derive(Debug, Clone)]
 pub struct Config {
     pub endpoints: Vec<Endpoint>,
+    /// The endpoints from the option, the environment or the file.
+    pub given_endpoints: Vec<Endpoint>,
+    pub transport: Transport,
+    /// `--context`
+    pub context: Option<ContextName>,
+    /// Whether a setting, and not a default, selects the cluster.
+    pub names_cluster: bool,
     pub wait_for_peers: bool,
     /// Whether the user passed `--request-id`.
     pub has_request_id: bool,
@@ -82,19 +91,31 @@ impl Config {
             Some(path) => load_file(&path)?,
             None => File::default(),
         };
-        refuse_tls(args, &file)?;
+        let options = transport_options(args, &file, matches)?;
         let mut endpoints = Endpoint::parse_list(&args.endpoints)
             .map_err(|error| Failure::Usage(format!("--endpoints (ROLLCALL_ENDPOINTS): {error}")))?;
         if endpoints.is_empty() {
             endpoints.extend(file.endpoints.into_iter().flatten().flat_map(|FromText(EndpointList(list))| list));
         }
+        if is_on_command_line(matches, "context") && !is_on_command_line(matches, "endpoints") {
+            endpoints.clear();
+        }
+        let (transport, stored) = Transport::choose(&options, &endpoints);
+        let chosen = [endpoints.clone(), stored].into_iter().find(|list| !list.is_empty());
         let output = args.output.or(file.output).unwrap_or(OutputChoice::Table);
         let timeout = args.timeout.or(file.timeout.map(|timeout| timeout.0)).unwrap_or(DEFAULT_TIMEOUT);
         if timeout.0 == 0 {
             return Err(Failure::Usage("--timeout 0s: expected a duration above zero, like 10s".to_owned()));
         }
         Ok(Self {
-            endpoints: if endpoints.is_empty() { vec![DEFAULT_ENDPOINT.into()] } else { endpoints },
+            endpoints: chosen.unwrap_or_else(|| vec![DEFAULT_ENDPOINT.into()]),
+            names_cluster: !endpoints.is_empty()
+                || options.local.is_some()
+                || options.context.is_some()
+                || options.key.is_some(),
+            given_endpoints: endpoints,
+            transport,
+            context: options.context,
             wait_for_peers: args.wait_for_peers,
             has_request_id: is_on_command_line(matches, "request_id"),
             format: match output {
@@ -134,18 +155,29 @@ fn load_file(path: &Path) -> Result<File, Failure> {
     TomlSource::new(path, &text).parse()
 }
 
-fn refuse_tls(args: &GlobalArgs, file: &File) -> Result<(), Failure> {
-    let wanted = [
-        ("--ca", args.ca.is_some() || file.ca.is_some()),
-        ("--cert", args.cert.is_some() || file.cert.is_some()),
-        ("--key", args.key.is_some() || file.key.is_some()),
-    ];
-    match wanted.iter().find(|(_, is_wanted)| *is_wanted) {
-        Some((option, _)) => Err(Failure::Usage(format!(
-            "{option}: TLS is not built yet; leave --ca, --cert and --key out and reach the peers over a trusted network"
-        ))),
-        None => Ok(()),
+/// Selects the credentials. A choice on the command line overrides all choices in the environment and the file.
+fn transport_options(args: &GlobalArgs, file: &File, matches: &ArgMatches) -> Result<TransportOptions, Failure> {
+    let typed = |id| is_on_command_line(matches, id);
+    if typed("key") && args.key.as_deref().and_then(inline_secret).is_some() {
+        return Err(Failure::Usage(
+            "--key takes an existing file; pass a bearer key itself in ROLLCALL_KEY".to_owned(),
+        ));
     }
+    for (one, other) in [("local", "context"), ("local", "key"), ("local", "endpoints"), ("context", "key")] {
+        if typed(one) && typed(other) {
+            return Err(Failure::Usage(format!("--{one} can't be used with --{other}")));
+        }
+    }
+    let path = |option: &Option<PathBuf>, written: &Option<PathBuf>| {
+        option.clone().filter(|_| !typed("context")).or(written.clone().filter(|_| args.context.is_none()))
+    };
+    Ok(TransportOptions {
+        local: args.local.clone().filter(|_| !["context", "key", "endpoints"].into_iter().any(typed)),
+        context: args.context.clone(),
+        ca: path(&args.ca, &file.ca),
+        cert: path(&args.cert, &file.cert),
+        key: path(&args.key, &file.key),
+    })
 }
 
 /// Only a terminal gets colour, and `NO_COLOR` turns it off (<https://no-color.org>).

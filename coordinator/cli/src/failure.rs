@@ -114,3 +114,10 @@ impl From<io::Error> for Failure {
         if error.kind() == io::ErrorKind::BrokenPipe { Self::OutputClosed } else { Self::failed(error) }
     }
 }
+
+/// A key, a certificate or their folder can't be used.
+impl From<rollcall_tls::Error> for Failure {
+    fn from(error: rollcall_tls::Error) -> Self {
+        Self::Usage(error.to_string())
+    }
+}

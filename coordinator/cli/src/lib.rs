@@ -1,13 +1,14 @@
 //! The operator's command: `rollcall`.
 //!
 //! It parses arguments ([`args`]), calls a peer over gRPC ([`client`]), converts responses to views ([`view`]) and
-//! prints them as tables, JSON or YAML ([`output`]). It keeps no state. The cluster decides what is allowed.
+//! prints them as tables, JSON or YAML ([`output`]). It stores only logins. The cluster decides what is allowed.
 
 mod app;
 mod args;
 mod client;
 mod commands;
 mod config;
+mod contexts;
 mod dev;
 mod failure;
 mod group_file;

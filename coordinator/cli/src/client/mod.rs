@@ -3,9 +3,12 @@
 //! An unanswered call is retried at the next peer with the same request id, for which the cluster returns the first
 //! outcome. Refusals are not retried.
 
+mod peer;
+mod renewal;
 mod request;
 mod services;
 mod status;
+mod transport;
 mod write;
 
 use std::sync::Mutex;
@@ -13,27 +16,29 @@ use std::time::{Duration, Instant};
 
 use rollcall_ident::Endpoint;
 use rollcall_proto::v1;
+use rollcall_tls::TrustError;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 use tracing::debug;
 
-pub use services::{channels, clusters, events, groups, nodes, packages, rollouts, tokens, windows};
+pub use services::{access, authority, channels, clusters, events, groups, nodes, packages, rollouts, tokens, windows};
+pub use transport::{Transport, TransportOptions, inline_secret};
 pub use write::operator;
 
 use crate::args::ReadArgs;
 use crate::config::Config;
+use crate::contexts::Context;
 use crate::failure::Failure;
+use peer::Peer;
 use request::ApiRequest;
 use status::{AttemptError, AttemptResult, COMPACTED, classify};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// BOUND: the wait for a silent peer before the next one is tried.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// With less time left than this, the deadline counts as reached.
 const DEADLINE_TOLERANCE: Duration = Duration::from_millis(20);
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(1);
-const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// The delay before a broken stream is reopened.
 pub const RECONNECT_AFTER: Duration = Duration::from_millis(250);
 
@@ -43,6 +48,7 @@ pub const WATCH_GRACE: Duration = Duration::from_millis(250);
 /// A client of the cluster.
 pub struct Client {
     peers: Vec<Peer>,
+    transport: Transport,
     timeout: Duration,
     /// Whether to keep trying when every endpoint refuses the connection.
     wait_for_peers: bool,
@@ -50,12 +56,6 @@ pub struct Client {
     has_request_id: bool,
     /// The peer that answered last. It is tried first.
     preferred: Mutex<usize>,
-}
-
-struct Peer {
-    address: Endpoint,
-    /// Kept once it is connected; it reconnects by itself.
-    channel: Mutex<Option<Channel>>,
 }
 
 /// A call's deadline and its last error at each peer.
@@ -68,23 +68,52 @@ struct Attempts {
 
 impl Client {
     pub fn new(config: &Config) -> Self {
+        let count = if matches!(config.transport, Transport::Local(_)) { 1 } else { config.endpoints.len() };
         Self {
+            transport: config.transport.clone(),
             wait_for_peers: config.wait_for_peers,
             has_request_id: config.has_request_id,
-            ..Self::with_endpoints(&config.endpoints, config.timeout)
+            ..Self::with_endpoints(&config.endpoints[..count], config.timeout)
         }
     }
 
-    /// Creates a client for the given peers. It waits for peers that are still starting.
+    /// Creates a client for the peers of an open cluster. It waits for peers that are still starting.
     pub fn with_endpoints(endpoints: &[Endpoint], timeout: Duration) -> Self {
-        let peer = |address: &Endpoint| Peer { address: address.clone(), channel: Mutex::new(None) };
         Self {
-            peers: endpoints.iter().map(peer).collect(),
+            peers: endpoints.iter().map(Peer::new).collect(),
+            transport: Transport::Plain,
             timeout,
             wait_for_peers: true,
             has_request_id: false,
             preferred: Mutex::new(0),
         }
+    }
+
+    /// Creates a client for one peer, with the same credentials.
+    pub fn for_peer(&self, address: &Endpoint) -> Self {
+        Self { transport: self.transport.clone(), ..Self::with_endpoints(std::slice::from_ref(address), self.timeout) }
+    }
+
+    /// Whether the client has no credentials at all.
+    pub fn is_plain(&self) -> bool {
+        matches!(self.transport, Transport::Plain)
+    }
+
+    /// The login with which the last call was answered.
+    pub fn context(&self) -> Option<&Context> {
+        self.peers[self.preferred()].connection()?.context.as_ref()
+    }
+
+    /// Renews that login. Call it after replacing the CA.
+    pub async fn renew(&self) {
+        if let Some(connection) = self.peers[self.preferred()].connection() {
+            renewal::renew(connection, self.timeout).await;
+        }
+    }
+
+    /// Names a peer in a message.
+    pub fn label(&self, address: &Endpoint) -> String {
+        if let Transport::Local(socket) = &self.transport { socket.display().to_string() } else { address.to_string() }
     }
 
     /// The peers, in the order in which they were named.
@@ -164,7 +193,7 @@ impl Client {
             if is_certainly_unsent && attempts.last[0].is_none() {
                 crate::output::print_note(&format!(
                     "{}: {error}; waiting for the peer to start",
-                    self.peers[0].address
+                    self.label(&self.peers[0].address)
                 ));
             }
             attempts.note(0, error);
@@ -194,12 +223,16 @@ impl Client {
         let has_another = self.peers.len() > 1 && !request.is_slow();
         let limit = if has_another { ATTEMPT_TIMEOUT } else { self.timeout };
         let limit = limit.min(attempts.remaining());
-        let channel = match peer.connect(limit).await {
+        let channel = match peer.connect(&self.transport, limit).await {
             Ok(channel) => channel,
+            Err(AttemptError::Fatal(failure)) => return AttemptResult::Final(Err(failure)),
             Err(error) => return AttemptResult::Retry(error),
         };
         let mut request = Request::new(request);
         request.set_timeout(limit);
+        if let Transport::Key(_, Some(bearer)) = &self.transport {
+            request.metadata_mut().insert("authorization", bearer.clone());
+        }
         match tokio::time::timeout(limit, send(channel, request)).await {
             Ok(Ok(response)) => AttemptResult::Final(Ok(response.into_inner())),
             Ok(Err(status)) => classify(status),
@@ -209,7 +242,7 @@ impl Client {
 
     /// Whether another attempt at the same endpoint is pointless.
     fn is_final(&self, error: &AttemptError) -> bool {
-        matches!(error, AttemptError::NotGrpc)
+        matches!(error, AttemptError::NotGrpc | AttemptError::Untrusted(_))
             || (matches!(error, AttemptError::ConnectFailed(_)) && !self.wait_for_peers)
     }
 
@@ -225,7 +258,7 @@ impl Client {
         }
         for (peer, error) in self.peers.iter().zip(&attempts.last) {
             if let Some(error) = error {
-                text.push_str(&format!("\n  {}: {error}", peer.address));
+                text.push_str(&format!("\n  {}: {error}", self.label(&peer.address)));
             }
         }
         if let Some(id) = request_id.filter(|_| attempts.may_have_applied) {
@@ -239,8 +272,22 @@ impl Client {
         }) {
             return Failure::TimedOut(text);
         }
+        if has(|error| matches!(error, AttemptError::Untrusted(_)))
+            && !has(|error| matches!(error, AttemptError::NoLeader(_)))
+        {
+            if let Transport::Context(Context { name, .. }) = &self.transport
+                && !has(|error| matches!(error, AttemptError::Untrusted(TrustError::Clock { .. })))
+            {
+                text.push_str(&format!(
+                    "\n  if the cluster of context {name} is gone, run `rollcall context remove {name}`"
+                ));
+            }
+            return Failure::Failed(text.replacen("no peer", "no trusted peer", 1));
+        }
         text.push_str(if has(|error| matches!(error, AttemptError::NoLeader(_))) {
             "\n  a majority of the peers must run and see each other: `rollcall cluster status --stale` shows which do"
+        } else if matches!(self.transport, Transport::Local(_)) {
+            "\n  run this on the machine of a running peer; --local=DATA_DIR names its data folder"
         } else {
             "\n  check --endpoints or ROLLCALL_ENDPOINTS; --wait-for-peers waits for peers that are starting"
         });
@@ -280,31 +327,6 @@ impl Attempts {
 
     fn remaining(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
-    }
-}
-
-impl Peer {
-    async fn connect(&self, limit: Duration) -> Result<Channel, AttemptError> {
-        if let Some(channel) = self.channel.lock().expect("no holder of this lock panics").clone() {
-            return Ok(channel);
-        }
-        let endpoint = Channel::from_shared(format!("http://{}", self.address))
-            .map_err(|error| AttemptError::Unreachable(error.to_string()))?
-            .connect_timeout(CONNECT_TIMEOUT.min(limit))
-            .http2_keep_alive_interval(KEEP_ALIVE)
-            .keep_alive_timeout(KEEP_ALIVE)
-            .keep_alive_while_idle(true);
-        let started_at = Instant::now();
-        let channel = match tokio::time::timeout(limit, endpoint.connect()).await {
-            Ok(Ok(channel)) => channel,
-            Ok(Err(error)) if started_at.elapsed() < CONNECT_TIMEOUT.min(limit) => {
-                return Err(AttemptError::ConnectFailed(status::root_cause(&error)));
-            }
-            Ok(Err(error)) => return Err(AttemptError::Unreachable(status::root_cause(&error))),
-            Err(_) => return Err(AttemptError::Unreachable("timed out while connecting".to_owned())),
-        };
-        *self.channel.lock().expect("no holder of this lock panics") = Some(channel.clone());
-        Ok(channel)
     }
 }
 

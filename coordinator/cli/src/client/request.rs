@@ -31,7 +31,7 @@ macro_rules! writes {
     };
 }
 
-/// Membership changes have no request id. They are slow because a new peer catches up first.
+/// Changes of the peers or their CA have no request id. They are slow because they wait for other peers.
 macro_rules! membership_changes {
     ($($request:ident),+ $(,)?) => {
         $(impl ApiRequest for v1::$request {
@@ -43,6 +43,7 @@ macro_rules! membership_changes {
 }
 
 reads! {
+    ListAccessRequest, SecurityStatusRequest, StatusPageRequest, WhoAmIRequest,
     AuditRequest, ClusterStatusRequest, DoctorRequest, ExplainRequest, GetGroupRequest, GetNodeRequest,
     GetRolloutRequest, ListChannelsRequest, ListEventsRequest, ListFreezesRequest, ListGroupsRequest,
     ListNodesRequest, ListPackagesRequest, ListQuarantineRequest, ListRolloutsRequest, ListTokensRequest,
@@ -51,6 +52,8 @@ reads! {
 }
 
 writes! {
+    AllowClearRequest, AllowOperatorsRequest, CreateKeyRequest, FinishSecuringRequest, InviteRequest, RevokeRequest,
+    SetRolesRequest, UserRequest,
     AddWindowRequest, ApplyGroupRequest, CreateChannelRequest, CreateFreezeRequest, DeleteChannelRequest,
     DeleteGroupRequest, DemoteRequest, HoldNodeRequest, LiftFreezeRequest, PromoteRequest, QuarantineRequest,
     ReleaseNodeRequest, RemoveNodeRequest, RemoveWindowRequest, ReplaceNodeRequest, RevokeTokenRequest, RolloutVerbRequest,
@@ -58,5 +61,5 @@ writes! {
 }
 
 membership_changes! {
-    AddPeerRequest, InitClusterRequest, RemovePeerRequest, TransferLeaderRequest,
+    AddPeerRequest, AuthorityRequest, InitClusterRequest, RemovePeerRequest, TransferLeaderRequest,
 }

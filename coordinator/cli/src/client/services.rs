@@ -1,5 +1,7 @@
 //! Creates the service clients with a common size limit.
 
+use rollcall_proto::v1::access_service_client::AccessServiceClient;
+use rollcall_proto::v1::authority_service_client::AuthorityServiceClient;
 use rollcall_proto::v1::channel_service_client::ChannelServiceClient;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::event_service_client::EventServiceClient;
@@ -40,6 +42,10 @@ services! {
     windows: WindowServiceClient,
     /// Events and the audit trail.
     events: EventServiceClient,
+    /// People, keys and invitations.
+    access: AccessServiceClient,
+    /// The CA key.
+    authority: AuthorityServiceClient,
     /// The peers.
     clusters: ClusterServiceClient,
 }

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::fmt;
 
 use rollcall_ident::WallTime;
+use rollcall_tls::TrustError;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -31,6 +32,10 @@ pub enum AttemptError {
     ConnectFailed(String),
     /// The port answers, but does not speak gRPC.
     NotGrpc,
+    /// The peer failed the check of its certificate. Nothing was sent.
+    Untrusted(TrustError),
+    /// The credentials are unusable, so no other peer is worth a try.
+    Fatal(Failure),
     /// The request did not enter the log.
     NoLeader(String),
     /// The peer has not joined a cluster yet. Another peer may have.
@@ -52,7 +57,8 @@ impl fmt::Display for AttemptError {
             Self::NotGrpc => f.write_str(
                 "this looks like an HTTP port; use the peer's gRPC port (its --grpc option, 7400 by default)",
             ),
-            Self::Blank(refusal) => refusal.fmt(f),
+            Self::Untrusted(error) => error.fmt(f),
+            Self::Blank(failure) | Self::Fatal(failure) => failure.fmt(f),
             Self::OutcomeUnknown(why) => write!(f, "outcome unknown: {why}"),
             Self::Silent => f.write_str("accepted the connection, but gave no answer in time"),
         }
@@ -61,6 +67,9 @@ impl fmt::Display for AttemptError {
 
 /// Classifies the status of a failed call.
 pub fn classify<T>(status: Status) -> AttemptResult<T> {
+    if let Some(error) = TrustError::find(&status) {
+        return AttemptResult::Retry(AttemptError::Untrusted(error.clone()));
+    }
     // Either side may report the deadline.
     if matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled) {
         return AttemptResult::Retry(AttemptError::Silent);

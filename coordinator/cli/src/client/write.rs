@@ -14,6 +14,11 @@ use crate::config::is_hook_variable;
 const REASON_VARIABLE: &str = "ROLLCALL_REASON";
 
 impl WriteArgs {
+    /// The options for a further write of the same command.
+    pub fn for_follow_up(&self) -> Self {
+        Self { request_id: None, expected_revision: None, ..self.clone() }
+    }
+
     /// Converts the options. Call it once per command, so all attempts share one request id.
     pub fn into_wire(self) -> WriteOptions {
         let now = WallTime(u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default());

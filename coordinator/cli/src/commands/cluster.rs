@@ -9,18 +9,22 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{ReadArgs, RefoundArgs, WriteArgs};
 use crate::client::{clusters, read_options};
+use crate::commands::access::authority;
 use crate::commands::local;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::View as _;
+use crate::output::{View as _, wrap};
+use crate::table::security_text;
 use crate::view::{At, ClusterView, PeerView, PeersView, RefoundedView};
 
 /// The `cluster` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Form a cluster from the first endpoint and the given blank peers, or from all endpoints
+    /// Form an open cluster, without TLS or keys, from the first endpoint and the given blank peers, or from all endpoints
     #[command(after_help = "\
 Example:
-  rollcall --endpoints 10.0.0.1:7400 cluster init 10.0.0.2:7400 10.0.0.3:7400")]
+  rollcall --endpoints 10.0.0.1:7400 cluster init 10.0.0.2:7400 10.0.0.3:7400
+
+For a secure cluster, run `sudo rollcall-coordinator init` on the first peer instead.")]
     Init {
         /// The other peers; they must be blank
         #[arg(value_name = "PEER")]
@@ -72,12 +76,15 @@ Example:
         #[arg(value_name = "PEER-ID")]
         peer_id: u64,
     },
+    #[command(flatten)]
+    Authority(authority::AuthorityCommand),
 }
 
 /// Runs a subcommand.
 pub async fn run(command: ClusterCommand, app: &App) -> Outcome {
     match command {
         ClusterCommand::Init { peers, write } => init(&peers, write, app).await,
+        ClusterCommand::Authority(command) => authority::run(command, app).await,
         ClusterCommand::Status { read } => status(&read, app).await,
         ClusterCommand::AddPeer { address, write } => add_peer(&address, write, app).await,
         ClusterCommand::RemovePeer { peer_id, write } => remove_peer(peer_id, write, app).await,
@@ -96,16 +103,34 @@ async fn init(named: &[String], write: WriteArgs, app: &App) -> Outcome {
     let response =
         app.client.call_first(request, async |channel, request| clusters(channel).init(request).await).await?;
     let peers: Vec<_> = response.peers.into_iter().map(PeerView::from).collect();
-    let line = format!("cluster {} made of {} peers", response.cluster_id, peers.len());
-    let view = PeersView { cluster_id: Some(response.cluster_id), peer_id: None, peers };
+    let mut line = format!("cluster {} made of {} peers", response.cluster_id, peers.len());
+    let security_mode = Some(response.security_mode).filter(|mode| !mode.is_empty());
+    if let Some(mode) = &security_mode {
+        let text = wrap(&format!("It is {}", security_text(mode)), app.output.page().width);
+        line = format!("{line}\n{}", text.join("\n"));
+    }
+    let view = PeersView { cluster_id: Some(response.cluster_id), peer_id: None, security_mode, peers };
     show(&view, &line, app)
 }
 
-async fn status(read: &ReadArgs, app: &App) -> Outcome {
+pub async fn fetch_status(read: &ReadArgs, app: &App) -> Result<v1::ClusterStatusResponse, Failure> {
     let request = v1::ClusterStatusRequest { options: read_options(read) };
-    let status = app.client.call(request, async |channel, request| clusters(channel).status(request).await).await?;
-    let revision = status.revision;
-    let view = At { revision, item: ClusterView::from(status) };
+    app.client.call(request, async |channel, request| clusters(channel).status(request).await).await
+}
+
+async fn status(read: &ReadArgs, app: &App) -> Outcome {
+    let status = fetch_status(read, app).await?;
+    let mut view = At { revision: status.revision, item: ClusterView::from(status) };
+    if view.item.condition == "serving" && view.item.security_mode.as_ref().is_some_and(|mode| mode != "open") {
+        let warn = |failure: &Failure| app.output.note(&format!("can't list the callers without a key: {failure}"));
+        view.item.security = authority::fetch_status(read, app).await.inspect_err(warn).ok();
+        let addresses: Vec<_> = view.item.peers.iter().map(|peer| peer.address.clone()).collect();
+        if let Some(context) = app.client.context()
+            && let Err(error) = context.folder.save_endpoints(&addresses)
+        {
+            tracing::debug!(%error, "can't store the peers' addresses");
+        }
+    }
     app.output.show(&view)?;
     Ok(match view.item.condition.as_str() {
         "no_leader" => {
@@ -114,7 +139,7 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
         }
         "uninitialized" => {
             app.output
-                .note("no cluster yet: `rollcall cluster init PEER…` forms one from this peer and other blank peers");
+                .note("no cluster yet: `sudo rollcall-coordinator init` on this peer creates a secure one, `rollcall cluster init PEER…` an open one");
             Exit::ProblemFound
         }
         _ => Exit::Done,
@@ -126,15 +151,20 @@ async fn add_peer(address: &Endpoint, write: WriteArgs, app: &App) -> Outcome {
     let response = app.client.call(request, async |channel, request| clusters(channel).add_peer(request).await).await?;
     let line = format!("peer {} at {address} added", response.peer_id);
     let peers = response.peers.into_iter().map(PeerView::from).collect();
-    show(&PeersView { cluster_id: None, peer_id: Some(response.peer_id.to_string()), peers }, &line, app)
+    show(
+        &PeersView { cluster_id: None, security_mode: None, peer_id: Some(response.peer_id.to_string()), peers },
+        &line,
+        app,
+    )
 }
 
 async fn remove_peer(peer_id: u64, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::RemovePeerRequest { peer_id, options: Some(write.into_wire()) };
     let response =
         app.client.call(request, async |channel, request| clusters(channel).remove_peer(request).await).await?;
+    app.client.renew().await;
     let peers = response.peers.into_iter().map(PeerView::from).collect();
-    let view = PeersView { cluster_id: None, peer_id: Some(peer_id.to_string()), peers };
+    let view = PeersView { cluster_id: None, security_mode: None, peer_id: Some(peer_id.to_string()), peers };
     show(&view, &format!("peer {peer_id} removed"), app)
 }
 
@@ -156,7 +186,7 @@ async fn transfer_leader(peer_id: u64, app: &App) -> Outcome {
         app.client.call(request, async |channel, request| clusters(channel).transfer_leader(request).await).await?;
     let leader = response.leader_peer_id.to_string();
     let line = format!("peer {leader} leads");
-    let view = PeersView { cluster_id: None, peer_id: Some(leader), peers: Vec::new() };
+    let view = PeersView { cluster_id: None, security_mode: None, peer_id: Some(leader), peers: Vec::new() };
     app.output.show_change(&view, &line)?;
     Ok(Exit::Done)
 }

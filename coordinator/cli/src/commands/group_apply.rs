@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::app::App;
 use crate::args::{Format, ReadArgs, WriteArgs};
-use crate::client::groups;
+use crate::client::{access, groups};
 use crate::commands::group;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::group_file::{self, Change, changes};
@@ -30,6 +30,10 @@ pub struct ApplyArgs {
     /// Reset everything that the file omits to its default, including channel, windows and config
     #[arg(long)]
     replace: bool,
+    /// Let operators start rollouts although the group's machines host peers; this makes them admins in effect
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(conflicts_with = "dry_run")]
+    allow_operators: Option<bool>,
     #[command(flatten)]
     write: WriteArgs,
 }
@@ -54,13 +58,13 @@ struct AppliedView {
 type BeforeAndAfter = (Option<GroupView>, v1::ApplyGroupResponse);
 
 /// Runs the command.
-pub async fn run(ApplyArgs { file, dry_run, replace, write }: ApplyArgs, app: &App) -> Outcome {
+pub async fn run(ApplyArgs { file, dry_run, replace, allow_operators, write }: ApplyArgs, app: &App) -> Outcome {
     let spec = group_file::load(&file)?;
     let windows = spec.windows.iter().flat_map(|list| &list.values);
     for warning in windows.filter_map(|window| time_zone_warning(&window.time_zone)) {
         app.output.note(&warning);
     }
-    let options = Some(write.into_wire());
+    let options = Some(write.clone().into_wire());
     let (before, response) = if dry_run {
         preview(&spec, options, replace, app).await?
     } else {
@@ -78,6 +82,15 @@ pub async fn run(ApplyArgs { file, dry_run, replace, write }: ApplyArgs, app: &A
         group,
     };
     show(&At { revision: response.revision, item }, app)?;
+    if let Some(allow) = allow_operators {
+        let request =
+            v1::AllowOperatorsRequest { group: spec.name, allow, options: Some(write.for_follow_up().into_wire()) };
+        app.client.call(request, async |channel, request| access(channel).allow_operators(request).await).await?;
+        app.output.note(&format!(
+            "  {} may start rollouts on its machines that host peers",
+            if allow { "operators" } else { "only admins" }
+        ));
+    }
     Ok(Exit::Done)
 }
 

@@ -1,9 +1,11 @@
 //! The commands, one file each.
 
+pub mod access;
 pub mod audit;
 pub mod channel;
 pub mod cluster;
 pub mod completions;
+pub mod dashboard;
 pub mod doctor;
 pub mod events;
 pub mod explain;
@@ -13,6 +15,7 @@ mod group_apply;
 pub mod local;
 pub mod man;
 pub mod node;
+mod node_replace;
 pub mod pack;
 pub mod package;
 mod pages;

@@ -6,7 +6,8 @@ use rollcall_proto::v1;
 
 use crate::app::App;
 use crate::args::{ListArgs, ReadArgs, WriteArgs};
-use crate::client::{nodes, read_options};
+use crate::client::{access, nodes, read_options};
+use crate::commands::node_replace;
 use crate::commands::pages::{OnePage, all_pages, in_natural_order};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, Changed, List, NodeView};
@@ -48,18 +49,16 @@ pub enum NodeCommand {
     /// Give the name or inventory position of a lost node to a new machine
     #[command(after_help = "\
 Examples:
+  rollcall node replace redis-3      in a secure cluster: prints an invitation that takes it over
   rollcall node replace redis-3 5f0c1d2e-8a6b-4c3d-9e1f-0a2b4c6d8e0f --reason 'new disk'
   rollcall node replace redis-3 redis-7")]
-    Replace {
-        /// Name or id of the lost node
-        #[arg(value_name = "OLD")]
-        old: String,
-        /// Name or id of the new node; if it has not joined yet, the id from its agent's log
-        #[arg(value_name = "NEW")]
-        new: String,
-        /// Replace it even if it holds a token past its commit point; its service may still start again
-        #[arg(long)]
-        force: bool,
+    Replace(node_replace::ReplaceArgs),
+    /// Let a downgraded agent connect without its key until `cluster secure --finish`
+    #[command(after_help = "Example:\n  rollcall node allow-clear redis-3")]
+    AllowClear {
+        /// The node's name or id
+        #[arg(value_name = "NODE")]
+        node: String,
         #[command(flatten)]
         write: WriteArgs,
     },
@@ -134,7 +133,8 @@ pub async fn run(command: NodeCommand, app: &App) -> Outcome {
         }
         NodeCommand::Get { node, read } => get(node, &read, app).await,
         NodeCommand::Remove { node, force, write } => remove(node, force, write, app).await,
-        NodeCommand::Replace { old, new, force, write } => replace(old, new, force, write, app).await,
+        NodeCommand::Replace(args) => node_replace::run(args, app).await,
+        NodeCommand::AllowClear { node, write } => allow_clear(node, write, app).await,
         NodeCommand::Hold { node, until, write } => hold(node, until, write, app).await,
         NodeCommand::Release { node, write } => release(node, write, app).await,
         NodeCommand::SetHealth { node, health, write } => set_health(node, health, write, app).await,
@@ -162,13 +162,10 @@ async fn get(node: String, read: &ReadArgs, app: &App) -> Outcome {
     Ok(Exit::Done)
 }
 
-async fn replace(old: String, new: String, force: bool, write: WriteArgs, app: &App) -> Outcome {
-    let line = format!("node {old} replaced by {new}");
-    let request = v1::ReplaceNodeRequest { old, new, force, options: Some(write.into_wire()) };
-    let response = app.client.call(request, async |channel, request| nodes(channel).replace(request).await).await?;
-    app.output
-        .show_change(&Changed { revision: response.revision }, &format!("{line} at revision {}", response.revision))?;
-    Ok(Exit::Done)
+async fn allow_clear(node: String, write: WriteArgs, app: &App) -> Outcome {
+    let request = v1::AllowClearRequest { node: node.clone(), options: Some(write.into_wire()) };
+    let call = app.client.call(request, async |channel, request| access(channel).allow_clear(request).await);
+    super::access::show_changed(call.await?, &format!("node {node} may connect without TLS"), app)
 }
 
 async fn remove(node: String, force: bool, write: WriteArgs, app: &App) -> Outcome {

@@ -108,6 +108,9 @@ async fn start_and_follow(folder: &Folder, binaries: &Binaries, children: &mut C
     }
     children.while_alive(bring_up::provide_service(folder, &dev)).await?;
     report::show(folder, &dev)?;
+    if !app.client.is_plain() {
+        dev.output.note("You are logged in elsewhere: commands reach this cluster only with ROLLCALL_ENDPOINTS set.");
+    }
     let follow = events::follow(bring_up::revision(&dev).await?, events::Filter::default(), &dev);
     tokio::select! {
         outcome = follow => outcome,

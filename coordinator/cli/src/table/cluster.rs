@@ -17,9 +17,15 @@ impl View for At<ClusterView> {
                 ("revision", self.revision.to_string()),
                 ("version", format!("{} (feature level {})", cluster.version, cluster.feature_level)),
                 ("log", log_text(cluster)),
+                ("security", cluster.security_mode.as_deref().map(security_text).unwrap_or_default()),
             ],
         );
-        if cluster.peers.is_empty() { head } else { format!("{head}\n\n{}", peers_table(page, &cluster.peers)) }
+        let pending = cluster.security.as_ref().map(|security| security.pending_sections(page)).unwrap_or_default();
+        if cluster.peers.is_empty() {
+            head
+        } else {
+            format!("{head}\n\n{}{pending}", peers_table(page, &cluster.peers))
+        }
     }
 }
 
@@ -27,6 +33,16 @@ impl View for PeersView {
     fn to_table(&self, page: &Page) -> String {
         peers_table(page, &self.peers)
     }
+}
+
+/// Describes a security mode and the next step.
+pub fn security_text(mode: &str) -> String {
+    let advice = match mode {
+        "open" => "anyone who reaches a peer controls it; run `sudo rollcall cluster secure` on a peer",
+        "securing" => "callers without a key still work; `rollcall cluster secure --finish` ends that",
+        _ => return Tone::Good.paint(mode),
+    };
+    format!("{}: {advice}", Tone::Warning.paint(mode))
 }
 
 fn margin_text(margin: i32) -> String {

@@ -9,7 +9,7 @@ impl View for At<DoctorView> {
     fn to_table(&self, page: &Page) -> String {
         let doctor = &self.item;
         let mut blocks: Vec<_> = doctor.findings.iter().map(|finding| finding_lines(finding, page)).collect();
-        let (errors, all) = (doctor.error_count(), doctor.findings.len());
+        let (errors, all) = (doctor.error_count(), doctor.findings.iter().filter(|finding| !finding.is_note()).count());
         let verdict = match (errors, all - errors) {
             (0, 0) => Tone::Good.paint("all is well"),
             (errors, warnings) => {

@@ -1,5 +1,6 @@
 //! Formats views as text, one file per kind.
 
+mod access;
 mod audit;
 mod channel;
 mod cluster;
@@ -18,6 +19,7 @@ mod step;
 mod token;
 mod window;
 
+pub use cluster::security_text;
 pub use rollout::{paused_by_line, rollout_header};
 pub use step::{phase_text, step_note};
 

@@ -3,6 +3,7 @@
 use rollcall_proto::v1;
 use serde::Serialize;
 
+use super::SecurityView;
 use super::common::{cluster_ms, empty_as_none, wall, zero_as_none};
 
 /// The cluster's status, as one peer sees it.
@@ -23,6 +24,10 @@ pub struct ClusterView {
     pub log_entries: u64,
     pub now_at: Option<String>,
     pub now_at_cluster_ms: Option<u64>,
+    /// `open`, `securing` or `secure`. `None` for a blank or older peer.
+    pub security_mode: Option<String>,
+    /// `None` for an open cluster, and without a leader.
+    pub security: Option<SecurityView>,
     pub peers: Vec<PeerView>,
 }
 
@@ -48,6 +53,8 @@ pub struct PeersView {
     pub cluster_id: Option<String>,
     /// The peer that the change was about.
     pub peer_id: Option<String>,
+    /// Only `cluster init` reports it.
+    pub security_mode: Option<String>,
     pub peers: Vec<PeerView>,
 }
 
@@ -64,6 +71,8 @@ impl From<v1::ClusterStatusResponse> for ClusterView {
             feature_level: status.feature_level,
             version: status.version,
             snapshot_revision: zero_as_none(status.snapshot_revision),
+            security_mode: empty_as_none(status.security_mode),
+            security: None,
             log_entries: status.log_entries,
             peers: status.peers.into_iter().map(PeerView::from).collect(),
         }

@@ -19,7 +19,7 @@ pub struct DoctorView {
 /// One problem.
 #[derive(Debug, Serialize)]
 pub struct FindingView {
-    /// `error` or `warning`.
+    /// `error`, `warning` or `note`.
     pub severity: String,
     /// The check's name.
     pub check: String,
@@ -33,7 +33,7 @@ pub struct FindingView {
 impl From<v1::DoctorResponse> for DoctorView {
     fn from(response: v1::DoctorResponse) -> Self {
         let mut findings: Vec<_> = response.findings.into_iter().map(FindingView::from).collect();
-        findings.sort_by_key(|finding| !finding.is_error());
+        findings.sort_by_key(|finding| (!finding.is_error(), finding.is_note()));
         Self { checks: response.checks, peers_asked: response.peers_asked, findings }
     }
 }
@@ -58,6 +58,11 @@ impl DoctorView {
 }
 
 impl FindingView {
+    /// Whether it only informs.
+    pub fn is_note(&self) -> bool {
+        self.severity == "note"
+    }
+
     /// Whether it is an error and not only a warning.
     pub fn is_error(&self) -> bool {
         self.severity == "error"

@@ -7,6 +7,7 @@
 //!
 //! Fields may be added; none is renamed, removed or given another meaning.
 
+mod access;
 mod audit;
 mod channel;
 mod cluster;
@@ -29,6 +30,9 @@ mod window;
 
 use serde::Serialize;
 
+pub use access::{
+    CallerView, ContextView, ContextsView, GrantView, InvitationView, KeyView, SecretView, SecurityView, UserView,
+};
 pub use audit::{AuditRecordView, CopyView, ProblemView, VerificationView};
 pub use channel::{ChannelView, FollowerView, PromotionView};
 pub use cluster::{ClusterView, PeerView, PeersView};

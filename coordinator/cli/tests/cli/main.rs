@@ -27,7 +27,7 @@ fn rollcall() -> Command {
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("ROLLCALL_")) {
         command.env_remove(name);
     }
-    command.env("NO_COLOR", "1").env_remove("COLUMNS");
+    command.env("XDG_CONFIG_HOME", "/nowhere").env("NO_COLOR", "1").env_remove("COLUMNS");
     command
 }
 

@@ -27,6 +27,7 @@ impl FileWatch {
         }
     }
 
+    #[allow(deprecated, reason = "the replacement is unsafe, and the descriptor is owned")]
     async fn wait(&self) -> io::Result<()> {
         let events = AsyncFd::new(inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?)?;
         let flags =

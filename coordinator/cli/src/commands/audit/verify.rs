@@ -7,7 +7,7 @@ use rollcall_proto::v1;
 
 use super::chain::{Chain, Noted, noted};
 use crate::app::App;
-use crate::client::{Client, events};
+use crate::client::events;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{CopyView, ProblemView, VerificationView};
 
@@ -16,7 +16,7 @@ const PAGE: u32 = 1_000;
 
 /// The verification result for one peer's copy.
 struct Copy {
-    endpoint: Endpoint,
+    endpoint: String,
     peer_id: u64,
     chain: Chain,
     /// The head in the replicated state, from a linearizable read.
@@ -54,7 +54,7 @@ pub async fn run(since: u64, expected: Option<Noted>, app: &App) -> Outcome {
 
 /// Fetches a peer's records up to the head of its first response, and recomputes the chain.
 async fn fetch_copy(endpoint: &Endpoint, since: u64, app: &App) -> Result<Copy, Failure> {
-    let client = Client::with_endpoints(std::slice::from_ref(endpoint), app.config.timeout);
+    let client = app.client.for_peer(endpoint);
     let mut next = since;
     let mut copy: Option<Copy> = None;
     loop {
@@ -63,7 +63,7 @@ async fn fetch_copy(endpoint: &Endpoint, since: u64, app: &App) -> Result<Copy, 
         let head =
             noted(page.head.as_ref()).ok_or_else(|| Failure::incomplete_answer("the head of the audit chain"))?;
         let copy = copy.get_or_insert_with(|| Copy {
-            endpoint: endpoint.clone(),
+            endpoint: client.label(endpoint),
             peer_id: page.answering_peer_id,
             chain: Chain::default(),
             head,
@@ -113,7 +113,7 @@ fn view(copy: Copy) -> CopyView {
     let hex = |noted: Noted| Digest(noted.hash).to_string();
     let anchor = copy.chain.anchor;
     CopyView {
-        endpoint: copy.endpoint.to_string(),
+        endpoint: copy.endpoint,
         peer_id: copy.peer_id.to_string(),
         verified: copy.problem.is_none(),
         anchor_revision: anchor.map(|anchor| anchor.revision),

@@ -15,6 +15,10 @@ pub enum Kind {
     Channel,
     Freeze,
     Peer,
+    User,
+    Key,
+    Invitation,
+    Context,
 }
 
 /// The word that is being completed, and its context.
@@ -44,7 +48,11 @@ impl Cursor {
                     cursor.global_options.push(format!("--{}={word}", option.get_long()?));
                 }
             } else if word.starts_with('-') {
-                open_option = find_option(command, word).filter(|option| option.get_action().takes_values());
+                open_option = find_option(command, word)
+                    .filter(|option| option.get_action().takes_values() && !option.is_require_equals_set());
+                if word.starts_with("--local") {
+                    cursor.global_options.push(word.clone());
+                }
             } else if let Some(subcommand) = command.find_subcommand(word) {
                 command = subcommand;
             } else {
@@ -73,9 +81,11 @@ fn normalize(words: &[String]) -> Vec<String> {
     for word in words {
         let is_separator = matches!(word.as_str(), ":" | "::" | "@" | "=");
         match (normal.last_mut(), word.split_once('=')) {
-            (Some(last), _) if word == "=" && last.starts_with("--") => normal.push(String::new()),
+            (Some(last), _) if word == "=" && last.starts_with("--") && last != "--local" => normal.push(String::new()),
             (Some(last), _) if is_separator || is_continued => last.push_str(word),
-            (_, Some((option, value))) if option.starts_with("--") => normal.extend([option, value].map(str::to_owned)),
+            (_, Some((option, value))) if option.starts_with("--") && option != "--local" => {
+                normal.extend([option, value].map(str::to_owned))
+            }
             _ => normal.push(word.clone()),
         }
         is_continued = is_separator;
@@ -96,7 +106,11 @@ fn value_name(arg: &Arg) -> &str {
 
 fn kinds_of(arg: &Arg) -> Option<&'static [Kind]> {
     Some(match value_name(arg) {
-        "GROUP" => &[Kind::Group],
+        "USER" => &[Kind::User],
+        "KEY" => &[Kind::Key],
+        "INVITATION-ID" => &[Kind::Invitation],
+        "CONTEXT" => &[Kind::Context],
+        "GROUP" | "GROUP,…" => &[Kind::Group],
         "NODE" | "OLD" | "NEW" => &[Kind::Node],
         "ROLLOUT" => &[Kind::Rollout],
         "ID|GROUP" => &[Kind::Group, Kind::Rollout],

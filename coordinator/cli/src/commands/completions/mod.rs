@@ -41,7 +41,7 @@ const FISH: &str = r#"function __fish_rollcall_names
     set -g __fish_rollcall_found ($words[1] completions fish -- $words[2..] "$current" 2>/dev/null)
 end
 complete -c rollcall -f -n __fish_rollcall_names -a '$__fish_rollcall_found'
-complete -c rollcall -x -n __fish_rollcall_names -a '$__fish_rollcall_found' -l to -l to-revision -l node -l group
+complete -c rollcall -x -n __fish_rollcall_names -a '$__fish_rollcall_found' -l to -l to-revision -l node -l group -l groups -l context
 "#;
 
 /// Print the completion script for a shell; bash, zsh and fish also complete names from the cluster

@@ -11,8 +11,10 @@ use super::cursor::{Cursor, Kind};
 use crate::app::{self, App};
 use crate::args::{GlobalArgs, ListArgs, ReadArgs};
 use crate::client::{channels, clusters, read_options, windows};
+use crate::commands::access::{invite, key, user};
 use crate::commands::{group, node, package, rollout};
 use crate::config::Config;
+use crate::contexts::Contexts;
 use crate::failure::Failure;
 use crate::view::short_release;
 
@@ -49,6 +51,13 @@ async fn fetch(kind: Kind, cursor: &Cursor, app: &App) -> Result<Vec<String>, Fa
     Ok(match kind {
         Kind::Group => group::fetch_all(&list, app).await?.items.into_iter().map(|group| group.name).collect(),
         Kind::Node => node::fetch_all(group, &list, app).await?.items.into_iter().map(|node| node.name).collect(),
+        Kind::Context => Contexts::locate()?.all().iter().map(|context| context.name.to_string()).collect(),
+        Kind::User => user::fetch_all(&list, app).await?.items.into_iter().map(|user| user.name).collect(),
+        Kind::Invitation => invite::fetch_all(&list, app).await?.items.into_iter().map(|item| item.id).collect(),
+        Kind::Key => {
+            let keys = key::fetch_all(None, &list, app).await?.items.into_iter().filter(|key| key.kind != "peer");
+            keys.flat_map(|key| [Some(key.id), (key.kind == "bearer").then_some(key.name)]).flatten().collect()
+        }
         Kind::Rollout => {
             let rollouts = rollout::fetch_all(group, &ListArgs { limit: Some(MAX_ROLLOUTS), ..list }, app).await?;
             rollouts.items.into_iter().map(|rollout| rollout.rollout_id).collect()
