@@ -17,7 +17,7 @@ use crate::driver::NotBuilt;
 use crate::http;
 use crate::leftover;
 use crate::metrics::Metrics;
-use crate::package::PackageStore;
+use crate::package::{Downloader, PackageStore};
 use crate::service::{Configs, FenceFloor, NodeContext, RebootNotice, Service, ServiceContext, ServiceError};
 use crate::session::{Outbox, Router, Security, run_session};
 
@@ -154,6 +154,7 @@ pub(crate) fn node_context(
         fence: FenceFloor::new(journalled, memory.fence()),
         is_confirmed: watch::Sender::new(!is_from_elsewhere),
         fetching: tokio::sync::Mutex::default(),
+        downloader: Downloader::new(config.download.clone()),
         in_use: Mutex::default(),
         reboot: RebootNotice::default(),
         metrics: Metrics::default(),

@@ -13,7 +13,7 @@ use rollcall_ident::{Endpoint, GroupName, Millis, NodeName, refuse_shell_words};
 use serde::{Deserialize, Deserializer};
 
 use crate::driver::DriverKind;
-use crate::package::Source;
+use crate::package::{DownloadSettings, Source, hide_credentials};
 use crate::service::ReleaseToAdopt;
 use crate::session::JoinSource;
 use crate::systemd::UnitName;
@@ -46,6 +46,8 @@ pub struct Config {
     pub machine_id: Option<String>,
     /// The id or address of the peer on this machine. With `None`, the cluster matches machine ids.
     pub hosts_peer: Option<String>,
+    /// The settings for `https://` sources.
+    pub download: DownloadSettings,
     /// The services.
     pub services: Vec<ServiceConfig>,
 }
@@ -105,13 +107,13 @@ pub enum ConfigError {
         /// The cause.
         source: std::io::Error,
     },
-    /// The file isn't TOML, or has a key that is unknown, missing or wrong. The source names line and key.
-    #[error("{}: {source}", path.display())]
+    /// The file isn't TOML, or has a key that is unknown, missing or wrong.
+    #[error("{}: {problem}", path.display())]
     Malformed {
         /// The config file.
         path: PathBuf,
         /// The position, the key and the expected value.
-        source: Box<toml::de::Error>,
+        problem: String,
     },
     /// A required key is in neither the file nor the options.
     #[error("{}: `{key}` is missing: set it in the file, with {option} or with {variable}", path.display())]
@@ -164,6 +166,8 @@ struct File {
     machine_id: Option<String>,
     #[serde(default, deserialize_with = "peer_name")]
     hosts_peer: Option<String>,
+    #[serde(default)]
+    download: DownloadSettings,
     #[serde(default)]
     service: Vec<ServiceConfig>,
 }
@@ -223,8 +227,10 @@ impl Config {
     }
 
     fn parse(path: &Path, text: &str, overrides: Overrides) -> Result<Self, ConfigError> {
-        let file: File = toml::from_str(text)
-            .map_err(|source| ConfigError::Malformed { path: path.to_owned(), source: Box::new(source) })?;
+        let file: File = toml::from_str(text).map_err(|error| ConfigError::Malformed {
+            path: path.to_owned(),
+            problem: hide_credentials(&error.to_string()),
+        })?;
         let missing = |key, option, variable| ConfigError::Missing { path: path.to_owned(), key, option, variable };
         let wrong = |(key, problem)| ConfigError::Wrong { path: path.to_owned(), key, problem };
         let data_dir = match (overrides.data_dir, file.data_dir) {
@@ -257,6 +263,7 @@ impl Config {
             http: overrides.http.or(file.http),
             machine_id: overrides.machine_id.or(file.machine_id),
             hosts_peer: file.hosts_peer,
+            download: file.download,
             services: file.service,
         };
         config.check().map_err(wrong)?;
@@ -274,7 +281,6 @@ impl Config {
             return Err(("data_dir", "it is empty: the agent needs its own folder".to_owned()));
         }
         for (i, service) in self.services.iter().enumerate() {
-            #[allow(irrefutable_let_patterns, reason = "only folders have a path")]
             if let Source::Dir(folder) = &service.source {
                 absolute_path(folder).map_err(|problem| ("service.source", problem))?;
             }
@@ -361,6 +367,16 @@ config = { port = 6379 }
         assert_eq!(config.reboot_command, ["systemctl", "reboot"]);
         assert_eq!(config.services[0].health_check_interval, Millis::from_secs(30));
         assert_eq!(config.services[0].driver, DriverKind::Supervise);
+    }
+
+    #[test]
+    fn errors_do_not_quote_passwords() {
+        let sources = ["http://ci:sesame@depot", "https://ci:sesame/1@depot", "https://depot/?key=sesame"];
+        let proxy = format!("{GOOD}[download]\nproxy = 'socks5://ci:sesame@proxy'");
+        for text in sources.map(|source| GOOD.replace("dir:/srv/depot", source)).into_iter().chain([proxy]) {
+            let error = parse(&text).unwrap_err();
+            assert!(error.contains("***") && !error.contains("sesame"), "{error}");
+        }
     }
 
     #[test]

@@ -8,6 +8,7 @@
 //!   tls/, tls.lock            the key and certificates for a secure cluster
 //!   pkgs/origin/name/version/release/
 //!   pkgs/.new/                fetches in progress
+//!   pkgs/.downloads/          unfinished downloads
 //!   svc/.retired/journal      the highest fence of services that were retired
 //!   svc/service.group/        the folder that hooks run in
 //!     journal                 the authoritative record of steps

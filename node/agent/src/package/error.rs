@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use rollcall_ident::{Digest, ReleaseIdent};
 
+use super::DownloadProblem;
 use super::finding::{Findings, Problem};
 use super::unpack_error::format_size;
 use crate::disk::DiskError;
@@ -19,6 +20,14 @@ pub enum FetchError {
         ident: ReleaseIdent,
         /// The folder that was searched.
         place: String,
+    },
+    /// The release can't be downloaded.
+    #[error("can't download {url}: {problem}")]
+    Download {
+        /// The release's URL, without credentials and file ending.
+        url: String,
+        /// The cause.
+        problem: DownloadProblem,
     },
     /// The digest differs from the promoted one.
     #[error("the digest of {ident} is {found}, but {expected} was promoted")]
@@ -112,6 +121,7 @@ impl FetchError {
     pub fn name(&self) -> &'static str {
         match self {
             Self::NotFound { .. } => "not_found",
+            Self::Download { problem, .. } => problem.name(),
             Self::DigestDiffers { .. } => "digest_differs",
             Self::Damaged { .. } => "damaged",
             Self::Unfit { findings, .. } => match findings.0.first().map(|finding| &finding.problem) {

@@ -14,7 +14,9 @@ impl Source {
     /// # Errors
     /// Names the folder that cannot be read.
     pub fn list(&self, package: &PackageName) -> io::Result<BTreeSet<ReleaseIdent>> {
-        let Self::Dir(root) = self;
+        let Self::Dir(root) = self else {
+            return Err(io::Error::other("an https:// source can't be listed; name the release in full"));
+        };
         let folder = root.join(package.to_string());
         let versions = match names_in(&folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound && root.is_dir() => Vec::new(),

@@ -14,6 +14,7 @@ mod finding;
 #[doc(hidden)]
 pub mod for_fuzzing;
 mod hook_file;
+mod https;
 mod inspect;
 mod listing;
 mod manifest;
@@ -33,6 +34,7 @@ pub use environment::check_environment;
 pub use error::FetchError;
 pub use finding::{Finding, Findings, Problem};
 pub use hook_file::hook_command;
+pub use https::{DepotAddress, DownloadProblem, DownloadSettings, Downloader, Staged, hide_credentials};
 pub use manifest::{HookSettings, Manifest, StopSignal};
 pub use release::{HookConfig, Release};
 pub use source::{Found, Source};

@@ -6,36 +6,44 @@ use std::str::FromStr;
 
 use rollcall_ident::{Digest, ReleaseIdent};
 
-use super::{FetchError, digest_of_file, digest_of_tree};
+use super::{DepotAddress, FetchError, digest_of_file, digest_of_tree};
 
 /// A source of releases.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
     /// A folder that holds `origin/name/version/release`, each a folder or an archive.
     Dir(PathBuf),
+    /// A web server with the same layout, and only archives.
+    Https(DepotAddress),
 }
 
 /// Why a source cannot be parsed.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
     /// The scheme is unknown.
-    #[error("{0:?} is not a source: dir:/path/of/releases was expected")]
-    Unknown(String),
-    /// The scheme is not implemented.
-    #[error("{0:?}: depots by http(s):// are not built yet: use dir:/path/of/releases")]
-    NotBuilt(String),
+    #[error("this is not a source: dir:/path/of/releases or https://host/path was expected")]
+    Unknown,
+    /// The scheme is `http`.
+    #[error("releases are not downloaded without TLS: use https://")]
+    NotEncrypted,
+    /// The URL is malformed.
+    #[error("expected https://host[:port][/path] without a query; percent-encode special characters in a password")]
+    InvalidUrl,
 }
 
 impl FromStr for Source {
     type Err = SourceError;
 
     fn from_str(text: &str) -> Result<Self, SourceError> {
-        match text.strip_prefix("dir:") {
-            Some(path) if !path.is_empty() => Ok(Self::Dir(PathBuf::from(path))),
-            _ if text.starts_with("http://") || text.starts_with("https://") => {
-                Err(SourceError::NotBuilt(text.to_owned()))
+        let (scheme, rest) = text.split_once(':').ok_or(SourceError::Unknown)?;
+        match scheme.trim().to_ascii_lowercase().as_str() {
+            "dir" if !rest.is_empty() => Ok(Self::Dir(PathBuf::from(rest))),
+            "https" => {
+                let address = rest.trim().strip_prefix("//").and_then(DepotAddress::parse);
+                address.map(Self::Https).ok_or(SourceError::InvalidUrl)
             }
-            _ => Err(SourceError::Unknown(text.to_owned())),
+            "http" => Err(SourceError::NotEncrypted),
+            _ => Err(SourceError::Unknown),
         }
     }
 }
@@ -84,12 +92,14 @@ impl Found {
 }
 
 impl Source {
-    /// Finds a release. A folder takes precedence over an archive.
+    /// Finds a release on this machine. A folder takes precedence over an archive.
     ///
     /// # Errors
     /// [`FetchError::NotFound`]
     pub fn find(&self, ident: &ReleaseIdent) -> Result<Found, FetchError> {
-        let Self::Dir(root) = self;
+        let Self::Dir(root) = self else {
+            return Err(FetchError::NotFound { ident: ident.clone(), place: "this node's downloads".to_owned() });
+        };
         let path = root.join(ident.bare().to_string());
         let with = |extension: &str| PathBuf::from(format!("{}{extension}", path.display()));
         let (zst, gz) = (with(".tar.zst"), with(".tar.gz"));

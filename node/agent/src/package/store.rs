@@ -53,6 +53,11 @@ impl PackageStore {
         self.root.join(".new")
     }
 
+    /// The folder of downloads. It survives a restart, so that they can be resumed.
+    pub(super) fn downloads(&self) -> PathBuf {
+        self.root.join(".downloads")
+    }
+
     fn folder(&self, ident: &ReleaseIdent) -> PathBuf {
         self.root.join(ident.bare().to_string())
     }

@@ -14,7 +14,7 @@ use super::{Configs, RebootNotice};
 use crate::disk::ServiceLayout;
 use crate::hooks::{HookEnvironment, HookReason, HookRun, StepFacts};
 use crate::metrics::Metrics;
-use crate::package::{FetchError, PackageStore, Release, Source};
+use crate::package::{Downloader, FetchError, PackageStore, Release, Source};
 use crate::process::Account;
 use crate::session::Outbox;
 use crate::systemd::UnitName;
@@ -49,6 +49,8 @@ pub struct NodeContext {
     pub is_confirmed: watch::Sender<bool>,
     /// BOUND: one fetch at a time, so that fetching does not saturate the node.
     pub fetching: tokio::sync::Mutex<()>,
+    /// Downloads releases from `https://` sources.
+    pub downloader: Downloader,
     /// Each service's current and previous release. Services may share a package.
     pub in_use: Mutex<BTreeMap<GroupName, Vec<ReleaseIdent>>>,
     /// Whether the machine is about to be rebooted.

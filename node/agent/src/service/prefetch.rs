@@ -38,11 +38,13 @@ pub async fn fetch(context: &Arc<ServiceContext>, target: &Target) -> Result<Fet
         check_placeholder_target(context)?;
         return Ok(Fetched { digest: Digest(blake3::hash(&[]).into()), rollback: true, reboots: false });
     }
+    let staged = context.node.downloader.stage(&context.store, &context.source, &target.release, target.digest).await?;
     let _one_at_a_time = context.node.fetching.lock().await;
     let (context, target) = (Arc::clone(context), target.clone());
     let work = move || {
         let has_run = has_run(&context, &target.release);
-        let digest = context.store.fetch(&context.source, &target.release, target.digest, has_run)?;
+        let digest = context.store.fetch(&staged.source, &target.release, target.digest, has_run)?;
+        staged.discard();
         if let Some(text) = &target.config {
             context.configs.keep(&target.release, text)?;
         }

@@ -6,6 +6,7 @@ mod adoption;
 mod bad_input;
 mod configs;
 mod crashes;
+mod downloads;
 mod health;
 mod hook_limits;
 mod housekeeping;

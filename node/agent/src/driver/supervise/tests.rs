@@ -34,6 +34,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         fence: FenceFloor::default(),
         is_confirmed: watch::Sender::new(true),
         fetching: tokio::sync::Mutex::default(),
+        downloader: Default::default(),
         in_use: Mutex::default(),
         reboot: RebootNotice::default(),
         metrics: Metrics::default(),

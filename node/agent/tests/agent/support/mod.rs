@@ -4,6 +4,7 @@ mod coordinator;
 pub mod dead_mount;
 mod machine;
 mod package;
+pub mod web;
 
 use std::future::Future;
 use std::time::Duration;

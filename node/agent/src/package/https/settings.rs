@@ -1,0 +1,131 @@
+//! The `[download]` table of the agent's config.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::Duration;
+
+use rollcall_ident::Millis;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use ureq::{Proxy, ProxyProtocol};
+
+use crate::config::parsed;
+
+/// The settings for all downloads of a node.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct DownloadSettings {
+    /// Bytes per second.
+    #[serde(deserialize_with = "rate")]
+    pub(super) max_rate: u64,
+    /// The largest archive, in bytes.
+    #[serde(deserialize_with = "size")]
+    pub(super) max_size: u64,
+    #[serde(deserialize_with = "timeout")]
+    pub(super) stall_timeout: Duration,
+    /// CA certificates to trust beside the system's.
+    pub(super) ca_file: Option<PathBuf>,
+    #[serde(deserialize_with = "parsed")]
+    pub(super) proxy: ProxyChoice,
+}
+
+impl Default for DownloadSettings {
+    fn default() -> Self {
+        Self {
+            // Less than a tenth of a gigabit link.
+            max_rate: 10 << 20,
+            max_size: 4 << 30,
+            stall_timeout: Duration::from_secs(30),
+            ca_file: None,
+            proxy: ProxyChoice::Environment,
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(super) enum ProxyChoice {
+    Environment,
+    Direct,
+    Given(Proxy),
+}
+
+impl FromStr for ProxyChoice {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text.trim().eq_ignore_ascii_case("none") {
+            return Ok(Self::Direct);
+        }
+        let proxy = Proxy::new(text.trim()).ok().filter(is_supported);
+        proxy.map(Self::Given).ok_or("expected \"none\", or an HTTP proxy such as \"http://proxy.example:3128\"")
+    }
+}
+
+impl fmt::Debug for ProxyChoice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Environment => "environment",
+            Self::Direct => "none",
+            Self::Given(proxy) => proxy.host(),
+        })
+    }
+}
+
+pub(super) fn is_supported(proxy: &Proxy) -> bool {
+    // An `@` in the path means that the password has an unescaped `/`, and its start was taken for the host.
+    matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https) && !proxy.uri().path().contains('@')
+}
+
+fn rate<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    parse_bytes(String::deserialize(deserializer)?.trim().trim_end_matches("/s"))
+        .ok_or_else(|| D::Error::custom("expected a rate of at least 1kB/s, such as \"10MiB/s\" or \"100Mbit/s\""))
+}
+
+fn size<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    parse_bytes(&String::deserialize(deserializer)?)
+        .ok_or_else(|| D::Error::custom("expected a size of at least 1kB, such as \"500MB\" or \"4GiB\""))
+}
+
+fn timeout<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    match parsed(deserializer)? {
+        Millis(ms @ 1..=3_600_000) => Ok(Duration::from_millis(ms)),
+        _ => Err(D::Error::custom("expected a duration from 1ms to 1h")),
+    }
+}
+
+fn parse_bytes(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
+    let factor: u32 = match unit.trim().to_ascii_lowercase().as_str() {
+        // "Mb" can mean bits or bytes.
+        _ if matches!(unit.trim(), "Kb" | "Mb" | "Gb") => return None,
+        "b" => 1,
+        "kb" => 1_000,
+        "mb" => 1_000_000,
+        "gb" => 1_000_000_000,
+        "kib" => 1 << 10,
+        "mib" => 1 << 20,
+        "gib" => 1 << 30,
+        "kbit" => 125,
+        "mbit" => 125_000,
+        "gbit" => 125_000_000,
+        _ => return None,
+    };
+    let bytes = number.trim().parse::<f64>().ok()? * f64::from(factor);
+    (bytes >= 1000.0).then_some(bytes as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_need_an_unambiguous_unit() {
+        for (text, bytes) in [("10MiB", 10 << 20), (" 1.5 gb ", 1_500_000_000), ("8Mbit", 1_000_000)] {
+            assert_eq!(parse_bytes(text), Some(bytes));
+        }
+        for text in ["", "10", "10Mb", "0MiB", "-1MiB", "MiB"] {
+            assert_eq!(parse_bytes(text), None, "{text}");
+        }
+    }
+}
