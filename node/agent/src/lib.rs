@@ -11,6 +11,7 @@ pub mod app;
 pub mod check;
 pub mod cli;
 pub mod config;
+pub mod contain;
 pub mod disk;
 pub mod driver;
 pub mod hooks;

@@ -16,6 +16,9 @@ use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
 
 fn main() -> ExitCode {
+    if let Some(code) = rollcall_node::contain::run_launcher_if_called() {
+        return code;
+    }
     let args = Args::read();
     let outcome = match args.command {
         None if init::is_needed() => init::run().context("can't start the agent below process 1"),

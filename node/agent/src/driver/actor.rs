@@ -1,6 +1,5 @@
 //! The `supervise` driver: an actor that runs `init`, then `run`, and restarts the process when it exits.
 
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,12 +12,13 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, tim
 use tokio_util::sync::CancellationToken;
 
 use super::log::bound_log;
-use super::output::{OutputSink, supervise_adopted_writer};
-use super::record::{Found, INSTANCE_MARK, mark_of, mark_prefix, store_record};
+use super::output::{OutputSink, find_writer, supervise_adopted_writer};
+use super::record::{Found, mark_of, mark_prefix, store_record};
 use super::supervise::{KILL_LIMIT, NO_STOP_TIMEOUT};
-use super::{Backoff, ProcessView, StartFailed, StopFailed, Stopped};
+use super::{Backoff, ProcessView, StartFailed, StopFailed, Stopped, leftovers};
+use crate::contain::{Launch, Reaper, is_shutting_down};
 use crate::hooks::{Exit, HOOK_TOKEN, HookEnd, HookReason, StepFacts};
-use crate::package::{Release, StopSignal, hook_command};
+use crate::package::{Release, hook_command};
 use crate::process::{Process, SpawnError, kill_by_environment};
 use crate::service::ServiceContext;
 
@@ -93,13 +93,15 @@ pub(super) struct Actor {
     backoff: Backoff,
     /// Finishes when all of the process's output is in the log. `None` if the process writes the log directly.
     writing: Option<JoinHandle<()>>,
+    /// The process's parent, if that is a subreaper.
+    reaper: Option<Reaper>,
 }
 
 impl Actor {
     /// Creates the actor. `running` is the process adopted from a previous agent run, if any.
     pub(super) fn new(context: Arc<ServiceContext>, view: watch::Sender<ProcessView>, running: Option<Found>) -> Self {
         let backoff = Backoff::standard();
-        let mut actor = Self { context, view, state: State::Down, wanted: None, backoff, writing: None };
+        let mut actor = Self { context, view, state: State::Down, wanted: None, backoff, writing: None, reaper: None };
         if let Some(Found { process, instance, start }) = running {
             tracing::info!(group = %actor.context.group, pid = instance.pid, release = %instance.release, "re-adopted");
             store_record(&actor.context.layout, &instance, &start);
@@ -152,6 +154,9 @@ impl Actor {
                 }
                 self.publish_is_starting();
                 let _ = reply.send(());
+                if self.view.borrow().is_adopted {
+                    self.contain_adopted().await;
+                }
             }
             Request::Start { release, step, reason, reply } => {
                 self.backoff.reset();
@@ -211,28 +216,36 @@ impl Actor {
         step: Option<StepFacts>,
     ) -> Result<Instance, SpawnError> {
         // Leftovers of an earlier process must not run alongside the new one.
-        self.kill_stragglers().await;
+        leftovers::kill(&self.context).await;
         let context = &self.context;
         let program = release.path.join("hooks").join(Hook::Run.name());
-        let error = |source| SpawnError { program: program.display().to_string(), source };
+        let user = release.manifest.service.user.as_ref().map(|user| format!(" as {user}")).unwrap_or_default();
+        let error = |source| SpawnError { program: format!("{}{user}", program.display()), source };
         let account = context.user_for(release, Hook::Run).map_err(|why| error(std::io::Error::other(why)))?;
         let account = account.as_ref();
-        let mut command = hook_command(&program);
-        command.current_dir(context.layout.root()).stdin(Stdio::null());
+        let containers = context.containers();
+        let sink =
+            OutputSink::open(&context.layout.log("run"), account, containers.cgroup_prefix()).await.map_err(error)?;
+        let launch = Launch {
+            containers: &containers,
+            release,
+            account,
+            data: context.layout.data(),
+            writer: sink.writer_pid(),
+        };
+        let start = RunToken(*uuid::Uuid::new_v4().as_bytes());
+        let mark = mark_of(&mark_prefix(context.node.node_id, &context.group), &release.ident, start);
+        let mut command = launch.command(hook_command(&program), &mark);
+        command.current_dir(context.layout.root());
         let environment = context.environment(release, reason, step);
         environment.apply(&mut command);
         environment.hand_over_config(account);
-        let start = RunToken(*uuid::Uuid::new_v4().as_bytes());
-        let prefix = mark_prefix(context.node.node_id, &context.group);
-        command.env(INSTANCE_MARK, mark_of(&prefix, &release.ident, start));
-        let sink = OutputSink::open(&context.layout.log("run"), account).await.map_err(error)?;
         sink.redirect(&mut command).map_err(error)?;
-        let started = Process::spawn_as(&mut command, account).await;
-        // `command` holds the pipe open.
-        drop(command);
-        self.writing = sink.supervise_writer(started.as_ref().ok().map(Process::pid));
-        let process = started?;
-        // CRASH: before the record is stored, the next agent finds the process by the mark in its environment.
+        let started = launch.spawn(command).await;
+        self.writing = sink.supervise_writer(started.as_ref().ok().map(|(process, _)| process.pid()));
+        let (process, reaper) = started.map_err(error)?;
+        self.reaper = reaper;
+        // CRASH: before the record is stored, the next agent finds the process by its container.
         let instance = Instance {
             pid: process.pid(),
             start_time: process.start_time(),
@@ -260,11 +273,20 @@ impl Actor {
         let State::Up { mut process, instance, since } = std::mem::replace(&mut self.state, State::Down) else {
             return;
         };
+        if is_shutting_down().await {
+            // systemd is stopping the scope. The remaining processes keep their `stop_timeout`.
+            self.view.send_modify(|view| (view.instance, view.up_since) = (None, None));
+            return std::future::pending().await;
+        }
         // Kill the rest of the process group before the next start.
         let left_in_group = process.has_other_members();
         process.signal_group(Signal::KILL);
-        let how = process.reap().map_or_else(|| "exited".to_owned(), |status| Exit::from(status).to_string());
-        let left_behind = self.kill_stragglers().await > 0 || left_in_group;
+        let status = match self.reaper.take() {
+            Some(reaper) => reaper.exit_status().await,
+            None => process.reap(),
+        };
+        let how = status.map_or_else(|| "exited".to_owned(), |status| Exit::from(status).to_string());
+        let left_behind = leftovers::kill(&self.context).await > 0 || left_in_group;
         if let Some(writing) = self.writing.take() {
             let _ = timeout(OUTPUT_FLUSH_TIMEOUT, writing).await;
         }
@@ -301,7 +323,7 @@ impl Actor {
     async fn stop(&mut self, kill: watch::Receiver<u64>) -> Result<Stopped, StopFailed> {
         match std::mem::replace(&mut self.state, State::Down) {
             State::Down | State::Due(_) => {
-                self.kill_stragglers().await;
+                self.remove_leftovers().await?;
                 Ok(Stopped { killed: false })
             }
             State::Init { task, token, cancel } => {
@@ -322,7 +344,7 @@ impl Actor {
                             // An earlier crash is not why the service is down now.
                             view.last_exit = None;
                         });
-                        Ok(stopped)
+                        self.remove_leftovers().await.map(|()| stopped)
                     }
                     Err((process, error)) => {
                         self.state = State::Up { process: *process, instance, since };
@@ -344,9 +366,15 @@ impl Actor {
             tracing::warn!(%error, "could not read the manifest; using the default stop signal and timeout");
             Default::default()
         });
-        process.signal_group(signal(settings.stop_signal));
+        let signal = settings.stop_signal.signal();
+        process.signal_group(signal);
+        // ORDER: the main process first gets the chance to stop its workers in its own way.
+        let all_gone = async {
+            process.group_gone().await;
+            leftovers::stop(&self.context, signal).await;
+        };
         let why_killed = tokio::select! {
-            () = process.group_gone() => None,
+            () = all_gone => None,
             Ok(()) = kill.changed() => Some("an immediate kill was requested".to_owned()),
             () = sleep_or_wait_forever(stop_limit(settings.stop_timeout)) => Some(format!("it outlived its stop_timeout of {}", settings.stop_timeout)),
         };
@@ -359,19 +387,24 @@ impl Actor {
             }
         }
         process.reap();
-        self.kill_stragglers().await;
         Ok(Stopped { killed })
     }
 
-    /// Kills all processes that carry this service's mark, whatever their release or process group, and returns their
-    /// number. Does nothing while the data folder may be a copy, because they could belong to another agent.
-    async fn kill_stragglers(&self) -> usize {
-        if !*self.context.node.is_confirmed.borrow() {
-            return 0;
-        }
-        let prefix = mark_prefix(self.context.node.node_id, &self.context.group);
-        let killing = move || kill_by_environment(INSTANCE_MARK, |value| value.starts_with(&prefix));
-        tokio::task::spawn_blocking(killing).await.unwrap_or_default()
+    /// Kills what is left of the service, and waits until it is gone.
+    async fn remove_leftovers(&self) -> Result<(), StopFailed> {
+        leftovers::kill(&self.context).await;
+        let left = leftovers::find(&self.context);
+        let Some(first) = left.first() else { return Ok(()) };
+        leftovers::kill(&self.context).await;
+        timeout(KILL_LIMIT, leftovers::exited(&left)).await.map_err(|_| StopFailed::Unkillable(first.pid))
+    }
+
+    /// Gives an adopted process a container if it has none.
+    async fn contain_adopted(&self) {
+        let State::Up { instance, .. } = &self.state else { return };
+        let Ok(release) = self.context.load(&instance.release) else { return };
+        let writer = find_writer(instance.pid).map(|writer| writer.pid());
+        self.context.containers().enclose_running(instance.pid, writer, &release, &self.context.layout.data()).await;
     }
 }
 
@@ -403,18 +436,6 @@ async fn sleep_or_wait_forever(stop_limit: Option<Duration>) {
     match stop_limit {
         Some(stop_limit) => sleep(stop_limit).await,
         None => std::future::pending().await,
-    }
-}
-
-fn signal(signal: StopSignal) -> Signal {
-    match signal {
-        StopSignal::Term => Signal::TERM,
-        StopSignal::Int => Signal::INT,
-        StopSignal::Quit => Signal::QUIT,
-        StopSignal::Hup => Signal::HUP,
-        StopSignal::Usr1 => Signal::USR1,
-        StopSignal::Usr2 => Signal::USR2,
-        StopSignal::Kill => Signal::KILL,
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod actor;
 mod backoff;
+mod leftovers;
 mod log;
 mod output;
 mod record;
@@ -11,6 +12,8 @@ mod unit;
 use serde::Deserialize;
 
 pub use backoff::Backoff;
+pub(crate) use output::WRITER_MARK;
+pub(crate) use record::INSTANCE_MARK;
 pub use record::{Found, find_running};
 pub use supervise::{NO_STOP_TIMEOUT, ProcessView, StartFailed, StopFailed, Stopped, Supervisor};
 pub use unit::{Installation, ServiceStartPolicy, StartBlock, UNATTENDED, UnitRecord, prepare_unit};

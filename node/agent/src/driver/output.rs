@@ -6,6 +6,7 @@
 
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -13,6 +14,7 @@ use tokio::task::JoinHandle;
 
 use super::Backoff;
 use super::log::{WRITER_BYTES, open_log};
+use crate::contain::join_scope_of;
 use crate::process::{
     Account, Process, environment_value, find_by_environment, open_pipe, pipe_id, read_stat, reopen_pipe,
 };
@@ -21,7 +23,7 @@ use crate::process::{
 const PIPE_MARK: &str = "ROLLCALL_OUTPUT";
 
 /// Environment variable of a writer that holds the id of the pipe it reads.
-const WRITER_MARK: &str = "ROLLCALL_LOG_WRITER";
+pub(crate) const WRITER_MARK: &str = "ROLLCALL_LOG_WRITER";
 
 /// The writer's script. It runs under `sh`, which hooks need anyway.
 const SCRIPT: &str = include_str!("write-log.sh");
@@ -35,21 +37,26 @@ pub(super) struct OutputSink {
 }
 
 impl OutputSink {
-    /// Opens a pipe and starts its writer.
+    /// Opens a pipe and starts its writer. `cgroups` is the path prefix of the service's cgroups.
     ///
     /// # Errors
     /// The pipe or the log cannot be opened.
-    pub(super) async fn open(log: &Path, account: Option<&Account>) -> io::Result<Self> {
+    pub(super) async fn open(log: &Path, account: Option<&Account>, cgroups: Option<PathBuf>) -> io::Result<Self> {
         let (reader, end) = open_pipe(account)?;
         let pipe = pipe_id(&end)?;
         let log = log.to_owned();
-        match start_writer(reader.into(), pipe, &log).await {
+        match start_writer(reader.into(), pipe, &log, cgroups).await {
             Ok(writer) => Ok(Self { end, log, writer: Some((pipe, writer)) }),
             Err(error) => {
                 tracing::warn!(%error, "could not start a log writer; the service writes its log directly");
                 Ok(Self { end: open_log(&log)?, log, writer: None })
             }
         }
+    }
+
+    /// The pid of the writer.
+    pub(super) fn writer_pid(&self) -> Option<u32> {
+        self.writer.as_ref().map(|(_, writer)| writer.pid())
     }
 
     /// Redirects the command's stdout and stderr to this sink.
@@ -74,12 +81,28 @@ impl OutputSink {
 
 /// Keeps a writer running for an adopted service. Returns `None` if the service writes its log directly.
 pub(super) fn supervise_adopted_writer(service: u32, log: &Path) -> Option<JoinHandle<()>> {
-    let pipe = environment_value(service, PIPE_MARK)?.parse().ok()?;
+    Some(tokio::spawn(supervise_writer(find_writer(service), pipe_of(service)?, Some(service), log.to_owned())))
+}
+
+/// The writer of a running service.
+pub(super) fn find_writer(service: u32) -> Option<Process> {
+    writer_of(pipe_of(service)?)
+}
+
+/// The service's output pipe. If the service has overwritten its environment, only a running writer identifies the pipe.
+fn pipe_of(service: u32) -> Option<u64> {
+    environment_value(service, PIPE_MARK).and_then(|pipe| pipe.parse().ok()).or_else(|| {
+        let outputs = [1, 2].into_iter().filter_map(|fd| std::fs::metadata(format!("/proc/{service}/fd/{fd}")).ok());
+        let mut pipes = outputs.filter(|output| output.file_type().is_fifo()).map(|output| output.ino());
+        pipes.find(|pipe| writer_of(*pipe).is_some())
+    })
+}
+
+fn writer_of(pipe: u64) -> Option<Process> {
     let found = find_by_environment(WRITER_MARK, &format!("{pipe}")).into_iter().filter(|(_, rest)| rest.is_empty());
     // The writer's children inherit the mark. The writer is their process group leader.
     let writer = found.filter_map(|(pid, _)| Some((pid, read_stat(pid)?))).find(|(pid, stat)| stat.group == *pid);
-    let writer = writer.and_then(|(pid, stat)| Process::adopt(pid, stat.start_time));
-    Some(tokio::spawn(supervise_writer(writer, pipe, Some(service), log.to_owned())))
+    writer.and_then(|(pid, stat)| Process::adopt(pid, stat.start_time))
 }
 
 async fn supervise_writer(mut writer: Option<Process>, pipe: u64, service: Option<u32>, log: PathBuf) {
@@ -92,17 +115,20 @@ async fn supervise_writer(mut writer: Option<Process>, pipe: u64, service: Optio
         // If the service no longer has the pipe open, the writer's exit is expected.
         let Some(reader) = service.and_then(|service| reopen_pipe(service, pipe)) else { return };
         tracing::warn!(log = %log.display(), "the service's log writer has exited; starting another writer");
-        writer = start_writer(reader.into(), pipe, &log)
+        writer = start_writer(reader.into(), pipe, &log, None)
             .await
             .inspect_err(|error| tracing::warn!(%error, "the service will block once the pipe is full"))
             .ok();
+        if let (Some(service), Some(writer)) = (service, &writer) {
+            join_scope_of(service, writer.pid());
+        }
         tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 
-async fn start_writer(reader: Stdio, pipe: u64, log: &Path) -> io::Result<Process> {
+async fn start_writer(reader: Stdio, pipe: u64, log: &Path, cgroups: Option<PathBuf>) -> io::Result<Process> {
     let mut command = Command::new("/bin/sh");
-    command.args(["-c", SCRIPT, "write-log"]).arg(log).arg(WRITER_BYTES.to_string());
+    command.args(["-c", SCRIPT, "write-log"]).arg(log).arg(WRITER_BYTES.to_string()).args(cgroups);
     // Clear the environment: an inherited mark would make the writer look like part of a service or hook.
     command.env_clear().env("LC_ALL", "C").env(WRITER_MARK, pipe.to_string());
     if let Some(path) = std::env::var_os("PATH") {
@@ -122,7 +148,7 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(60);
 
     async fn start(log: &Path, script: &str) -> (Process, JoinHandle<()>) {
-        let sink = OutputSink::open(log, None).await.unwrap();
+        let sink = OutputSink::open(log, None, None).await.unwrap();
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]);
         sink.redirect(&mut command).unwrap();

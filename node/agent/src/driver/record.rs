@@ -1,9 +1,11 @@
-//! Identifies a service's process across agent restarts, by a record on disk and a mark in its environment.
+//! Identifies a service's process across agent restarts, by a record on disk, its container, and a mark in its
+//! environment.
 //!
 //! A record is valid only in the boot that wrote it, for a process with the same pid and start time. It needs no sync,
 //! because a power cut also ends the process.
 //!
-//! The mark covers a crash between the start and the record. Children inherit it, so each start gets a unique mark. If
+//! The container covers a crash between the start and the record, and a restored data folder. The mark does the same for
+//! services of older agents. Children inherit it, so each start gets a unique mark. If
 //! the recorded process has exited, any process with its mark is a leftover and is not adopted.
 
 use std::path::Path;
@@ -13,11 +15,12 @@ use rollcall_steps::{Instance, RunToken};
 use serde::{Deserialize, Serialize};
 
 use crate::config::parsed;
+use crate::contain::Containers;
 use crate::disk::{ServiceLayout, read_sealed_text, seal_text, write_volatile};
 use crate::process::{Process, environment_value, find_by_environment, read_stat};
 
 /// Environment variable that identifies a service's node, group, release and start.
-pub(super) const INSTANCE_MARK: &str = "ROLLCALL_INSTANCE";
+pub(crate) const INSTANCE_MARK: &str = "ROLLCALL_INSTANCE";
 
 #[derive(Debug, Serialize)]
 struct Written {
@@ -91,7 +94,7 @@ fn load_record(path: &Path) -> Option<Record> {
 }
 
 /// Finds the service's process from a previous agent run. Tries the record, its copy, the journal's instance
-/// (`last_known`) and the mark, in that order.
+/// (`last_known`), the container and the mark, in that order.
 #[must_use]
 pub fn find_running(
     layout: &ServiceLayout,
@@ -112,6 +115,12 @@ pub fn find_running(
             }
             None => gone.push(start),
         }
+    }
+    if let Some((key, release)) = Containers::of(node_id, group).find_main()
+        && let Some(process) = Process::adopt(key.pid, key.start_time)
+    {
+        let instance = Instance { pid: key.pid, start_time: key.start_time, boot_id, release };
+        return Some(Found { process, instance, start: start_in_mark(key.pid) });
     }
     gone.retain(|start| !start.is_empty());
     find_marked(node_id, group, boot_id, &gone)

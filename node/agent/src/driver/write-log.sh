@@ -1,4 +1,8 @@
 # Appends stdin to the log $1. Above $2 bytes, rotates the log to $1.1, replacing the previous one.
+# At the end of the input, removes the empty cgroups whose paths start with $3, because the agent may be gone.
+
+# A shutdown sends the stop signal to the whole scope. The service's last output must still reach the log.
+trap '' HUP INT QUIT TERM USR1 USR2
 left_out=
 while :; do
     # `dd` writes input as it arrives. It copies at most 4 MiB between two size checks.
@@ -11,5 +15,6 @@ while :; do
         # Discard output while the disk is full, so the service does not block.
         stats=$(dd bs=4096 count=1 2>&1 >/dev/null) || exit 1
     fi
-    case $stats in 0+0*) exit ;; esac
+    case $stats in 0+0*) break ;; esac
 done
+if [ -n "$3" ]; then rmdir "$3"*; fi

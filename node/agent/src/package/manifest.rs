@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use rollcall_ident::{Millis, ReleaseIdent};
 use rollcall_steps::{Hook, Rerun, rerun_policy};
+use rustix::process::Signal;
 use serde::{Deserialize, Deserializer};
 
 use super::contents::MANIFEST;
@@ -127,6 +128,22 @@ pub enum StopSignal {
     Usr2,
     #[serde(rename = "KILL", alias = "SIGKILL")]
     Kill,
+}
+
+impl StopSignal {
+    /// The signal to send.
+    #[must_use]
+    pub fn signal(self) -> Signal {
+        match self {
+            Self::Term => Signal::TERM,
+            Self::Int => Signal::INT,
+            Self::Quit => Signal::QUIT,
+            Self::Hup => Signal::HUP,
+            Self::Usr1 => Signal::USR1,
+            Self::Usr2 => Signal::USR2,
+            Self::Kill => Signal::KILL,
+        }
+    }
 }
 
 fn stop_timeout<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Millis, D::Error> {

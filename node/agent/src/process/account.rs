@@ -55,7 +55,7 @@ impl Account {
     }
 
     /// Sets the login variables, which programs use to find their files.
-    pub(super) fn set_environment(&self, command: &mut Command) {
+    pub(crate) fn set_environment(&self, command: &mut Command) {
         command
             .env("HOME", &self.home)
             .env("USER", &self.name)

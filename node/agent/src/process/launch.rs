@@ -38,19 +38,31 @@ pub(crate) fn launch(command: &mut Command, account: Option<&Account>) -> io::Re
 /// Permanently changes this thread's groups, then starts the program.
 fn launch_as(command: &mut Command, account: &Account) -> io::Result<Child> {
     let dumpable = dumpable_behavior();
-    take_groups(account).map_err(|error| match error.kind() {
-        io::ErrorKind::PermissionDenied => io::Error::other(format!(
-            "it is to run as {}, and only root may start programs as another user: run the agent as root, or as {0}",
-            account.name
-        )),
-        _ => error,
-    })?;
+    take_groups_or_explain(account)?;
     let child = command.uid(account.uid).spawn();
     // Changing the group id disabled core dumps for the whole agent. Restore the setting.
     if let Ok(dumpable) = dumpable {
         let _ = set_dumpable_behavior(dumpable);
     }
     child
+}
+
+/// Replaces this process with the program. Returns only if that fails.
+pub(crate) fn execute(command: &mut Command, account: Option<&Account>) -> io::Error {
+    match account.filter(|account| !account.is_own()) {
+        Some(account) => take_groups_or_explain(account).err().unwrap_or_else(|| command.uid(account.uid).exec()),
+        None => command.exec(),
+    }
+}
+
+fn take_groups_or_explain(account: &Account) -> io::Result<()> {
+    take_groups(account).map_err(|error| match error.kind() {
+        io::ErrorKind::PermissionDenied => io::Error::other(format!(
+            "it is to run as {}, and only root may start programs as another user: run the agent as root, or as {0}",
+            account.name
+        )),
+        _ => error,
+    })
 }
 
 fn take_groups(account: &Account) -> io::Result<()> {

@@ -17,11 +17,13 @@ mod signal;
 
 pub use account::Account;
 pub use handle::{Process, SpawnError, group_gone};
-pub(crate) use launch::launch;
+pub(crate) use launch::{execute, launch};
 pub use open_files::raise_open_file_limit;
 pub use pipe::{open_pipe, pipe_id, reopen_pipe};
 pub use procfs::{ProcessStat, environment_value, find_by_environment, members_of_group, read_stat};
+pub(crate) use procfs::{all_pids, ignores_signal};
 pub use signal::{ProcessKey, kill_by_environment, kill_by_environment_but_daemons};
+pub(crate) use signal::{kill_all, signal_parent, signal_process};
 
 use procfs::has_in_environment;
 use signal::group_exists;

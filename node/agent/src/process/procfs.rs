@@ -26,7 +26,8 @@ impl ProcessStat {
 /// Reads the status of a process. Returns `None` if it does not exist.
 #[must_use]
 pub fn read_stat(pid: u32) -> Option<ProcessStat> {
-    parse_stat(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
+    // The kernel may cut the command name in the middle of a character.
+    parse_stat(&String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/stat")).ok()?))
 }
 
 /// Counts fields from the last `)`, because the command name may itself contain parentheses and spaces.
@@ -49,7 +50,14 @@ pub fn members_of_group(group: u32) -> Vec<u32> {
     all_pids().filter(is_member).collect()
 }
 
-fn all_pids() -> impl Iterator<Item = u32> {
+/// Whether the process has set this signal to be ignored.
+pub(crate) fn ignores_signal(pid: u32, signal: rustix::process::Signal) -> bool {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask >> (signal.as_raw() - 1) & 1 == 1)
+}
+
+pub(crate) fn all_pids() -> impl Iterator<Item = u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok())
 }

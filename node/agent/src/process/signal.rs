@@ -9,7 +9,7 @@
 
 #![allow(clippy::disallowed_methods)]
 
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -91,20 +91,52 @@ pub(super) fn group_exists(group: u32) -> bool {
     group.is_some_and(|group| test_kill_process_group(group) != Err(Errno::SRCH))
 }
 
-/// Kills one process and blocks for up to `limit` until it exits. Returns whether it was killed and has exited.
-///
-/// The identity is checked after opening the pidfd, so a reused pid is never hit.
-fn kill_and_wait(key: ProcessKey, limit: Duration, is_still_ours: impl FnOnce() -> bool) -> bool {
+/// Signals one process and returns its pidfd. The identity is checked after opening that, so a reused pid is never hit.
+fn send(key: ProcessKey, signal: Signal, is_still_ours: impl FnOnce() -> bool) -> Option<OwnedFd> {
     let own = Own::get();
-    let Some(pid) = i32::try_from(key.pid).ok().and_then(Pid::from_raw) else { return false };
-    let Ok(pidfd) = pidfd_open(pid, PidfdFlags::empty()) else { return false };
+    let pid = i32::try_from(key.pid).ok().and_then(Pid::from_raw)?;
+    let pidfd = pidfd_open(pid, PidfdFlags::empty()).ok()?;
     if !may_signal_process(key, read_stat(key.pid), own) || !is_still_ours() {
-        return false;
+        return None;
     }
     assert!(!is_off_limits(key.pid, own), "refusing to signal protected pid {pid:?}");
-    if pidfd_send_signal(&pidfd, Signal::KILL).is_err() {
-        return false;
+    pidfd_send_signal(&pidfd, signal).ok().map(|()| pidfd)
+}
+
+/// Signals one process. Returns whether the signal was sent.
+pub(crate) fn signal_process(key: ProcessKey, signal: Signal) -> bool {
+    send(key, signal, || true).is_some()
+}
+
+/// Signals this process's parent, if that is still `expected`.
+pub(crate) fn signal_parent(expected: u32, signal: Signal) {
+    let parent = rustix::process::getppid().filter(|pid| pid.as_raw_pid().cast_unsigned() == expected);
+    if let Some(parent) = parent.filter(|_| may_be_ours(expected)) {
+        let _ = rustix::process::kill_process(parent, signal);
     }
+}
+
+/// Kills the processes that `find` returns until it returns none. Blocks until they exit and returns their number.
+pub(crate) fn kill_all(find: impl Fn() -> Vec<ProcessKey>) -> usize {
+    let begun = Instant::now();
+    let mut killed = 0;
+    for found in std::iter::repeat_with(find).take(ROUNDS).take_while(|found| !found.is_empty()) {
+        // ORDER: signal all before waiting, so that a parent can't replace its workers.
+        let pidfds: Vec<_> = found.iter().filter_map(|key| send(*key, Signal::KILL, || true)).collect();
+        killed += pidfds.iter().filter(|pidfd| wait_for_exit(pidfd, END_LIMIT.saturating_sub(begun.elapsed()))).count();
+    }
+    if killed > 0 {
+        tracing::warn!(count = killed, "killed processes that were left behind");
+    }
+    killed
+}
+
+/// Kills one process and blocks for up to `limit` until it exits. Returns whether it was killed and has exited.
+fn kill_and_wait(key: ProcessKey, limit: Duration, is_still_ours: impl FnOnce() -> bool) -> bool {
+    send(key, Signal::KILL, is_still_ours).is_some_and(|pidfd| wait_for_exit(&pidfd, limit))
+}
+
+fn wait_for_exit(pidfd: &OwnedFd, limit: Duration) -> bool {
     let limit = PollTimeout::try_from(limit).unwrap_or(PollTimeout::MAX);
     poll(&mut [PollFd::new(pidfd.as_fd(), PollFlags::POLLIN)], limit).is_ok_and(|ready| ready > 0)
 }

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use super::adoption::{is_placeholder, load_placeholder};
 use super::{Configs, RebootNotice};
+use crate::contain::Containers;
 use crate::disk::ServiceLayout;
 use crate::hooks::{HookEnvironment, HookReason, HookRun, StepFacts};
 use crate::metrics::Metrics;
@@ -164,6 +165,12 @@ impl ServiceContext {
         }
         let release = self.store.load(ident)?;
         Ok(Release { config: self.configs.load(ident)?, ..release })
+    }
+
+    /// The containers of the service's processes under the `supervise` driver.
+    #[must_use]
+    pub fn containers(&self) -> Containers {
+        Containers::of(self.node.node_id, &self.group)
     }
 
     /// The environment for a hook of `release`.

@@ -5,6 +5,7 @@
 mod adoption;
 mod bad_input;
 mod configs;
+mod containment;
 mod crashes;
 mod downloads;
 mod health;
@@ -12,6 +13,7 @@ mod hook_limits;
 mod housekeeping;
 mod orders;
 mod packages;
+mod preflight;
 mod reboots;
 mod restored;
 mod returns;

@@ -67,6 +67,12 @@ impl Machine {
         self
     }
 
+    /// Hides a folder's content from the agent.
+    pub fn hide(mut self, folder: &str) -> Self {
+        self.setup.push(format!("if [ -d {folder} ]; then mount -t tmpfs tmpfs {folder}; fi"));
+        self
+    }
+
     fn boot(&self) {
         fs::write(self.dir.path().join("boot_id"), format!("{}\n", uuid::Uuid::new_v4())).unwrap();
     }
@@ -222,6 +228,12 @@ impl Drop for Machine {
             eprintln!("--- agent\n{}\n--- witness\n{}", self.log(), self.witness().join("\n"));
         }
         self.kill_everything();
+        // Redis overwrites the variable that `kill_everything` looks for.
+        let redis = self.path().join("gates/redis");
+        if redis.exists() {
+            let _ = Command::new("redis-cli").arg("-s").arg(redis).args(["shutdown", "nosave"]).output();
+        }
+        rollcall_node::contain::remove_empty_cgroups();
     }
 }
 
