@@ -5,6 +5,7 @@ use std::fmt;
 
 use rollcall_ident::RolloutId;
 
+use crate::access::check_access;
 use crate::apply::MemberSets;
 use crate::gate::Candidate;
 use crate::queue::Rank;
@@ -36,13 +37,14 @@ pub fn check(state: &State) -> Vec<Violation> {
     check_sessions(state, &mut found);
     check_hosts(state, &mut found);
     check_deadlines(state, &mut found);
+    check_access(state, &mut found);
     found.0
 }
 
-struct Findings(Vec<Violation>);
+pub(crate) struct Findings(Vec<Violation>);
 
 impl Findings {
-    fn require(&mut self, invariant: &'static str, holds: bool, detail: impl FnOnce() -> String) {
+    pub fn require(&mut self, invariant: &'static str, holds: bool, detail: impl FnOnce() -> String) {
         if !holds {
             self.0.push(Violation { invariant, detail: detail() });
         }

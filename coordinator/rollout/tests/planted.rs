@@ -17,13 +17,14 @@ use support::group;
 use support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 6] = [
+const NOT_OF_THE_MODEL: [Planted; 7] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
     Planted::TailNotSynced,
     Planted::StaleRead,
     Planted::RebootUnasked,
+    Planted::RoleUnchecked,
 ];
 
 #[test]

@@ -17,6 +17,8 @@ pub struct Invitation {
     pub uses_left: u32,
     /// When it ends.
     pub expiry: Expiry,
+    /// How long it was valid when it was made.
+    pub ttl: Millis,
     /// Who made it.
     pub invited_by: Actor,
 }

@@ -11,6 +11,7 @@
 //! [`State::authorize`]: crate::State::authorize
 
 mod authorize;
+mod check;
 mod command;
 mod event;
 mod grant;
@@ -22,6 +23,7 @@ mod rejection;
 mod state;
 
 pub(crate) use authorize::refuse_unless;
+pub(crate) use check::check_access;
 pub use command::{AccessCommand, Applicant, Enrolment};
 pub use event::AccessEvent;
 pub use grant::{Grant, Patterns, Role};

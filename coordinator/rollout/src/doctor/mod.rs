@@ -6,6 +6,7 @@
 //! # Deliberately absent
 //! Checks of live peers, disks and clocks. The server adds those.
 
+mod access;
 mod groups;
 mod nodes;
 mod peers;
@@ -52,7 +53,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 25] = [
+const CHECKS: [(&str, Check); 35] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
     ("rollout_paused", rollouts::rollout_paused),
@@ -78,6 +79,16 @@ const CHECKS: [(&str, Check); 25] = [
     ("hosts_no_peer", peers::hosts_no_peer),
     ("peers_share_a_machine", peers::peers_share_a_machine),
     ("peers_are_clones", peers::peers_are_clones),
+    ("second_key", access::second_key),
+    ("cluster_open", access::cluster_open),
+    ("key_missing", access::key_missing),
+    ("user_suspended", access::user_suspended),
+    ("ca_expiring", access::ca_expiring),
+    ("key_expiring", access::key_expiring),
+    ("invitation_expiring", access::invitation_expiring),
+    ("ca_key_not_exported", access::ca_key_not_exported),
+    ("ca_rotation_unfinished", access::ca_rotation_unfinished),
+    ("group_hosts_peer", access::group_hosts_peer),
 ];
 
 /// How many checks [`diagnose`] makes.

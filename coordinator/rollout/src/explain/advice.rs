@@ -2,6 +2,7 @@
 
 use rollcall_ident::NodeId;
 
+use super::access::approval_advice;
 use super::bad_members;
 use crate::gate::Candidate;
 use crate::{Node, PauseCause, Phase, Rollout, State, Step, WaitingOn};
@@ -66,7 +67,7 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
                 PauseCause::Operator | PauseCause::ProgressDeadline => format!("`rollcall rollout resume {id}`"),
             },
         ),
-        WaitingOn::Approval => format!("`rollcall rollout approve {id}` by someone other than {}", rollout.started_by.0),
+        WaitingOn::Approval => approval_advice(state, rollout),
         WaitingOn::Promotion { .. } => format!("`rollcall rollout promote {id}`, or `rollcall rollout abort {id}`"),
         WaitingOn::Next => format!("`rollcall rollout next {id}`"),
         WaitingOn::Delay => "the end of the delay".to_owned(),

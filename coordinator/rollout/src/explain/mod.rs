@@ -1,6 +1,7 @@
 //! Explains why a group, rollout or node is waiting, as a chain from the subject to the causes. The reasons come from
 //! the gates.
 
+mod access;
 mod advice;
 
 pub(crate) use advice::removal;
@@ -184,6 +185,7 @@ impl Chain<'_> {
                 self.link(0, subject, "not_settled", text, since, by);
             }
         }
+        self.admin_only(group);
         let unhealthy: Vec<_> = group.unavailable.keys().filter_map(|id| self.state.nodes.get(id)).cloned().collect();
         for node in unhealthy {
             self.health_of(&node, &group.name, 1);
@@ -324,6 +326,7 @@ impl Chain<'_> {
                 let reason = if node.is_departed() { "departed" } else { "away" };
                 let by = format!("its agent's return; {} if it is permanently lost", removal(self.state, node));
                 self.link(depth, subject, reason, "its agent isn't connected".to_owned(), *since, by);
+                self.missing_key(node, *since, depth + 1);
             }
         }
         let groups: Vec<GroupName> = node.services.keys().cloned().collect();
@@ -379,7 +382,8 @@ impl Chain<'_> {
                 Presence::Present(session) => session.opened_at,
             };
             let by = format!("its agent's return; {} if it is permanently lost", removal(self.state, node));
-            return self.link(depth, format!("node {}", node.name), "away", text, since, by);
+            self.link(depth, format!("node {}", node.name), "away", text, since, by);
+            return self.missing_key(node, since, depth + 1);
         }
         let health = node.health_of(service);
         let mut text = format!("{group} is {health}");

@@ -38,10 +38,11 @@ fn world(members: &[&str], policy: PolicyPatch) -> World {
     world
 }
 
-/// The findings at `later` after the last entry. An idle cluster's log does not advance.
+/// The errors and warnings at `later` after the last entry. An idle cluster's log does not advance.
 fn found_later(world: &World, later: Millis) -> Vec<Finding> {
     let cluster_time = world.clock + later;
-    diagnose(&world.state, Stamp { cluster_time, wall_time: WallTime(support::MIDNIGHT + cluster_time.0) })
+    let found = diagnose(&world.state, Stamp { cluster_time, wall_time: WallTime(support::MIDNIGHT + cluster_time.0) });
+    found.into_iter().filter(|finding| finding.severity != Severity::Note).collect()
 }
 
 fn names(world: &World, later: Millis) -> Vec<&'static str> {

@@ -21,7 +21,7 @@ struct Recorded {
     log: Log,
     /// For each entry, the start of a hash over its outcome, its events and the whole state after it.
     hashes: Vec<[u8; 4]>,
-    /// The sections of the final snapshot.
+    /// The sections of the final snapshot, up to level 3. The hashes also cover later sections.
     sections: (State, Added, Level3),
 }
 
@@ -35,7 +35,11 @@ fn replay(level: u32, log: Log) -> Recorded {
             let raises = log.iter().any(|(_, entry)| entry.proposal.command == Command::RaiseFeatureLevel { level });
             state = state.at_level(level - u32::from(raises));
         }
-        let hash = blake3::hash(&bincode::seal(Kind::SNAPSHOT, &(applied, sections(&state))));
+        let mut bytes = bincode::seal(Kind::SNAPSHOT, &(applied, sections(&state)));
+        if level >= 4 {
+            bytes.extend(bincode::seal(Kind::SNAPSHOT, state.access()));
+        }
+        let hash = blake3::hash(&bytes);
         hashes.push(*hash.as_bytes().first_chunk().unwrap());
     }
     Recorded { log, hashes, sections: sections(&state) }
@@ -58,7 +62,10 @@ fn recorded_logs_give_the_same_results() {
                 assert_eq!(replayed.hashes[at], recorded.hashes[at], "level {level}, log {number}: {entry:?}");
             }
             let (state, added, level_3) = recorded.sections;
-            assert_eq!(replayed.sections.0, state.with_added(added).with_level_3(level_3));
+            assert_eq!(
+                replayed.sections.0.with_access(Default::default()),
+                state.with_added(added).with_level_3(level_3)
+            );
         }
     }
 }
@@ -72,6 +79,10 @@ fn busy_keeps_its_bytes() {
 
 /// The logs to record: random histories, the scripts that are newer than level 1, reboots and requests.
 fn logs(level: u32) -> Vec<Log> {
+    if level == 4 {
+        // This level changes nothing in an open cluster.
+        return crate::access::logs().into_iter().chain([requests(level)]).collect();
+    }
     let scripts = golden::scripts().into_iter().filter(|(file, _)| file.file_name().unwrap() >= "53");
     let scripts = scripts.map(|(_, script)| golden::replay(&script).1.log);
     format::histories().take(2).chain(scripts).chain([reboots(false), reboots(true), requests(level)]).collect()

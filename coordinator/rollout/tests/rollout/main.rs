@@ -7,6 +7,7 @@ mod script;
 #[path = "../support/mod.rs"]
 mod support;
 
+mod access;
 mod doctor;
 mod expected_revision;
 mod format;

@@ -17,7 +17,7 @@ use rollcall_ident::{
 };
 use rollcall_rollout::{
     Actor, Applied, CheckedStatus, Command, Go, GroupOrders, Health, Hello, Instance, LogEntry, NodeReport, PeerFacts,
-    PrefetchReport, Proposal, Rejection, Reply, Report, RolloutKind, RolloutVerb, ServiceStatus, Stamp, State,
+    PrefetchReport, Proof, Proposal, Rejection, Reply, Report, RolloutKind, RolloutVerb, ServiceStatus, Stamp, State,
     StepEvent, StepReport, known_level, next_leaders, orders_for, plan,
 };
 
@@ -48,6 +48,8 @@ pub struct World {
     pub group: GroupName,
     /// The actor of the next proposals.
     pub actor: String,
+    /// Their proof.
+    pub proof: Proof,
     /// The expected revision of the next proposals, if any.
     pub expected_revision: Option<Revision>,
     /// Releases that do not allow a rollback.
@@ -71,6 +73,7 @@ impl World {
             machines: BTreeMap::new(),
             group: group(),
             actor: "tester".to_owned(),
+            proof: Proof::Claimed,
             expected_revision: None,
             one_way: Vec::new(),
             confirms: false,
@@ -95,7 +98,7 @@ impl World {
             reason: None,
             request_id: None,
             expected_revision: self.expected_revision,
-            command,
+            command: command.proved(self.proof),
         })
     }
 

@@ -34,7 +34,7 @@ impl Transition<'_> {
         }
         INVITATIONS.expect_room(self.access().invitations.len())?;
         let (expiry, invited_by) = (Expiry::after(now, ttl), self.actor.clone());
-        let invitation = Invitation { invitee: invitee.clone(), uses_left: uses, expiry, invited_by };
+        let invitation = Invitation { invitee: invitee.clone(), uses_left: uses, expiry, ttl, invited_by };
         self.access_mut().invitations.insert(secret, invitation);
         self.emit_access(AccessEvent::InvitationCreated {
             id: secret.to_string(),
