@@ -84,8 +84,22 @@ set_up() {
     replace_local_program
 }
 
+# Without an agent, a unit that was stopped in the middle of a step could never start again.
+release_units() {
+    for folder in /etc/systemd/system/*.d; do
+        grep -qs '^# Written by rollcall-node' "$folder/rollcall.conf" || continue
+        [ ! -e "$folder/stopped-by-rollcall" ] ||
+            echo "$(basename "$folder" .d) was stopped for an update that has not finished. Check it, and start it yourself."
+        rm -f "$folder/stopped-by-rollcall" "$folder/rollcall.conf"
+        rmdir --ignore-fail-on-non-empty "$folder"
+    done
+    policy=/usr/sbin/policy-rc.d
+    ! grep -qs '^# Written by rollcall-node' $policy || mv $policy.before-rollcall $policy 2>/dev/null || rm $policy
+}
+
 # After the removal.
 clean_up() {
+    [ "$name" != rollcall-node ] || release_units
     [ "$(readlink "$local_program")" != "/usr/bin/$name" ] || rm -f "$local_program"
     ! is_daemon || reload_systemd
 }

@@ -1,6 +1,6 @@
 # Functions for the tests in this folder, beside those of scripts/machines. $PROGRAMS holds the programs under test.
 set -eEu -o pipefail
-trap '[ $BASH_SUBSHELL != 0 ] || echo "failed at ${BASH_SOURCE[*]:-}, lines $LINENO ${BASH_LINENO[*]}: $BASH_COMMAND" >&2' ERR
+trap '[ $BASH_SUBSHELL != 0 ] || echo "failed at ${BASH_SOURCE[*]:-}, lines $LINENO ${BASH_LINENO[*]}" >&2' ERR
 ALL="m1 m2 m3 m4 m5 m6"
 
 # expect PATTERN COMMAND…: the command's whole output must match the glob.

@@ -20,7 +20,7 @@ echo "== install"
 install_packages m1 1
 expect '' on m1 dpkg --verify rollcall $daemons
 for name in rollcall $daemons; do
-    expect "*.TH $name *" on m1 zcat "/usr/share/man/man1/$name.1.gz"
+    expect "*.TH $name *" on m1 sh -c "dpkg -L $name | grep /$name.[18].gz | xargs zcat"
     on m1 bash -ec ". /usr/share/bash-completion/completions/$name; complete -p $name"
     expect '*no symbols' nm "$SITE/m1/usr/bin/$name"
 done
@@ -81,6 +81,17 @@ install_packages m1 2
 expect $'active\nactive' on m1 systemctl is-active $daemons
 eventually expect '*m1*present* healthy*' rollcall node list
 expect "$configs" eval 'cat "$SITE"/m1/etc/rollcall/* | cksum'
+
+echo "== after a removal in the middle of a step, the unit can be started"
+make_web_release 2
+hook install 'touch /run/installing; exec sleep infinity'
+group_file web | rollcall group apply -f -
+rollcall rollout start web.default --to "$ident"
+eventually on m1 test -e /run/installing
+expect '*web.service was stopped for an update*' on m1 apt-get remove -qy rollcall-node
+on m1 sh -ec 'systemctl start web; test ! -e /usr/sbin/policy-rc.d'
+eventually service_pids
+pids=$(service_pids)
 
 echo "== purge"
 on m1 test -d /var/lib/rollcall-node/tls

@@ -21,7 +21,8 @@ expect '' eval 'rpm -q --requires $names |
 echo "== contents and scripts"
 for name in $names; do
     expect "$name $(rpm -q --qf '%{VERSION}' "$name")" "$empty/usr/bin/$name" --version
-    ls "$empty"/usr/share/{man/man1/$name.1.gz,bash-completion/completions/$name,zsh/site-functions/_$name}
+    ls "$empty"/usr/share/{bash-completion/completions/$name,zsh/site-functions/_$name}
+    expect "*/$name.[18].gz*" rpm -qd "$name"
     expect '' eval 'rpm -ql $name | grep -v rollcall'
     expect root:root eval 'rpm -q --qf "[%{FILEUSERNAME}:%{FILEGROUPNAME}\n]" $name | sort -u'
     for script in POSTIN:post PREUN:preun POSTUN:postun; do

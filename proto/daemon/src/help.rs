@@ -1,11 +1,14 @@
 //! The `man` and `completions` subcommands.
 
 use std::io::{self, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Command, Subcommand};
 use clap_complete::Shell;
 use clap_mangen::Man;
+
+/// System services. In section 1, `rollcall-node` is the page of the CLI's `rollcall node`.
+const SECTION: &str = "8";
 
 /// Commands that describe the program. They need no config.
 #[derive(Debug, Subcommand)]
@@ -31,13 +34,15 @@ impl HelpCommand {
     ///
     /// # Errors
     /// The output can't be written.
-    pub fn run(&self, mut program: Command) -> io::Result<()> {
+    pub fn run(&self, program: Command) -> io::Result<()> {
+        let mut program = program.disable_help_subcommand(true);
+        program.build();
         let mut text = Vec::new();
         match self {
             Self::Man { dir: Some(dir) } => std::fs::create_dir_all(dir)
-                .and_then(|()| clap_mangen::generate_to(program, dir))
+                .and_then(|()| write_pages(program, dir))
                 .map_err(|error| io::Error::other(format!("can't write to {}: {error}", dir.display())))?,
-            Self::Man { dir: None } => Man::new(program).render(&mut text)?,
+            Self::Man { dir: None } => Man::new(program).section(SECTION).render(&mut text)?,
             Self::Completions { shell } => {
                 let name = program.get_name().to_owned();
                 clap_complete::generate(*shell, &mut program, name, &mut text);
@@ -48,4 +53,11 @@ impl HelpCommand {
             outcome => outcome,
         }
     }
+}
+
+fn write_pages(command: Command, dir: &Path) -> io::Result<()> {
+    for subcommand in command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set()) {
+        write_pages(subcommand.clone(), dir)?;
+    }
+    Man::new(command).section(SECTION).generate_to(dir).map(drop)
 }
