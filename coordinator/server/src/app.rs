@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::{Stream, StreamExt as _, stream};
 use rollcall_proto::v1::{
-    agent_service_server::AgentServiceServer, channel_service_server::ChannelServiceServer,
-    cluster_service_server::ClusterServiceServer, event_service_server::EventServiceServer,
+    access_service_server::AccessServiceServer, agent_service_server::AgentServiceServer,
+    channel_service_server::ChannelServiceServer, cluster_service_server::ClusterServiceServer,
+    enrolment_service_server::EnrolmentServiceServer, event_service_server::EventServiceServer,
     group_service_server::GroupServiceServer, node_service_server::NodeServiceServer,
     package_service_server::PackageServiceServer, rollout_service_server::RolloutServiceServer,
     token_service_server::TokenServiceServer, window_service_server::WindowServiceServer,
@@ -21,9 +22,11 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::server::NamedService;
 use tonic::transport::server::{Connected, Router};
+use tower::layer::util::{Identity, Stack};
 
 use rollcall_ident::MachineId;
 
+use crate::access::{Guard, MAX_UNAUTHENTICATED_BYTES};
 use crate::advertise::{self, AdvertiseError};
 use crate::announce::announce;
 use crate::config::Config;
@@ -34,10 +37,10 @@ use crate::metrics::Metrics;
 use crate::open_files::{self, FileBudget};
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::services::{
-    Agents, Api, Channels, ClusterClock, Clusters, Events, Groups, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes,
-    Packages, Rollouts, Tokens, Windows, report_health,
+    AccessControl, Agents, Api, Channels, ClusterClock, Clusters, Enrolments, Events, Groups, MAX_ANSWER_BYTES,
+    MAX_REQUEST_BYTES, Nodes, Packages, Rollouts, Tokens, Windows, report_health,
 };
-use crate::sessions::Sessions;
+use crate::sessions::{LeaderContact, Sessions};
 use crate::task::spawn;
 
 /// BOUND: calls and streams on one connection: a peer forwards the writes of all its sessions over one.
@@ -178,17 +181,20 @@ impl App {
         let (stopping, closing) = (CancellationToken::new(), CancellationToken::new());
         let clock = ClusterClock::default();
         let api = Api::new(peer.clone(), clock.clone(), stopping.clone());
-        let sessions = Sessions::start(peer.running(), stopping.clone());
+        let contact = LeaderContact::default();
+        let guard = Guard::start(peer.clone(), clock.clone(), contact.clone(), stopping.clone());
+        let sessions = Sessions::start(peer.running(), contact, stopping.clone());
         spawn(once_running(peer.running(), config.machine_id, stopping.clone(), clock.clone()));
-        let router = services(&peer, &api, &sessions)?;
+        let router = services(&peer, &api, &sessions, &guard)?;
         let closed = closing.clone().cancelled_owned();
         let grpc_server = spawn(async move {
             if let Err(error) = router.serve_with_incoming_shutdown(incoming, closed).await {
                 tracing::error!(%error, "the gRPC listener has failed");
             }
         });
-        let registry = metrics.registry(peer.clone(), sessions, clock);
-        let page = Page { peer: peer.clone(), metrics: Arc::new(registry) };
+        let mut registry = metrics.registry(peer.clone(), sessions, clock);
+        registry.register_collector(Box::new(guard.clone()));
+        let page = Page { peer: peer.clone(), guard, metrics: Arc::new(registry) };
         Ok((Self { peer, grpc, http: None, stopping, closing, servers: vec![grpc_server] }, page))
     }
 
@@ -287,7 +293,12 @@ async fn once_running(
 }
 
 /// The services of the gRPC port.
-fn services(peer: &Peer, api: &Api, sessions: &Sessions) -> Result<Router, AppError> {
+fn services(
+    peer: &Peer,
+    api: &Api,
+    sessions: &Sessions,
+    guard: &Guard,
+) -> Result<Router<Stack<Guard, Identity>>, AppError> {
     macro_rules! limited {
         ($service:expr) => {
             $service.max_decoding_message_size(MAX_REQUEST_BYTES).max_encoding_message_size(MAX_ANSWER_BYTES)
@@ -300,12 +311,14 @@ fn services(peer: &Peer, api: &Api, sessions: &Sessions) -> Result<Router, AppEr
             // Refusals carry `google.rpc` details, which grpcurl decodes through reflection.
             .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
     };
+    let enrolment = EnrolmentServiceServer::new(Enrolments { api: api.clone(), guard: guard.clone() });
     let (reporter, health) = tonic_health::server::health_reporter();
     spawn(report_health(reporter, names(), peer.running()));
     Ok(tonic::transport::Server::builder()
         .http2_keepalive_interval(Some(KEEPALIVE_EVERY))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .max_concurrent_streams(Some(STREAMS_PER_CONNECTION))
+        .layer(guard.clone())
         .add_service(peer.peer_service())
         .add_service(limited!(AgentServiceServer::new(Agents { api: api.clone(), sessions: sessions.clone() })))
         .add_service(limited!(GroupServiceServer::new(Groups(api.clone()))))
@@ -317,7 +330,9 @@ fn services(peer: &Peer, api: &Api, sessions: &Sessions) -> Result<Router, AppEr
         .add_service(limited!(WindowServiceServer::new(Windows(api.clone()))))
         .add_service(limited!(EventServiceServer::new(Events(api.clone()))))
         .add_service(limited!(ClusterServiceServer::new(Clusters(api.clone()))))
-        .add_service(health)
+        .add_service(limited!(AccessServiceServer::new(AccessControl { api: api.clone(), guard: guard.clone() })))
+        .add_service(enrolment.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
+        .add_service(health.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
         .add_service(reflection().build_v1()?)
         .add_service(reflection().build_v1alpha()?))
 }
@@ -325,6 +340,8 @@ fn services(peer: &Peer, api: &Api, sessions: &Sessions) -> Result<Router, AppEr
 /// The services whose health is reported one by one.
 fn names() -> Vec<&'static str> {
     vec![
+        AccessServiceServer::<AccessControl>::NAME,
+        EnrolmentServiceServer::<Enrolments>::NAME,
         AgentServiceServer::<Agents>::NAME,
         GroupServiceServer::<Groups>::NAME,
         PackageServiceServer::<Packages>::NAME,

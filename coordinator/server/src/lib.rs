@@ -3,6 +3,7 @@
 //! [`app`] assembles the parts. `services`, `sessions` and `leader` write to the log through [`raft`], and derive
 //! responses, orders and plans from the applied state.
 
+mod access;
 pub mod advertise;
 mod announce;
 pub mod app;

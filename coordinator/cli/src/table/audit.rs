@@ -18,6 +18,11 @@ impl View for List<AuditRecordView> {
     }
 }
 
+fn actor(record: &AuditRecordView) -> String {
+    let proof = record.proof.as_ref().map(|proof| format!(" ({proof})")).unwrap_or_default();
+    format!("{}{proof}", or_none(record.actor.as_deref()))
+}
+
 /// Formats the actor and hash on one line, with the events and the reason below.
 fn record_lines(record: &AuditRecordView, page: &Page) -> String {
     let head = format!(
@@ -25,7 +30,7 @@ fn record_lines(record: &AuditRecordView, page: &Page) -> String {
         record.revision,
         short_time(record.at.as_deref()),
         short_hash(record.hash.as_deref()),
-        or_none(record.actor.as_deref()),
+        actor(record),
     );
     let indent = " ".repeat(8);
     let room = page.width.saturating_sub(indent.len()).max(20);

@@ -14,6 +14,9 @@ pub struct AuditRecordView {
     pub at: Option<String>,
     pub at_cluster_ms: Option<u64>,
     pub actor: Option<String>,
+    /// How the actor was proved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proof: Option<String>,
     pub reason: Option<String>,
     /// In the order in which it happened.
     pub events: Vec<EventView>,
@@ -32,6 +35,7 @@ impl From<v1::AuditRecord> for AuditRecordView {
             at: wall(record.at.as_ref()),
             at_cluster_ms: cluster_ms(record.at.as_ref()),
             actor: empty_as_none(record.actor),
+            proof: empty_as_none(record.proof),
             reason: empty_as_none(record.reason),
             events: record.events.into_iter().map(EventView::from).collect(),
             previous_revision: previous.map(|previous| previous.revision),

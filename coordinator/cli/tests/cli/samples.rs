@@ -468,6 +468,7 @@ pub fn audit() -> Vec<AuditRecord> {
             at: event.at,
             actor: event.actor.clone(),
             reason: event.reason.clone(),
+            proof: String::new(),
             events: vec![event],
             record,
             previous: Some(previous),

@@ -9,6 +9,7 @@ use super::moment;
 /// The events of one revision: of `group`, or all.
 pub fn events(record: &HistoryRecord, group: Option<&GroupName>) -> Vec<v1::Event> {
     let wanted = record.events.iter().filter(|event| group.is_none() || event.group() == group);
+    let wanted = wanted.filter(|event| !event.is_proof());
     let one = |event: &Event| {
         let node = event.node();
         v1::Event {
@@ -44,6 +45,7 @@ pub fn audit_record(chained: &ChainedRecord) -> v1::AuditRecord {
         at: Some(moment(record.stamp)),
         actor: record.actor.0.clone(),
         reason: record.reason.clone().unwrap_or_default(),
+        proof: record.proof().map(|proof| proof.to_string()).unwrap_or_default(),
         events: events(record, None),
         record: canonical_bytes(record),
         previous: Some(audit_head(*previous)),

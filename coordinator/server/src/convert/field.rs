@@ -3,6 +3,7 @@
 use std::str::FromStr;
 
 use rollcall_ident::{Endpoint, ParseError};
+use rollcall_tls::secret_input::redact;
 
 /// An invalid field in a request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -15,9 +16,9 @@ pub struct FieldError {
 }
 
 impl FieldError {
-    /// `field` has a `problem`.
+    /// `field` has a `problem`. A secret that was pasted into the wrong field is not repeated.
     pub fn new(field: impl Into<String>, problem: impl Into<String>) -> Self {
-        Self { field: field.into(), problem: problem.into() }
+        Self { field: field.into(), problem: redact(&problem.into()) }
     }
 }
 

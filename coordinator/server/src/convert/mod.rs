@@ -4,6 +4,7 @@
 //! - Requests are destructured field by field, so none is overlooked. Each is parsed, or refused by name.
 //! - Past this module, names, idents and ids are typed values, never plain strings.
 
+pub mod access;
 mod agent;
 mod channel;
 mod cluster;

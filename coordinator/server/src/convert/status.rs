@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use rollcall_rollout::{AccessRejection, Rejection};
+use rollcall_tls::secret_input::redact;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
@@ -20,7 +21,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// A status with its reason.
 pub fn problem(code: Code, reason: &str, message: impl Into<String>) -> Status {
     let details = ErrorDetails::with_error_info(reason, DOMAIN, HashMap::new());
-    Status::with_error_details(code, message, details)
+    Status::with_error_details(code, redact(&message.into()), details)
 }
 
 /// A temporary failure that the client may retry.

@@ -1,7 +1,9 @@
 //! The HTTP port: probes, metrics, a status page.
 
+mod access;
+mod browser;
 mod probes;
-mod status_page;
+pub mod status_page;
 
 use std::sync::Arc;
 
@@ -9,10 +11,11 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
+use crate::access::Guard;
 use crate::listener::LimitedListener;
 use crate::raft::Peer;
 
@@ -23,17 +26,26 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 pub struct Page {
     /// The peer.
     pub peer: Peer,
+    /// Its access checks.
+    pub guard: Guard,
     /// Its metrics.
     pub metrics: Arc<Registry>,
 }
 
+fn routes() -> Vec<(&'static str, MethodRouter<Page>)> {
+    vec![
+        ("/", get(status_page::show)),
+        ("/healthz", get(probes::healthz)),
+        ("/readyz", get(probes::readyz)),
+        ("/metrics", get(metrics)),
+    ]
+}
+
 /// Serves until `closing`.
 pub async fn serve(listener: LimitedListener, page: Page, closing: CancellationToken) {
-    let routes = Router::new()
-        .route("/", get(status_page::show))
-        .route("/healthz", get(probes::healthz))
-        .route("/readyz", get(probes::readyz))
-        .route("/metrics", get(metrics))
+    let router = routes().into_iter().fold(Router::new(), |router, (path, handler)| router.route(path, handler));
+    let routes = router
+        .layer(axum::middleware::from_fn_with_state(page.clone(), access::check))
         .with_state(page)
         .into_make_service_with_connect_info::<crate::security::ConnectionInfo>();
     if let Err(error) = axum::serve(listener, routes).with_graceful_shutdown(closing.cancelled_owned()).await {
@@ -46,5 +58,15 @@ async fn metrics(State(page): State<Page>) -> Response {
     match prometheus_client::encoding::text::encode(&mut text, &page.metrics) {
         Ok(()) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("metrics can't be written: {error}")).into_response(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_route_has_a_row() {
+        for (path, _) in super::routes() {
+            assert!(crate::access::http_rule(path).is_some(), "{path} has no row");
+        }
     }
 }

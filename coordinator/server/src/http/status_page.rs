@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use axum::extract;
 use axum::response::Html;
-use rollcall_rollout::{Group, Phase, State};
+use rollcall_rollout::{Group, Phase, SecurityMode, State};
 
 use super::Page;
 use crate::raft::{Consensus, Peer};
@@ -21,12 +21,17 @@ const MAX_ROWS: usize = 200;
 
 /// `/`
 pub async fn show(extract::State(page): extract::State<Page>) -> Html<String> {
+    Html(render(&page.peer).await)
+}
+
+/// The page as HTML.
+pub async fn render(peer: &Peer) -> String {
     let mut html = String::from(HEAD);
-    match page.peer.consensus() {
-        None => blank(&mut html, &page.peer),
+    match peer.consensus() {
+        None => blank(&mut html, peer),
         Some(consensus) => running(&mut html, &consensus).await,
     }
-    Html(html)
+    html
 }
 
 fn blank(html: &mut String, peer: &Peer) {
@@ -35,7 +40,8 @@ fn blank(html: &mut String, peer: &Peer) {
     push(
         html,
         format_args!(
-            "<p>The peer at {address} belongs to no cluster yet. <code>rollcall cluster init</code> makes one."
+            "<p>The peer at {address} belongs to no cluster yet. On its machine, <code>sudo rollcall-coordinator init</code> \
+             makes a secure one. <code>rollcall cluster init</code> makes an open one."
         ),
     );
 }
@@ -52,6 +58,17 @@ async fn running(html: &mut String, consensus: &Consensus) {
             consensus.peer_id()
         ),
     );
+    html.push_str(match state.access().mode {
+        SecurityMode::Open => {
+            "<p><strong>This cluster is open.</strong> Anybody who reaches a peer can start a rollout. To secure it, run \
+             <code>sudo rollcall cluster secure</code> on a peer's machine."
+        }
+        SecurityMode::Securing => {
+            "<p><strong>This cluster still serves callers without a key.</strong> <code>rollcall cluster status</code> \
+             lists them, and <code>rollcall cluster secure --finish</code> locks them out."
+        }
+        SecurityMode::Secure => "",
+    });
     if consensus.active_leader().is_none() {
         html.push_str("<p><strong>No majority of the peers is reachable.</strong> This page may be out of date.");
     }

@@ -7,7 +7,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use futures::task::AtomicWaker;
-use rollcall_tls::{Chain, KeyId};
+use rollcall_tls::{Certificate, Chain, KeyId};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -106,6 +106,11 @@ impl ConnectionInfo {
             Transport::Tls(presented) => presented.as_ref(),
             Transport::Plain | Transport::Local => None,
         }
+    }
+
+    /// The client's certificate, unverified.
+    pub fn certificate(&self) -> Option<&Certificate> {
+        self.chain().map(Chain::first)
     }
 
     pub(super) fn chain(&self) -> Option<&Chain> {

@@ -166,6 +166,11 @@ impl Security {
         self.0.keys.load().pin()
     }
 
+    /// The host names and addresses in this peer's certificate.
+    pub fn hosts(&self) -> &[String] {
+        &self.0.hosts
+    }
+
     /// The current roster.
     pub fn roster(&self) -> Arc<Roster> {
         self.0.keys.load().roster.clone()

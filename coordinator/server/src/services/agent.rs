@@ -5,7 +5,7 @@ use rollcall_proto::v1::agent_service_server::AgentService;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::ResponseStream;
-use super::api::{Api, caller_address};
+use super::api::{Api, Caller};
 use crate::convert;
 use crate::sessions::Sessions;
 
@@ -25,12 +25,13 @@ impl AgentService for Agents {
         &self,
         request: Request<Streaming<v1::AgentMessage>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
-        self.api.consensus()?;
+        let caller = Caller::of(&request);
+        self.api.confirm(&caller, &self.api.consensus()?.state().state)?;
         if self.api.stopping().is_cancelled() {
             return Err(convert::retry_later("stopping", "the peer is stopping; connect to another"));
         }
-        let from = caller_address(&request).map(|addr| addr.to_string()).unwrap_or_default();
-        let messages = self.sessions.host(from, request.into_inner())?;
+        let connection = request.extensions().get().cloned().expect("the access layer has seen the connection");
+        let messages = self.sessions.host(connection, caller.proof(), request.into_inner())?;
         Ok(Response::new(Box::pin(messages)))
     }
 }

@@ -3,14 +3,18 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rollcall_ident::{NodeId, NodeName, Revision};
+use rollcall_ident::{NodeId, NodeName, RequestId, Revision};
 use rollcall_proto::v1;
-use rollcall_rollout::{Actor, Command, LogEntry, Node, Proposal, Reply, Stamp, State};
+use rollcall_rollout::{
+    AccessRejection, Actor, Command, LogEntry, Node, Proof, Proposal, Reply, SecurityMode, Stamp, State,
+};
+use rollcall_tls::secret_input::redact;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Status};
 
 use super::ClusterClock;
+use crate::access::{Permission, refuse};
 use crate::convert;
 use crate::environment::{run_blocking, wall_clock};
 use crate::raft::{Consensus, Origin, Peer, View};
@@ -44,10 +48,11 @@ pub struct Api {
     stopping: CancellationToken,
 }
 
-/// The address and the deadline of a caller.
+/// The address, the proof and the deadline of a caller.
 #[derive(Debug, Clone)]
 pub struct Caller {
     from: Option<SocketAddr>,
+    permission: Permission,
     /// When the response is due.
     pub deadline: Instant,
 }
@@ -68,7 +73,26 @@ impl Caller {
     pub fn of<T>(request: &Request<T>) -> Self {
         let asked = request.metadata().get("grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
         let time = asked.map_or(DEFAULT_DEADLINE, |asked| asked.min(MAX_DEADLINE).saturating_sub(RESPONSE_MARGIN));
-        Self { from: caller_address(request), deadline: Instant::now() + time }
+        let permission = request.extensions().get().copied().unwrap_or(Permission::NONE);
+        Self { from: caller_address(request), permission, deadline: Instant::now() + time }
+    }
+
+    /// What the caller has proved.
+    pub fn proof(&self) -> Proof {
+        self.permission.proof
+    }
+
+    /// The proof for an ordinary entry. Those of an open cluster carry none, so that older peers can read them.
+    fn proof_in(&self, state: &State) -> Proof {
+        if state.access().mode == SecurityMode::Open { Proof::Claimed } else { self.proof() }
+    }
+
+    /// The node that an earlier try of this request removed. Its name can no longer be looked up.
+    pub fn removed_before(&self, state: &State, options: Option<&v1::WriteOptions>) -> Result<Option<NodeId>, Status> {
+        let Some(options) = options else { return Ok(None) };
+        let claimed = actor(self, options.actor.clone())?;
+        let id = convert::optional::<RequestId>("request_id", &options.request_id)?;
+        Ok(id.and_then(|id| state.node_removed_for(self.proof_in(state), &claimed, &id)))
     }
 }
 
@@ -124,10 +148,21 @@ impl Api {
     /// The read was not confirmed before the deadline.
     pub async fn read(&self, caller: &Caller, options: Option<v1::ReadOptions>) -> Result<View, Status> {
         let consensus = self.consensus()?;
-        if options.is_some_and(|options| options.stale) {
-            return Ok(consensus.state());
+        let view = match options {
+            Some(v1::ReadOptions { stale: true }) => consensus.state(),
+            _ => consensus.read(caller.deadline).await.map_err(|error| convert::not_read(&error))?,
+        };
+        self.confirm(caller, &view.state)?;
+        Ok(view)
+    }
+
+    /// Checks that the caller's permission still holds in `state`.
+    pub fn confirm(&self, caller: &Caller, state: &State) -> Result<(), Status> {
+        // The first entries of `init` leave the state open, and the call may have begun while the peer was blank.
+        if caller.proof() == Proof::Claimed && self.peer.security().requires_tls() {
+            return Err(refuse(AccessRejection::Unauthenticated));
         }
-        consensus.read(caller.deadline).await.map_err(|error| convert::not_read(&error))
+        caller.permission.confirm(state)
     }
 
     /// Proposes a command and waits until this peer has applied it.
@@ -140,13 +175,22 @@ impl Api {
         options: Option<v1::WriteOptions>,
         command: Command,
     ) -> Result<Written, Status> {
+        let proposal = {
+            let state = self.consensus()?.state().state;
+            self.confirm(caller, &state)?;
+            proposal(caller, &state, options.unwrap_or_default(), command)?
+        };
+        self.commit(proposal, caller.deadline).await
+    }
+
+    /// Like [`write`](Self::write), for a finished proposal.
+    pub async fn commit(&self, proposal: Proposal, deadline: Instant) -> Result<Written, Status> {
         let consensus = self.consensus()?;
-        let proposal = proposal(caller, options.unwrap_or_default(), command)?;
-        let applied = consensus.propose_until(proposal, caller.deadline).await;
+        let applied = consensus.propose_until(proposal, deadline).await;
         let applied = applied.map_err(|error| convert::not_proposed(&error))?;
         let reply = applied.outcome.map_err(|rejection| convert::refused(&rejection))?;
         let mut watch = consensus.applied();
-        let view = watch.wait_for(applied.revision, caller.deadline).await.ok_or_else(|| {
+        let view = watch.wait_for(applied.revision, deadline).await.ok_or_else(|| {
             let message = format!(
                 "done, at revision {}; this peer has applied up to {} and can't show it yet",
                 applied.revision,
@@ -167,7 +211,8 @@ impl Api {
         options: Option<v1::WriteOptions>,
         command: Command,
     ) -> Result<State, Status> {
-        let proposal = Proposal { request_id: None, ..proposal(caller, options.unwrap_or_default(), command)? };
+        let proposal =
+            Proposal { request_id: None, ..proposal(caller, &view.state, options.unwrap_or_default(), command)? };
         let entry = LogEntry::new(Stamp { wall_time: wall_clock(), ..view.state.now() }, proposal);
         let (mut state, revision) = (State::clone(&view.state), Revision(view.revision.0 + 1));
         let applied = run_blocking(move || match state.apply(revision, &entry).outcome {
@@ -225,14 +270,15 @@ impl Api {
     }
 }
 
-fn proposal(caller: &Caller, options: v1::WriteOptions, command: Command) -> Result<Proposal, Status> {
+fn proposal(caller: &Caller, state: &State, options: v1::WriteOptions, command: Command) -> Result<Proposal, Status> {
     let v1::WriteOptions { reason: why, request_id, expected_revision, actor: who } = options;
+    let proof = if matches!(command, Command::Access(_)) { caller.proof() } else { caller.proof_in(state) };
     Ok(Proposal {
         actor: actor(caller, who)?,
         reason: reason(why)?,
         request_id: convert::optional("request_id", &request_id)?,
         expected_revision: (expected_revision > 0).then_some(Revision(expected_revision)),
-        command,
+        command: command.proved(proof),
     })
 }
 
@@ -264,9 +310,10 @@ fn reason(given: String) -> Result<Option<String>, Status> {
     Ok(Some(reason).filter(|reason| !reason.is_empty()))
 }
 
+/// Checks the length of a text for the audit trail, and removes any invitation or bearer key from it.
 fn bounded(field: &str, text: String, limit: usize) -> Result<String, Status> {
     if text.len() <= limit {
-        return Ok(text);
+        return Ok(redact(&text));
     }
     Err(convert::FieldError::new(field, format!("is {} bytes long; at most {limit}", text.len())).into())
 }
@@ -285,13 +332,25 @@ pub fn find_node<'a>(state: &'a State, subject: &str) -> Result<&'a Node, Status
     })
 }
 
+/// Like [`find_node`], but also finds a node that has enrolled and never connected.
+pub fn find_node_id(state: &State, subject: &str) -> Result<NodeId, Status> {
+    find_node(state, subject).map(|node| node.id).or_else(|unknown| {
+        let by_name = subject.parse().ok().and_then(|name| state.access().node_names.get(&name).copied());
+        by_name.or_else(|| subject.parse().ok().filter(|id| state.access().nodes.contains_key(id))).ok_or(unknown)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn actor_defaults_to_the_address_and_is_never_the_coordinator() {
-        let caller = Caller { from: Some(([10, 0, 0, 9], 50_000).into()), deadline: Instant::now() };
+        let caller = Caller {
+            from: Some(([10, 0, 0, 9], 50_000).into()),
+            permission: Permission::NONE,
+            deadline: Instant::now(),
+        };
         assert_eq!(actor(&caller, "ann@desk".into()).unwrap(), Actor("ann@desk".into()));
         assert_eq!(actor(&caller, String::new()).unwrap(), Actor("10.0.0.9".into()));
         for bad in ["rollcall", "ann\u{1b}[2K", "ann\nbob", &"a".repeat(300)] {

@@ -3,7 +3,8 @@
 use rollcall_ident::PeerId;
 use rollcall_proto::v1;
 use rollcall_proto::v1::cluster_service_server::ClusterService;
-use tonic::{Request, Response, Status};
+use rollcall_rollout::Proof;
+use tonic::{Code, Request, Response, Status};
 
 use super::api::{Api, Caller};
 use super::serving::serves;
@@ -27,6 +28,11 @@ impl ClusterService for Clusters {
         let origin = Api::origin(&caller, options)?;
         let peers: Vec<_> = peers.iter().map(|peer| convert::endpoint("peers", peer)).collect::<Result<_, _>>()?;
         let peer = self.0.peer().clone();
+        if caller.proof() != Proof::Local && peer.consensus().is_none() && !peer.security().adopts_from_network() {
+            let message = "this peer joins a cluster only through its local socket; on its machine, run `sudo \
+                           rollcall-coordinator init` or `sudo rollcall-coordinator join`";
+            return Err(convert::problem(Code::PermissionDenied, "local_only", message));
+        }
         // Run in a task, so a caller who disconnects does not leave the cluster half formed.
         let made = spawn(async move { peer.init_cluster(&peers, origin).await });
         let made = made.await.map_err(|error| Status::internal(error.to_string()))?;
@@ -35,7 +41,7 @@ impl ClusterService for Clusters {
         let members = consensus.members().await;
         Ok(Response::new(v1::InitClusterResponse {
             cluster_id: cluster_id.to_string(),
-            security_mode: "open".to_owned(),
+            security_mode: consensus.state().state.access().mode.to_string(),
             peers: peers_of(&members, &consensus),
         }))
     }
@@ -77,7 +83,7 @@ impl ClusterService for Clusters {
             version,
             snapshot_revision: raft.snapshot.0,
             log_entries: raft.log_entries,
-            security_mode: "open".to_owned(),
+            security_mode: view.state.access().mode.to_string(),
         }))
     }
 
@@ -116,6 +122,7 @@ impl ClusterService for Clusters {
         let caller = Caller::of(&request);
         let to = PeerId(request.into_inner().peer_id);
         let consensus = self.0.consensus()?;
+        self.0.confirm(&caller, &consensus.state().state)?;
         consensus.transfer_leader(to).await.map_err(|error| convert::not_changed(&error))?;
         let leader_peer_id = wait_for_leader(&consensus, to, &caller).await;
         Ok(Response::new(v1::TransferLeaderResponse { leader_peer_id }))

@@ -42,6 +42,7 @@ impl EventService for Events {
         let limit = convert::page_size(limit, EVENTS.0, EVENTS.1);
         let consensus = self.0.consensus()?;
         catch_up(&consensus, caller.deadline).await;
+        self.0.confirm(&caller, &consensus.state().state)?;
         let mut from = first(consensus.history(), since_revision);
         let mut found = v1::ListEventsResponse { revision: since_revision, events: Vec::new() };
         let mut scanned = 0;
@@ -71,7 +72,7 @@ impl EventService for Events {
         let limit = convert::page_size(limit, AUDIT_RECORDS.0, AUDIT_RECORDS.1);
         let consensus = self.0.consensus()?;
         // The head must be one that all peers agree on, so this needs a leader.
-        let view = consensus.read(caller.deadline).await.map_err(|error| convert::not_read(&error))?;
+        let view = self.0.read(&caller, None).await?;
         recorded(&consensus, view.revision, caller.deadline).await;
         let history = consensus.history();
         let page = history.read(first(history, since_revision), limit).await;

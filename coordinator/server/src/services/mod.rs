@@ -9,11 +9,14 @@
 //! # Deliberately absent
 //! Decisions. The state machine decides whether a command is allowed.
 
+mod access;
 mod agent;
 mod api;
+mod certificates;
 mod channel;
 mod cluster;
 mod cluster_clock;
+mod enrolment;
 mod event;
 mod event_watch;
 mod group;
@@ -22,6 +25,7 @@ mod node;
 mod package;
 mod rollout;
 mod rollout_watch;
+mod security_status;
 mod serving;
 mod snapshot_stream;
 mod token;
@@ -32,11 +36,13 @@ use std::pin::Pin;
 use futures::Stream;
 use tonic::Status;
 
+pub use access::AccessControl;
 pub use agent::Agents;
-pub use api::{Api, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES};
+pub use api::{Api, Caller, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES};
 pub use channel::Channels;
 pub use cluster::Clusters;
 pub use cluster_clock::ClusterClock;
+pub use enrolment::Enrolments;
 pub use event::Events;
 pub use group::Groups;
 pub use health::report_health;

@@ -1,12 +1,12 @@
 //! `NodeService`.
 
-use rollcall_ident::{GroupName, NodeId, NodeName, RequestId};
+use rollcall_ident::{GroupName, NodeId, NodeName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::node_service_server::NodeService;
-use rollcall_rollout::{Command, State};
+use rollcall_rollout::Command;
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Caller, find_node};
+use super::api::{Api, Caller, find_node, find_node_id};
 use crate::convert;
 
 /// BOUND: default and maximum page size. A node takes about a kilobyte.
@@ -49,12 +49,10 @@ impl NodeService for Nodes {
     ) -> Result<Response<v1::RemoveNodeResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::RemoveNodeRequest { node, force, options } = request.into_inner();
-        let request_id = options.as_ref().map_or("", |options| &options.request_id);
-        let request_id = convert::optional::<RequestId>("request_id", request_id)?;
         let view = self.0.read(&caller, None).await?;
-        let node = match removed_before(&view.state, request_id.as_ref()) {
+        let node = match caller.removed_before(&view.state, options.as_ref())? {
             Some(node) => node,
-            None => find_node(&view.state, &node)?.id,
+            None => find_node_id(&view.state, &node)?,
         };
         let written = self.0.write(&caller, options, Command::RemoveNode { node, force }).await?;
         Ok(Response::new(v1::RemoveNodeResponse { revision: written.revision.0 }))
@@ -66,10 +64,8 @@ impl NodeService for Nodes {
     ) -> Result<Response<v1::ReplaceNodeResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::ReplaceNodeRequest { old, new, force, options } = request.into_inner();
-        let request_id = options.as_ref().map_or("", |options| &options.request_id);
-        let request_id = convert::optional::<RequestId>("request_id", request_id)?;
         let view = self.0.read(&caller, None).await?;
-        let old = match removed_before(&view.state, request_id.as_ref()) {
+        let old = match caller.removed_before(&view.state, options.as_ref())? {
             Some(node) => node,
             None => find_node(&view.state, &old)?.id,
         };
@@ -127,9 +123,4 @@ impl Nodes {
         let node = written.view.state.nodes().get(&id).map(|node| convert::node(&written.view.state, node));
         Ok(Response::new(v1::NodeVerbResponse { revision: written.revision.0, node }))
     }
-}
-
-/// The node that a first try of the same request removed: its name leads nowhere any more.
-fn removed_before(state: &State, id: Option<&RequestId>) -> Option<NodeId> {
-    state.node_removed_by(id?)
 }

@@ -16,6 +16,7 @@ use tonic::{Code, Request, Response, Status};
 
 use super::api::{Api, Caller, MAX_ANSWER_BYTES};
 use crate::convert;
+use crate::security::Security;
 use crate::sessions::Sessions;
 
 /// BOUND: members asked per group. Members usually share one source.
@@ -60,7 +61,7 @@ impl PackageService for Packages {
             join_all(
                 local.iter().map(|(group, node, session)| self.sessions.list_releases((node.id, session.epoch), group))
             ),
-            join_all(hosts.iter().map(|host| ask_peer(state, *host, &request))),
+            join_all(hosts.iter().map(|host| ask_peer(self.api.peer().security(), state, *host, &request))),
         );
         let of_peers: BTreeMap<_, _> = hosts.into_iter().zip(of_peers).collect();
         let relayed =
@@ -83,6 +84,7 @@ fn members_to_ask<'a>(state: &'a State, groups: &[&'a Group]) -> Vec<(&'a Group,
 }
 
 async fn ask_peer(
+    security: &Security,
     state: &State,
     id: PeerId,
     request: &v1::ListPackagesRequest,
@@ -90,13 +92,15 @@ async fn ask_peer(
     let unreachable = || format!("it is connected to peer {id}, which does not answer");
     let address = &state.peers().get(&id).ok_or_else(unreachable)?.address;
     let call = async {
-        let client = PackageServiceClient::connect(format!("http://{address}")).await.map_err(|_| unreachable())?;
+        let client = PackageServiceClient::new(security.channel(id, address).map_err(|_| unreachable())?);
         let request = v1::ListPackagesRequest { local_only: true, ..request.clone() };
         match client.max_decoding_message_size(MAX_ANSWER_BYTES).list(request).await {
             Ok(response) => Ok(response.into_inner()),
             Err(status) if status.code() == Code::Unimplemented => {
                 Err(format!("it is connected to peer {id}, which is too old to list releases"))
             }
+            // Only an error of the transport has a source.
+            Err(status) if std::error::Error::source(&status).is_some() => Err(unreachable()),
             Err(status) => Err(format!("it is connected to peer {id}: {}", status.message())),
         }
     };

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::connectivity;
+use super::connectivity::{self, LeaderContact};
 use super::hub::Hub;
 use crate::raft::Consensus;
 
@@ -23,6 +23,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(super) async fn host_while_connected(
     mut running: watch::Receiver<Option<Consensus>>,
     publish: watch::Sender<Option<Hub>>,
+    contact: LeaderContact,
     stopping: CancellationToken,
 ) {
     let host = async {
@@ -33,7 +34,7 @@ pub(super) async fn host_while_connected(
         let hub = Hub::start(consensus.clone(), &stopping);
         loop {
             publish.send_replace(Some(hub.clone()));
-            connectivity::lost(&consensus).await;
+            connectivity::lost(&consensus, &contact).await;
             tracing::warn!("this peer is disconnected from its cluster; sending its agents to other peers");
             publish.send_replace(None);
             // End all streams before each attempt, because a session may have opened since the last one.

@@ -9,6 +9,7 @@ use super::close::Closer;
 use super::dispatch::Dispatcher;
 use super::registry::Registry;
 use super::release_queries::ReleaseQueries;
+use super::renewal::Renewals;
 use super::reports::{self, Batcher, PendingReport};
 use crate::raft::Consensus;
 use crate::task::spawn;
@@ -19,6 +20,7 @@ pub(super) struct Hub {
     pub consensus: Consensus,
     pub registry: Arc<Registry>,
     pub reports: mpsc::Sender<PendingReport>,
+    pub renewals: Renewals,
     pub closer: Closer,
     pub dispatcher: Dispatcher,
     pub release_queries: Arc<ReleaseQueries>,
@@ -33,6 +35,7 @@ impl Hub {
         let dispatcher = Dispatcher::new(consensus.peer_id(), registry.clone(), closer.clone());
         spawn(Batcher::new(consensus.clone(), stopping.clone()).run(queue));
         spawn(dispatcher.clone().run(consensus.applied(), stopping.clone()));
-        Self { consensus, registry, reports, closer, dispatcher, release_queries: Arc::default() }
+        let renewals = Renewals::start(&consensus, stopping);
+        Self { consensus, renewals, registry, reports, closer, dispatcher, release_queries: Arc::default() }
     }
 }

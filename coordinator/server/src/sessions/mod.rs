@@ -23,6 +23,7 @@ mod hosting;
 mod hub;
 mod registry;
 mod release_queries;
+mod renewal;
 mod reports;
 mod session;
 
@@ -31,6 +32,7 @@ use std::time::Duration;
 
 use futures::{FutureExt as _, Stream};
 use rollcall_proto::v1;
+use rollcall_rollout::Proof;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
@@ -38,7 +40,9 @@ use tonic::{Status, Streaming};
 use crate::convert;
 use crate::open_files::{self, FileBudget};
 use crate::raft::Consensus;
+use crate::security::ConnectionInfo;
 use crate::task::spawn;
+pub use connectivity::LeaderContact;
 use hub::Hub;
 use session::{AgentConnection, AgentSenders};
 
@@ -68,9 +72,13 @@ pub struct Sessions {
 
 impl Sessions {
     /// Accepts sessions from when consensus runs until `stopping` is cancelled.
-    pub fn start(running: watch::Receiver<Option<Consensus>>, stopping: CancellationToken) -> Self {
+    pub fn start(
+        running: watch::Receiver<Option<Consensus>>,
+        contact: LeaderContact,
+        stopping: CancellationToken,
+    ) -> Self {
         let (publish, hub) = watch::channel(None);
-        spawn(hosting::host_while_connected(running, publish, stopping.clone()));
+        spawn(hosting::host_while_connected(running, publish, contact, stopping.clone()));
         let limit = FileBudget::of(open_files::limit()).sessions;
         Self { hub, stopping, slots: Arc::new(Semaphore::new(limit)), limit }
     }
@@ -80,13 +88,14 @@ impl Sessions {
         self.hub.borrow().as_ref().map_or(0, |hub| hub.registry.count())
     }
 
-    /// Hosts the session of an agent that connected from `address`.
+    /// Hosts the session of an agent.
     ///
     /// # Errors
     /// This peer has reached its session limit.
     pub fn host(
         &self,
-        address: String,
+        info: ConnectionInfo,
+        proof: Proof,
         inbound: Streaming<v1::AgentMessage>,
     ) -> Result<impl Stream<Item = Result<v1::PeerMessage, Status>> + Send + use<>, Status> {
         let Ok(slot) = self.slots.clone().try_acquire_owned() else {
@@ -99,7 +108,7 @@ impl Sessions {
         let (messages, to_send) = mpsc::channel(REPORTS_IN_FLIGHT + 2);
         let (orders, latest) = watch::channel(None);
         let senders = AgentSenders { messages, orders };
-        let connection = AgentConnection { address, inbound };
+        let connection = AgentConnection { info, proof, inbound };
         spawn(session::run(self.hub.clone(), self.stopping.clone(), connection, senders).map(|()| drop(slot)));
         Ok(outbound(to_send, latest))
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rollcall_ident::{ClusterId, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
 use rollcall_proto::v1::{agent_message, peer_message};
-use rollcall_rollout::{Command, Hello, NodeReport, Proposal, Rejection, Reply, Report};
+use rollcall_rollout::{Command, Hello, NodeReport, Proof, Proposal, Rejection, Reply, Report};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -13,10 +13,12 @@ use tonic::{Status, Streaming};
 
 use super::hub::Hub;
 use super::registry::{EndedBy, Hosted};
+use super::renewal::Renewal;
 use super::reports::PendingReport;
 use super::{HEARTBEAT_INTERVAL, HEARTBEAT_TIMEOUT, ToAgent};
 use crate::convert;
 use crate::raft::ProposeError;
+use crate::security::ConnectionInfo;
 
 /// BOUND: the wait for the hello, and then the wait until this peer can host sessions.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,10 +29,17 @@ const OPEN_RETRY: Duration = Duration::from_millis(100);
 
 /// An agent's incoming connection.
 pub(super) struct AgentConnection {
-    /// The agent's remote address.
-    pub address: String,
+    pub info: ConnectionInfo,
+    /// `apply` checks that the hello belongs to this key.
+    pub proof: Proof,
     /// Messages from the agent.
     pub inbound: Streaming<v1::AgentMessage>,
+}
+
+impl AgentConnection {
+    fn address(&self) -> String {
+        self.info.address().map(|address| address.to_string()).unwrap_or_default()
+    }
 }
 
 /// The senders that feed the stream to the agent.
@@ -78,7 +87,7 @@ pub(super) async fn run(
             let v1::Refused { reason, message: why, revision, .. } = &refused;
             // A refusal with a revision is routine and not logged: the agent retries at once with that revision.
             if *revision == 0 {
-                tracing::info!(call.address = connection.address, reason, message = why, "an agent was refused");
+                tracing::info!(call.address = connection.address(), reason, message = why, "an agent was refused");
             }
             // The agent may have disconnected.
             let _ = messages.send(Ok(message(peer_message::Kind::Refused(refused)))).await;
@@ -89,7 +98,7 @@ pub(super) async fn run(
             return;
         }
     };
-    session.serve(connection.inbound, messages, stopping).await;
+    session.serve(connection, messages, stopping).await;
 }
 
 /// Reads and validates the hello, opens the session in the log, and registers it.
@@ -110,7 +119,7 @@ async fn open(
         _ => None,
     };
     let hub = hub.ok_or_else(disconnected_status)?;
-    let greeting = convert::greeting(hello, connection.address.clone())
+    let greeting = convert::greeting(hello, connection.address())
         .map_err(|error| refused("invalid_hello", &error.to_string(), false))?;
     let ours = hub.consensus.cluster_id();
     let view = hub.consensus.state();
@@ -126,7 +135,7 @@ async fn open(
     // The guard keeps the dispatcher from closing the session before it is registered.
     let registry = hub.registry.clone();
     let _opening = registry.opening(node);
-    let epoch = open_in_log(&hub, greeting.hello, greeting.last).await?;
+    let epoch = open_in_log(&hub, connection.proof, greeting.hello, greeting.last).await?;
     if !greeting.left_behind.is_empty() {
         report_left_behind(&hub, node, epoch, greeting.left_behind).await;
     }
@@ -140,9 +149,9 @@ async fn open(
 /// INVARIANT: a hello is accepted only if it names the node's latest revision. Otherwise a delayed hello from an agent
 /// that has since died or reconnected would overwrite newer state. The check also makes it safe to retry after an
 /// unknown outcome.
-async fn open_in_log(hub: &Hub, hello: Hello, last: SessionEpoch) -> Result<SessionEpoch, OpenError> {
+async fn open_in_log(hub: &Hub, proof: Proof, hello: Hello, last: SessionEpoch) -> Result<SessionEpoch, OpenError> {
     let deadline = Instant::now() + OPEN_TIMEOUT;
-    let command = Command::OpenSession { host: hub.consensus.peer_id(), hello };
+    let command = Command::OpenSession { host: hub.consensus.peer_id(), hello }.proved(proof);
     let proposal = Proposal { expected_revision: Some(Revision(last.0)), ..Proposal::internal(command) };
     loop {
         let error = match hub.consensus.propose_until(proposal.clone(), deadline).await {
@@ -223,21 +232,24 @@ enum End {
 impl Session {
     async fn serve(
         mut self,
-        inbound: Streaming<v1::AgentMessage>,
+        connection: AgentConnection,
         messages: mpsc::Sender<ToAgent>,
         stopping: CancellationToken,
     ) {
         let session_ended = CancellationToken::new();
         let _cancel_pending_reports = session_ended.clone().drop_guard();
+        let renewal = Renewal::new(self.hub.consensus.clone(), connection.info.clone(), self.node);
+        let (security, renewing) = renewal.start(&self.hub.renewals, messages.clone());
         // This is the first message, so the channel has room.
-        let _ = messages.send(Ok(message(peer_message::Kind::Welcome(self.welcome())))).await;
+        let _ = messages.send(Ok(message(peer_message::Kind::Welcome(self.welcome(security))))).await;
         self.hub.dispatcher.update_session(&self.hub.consensus.state(), self.node);
         self.hub.release_queries.register((self.node, self.epoch), messages.clone());
-        let mut reader = Reader { inbound, messages: messages.clone(), session_ended, last_heard: Instant::now() };
+        let mut reader = Reader { connection, messages: messages.clone(), session_ended, last_heard: Instant::now() };
         let end = tokio::select! {
             status = reader.read(&self.hub, self.node, self.epoch) => End::Lost(status),
             ended = &mut self.ended => End::ByPeer(ended.unwrap_or(EndedBy::Closed)),
             () = stopping.cancelled() => End::Stopping,
+            never = renewing => match never {},
         };
         self.hub.release_queries.unregister((self.node, self.epoch));
         self.hub.registry.forget(self.node, self.epoch);
@@ -265,11 +277,11 @@ impl Session {
         let _ = messages.try_send(Err(status));
     }
 
-    fn welcome(&self) -> v1::Welcome {
+    fn welcome(&self, security: Option<v1::SessionSecurity>) -> v1::Welcome {
         let view = self.hub.consensus.state();
         v1::Welcome {
             epoch: self.epoch.0,
-            security: None,
+            security,
             cluster_id: self.hub.consensus.cluster_id().to_string(),
             heartbeat_interval_ms: u64::try_from(HEARTBEAT_INTERVAL.as_millis()).unwrap_or(u64::MAX),
             former_cluster_ids: view.state.former_clusters().iter().map(ToString::to_string).collect(),
@@ -283,7 +295,7 @@ type AnswerSlot = mpsc::OwnedPermit<ToAgent>;
 
 /// Reads the agent's messages.
 struct Reader {
-    inbound: Streaming<v1::AgentMessage>,
+    connection: AgentConnection,
     messages: mpsc::Sender<ToAgent>,
     session_ended: CancellationToken,
     last_heard: Instant,
@@ -293,7 +305,7 @@ impl Reader {
     /// Reads until the stream ends or times out, and returns the reason.
     async fn read(&mut self, hub: &Hub, node: NodeId, epoch: SessionEpoch) -> Status {
         loop {
-            let next = match timeout_at(self.last_heard + HEARTBEAT_TIMEOUT, self.inbound.message()).await {
+            let next = match timeout_at(self.last_heard + HEARTBEAT_TIMEOUT, self.connection.inbound.message()).await {
                 Ok(Ok(Some(next))) => next,
                 Ok(Ok(None)) => return Status::cancelled("the agent has ended the session"),
                 Ok(Err(status)) => return status,
@@ -310,7 +322,10 @@ impl Reader {
                     Err(status) => return status,
                 },
                 Some(agent_message::Kind::ReleaseList(list)) => hub.release_queries.deliver((node, epoch), list),
-                Some(agent_message::Kind::Heartbeat(_) | agent_message::Kind::ChainStored(_)) => {}
+                Some(agent_message::Kind::Heartbeat(v1::Heartbeat {})) => {}
+                Some(agent_message::Kind::ChainStored(stored)) => {
+                    hub.renewals.note_stored(&self.connection.info, stored.ca_pin).await;
+                }
                 Some(agent_message::Kind::Hello(_)) => {
                     return Status::invalid_argument("only the first message may be a hello");
                 }

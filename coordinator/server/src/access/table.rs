@@ -1,0 +1,142 @@
+//! Who may call each gRPC method and HTTP route. A path without a row is refused.
+
+/// The callers that a row admits. The local socket counts as an admin, and an admin has every role.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Audience {
+    /// No key is needed.
+    Anyone,
+    /// Every key that the cluster knows.
+    AnyKey,
+    /// Nodes and people.
+    CertificateHolder,
+    Node,
+    /// People and bearer keys with any role, and peers.
+    Viewer,
+    Operator,
+    Approver,
+    Admin,
+    /// Only the local socket.
+    Local,
+    /// Only peers. Their service admits them itself, because it must work while the state is behind.
+    Peer,
+}
+
+/// Until when callers without a key are served.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Keyless {
+    Never,
+    /// Until `cluster secure`.
+    WhileOpen,
+    /// Until `cluster secure --finish`.
+    UntilFinished,
+}
+
+/// One row of the table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Rule {
+    pub audience: Audience,
+    pub keyless: Keyless,
+}
+
+use Audience::{Admin, AnyKey, Anyone, Approver, CertificateHolder, Local, Node, Operator, Peer, Viewer};
+use Keyless::{Never, UntilFinished, WhileOpen};
+
+/// The rule for `/SERVICE/METHOD`.
+pub fn grpc_rule(path: &str) -> Option<Rule> {
+    let (service, method) = path.strip_prefix('/')?.split_once('/')?;
+    let (audience, keyless) = match (service, method) {
+        ("rollcall.peer.v1.Peer", "Call" | "Append" | "Snapshot") => (Peer, UntilFinished),
+        ("grpc.health.v1.Health", "Check" | "Watch") => (Anyone, UntilFinished),
+        ("grpc.reflection.v1.ServerReflection", "ServerReflectionInfo") => (AnyKey, UntilFinished),
+        ("grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo") => (AnyKey, UntilFinished),
+        _ => api_row(service.strip_prefix("rollcall.v1.")?.strip_suffix("Service")?, method)?,
+    };
+    Some(Rule { audience, keyless })
+}
+
+fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
+    Some(match (service, method) {
+        ("Access", "WhoAmI") => (AnyKey, UntilFinished),
+        ("Access", "Renew") => (CertificateHolder, Never),
+        ("Access", "Status" | "StatusPage" | "ListKeylessCallers") => (Viewer, UntilFinished),
+        ("Access", "Invite" | "ListInvitations" | "RevokeInvitation") => (Admin, Never),
+        ("Access", "CreateKey" | "ListKeys" | "RevokeKey") => (Admin, Never),
+        ("Access", "ListUsers" | "SetRoles" | "RemoveUser") => (Admin, Never),
+        ("Access", "AllowClear" | "AllowOperators" | "FinishSecuring") => (Admin, Never),
+        ("Access", "ConfirmUser") => (Local, Never),
+        ("Agent", "Session") => (Node, UntilFinished),
+        ("Authority", "Init" | "Join" | "Secure") => (Local, Never),
+        ("Authority", "Rotate" | "ExportKey") => (Admin, Never),
+        ("Channel", "List" | "ListQuarantine") => (Viewer, UntilFinished),
+        ("Channel", "Create" | "Delete" | "Promote" | "Demote") => (Operator, UntilFinished),
+        ("Channel", "AddQuarantine" | "RemoveQuarantine") => (Operator, UntilFinished),
+        // Agents read the feature level from the status.
+        ("Cluster", "Status") => (AnyKey, UntilFinished),
+        ("Cluster", "Doctor") => (Viewer, UntilFinished),
+        ("Cluster", "TransferLeader" | "SaveSnapshot") => (Admin, UntilFinished),
+        // These decide who holds the CA key.
+        ("Cluster", "Init" | "AddPeer" | "RemovePeer") => (Admin, WhileOpen),
+        ("Enrolment", "Enrol") => (Anyone, Never),
+        ("Event", "List" | "Watch" | "Audit") => (Viewer, UntilFinished),
+        ("Group", "Get" | "List") => (Viewer, UntilFinished),
+        ("Group", "Apply" | "Replace" | "Preview" | "Delete") => (Operator, UntilFinished),
+        ("Node", "List" | "Get") => (Viewer, UntilFinished),
+        ("Node", "Hold" | "Release" | "SetHealth") => (Operator, UntilFinished),
+        ("Node", "Remove" | "Replace") => (Admin, UntilFinished),
+        ("Package", "List") => (Viewer, UntilFinished),
+        ("Rollout", "Plan" | "Get" | "List" | "Watch" | "Explain") => (Viewer, UntilFinished),
+        ("Rollout", "Start" | "Undo" | "Pause" | "Resume" | "Promote" | "Next") => (Operator, UntilFinished),
+        ("Rollout", "Stop" | "Abort" | "Retry" | "Skip" | "Restart") => (Operator, UntilFinished),
+        ("Rollout", "Approve" | "Deny") => (Approver, UntilFinished),
+        ("Token", "List") => (Viewer, UntilFinished),
+        ("Token", "Revoke") => (Operator, UntilFinished),
+        ("Window", "List" | "ListFreezes") => (Viewer, UntilFinished),
+        ("Window", "Add" | "Remove" | "CreateFreeze" | "LiftFreeze") => (Operator, UntilFinished),
+        _ => return None,
+    })
+}
+
+/// The rule for a path of the HTTP port.
+pub fn http_rule(path: &str) -> Option<Rule> {
+    let audience = match path {
+        "/healthz" | "/readyz" => Anyone,
+        "/metrics" => Viewer,
+        // The local socket serves no HTTP, so a secure cluster shows this page only through `rollcall dashboard`.
+        "/" => Local,
+        _ => return None,
+    };
+    Some(Rule { audience, keyless: UntilFinished })
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message as _;
+    use prost_types::FileDescriptorSet;
+
+    use super::*;
+
+    #[test]
+    fn every_method_has_a_row() {
+        let sets = [
+            rollcall_proto::DESCRIPTOR_SET,
+            tonic_health::pb::FILE_DESCRIPTOR_SET,
+            tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET,
+            tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
+        ];
+        for file in sets.into_iter().flat_map(|set| FileDescriptorSet::decode(set).unwrap().file) {
+            for service in &file.service {
+                for method in &service.method {
+                    let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
+                    assert!(grpc_rule(&path).is_some(), "{path} has no row");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_exact_path_matches() {
+        for path in ["", "/", "/Group/Get", "//rollcall.v1.GroupService/Get", "/grpc.health.v1.Health/Check/"] {
+            assert_eq!(grpc_rule(path), None, "{path}");
+        }
+    }
+}
