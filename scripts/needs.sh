@@ -173,7 +173,7 @@ need_systemd_machines() {
     need_tool ip iproute2
     need_tool systemd-nspawn systemd-container
     need_tool mmdebstrap mmdebstrap
-    need_tool dpkg-scanpackages dpkg-dev
+    need_packaging
     as_root scripts/machines.d/image >/dev/null
 }
 

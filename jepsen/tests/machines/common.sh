@@ -124,6 +124,6 @@ expect_redis() {
 print_journals() {
     local machine
     for machine in $(ls "$SITE/state"); do
-        on "$machine" journalctl --no-pager -n 15 -u 'rollcall-*' || true
+        on "$machine" journalctl --no-pager -n 8 -u 'rollcall-*' || true
     done
 }

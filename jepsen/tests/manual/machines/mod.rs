@@ -47,7 +47,8 @@ fn redis_page_upgrades_debians_units_without_losing_a_write() {
     let servers = Observer::start(addresses(6, 6379));
     reader::follow(&site, &Page::parse(REDIS_PAGE, &text));
     if is_full_run() {
-        site.run("rollcall rollout undo redis.default; rollcall rollout status redis.default --watch");
+        site.run("rollcall rollout start redis.default --to acme/redis/1/20260101000000");
+        site.run("rollcall rollout status redis.default --watch");
         site.run(&format!("expect_redis {old} 3"));
     }
     runtime.block_on(load.stop());
