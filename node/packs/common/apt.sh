@@ -30,12 +30,13 @@ install_pins() {
     # CRASH: apt refuses to work after dpkg was interrupted.
     logged dpkg --force-confdef --force-confold --configure -a
     # BOUND: another program may have taken the lock since `preflight`.
-    wait_for_lock=-oDPkg::Lock::Timeout=300
+    wait_for_lock=-oDPkg::Lock::Timeout=240
     if ! apt_install $wait_for_lock $(with_siblings "$@"); then
         cause=$(output_lines '^E: |subprocess|^dpkg: error:')
         case $cause in *script*) cause="a package script failed or asked a question: $cause" ;; esac
         # After a failed step the agent starts the old release, which expects the old programs.
-        [ -n "$previous" ] && apt_install $wait_for_lock $previous && outcome=is || outcome="is NOT"
+        [ -n "$previous" ] && { are_installed $previous || apt_install $wait_for_lock $previous; } &&
+            outcome=is || outcome="is NOT"
         sync
         fail "apt can't install $*, and the previous version $outcome restored: $cause"
     fi
@@ -58,7 +59,7 @@ apt_install() {
     done
     logged apt-get -q -y --allow-downgrades --no-remove --no-install-recommends "$option" \
         -o "Dir::Cache::Archives=$archives" -o APT::Keep-Downloaded-Packages=true -o Dpkg::Use-Pty=0 \
-        -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold install "$@"
+        -o Dpkg::Options::=--force-confdef,confold,downgrade install "$@"
 }
 
 # A repository that is offline matters only if a pin is still missing afterwards.

@@ -1,0 +1,20 @@
+# The settings of this release. The service configuration overrides those that name a variable.
+
+# systemd: the exact version of the package patroni; empty leaves it
+version=''
+# systemd: the exact package version of PostgreSQL; empty leaves it
+postgresql_version=''
+# systemd: PostgreSQL's package, if not postgresql-MAJOR (apt) or postgresqlMAJOR-server (dnf)
+package=''
+# systemd: more packages, as NAME=VERSION separated by spaces
+extra_packages=''
+# The folder of patroni, if not in the PATH
+bin_dir=''
+# Patroni's configuration; else /etc/patroni/config.yml, or the file of a patroni@ unit
+config_file=${ROLLCALL_CONFIG_CONFIG_FILE-''}
+# supervise: YAML that overrides config_file
+options=${ROLLCALL_CONFIG_OPTIONS-''}
+# A step waits for transactions that are older than this
+long_transaction_seconds=${ROLLCALL_CONFIG_LONG_TRANSACTION_SECONDS-'5'}
+# How far a replica may be behind and still count as in sync
+max_lag_bytes=${ROLLCALL_CONFIG_MAX_LAG_BYTES-'1048576'}
