@@ -27,6 +27,7 @@ pages! {
     hooks_page_works: "docs/hooks.md",
     machines_page_works: "docs/machines.md",
     monitoring_page_works: "docs/monitoring.md",
+    packs_page_works: "docs/packs.md",
     rollouts_page_works: "docs/rollouts.md",
     troubleshooting_page_works: "docs/troubleshooting.md",
     upgrade_page_works: "docs/upgrade.md",
