@@ -47,6 +47,16 @@ need_postgres() {
     install_without_service postgresql
 }
 
+# The servers and tools of the pack tests, besides Redis and PostgreSQL.
+need_packs() {
+    local package
+    for package in etcd-server etcd-client python3-etcd patroni dpkg-dev openssl procps; do
+        [ "$(dpkg-query -W -f '${db:Status-Status}' $package 2>/dev/null)" = installed ] && continue
+        echo "installing Debian's $package (no service is started)"
+        install_without_service $package
+    done
+}
+
 # grpcurl, for the manual's API examples. Debian 12 has no package, so it comes from conda-forge or is built with Go, into
 # target/grpcurl.
 need_grpcurl() {

@@ -7,6 +7,7 @@ mod cli;
 mod databases;
 mod identity;
 mod kill_anything;
+mod packs;
 mod peers_disks;
 mod peers_lost;
 mod peers_snapshot;

@@ -8,6 +8,7 @@ mod dev;
 mod events;
 mod fake;
 mod group_files;
+mod packs;
 mod retries;
 mod samples;
 mod saving;

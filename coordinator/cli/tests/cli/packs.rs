@@ -1,0 +1,94 @@
+//! `rollcall pack`, in an empty folder and without a cluster.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use serde_json::Value;
+
+use crate::{code, rollcall, stderr, stdout};
+
+const IDENT: &str = "acme/db/1.0/20260101000000";
+
+fn pack(folder: &Path, name: &str, ident: &str, settings: &[&str]) -> Output {
+    let settings = settings.iter().flat_map(|setting| ["--set", setting]);
+    rollcall().current_dir(folder).args(["pack", name, ident, "--depot", "."]).args(settings).output().unwrap()
+}
+
+/// The value that a hook sees.
+fn value_of(release: &Path, key: &str) -> String {
+    let script = format!("set -u; . ./settings.sh; printf %s \"${key}\"");
+    let output = Command::new("sh").current_dir(release).args(["-c", &script]).output().unwrap();
+    assert_eq!(stderr(&output), "");
+    stdout(&output)
+}
+
+#[test]
+fn every_listed_pack_is_written_with_its_listed_defaults() {
+    let list: Value = serde_json::from_slice(&rollcall().args(["pack", "-o", "json"]).unwrap().stdout).unwrap();
+    let packs = list["items"].as_array().unwrap();
+    let names: Vec<_> = packs.iter().map(|pack| pack["name"].as_str().unwrap()).collect();
+    assert_eq!(names, ["etcd", "patroni", "postgresql", "redis-cluster"]);
+    for (name, listed) in names.iter().zip(packs) {
+        let depot = tempfile::tempdir().unwrap();
+        let ident = stdout(&pack(depot.path(), name, "acme/db/1.0", &[]));
+        let release = depot.path().join(ident.trim());
+        let manifest: toml::Table = fs::read_to_string(release.join("rollcall.toml")).unwrap().parse().unwrap();
+        assert_eq!(manifest["ident"].as_str(), Some(ident.trim()));
+        for path in ["", "hooks/drain"] {
+            assert_eq!(fs::metadata(release.join(path)).unwrap().permissions().mode() & 0o777, 0o755);
+        }
+        for setting in listed["settings"].as_array().unwrap() {
+            let key = setting["key"].as_str().unwrap();
+            match manifest["service"].get(key) {
+                Some(value) => assert_eq!(setting["default"].as_str(), value.as_str()),
+                None => assert_eq!(setting["default"], value_of(&release, key)),
+            }
+        }
+    }
+}
+
+#[test]
+fn values_reach_the_hooks_as_text() {
+    let depot = tempfile::tempdir().unwrap();
+    let text = r#"it's "$(false)" `false` } \ é"#;
+    let settings = [&format!("options={text}"), "options=  second\r\n", " Allow-Downgrade = TRUE", "user="];
+    let output = pack(depot.path(), "Redis-Cluster", IDENT, &settings);
+    assert_eq!(stdout(&output).trim(), IDENT, "{}", stderr(&output));
+    let release = depot.path().join(IDENT);
+    assert_eq!(value_of(&release, "options"), format!("{text}\n  second"));
+    assert_eq!(value_of(&release, "allow_downgrade"), "true");
+    let manifest: toml::Table = fs::read_to_string(release.join("rollcall.toml")).unwrap().parse().unwrap();
+    assert_eq!(manifest["service"].get("user"), None);
+}
+
+#[test]
+fn bad_input_is_named_and_writes_nothing() {
+    let depot = tempfile::tempdir().unwrap();
+    for (name, ident, settings, cause) in [
+        ("redis", IDENT, &[][..], "redis-cluster"),
+        ("etcd", "acme/../1", &[], "origin/name/version"),
+        ("etcd", "acme/db/5:7.0", &[], "--set version="),
+        ("etcd", IDENT, &["s3cr3t"], "KEY=VALUE"),
+        ("etcd", IDENT, &["password=s3cr3t"], "password_file"),
+        ("etcd", IDENT, &["password_file=s3cr3t"], "absolute path"),
+        ("etcd", IDENT, &["version=1", "version=2"], "set twice"),
+        ("etcd", IDENT, &["stop_timeout=soon"], "duration"),
+        ("postgresql", IDENT, &["port=65536"], "port number"),
+        ("patroni", IDENT, &["max_lag_bytes=1MB"], "whole number"),
+    ] {
+        let output = pack(depot.path(), name, ident, settings);
+        let message = stderr(&output);
+        assert!(code(&output) == 2 && message.contains(cause) && !message.contains("s3cr3t"), "{cause}: {message}");
+    }
+    assert_eq!(fs::read_dir(depot.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn release_can_be_written_again_but_not_changed() {
+    let depot = tempfile::tempdir().unwrap();
+    let codes = ["version=1", "version=1", "version=2"].map(|set| code(&pack(depot.path(), "etcd", IDENT, &[set])));
+    assert_eq!(codes, [0, 0, 1]);
+    assert_eq!(value_of(&depot.path().join(IDENT), "version"), "1");
+}

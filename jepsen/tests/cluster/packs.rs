@@ -1,0 +1,35 @@
+//! Tests the packs against the real servers. The scenarios are shell functions in `packs/`, because they consist of
+//! the servers' own commands. Needs root, and the tools that `scripts/test` installs.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use rollcall_jepsen::binaries::Binaries;
+
+fn run(runner: &str, arguments: &[&str]) {
+    let programs = Binaries::find().unwrap();
+    let status = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/packs").join(runner))
+        .args(arguments)
+        .env_clear()
+        .env("PATH", format!("{}:{}:/usr/sbin", programs.folder.display(), std::env::var("PATH").unwrap()))
+        .stdin(Stdio::null())
+        .status()
+        .unwrap();
+    assert!(status.success(), "{runner} {arguments:?}: {status}");
+}
+
+macro_rules! scenarios {
+    ($($file:ident: $($function:ident),+;)+) => {
+        $(mod $file {
+            $(#[test] fn $function() { super::run("run", &[stringify!($file), stringify!($function)]); })+
+        })+
+    };
+}
+
+scenarios! {
+    apt: upgrades_and_downgrades_without_the_repository, problems_are_named;
+    etcd: rolls_without_losing_a_write, checks_refuse;
+    patroni: rolls_without_losing_a_write, checks_refuse;
+    postgresql: rolls_without_losing_a_write, checks_refuse;
+    redis: rolls_without_losing_a_write, checks_refuse;
+}

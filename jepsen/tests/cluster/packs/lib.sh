@@ -1,0 +1,174 @@
+# Helpers for the pack tests. A test file sets PACK and SERVICE_USER, and defines node_config N, which prints one
+# KEY=VALUE per line. Releases and nodes are numbered from 1.
+
+SECRET=s3cr3t
+PASSWORD="$SECRET \"\\ \$x'#"
+# As an editor on Windows saves it.
+printf '\xef\xbb\xbf%s\r\n' "$PASSWORD" >password
+release=1 servers=()
+export ROLLCALL_TIMEOUT=60s
+
+die() {
+    echo "FAILED: $*" >&2
+    exit 1
+}
+
+show_logs() {
+    find . -name '*.log' -size +0 -exec tail -v -n 12 {} + | cut -c 1-300
+}
+
+# eventually COMMAND…
+eventually() {
+    local deadline=$((SECONDS + ${PATIENCE:-120})) output
+    until output=$("$@" 2>&1); do
+        [ $SECONDS -lt $deadline ] || die "timed out: $*: $output"
+        sleep 0.3
+    done
+}
+
+# prints PATTERN COMMAND…: the command succeeds, and its output matches.
+prints() {
+    exits 0 "$@"
+}
+
+# exits CODE PATTERN COMMAND…
+exits() {
+    local output code=0
+    output=$("${@:3}" 2>&1) || code=$?
+    echo "$output" >>outputs.log
+    [[ $code = "$1" && $output =~ $2 ]] || die "${*:3}: expected $1 and '$2', got $code: $output"
+}
+
+ident() {
+    echo "acme/db/$1/20260101000000"
+}
+
+# pack RELEASE KEY=VALUE…
+pack() {
+    local settings=("${@:2}")
+    rollcall pack "$PACK" "$(ident "$1")" --depot depot "${settings[@]/#/--set=}" >/dev/null
+}
+
+# A self-signed certificate for 127.0.0.1, which serves as CA, server and client certificate.
+make_certificate() {
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test -days 2 \
+        -addext subjectAltName=IP:127.0.0.1 -keyout key.pem -out cert.pem 2>/dev/null
+    chmod 644 key.pem
+}
+
+assert_logs_hold_no_password() {
+    ! grep -r --include='*.log' $SECRET . || die "a log holds the password"
+}
+
+# Rollouts with a real peer and real agents
+
+# start_agents COUNT POLICY
+start_agents() {
+    start_peer 127.0.0.1 "$2"
+    for node in $(seq "$1"); do
+        cat >"node-$node.toml" <<CONFIG
+name = "node-$node"
+endpoints = ["127.0.0.1:7400"]
+data_dir = "$SITE/node-$node"
+[[service]]
+group = "db.default"
+source = "dir:$SITE/depot"
+health_check_interval = "3s"
+[service.config]
+$(node_config "$node" | sed 's/=\(.*\)/ = "\1"/')
+CONFIG
+        rollcall-node --config "node-$node.toml" 2>"node-$node.log" &
+    done
+    eventually prints "^$1\$" count_members '.presence == "present"'
+}
+
+# start_peer HOST POLICY
+start_peer() {
+    rollcall-coordinator --data-dir peer --grpc "$1:7400" --http 127.0.0.1:7480 2>peer.log &
+    rollcall --wait-for-peers cluster init >/dev/null
+    printf '[group]\nname = "db.default"\npackage = "acme/db"\n[policy]\nmin_healthy_time = "0s"\n%s\n' "$2" >group.toml
+    rollcall group apply -f group.toml >/dev/null
+}
+
+count_members() {
+    rollcall -o json group get db.default | jq "[.members[] | select($1)] | length"
+}
+
+roll() {
+    rollcall rollout start db.default --to "$(ident "$1")"
+    await_rollout
+}
+
+await_rollout() {
+    rollcall rollout status db.default --watch --timeout "$((${PATIENCE:-120} * 2))s" || die "$(rollcall explain db.default)"
+}
+
+# roll_and_undo_under_load CLIENT ADDRESS…: goes to release 2 and back. The test file defines assert_runs RELEASE.
+roll_and_undo_under_load() {
+    : >acknowledged
+    /usr/bin/python3 -B "$TESTS/writer.py" "$@" >>acknowledged &
+    local writer=$!
+    await_writes
+    roll 2
+    assert_runs 2
+    await_writes
+    rollcall rollout undo db.default
+    await_rollout
+    assert_runs 1
+    await_writes
+    kill $writer
+    wait $writer || die "the writer did not find every acknowledged write"
+    rollcall -o json events --limit 1000 >events.log
+    ps -ww -e -o args >ps.log
+}
+
+await_writes() {
+    eventually awk -v wanted=$(($(wc -l <acknowledged) + 40)) 'END { exit NR < wanted }' acknowledged
+}
+
+# Single hooks, without an agent
+
+# hook N NAME [VARIABLE=VALUE…] [WRAPPER…]: runs a hook of $release as the agent does.
+hook() (
+    exec_hook "$@"
+)
+
+exec_hook() {
+    local user=$SERVICE_USER folder=$SITE/depot/acme/db/$release/20260101000000 key value
+    [ -d "data-$1" ] || install -d -o "$user" "data-$1"
+    [[ $2 != preflight && $2 != install ]] || user=root
+    while IFS='=' read -r key value; do
+        export "ROLLCALL_CONFIG_${key^^}=$value"
+    done < <(node_config "$1")
+    exec setpriv --reuid "$user" --regid "$user" --clear-groups env HOME="$SITE/data-$1" \
+        ROLLCALL_PKG_PATH="$folder" ROLLCALL_PKG_IDENT="${folder#*/depot/}" ROLLCALL_DATA_DIR="$SITE/data-$1" \
+        ROLLCALL_GROUP=db.default ROLLCALL_NODE="node-$1" ROLLCALL_ROLLOUT=r1 ROLLCALL_REASON=update \
+        "${@:3}" "$folder/hooks/$2" </dev/null
+}
+
+# says CODE PATTERN N HOOK…: checks the exit code and the last line, which is what an operator sees.
+says() {
+    exits "$1" "$2"$'[^\n]*$' hook "${@:3}"
+}
+
+# start N…
+start() {
+    local node
+    for node; do
+        says 0 "" "$node" init
+        exec_hook "$node" run >>"server-$node.log" 2>&1 &
+        servers[node]=$!
+    done
+}
+
+# stop N [SIGNAL]
+stop() {
+    kill "-${2:-TERM}" "${servers[$1]}"
+    wait "${servers[$1]}" || true
+}
+
+# assert_arguments_hold_no_password PROGRAM N HOOK…: traces every program that the hook starts.
+assert_arguments_hold_no_password() {
+    prints "execve[^,]*$1" hook "${@:2}" strace -f --seccomp-bpf -s 999 -e trace=execve
+    assert_logs_hold_no_password
+}

@@ -1,0 +1,179 @@
+# Two shards with AUTH and TLS. Primary 1 has the replicas 3 and 5, and primary 2 has replica 4.
+PACK=redis-cluster SERVICE_USER=redis
+
+node_config() {
+    echo "port=700$1"
+}
+
+redis() {
+    REDISCLI_AUTH=$PASSWORD redis-cli -e --tls --cacert cert.pem --cert cert.pem --key key.pem -p "700$1" "${@:2}"
+}
+
+pack_redis() {
+    pack "$@" password_file=$SITE/password tls_{ca,cert}_file=$SITE/cert.pem tls_key_file=$SITE/key.pem \
+        "options=repl-diskless-sync-delay 0" "options=maxmemory ${1}00000000"
+}
+
+form_cluster() {
+    for node in 1 2 3 4 5; do
+        eventually redis $node cluster set-config-epoch $node
+    done
+    redis 1 cluster addslotsrange 0 8191
+    redis 2 cluster addslotsrange 8192 16383
+    for node in 2 3 4 5; do
+        seq -f 'cluster meet 127.0.0.1 700%g' $((node - 1)) | redis $node
+    done
+    for node in 3 4 5; do
+        eventually redis $node cluster replicate "$(redis $((2 - node % 2)) cluster myid)"
+    done
+    for node in 1 2; do
+        eventually prints "slave.*slave.*slave" redis $node cluster nodes
+    done
+} >/dev/null
+
+assert_runs() {
+    for node in 1 2 3 4 5; do
+        prints "${1}00000000" redis $node config get maxmemory
+    done
+    prints '^5$' pgrep -c -u redis -f '^redis-server.*cluster'
+}
+
+rolls_without_losing_a_write() {
+    make_certificate
+    # Without persistence, only the handover keeps the writes.
+    pack_redis 1 "options=appendonly no" 'options=save ""'
+    pack_redis 2 "options=appendonly no" 'options=save ""'
+    start_agents 5 'on_warning = "pass"'
+    roll 1
+    form_cluster
+    eventually prints '^2$' count_members '.primary and .health == "healthy"'
+    roll_and_undo_under_load redis 127.0.0.1:700{1..5}
+}
+
+checks_refuse() {
+    make_certificate
+    pack_redis 1 "options=appendonly no"
+    mkdir data-1
+    mount -t tmpfs -o size=1m tmpfs data-1
+    says 0 "the server is down" 1 drain
+    start 1 2 3 4 5
+    eventually says 0 "no cluster has been formed" 1 health-check
+    form_cluster
+    eventually says 0 "2 replica" 1 health-check
+    eventually says 0 "in sync" 4 health-check
+    assert_arguments_hold_no_password redis-cli 1 health-check
+    check_settings
+    check_busy_server
+    check_slots
+    check_replica
+    check_handover
+    check_lost_members
+}
+
+check_settings() {
+    says 0 "" 1 preflight
+    says 1 "port must be a whole number" 1 preflight ROLLCALL_CONFIG_PORT=x
+    says 1 "password_file is /missing" 1 preflight ROLLCALL_CONFIG_PASSWORD_FILE=/missing
+    pack_redis 2 version=5:6.0.16-1
+    release=2 says 1 "unable to read the data" 1 preflight
+    release=2 says 1 'needs driver = "systemd"' 1 preflight ROLLCALL_CONFIG_ALLOW_DOWNGRADE=true
+
+    says 75 "password is wrong or missing" 1 drain ROLLCALL_CONFIG_PASSWORD_FILE=
+    says 75 "can't query Redis" 1 drain ROLLCALL_CONFIG_TLS_CA_FILE=
+    says 75 "password is wrong" 1 drain ROLLCALL_CONFIG_PASSWORD_FILE= ROLLCALL_REASON=rollback
+    says 0 "never healthy" 5 drain ROLLCALL_CONFIG_PASSWORD_FILE= ROLLCALL_REASON=rollback
+
+    # A release without settings finds everything in the server's file.
+    pack 3 config_file=$SITE/own.conf
+    printf 'port 1\r\n  INCLUDE "%s"\r\n' $SITE/data-1/etc/*/redis.conf >own.conf
+    release=3 says 0 "2 replica" 1 health-check ROLLCALL_CONFIG_PORT=
+}
+
+check_busy_server() {
+    redis 1 set b 1
+    redis 1 config set rdb-key-save-delay 1000000000
+    redis 1 bgsave
+    says 75 "writing a snapshot" 1 ready-to-update
+    redis 1 config set rdb-key-save-delay 0
+    redis 1 flushall
+    eventually says 0 "" 1 ready-to-update
+
+    redis 2 eval "for i = 1, 5000 do redis.call('set', '{a}' .. i, string.rep('x', 2000)) end" 1 a
+    eventually prints 5000 redis 4 dbsize
+    redis 4 config set rdbcompression no
+    stop 4
+    ROLLCALL_CONFIG_OPTIONS=$'appendonly no\nkey-load-delay 50000\nloading-process-events-interval-bytes 1024' start 4
+    eventually says 2 "loading its data" 4 health-check
+    says 75 "loading its data" 4 ready-to-update
+    stop 4 KILL
+    eventually says 1 "without a replica in sync" 2 health-check
+    says 75 "without a replica in sync" 2 drain
+    start 4
+    eventually says 0 "in sync" 4 health-check
+}
+
+check_slots() {
+    redis 1 cluster setslot 0 migrating "$(redis 2 cluster myid)"
+    says 75 "a slot is being moved" 1 ready-to-update
+    redis 1 cluster setslot 0 stable
+    redis 1 cluster delslots 0
+    says 2 "only 16383 of 16384 slots" 1 health-check
+    says 75 "16383 of 16384 slots are served" 1 ready-to-update
+    redis 1 cluster addslots 0
+    eventually says 0 "" 1 ready-to-update
+}
+
+check_replica() {
+    says 0 "" 4 drain
+    prints yes redis 4 config get cluster-replica-no-failover
+    says 75 "no replica can take over" 2 drain
+    says 0 "" 4 undrain
+    prints 'no$' redis 4 config get cluster-replica-no-failover
+
+    # Drops the replication stream, but keeps its connection.
+    local port
+    port=$(redis 2 client list type replica | sed -E 's/.* addr=[^:]*:([0-9]+).*/\1/')
+    iptables -A INPUT -p tcp --dport "$port" -j DROP
+    head -c 2000000 /dev/zero | redis 2 -x set a
+    says 2 "bytes behind" 4 health-check
+    says 75 "without a replica in sync" 2 drain
+    iptables -F
+
+    redis 4 config set masterauth wrong
+    redis 4 client kill type master
+    says 2 "link is down" 4 health-check
+    says 0 "" 4 ready-to-update
+}
+
+check_handover() {
+    # With a full disk, Redis answers PING with an error.
+    exits 1 "No space left" cp /dev/zero data-1/filler
+    redis 1 bgsave
+    eventually exits 1 MISCONF redis 1 ping
+    says 2 "can't write to its disk" 1 health-check
+
+    # CLUSTER FAILOVER answers OK, but the election needs the vote of primary 2.
+    redis 5 config set cluster-replica-no-failover yes
+    kill -STOP "${servers[2]}"
+    says 75 "still the primary" 1 drain
+    kill -CONT "${servers[2]}"
+    eventually says 0 "" 1 drain
+    prints '^slave' redis 1 role
+    prints '^master' redis 3 role
+
+    says 0 "" 5 drain
+    says 0 "" 5 undrain
+    prints yes redis 5 config get cluster-replica-no-failover
+}
+
+check_lost_members() {
+    redis 4 config set cluster-replica-no-failover yes
+    stop 2 KILL
+    says 75 "may have to replace its primary" 4 ready-to-update
+    redis 3 config set cluster-node-timeout 200
+    eventually says 2 "cluster_state is fail" 3 health-check
+    redis 4 cluster reset
+    says 2 "it was in a cluster before" 4 health-check
+    kill -STOP "${servers[3]}"
+    says 75 "no answer" 3 drain
+}
