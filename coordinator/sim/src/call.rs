@@ -57,7 +57,7 @@ pub async fn init(address: &str, peers: Vec<String>) -> Result<(), Status> {
     }
 }
 
-async fn connect(address: &str) -> Result<Channel, Status> {
+pub(crate) async fn connect(address: &str) -> Result<Channel, Status> {
     let endpoint = dial::endpoint(address).connect_timeout(CONNECT);
     dial::connect(&endpoint).await.map_err(|error| Status::unavailable(error.to_string()))
 }
@@ -348,7 +348,9 @@ impl Caller {
             (id >> 52) & 0xfff,
             id & 0xffff_ffff_ffff
         );
-        v1::WriteOptions { actor: format!("op-{}", self.count), request_id, ..v1::WriteOptions::default() }
+        // A secure cluster replaces the actor, so the reason names the write too.
+        let actor = format!("op-{}", self.count);
+        v1::WriteOptions { reason: actor.clone(), actor, request_id, ..v1::WriteOptions::default() }
     }
 
     /// Sends a write, and retries with the same request id until it gets a reply or times out.

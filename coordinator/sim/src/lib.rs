@@ -9,6 +9,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that can't go on panics"))]
 
+pub mod access;
 pub mod call;
 pub mod campaign;
 pub mod clock;

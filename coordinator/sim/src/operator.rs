@@ -10,6 +10,7 @@ use rollcall_ident::RolloutId;
 use rollcall_proto::v1;
 use tokio::time::{Instant, sleep};
 
+use crate::access::Securing;
 use crate::call::{self, Caller, Outcome};
 use crate::groups::{GROUPS, LAST_RELEASE};
 use crate::judge::{Judge, Violation};
@@ -40,6 +41,8 @@ pub struct Control {
     pub emptied: RefCell<Vec<usize>>,
     /// What the operator waits for, shown if the run times out.
     pub waits_for: RefCell<String>,
+    /// The progress of securing the cluster.
+    pub securing: Securing,
 }
 
 impl Default for Control {
@@ -49,6 +52,7 @@ impl Default for Control {
             commands: RefCell::default(),
             emptied: RefCell::default(),
             waits_for: RefCell::default(),
+            securing: Securing::default(),
         }
     }
 }
@@ -132,6 +136,14 @@ impl Operator {
                 sleep(POLL_INTERVAL).await;
             }
         }
+        self.wait_for_nodes().await;
+        if self.setup.is_secure {
+            self.control.securing.request().await;
+            self.wait_for_nodes().await;
+        }
+    }
+
+    async fn wait_for_nodes(&mut self) {
         loop {
             let group = self.caller.group().await;
             let present = group.map_or(0, |group| group.members.iter().filter(|it| it.presence == "present").count());

@@ -11,6 +11,7 @@ use rollcall_rollout::{Command, Proposal};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use crate::access::{Securing, secure_cluster};
 use crate::judge::Judge;
 use crate::machines::Machines;
 use crate::network::{self, PORT};
@@ -28,7 +29,13 @@ pub fn address(name: &str) -> String {
 }
 
 /// Runs a peer until it fails or its host crashes.
-pub async fn run(peer: usize, machines: Arc<Machines>, tuning: Tuning, judge: Judge) -> turmoil::Result {
+pub async fn run(
+    peer: usize,
+    machines: Arc<Machines>,
+    tuning: Tuning,
+    securing: Securing,
+    judge: Judge,
+) -> turmoil::Result {
     machines.boot(peer);
     let (name, data_dir) = machines.with(peer, |machine, _| (machine.name.clone(), machine.data_dir.clone()));
     judge.restarted(&name);
@@ -43,10 +50,13 @@ pub async fn run(peer: usize, machines: Arc<Machines>, tuning: Tuning, judge: Ju
         security: Default::default(),
     };
     let listens = (std::net::Ipv4Addr::UNSPECIFIED, PORT).into();
-    match App::start_on(config, listens, network::listen().await?).await {
+    match App::start_on(config, listens, network::listen(securing.clone()).await?).await {
         Ok(app) => {
             tokio::spawn(observe(name.clone(), app.peer().running(), judge.clone()));
             tokio::spawn(run_faulty_planner(app.peer().running(), machines, judge.clone()));
+            if peer == 0 {
+                tokio::spawn(secure_cluster(app.peer().running(), securing));
+            }
             app.failed().await;
             judge.note(&name, "has failed");
             judge.count("peers failed");

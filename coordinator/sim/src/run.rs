@@ -15,6 +15,7 @@ use rollcall_steps::Hook;
 use tempfile::TempDir;
 use turmoil::Sim;
 
+use crate::access::{OPERATOR_HOST, people};
 use crate::judge::{Judge, Violation};
 use crate::machines::{Machines, PeerMachine};
 use crate::node::{self, Machine};
@@ -126,9 +127,13 @@ impl Run<'_> {
         });
         let machines = Machines::new(peers.collect(), stream(seed, "machines").random(), judge.clone());
         rollcall_coordinator::environment::simulate(machines.clone());
+        let control = Rc::new(Control::default());
         for peer in 0..setup.peers {
             let (machines, tuning, judge) = (machines.clone(), setup.tuning, judge.clone());
-            sim.host(peer_name(peer), move || peer::run(peer, machines.clone(), tuning, judge.clone()));
+            let securing = control.securing.clone();
+            sim.host(peer_name(peer), move || {
+                peer::run(peer, machines.clone(), tuning, securing.clone(), judge.clone())
+            });
         }
         let endpoints: Vec<_> = (0..setup.peers).map(|peer| peer::address(&peer_name(peer))).collect();
         let mut nodes = Vec::new();
@@ -139,9 +144,12 @@ impl Run<'_> {
             let name = machine.borrow().name.clone();
             sim.host(name, move || node::run(machine.clone(), endpoints.clone(), judge.clone()));
         }
-        let control = Rc::new(Control::default());
+        for host in people::hosts().filter(|_| setup.is_secure) {
+            let (setup, control, judge) = (setup.clone(), control.clone(), judge.clone());
+            sim.host(host, move || people::run(host, setup.clone(), control.clone(), judge.clone()));
+        }
         let (told, works, looks) = (setup.clone(), control.clone(), judge.clone());
-        sim.host("op", move || operator::run(told.clone(), works.clone(), looks.clone()));
+        sim.host(OPERATOR_HOST, move || operator::run(told.clone(), works.clone(), looks.clone()));
         let schedule = setup.schedule.iter().filter(|event| !without.contains(&event.number)).cloned().collect();
         Run {
             sim,
@@ -318,6 +326,7 @@ impl Run<'_> {
             let what = format!("{} records have no predecessor", self.judge.unread());
             self.judge.report(Violation::new("L6", what));
         }
+        self.judge.rights(|rights| rights.broken()).into_iter().for_each(|violation| self.judge.report(violation));
         self.judge.note("--", "the run is complete");
         Ok(())
     }

@@ -25,11 +25,12 @@ pub enum Kind {
     Planner,
     Amnesia,
     Reboots,
+    Access,
 }
 
 impl Kind {
-    /// All kinds.
-    pub const ALL: [Self; 17] = [
+    /// The kinds that a seed draws from. Every third seed also has `Access`.
+    pub const DRAWN: [Self; 17] = [
         Self::PeerCrash,
         Self::PeerPower,
         Self::AgentCrash,

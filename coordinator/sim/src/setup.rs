@@ -35,6 +35,8 @@ pub struct Setup {
     pub nodes: usize,
     /// How many groups share every node: 1 or 2.
     pub groups: usize,
+    /// Whether the cluster is secured before the faults begin.
+    pub is_secure: bool,
     /// Each group's `max_parallel`.
     pub max_parallel: usize,
     /// Each group's `max_unavailable`.
@@ -109,6 +111,7 @@ impl Setup {
             peers,
             nodes,
             groups: if kinds.contains(&Kind::Reboots) { 2 } else { 1 },
+            is_secure: kinds.contains(&Kind::Access) || (only.is_empty() && seed.is_multiple_of(3)),
             max_parallel: rng.random_range(1..=2),
             max_unavailable,
             failure_action: if rng.random_bool(0.7) { "pause" } else { "rollback" },
@@ -152,8 +155,10 @@ impl Setup {
     fn draw_schedule(&self, kinds: &[Kind]) -> Vec<Event> {
         let rng = &mut stream(self.seed, "schedule");
         let mut events: Vec<_> = (0..self.groups).flat_map(|group| self.draw_commands(group, rng)).collect();
-        let faults: Vec<_> =
-            kinds.iter().filter(|kind| !matches!(kind, Kind::Hooks | Kind::Repeats | Kind::Reboots)).collect();
+        let faults: Vec<_> = kinds
+            .iter()
+            .filter(|kind| !matches!(kind, Kind::Hooks | Kind::Repeats | Kind::Reboots | Kind::Access))
+            .collect();
         let pace_ms = rng.random_range(1_500..10_000);
         let mut at_ms = rng.random_range(0..5_000);
         while at_ms < self.faults_ms && !faults.is_empty() {
@@ -182,6 +187,8 @@ impl Setup {
             21 => Verb::TransferLeader(rng.random_range(0..self.peers)),
             22 => Verb::Undo,
             23..=27 => Verb::Repeat(rng.random_range(0..12)),
+            // A new peer of a secure cluster needs certificates, which simulated peers lack.
+            _ if self.is_secure => Verb::TransferLeader(rng.random_range(0..self.peers)),
             _ => Verb::ReplacePeer(rng.random_range(0..self.peers)),
         }
     }
@@ -232,7 +239,7 @@ impl Setup {
                 _ => Fault::SlowDisk { peer, for_ms },
             },
             Kind::Clock => Fault::JumpClock { peer, by_ms: rng.random_range(-7_200_000..7_200_000) },
-            Kind::Hooks | Kind::Repeats | Kind::Reboots => Fault::MakeUnhealthy { node, for_ms },
+            Kind::Hooks | Kind::Repeats | Kind::Reboots | Kind::Access => Fault::MakeUnhealthy { node, for_ms },
             Kind::Planner => Fault::WrongGrant { node },
             Kind::Amnesia => Fault::AmnesiaQuorum {
                 follower: peer,
@@ -246,5 +253,5 @@ impl Setup {
 /// Chooses the kinds of faults for a run, usually only a few.
 fn draw_kinds(rng: &mut StdRng) -> Vec<Kind> {
     let likely = *[0.1, 0.2, 0.4, 0.8].choose(rng).expect("the list is not empty");
-    Kind::ALL.into_iter().filter(|_| rng.random_bool(likely)).collect()
+    Kind::DRAWN.into_iter().filter(|_| rng.random_bool(likely)).collect()
 }

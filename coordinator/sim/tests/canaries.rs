@@ -69,6 +69,7 @@ canaries! {
     no_fence under "repeats,service" => "I-04",
     unsynced_mark under "node-power" => "R6",
     reboot_unasked under "reboots" => "R14",
+    role_unchecked under "access" => "S1",
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::process::Command;
 use rollcall_sim::groups::{ANNOUNCED_REBOOT, UNANNOUNCED_REBOOT};
 use rollcall_sim::node::HookRates;
 use rollcall_sim::run::{Report, run};
-use rollcall_sim::schedule::{Event, Fault, Verb};
+use rollcall_sim::schedule::{Event, Fault, Kind, Verb};
 use rollcall_sim::setup::Setup;
 
 /// Runs a small system with only these faults.
@@ -73,6 +73,15 @@ fn two_groups_with_unannounced_reboots_do_not_deadlock() {
     both_groups_reboot(UNANNOUNCED_REBOOT);
 }
 
+#[test]
+fn secure_run_has_accepted_and_refused_writes() {
+    let report = run(Setup::draw_with(1, &[Kind::Access]), &BTreeSet::new(), Vec::new()).expect("the simulator works");
+    assert_eq!(report.violation, None);
+    for what in ["writes with the role", "changes of rights", "refused for the role", "refused for the key"] {
+        assert!(count(&report, what) > 0, "{what}: {:?}", report.counts);
+    }
+}
+
 /// Peers must back off between connection attempts. The judge counts them (rule A2).
 #[test]
 fn peers_back_off_from_an_unreachable_peer() {
@@ -95,7 +104,7 @@ fn same_seed_gives_the_same_trace_in_every_process() {
         let output = Command::new(env!("CARGO_BIN_EXE_rollcall-sim")).args(["--seed", seed]).output();
         String::from_utf8(output.expect("our own program runs").stdout).expect("it prints text")
     };
-    for seed in ["4", "14"] {
+    for seed in ["4", "15"] {
         let both = std::thread::scope(|scope| {
             let runs = [scope.spawn(|| line(seed)), scope.spawn(|| line(seed))];
             runs.map(|run| run.join().expect("it doesn't panic"))

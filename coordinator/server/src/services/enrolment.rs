@@ -39,7 +39,9 @@ impl Enrolments {
         let applicant = match applicant {
             Some(enrol_request::Applicant::Node(node)) => node_applicant(&consensus, node)?,
             Some(enrol_request::Applicant::User(_)) => Applicant::User,
-            Some(enrol_request::Applicant::Peer(_)) | None => return Err(FieldError::new("applicant", "must be a node, a user or a peer").into()),
+            Some(enrol_request::Applicant::Peer(_)) | None => {
+                return Err(FieldError::new("applicant", "must be a node, a user or a peer").into());
+            }
         };
         let is_login = applicant == Applicant::User;
         let enrolment = Enrolment { key: KeyId(presented.key.0), secret: secret_hash(secret)?, applicant };

@@ -1,9 +1,10 @@
 //! The judge observes a run and stops it at the first violation.
 //!
 //! Each group has a [`Witness`], which checks what nodes really do, and a [`Trail`], which checks the log's events.
-//! [`States`] compares the peers, and [`Writes`] checks that acknowledged writes survive. The judge also holds the
-//! run's clock.
+//! [`States`] compares the peers, and [`Writes`] checks that acknowledged writes survive. [`Rights`] checks roles.
+//! The judge also holds the run's clock.
 
+mod rights;
 mod soaks;
 mod states;
 mod trail;
@@ -19,6 +20,7 @@ use rollcall_ident::{Fence, Revision};
 use rollcall_rollout::{ChainedRecord, Event, Phase, RolloutStatus, State};
 use rollcall_steps::Hook;
 
+pub use rights::Rights;
 pub use states::States;
 pub use trail::{Limits, Trail};
 pub use witness::{HookStart, Witness};
@@ -65,6 +67,7 @@ struct Inner {
     soaks: Soaks,
     states: States,
     writes: Writes,
+    rights: Rights,
     trails: [Trail; GROUPS.len()],
     /// The last log revision written to the trace.
     traced_to: Revision,
@@ -84,6 +87,7 @@ impl Judge {
             soaks: Soaks::new(limits.min_healthy_ms),
             states: States::default(),
             writes: Writes::default(),
+            rights: Rights::default(),
             trails: GROUPS.map(|group| Trail::new(group.name, limits)),
             traced_to: Revision(0),
             leader: None,
@@ -220,6 +224,7 @@ impl Judge {
 
     /// Checks a record from a peer's history.
     pub fn recorded(&self, peer: &str, record: &ChainedRecord) {
+        self.rights(|rights| rights.recorded(&record.record));
         let found = {
             let Inner { at_ms, trace, traced_to, writes, trails, witnesses, soaks, counts, .. } = &mut *self.lock();
             let revision = record.record.revision;
@@ -266,6 +271,11 @@ impl Judge {
     #[must_use]
     pub fn unread(&self) -> usize {
         self.lock().trails[self.group].missing()
+    }
+
+    /// Gives access to the people's requests.
+    pub fn rights<T>(&self, give: impl FnOnce(&mut Rights) -> T) -> T {
+        give(&mut self.lock().rights)
     }
 
     /// Gives access to the operator's writes.

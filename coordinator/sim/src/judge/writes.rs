@@ -9,7 +9,7 @@ use super::Violation;
 /// The operator's writes, and the records in the peers' histories.
 #[derive(Default)]
 pub struct Writes {
-    /// The actors of all requested writes. Each write has its own actor name.
+    /// The actors of all requested writes. Each write has its own actor name, or with a proved actor its own reason.
     asked: BTreeSet<String>,
     /// The actor of each acknowledged write, by revision.
     acknowledged: BTreeMap<u64, String>,
@@ -21,7 +21,8 @@ impl Writes {
     /// Checks a record from a peer's history.
     pub fn recorded(&mut self, peer: &str, record: &ChainedRecord) -> Option<Violation> {
         let revision = record.record.revision.0;
-        let observed = (record.record.actor.0.clone(), record.hash.to_string(), peer.to_owned());
+        let name = record.record.reason.as_ref().filter(|_| record.record.proof().is_some());
+        let observed = (name.unwrap_or(&record.record.actor.0).clone(), record.hash.to_string(), peer.to_owned());
         if observed.0.starts_with("op-") && !self.asked.contains(&observed.0) {
             let what = format_args!("revision {revision} on {peer} is of {}, who never asked", observed.0);
             return Some(Violation::new("L3", what));
