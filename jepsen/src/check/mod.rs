@@ -4,6 +4,7 @@
 use std::fmt;
 
 pub mod accepted_release;
+pub mod access;
 pub mod available;
 pub mod control;
 pub mod coverage;

@@ -1,5 +1,6 @@
 //! The clients of a run, one workload per module.
 
+pub mod access;
 pub mod crew;
 pub mod register;
 pub mod rollout;
