@@ -142,6 +142,10 @@ impl Scenario {
             ("on-old-ca", _) => names(state.callers_on_old_ca()),
             ("explain", "") => chain(Subject::Group(world.group.clone())),
             ("explain", node) => chain(Subject::Node(world.id(node))),
+            ("running", _) => {
+                let releases = state.nodes().values().filter_map(|node| node.services[&world.group].release.as_ref());
+                releases.map(|release| release.to_string().split('/').nth(2).unwrap().to_owned()).collect()
+            }
             ("events", _) => {
                 self.last.iter().flat_map(|last| &last.events).map(|event| event.name().to_owned()).collect()
             }
