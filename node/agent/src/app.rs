@@ -16,6 +16,7 @@ use crate::disk::{
 use crate::driver::NotBuilt;
 use crate::http;
 use crate::leftover;
+use crate::lock::{LockLink, LockServer};
 use crate::metrics::Metrics;
 use crate::package::{Downloader, PackageStore};
 use crate::service::{Configs, FenceFloor, NodeContext, RebootNotice, Service, ServiceContext, ServiceError};
@@ -82,6 +83,11 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     for service in &config.services {
         services.push(start_service(&node, &layout, &store, service, &mut tasks).await?);
     }
+    let locks = LockServer::open(Arc::clone(&node), &layout, services.iter().map(Service::for_locks).collect())?;
+    tasks.spawn(async {
+        locks.run().await;
+        Ok(())
+    });
     let views = services.iter().map(Service::view).collect();
     let sources = config.services.iter().map(|service| (service.group.clone(), service.source.clone())).collect();
     let router = Router::new(services, left_behind, sources);
@@ -157,6 +163,7 @@ pub(crate) fn node_context(
         downloader: Downloader::new(config.download.clone()),
         in_use: Mutex::default(),
         reboot: RebootNotice::default(),
+        lock: LockLink::default(),
         metrics: Metrics::default(),
     })
 }

@@ -93,6 +93,14 @@ Examples:
         /// A folder or an archive. Without it, the config and its systemd units are checked
         release: Option<PathBuf>,
     },
+    /// Wait for this node's turn, drain its services, run a command, and wait until they are healthy
+    #[command(after_help = "\
+Examples:
+  sudo rollcall-node lock --timeout 2h -- unattended-upgrade
+  sudo rollcall-node lock --reboot --reason 'new kernel' -- systemctl reboot
+
+The exit code is the command's. If the command has not run: 1 refused, 3 no agent, 4 timed out, 127 no such program.")]
+    Lock(crate::lock::command::LockArgs),
     /// Stop and remove a service that is no longer in the config
     #[command(after_help = "\
 Example (the other services keep running while the agent is stopped):

@@ -19,6 +19,7 @@ mod http;
 pub mod init;
 pub mod join;
 mod leftover;
+pub mod lock;
 pub mod metrics;
 pub mod package;
 pub mod process;

@@ -9,7 +9,7 @@ use rollcall_ident::normalize_log_filter;
 use rollcall_node::cli::{Args, Command, LogFormat};
 use rollcall_node::config::Config;
 use rollcall_node::process::raise_open_file_limit;
-use rollcall_node::{app, check, init, join, retire};
+use rollcall_node::{app, check, init, join, lock, retire};
 use rollcall_tls::secret_input::{redact, wipe_from_process};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -52,10 +52,17 @@ fn run(args: &Args) -> Result<ExitCode> {
         command.run(Args::command())?;
         return Ok(ExitCode::SUCCESS);
     }
+    if let Some(Command::Lock(_)) = &args.command {
+        // ORDER: before the config is read. In a hook, ROLLCALL_CONFIG names the service's config.
+        lock::command::refuse_in_hook()?;
+    }
     let path = args.config.as_ref().context("--config FILE (ROLLCALL_CONFIG) is missing")?;
     let config = Config::load(path, args.overrides())?;
     if let Some(Command::Join { invitation, file }) = &args.command {
         return join::run(&config, invitation.as_deref(), file.as_deref());
+    }
+    if let Some(Command::Lock(options)) = &args.command {
+        return lock::command::run(&config.data_dir, options);
     }
     start_logging(args)?;
     if let Some(Command::Check { release: None }) = &args.command {

@@ -22,6 +22,7 @@ mod decide;
 mod event;
 mod fences;
 mod health;
+mod lock;
 mod milestone;
 mod orders;
 mod phase;
@@ -37,6 +38,7 @@ pub use decide::{Action, Facts, Wanted, decide, end_to_record, resumes_without_o
 pub use event::{Baseline, Event, Failure, FailureReason, Instance, Outcome, RunToken, StepOpened, Timings};
 pub use fences::Fences;
 pub use health::{Health, HealthRules};
+pub use lock::{LockClaim, LockOrder, LockPhase, LockProgress};
 pub use milestone::Milestone;
 pub use orders::{
     Direction, GroupOrders, OrderedStep, RebootPermission, Target, abandons_hook, journal_is_behind, order_for, wanted,

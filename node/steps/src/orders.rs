@@ -16,6 +16,8 @@ pub struct GroupOrders {
     /// Whether the sender knew every grant that this node has seen. Only then does a missing step mean that the step
     /// was withdrawn; a lagging peer may not know it yet.
     pub are_current: bool,
+    /// Set while a lock verifies the service. The value is like [`OrderedStep::soak_request`].
+    pub lock_soak_request: Option<u64>,
 }
 
 impl GroupOrders {

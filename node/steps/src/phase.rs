@@ -186,6 +186,10 @@ pub enum Reason {
     Rollback,
     /// The node missed a rollout.
     CatchUp,
+    /// The service restarts with the release that it runs.
+    Restart,
+    /// Like a restart, with a reboot between the stop and the start.
+    Reboot,
 }
 
 impl Reason {
@@ -196,6 +200,8 @@ impl Reason {
             Self::Update => "update",
             Self::Rollback => "rollback",
             Self::CatchUp => "catch-up",
+            Self::Restart => "restart",
+            Self::Reboot => "reboot",
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{Digest, Fence, GroupName, ReleaseIdent, RolloutId};
 
-use crate::{Health, Instance, Milestone, StepOpened};
+use crate::{Health, Instance, LockClaim, Milestone, StepOpened};
 
 /// A message from the agent to the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub enum Report {
     Step(Box<StepMilestone>),
     /// The result of fetching a release.
     Prefetch(Box<PrefetchOutcome>),
+    /// The node's claim to a lock, if it has one. Also shows that the agent knows feature level 5.
+    Machine(Option<LockClaim>),
 }
 
 /// The status of one service, as reported to the coordinator.

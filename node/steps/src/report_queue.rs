@@ -42,6 +42,7 @@ impl<T> ReportQueue<T> {
             Report::Prefetch(new) => {
                 self.entries.retain(|entry| !matches!(&entry.report, Report::Prefetch(old) if old.group == new.group));
             }
+            Report::Machine(_) => self.entries.retain(|entry| !matches!(entry.report, Report::Machine(_))),
             Report::Step(_) => {}
         }
         self.last_number += 1;

@@ -13,7 +13,7 @@ pub enum OrderError {
     #[error(transparent)]
     Malformed(#[from] ParseError),
     /// The step has an unknown reason.
-    #[error("{0:?} is not a reason that this agent knows: update, rollback, catch-up")]
+    #[error("{0:?} is not a reason that this agent knows: update, rollback, catch-up, restart, reboot")]
     Reason(String),
     /// The step has an unknown `go`.
     #[error("{0} is not a `go` that this agent knows")]
@@ -43,6 +43,7 @@ pub fn group_orders(wire: &v1::GroupOrders) -> Result<(GroupName, GroupOrders), 
         },
         // Set by `GroupOrders::at_revision`, which needs the node's fence.
         are_current: false,
+        lock_soak_request: None,
     };
     Ok((wire.group.parse()?, orders))
 }
@@ -109,7 +110,7 @@ fn logged(phase: v1::Phase) -> Option<Phase> {
 }
 
 fn reason(text: &str) -> Result<Reason, OrderError> {
-    [Reason::Update, Reason::Rollback, Reason::CatchUp]
+    [Reason::Update, Reason::Rollback, Reason::CatchUp, Reason::Restart, Reason::Reboot]
         .into_iter()
         .find(|reason| reason.name() == text)
         .ok_or_else(|| OrderError::Reason(text.to_owned()))

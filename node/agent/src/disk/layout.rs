@@ -3,6 +3,7 @@
 //! ```text
 //! data_dir/
 //!   lock                      held while an agent runs
+//!   locks/                    the socket and the record of `rollcall-node lock`
 //!   identity, identity.copy   the node's UUID
 //!   session                   cluster id, epoch, endpoints received from the cluster
 //!   tls/, tls.lock            the key and certificates for a secure cluster

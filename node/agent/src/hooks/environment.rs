@@ -27,6 +27,8 @@ pub enum HookReason {
     Start,
     /// Another service's step reboots the machine.
     Reboot,
+    /// A command runs under `rollcall-node lock`.
+    Lock,
 }
 
 impl HookReason {
@@ -36,6 +38,7 @@ impl HookReason {
             Self::Crash => "crash",
             Self::Start => "start",
             Self::Reboot => "reboot",
+            Self::Lock => "lock",
         }
     }
 }

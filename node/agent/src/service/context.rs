@@ -14,6 +14,7 @@ use super::{Configs, RebootNotice};
 use crate::contain::Containers;
 use crate::disk::ServiceLayout;
 use crate::hooks::{HookEnvironment, HookReason, HookRun, StepFacts};
+use crate::lock::LockLink;
 use crate::metrics::Metrics;
 use crate::package::{Downloader, FetchError, PackageStore, Release, Source};
 use crate::process::Account;
@@ -56,6 +57,8 @@ pub struct NodeContext {
     pub in_use: Mutex<BTreeMap<GroupName, Vec<ReleaseIdent>>>,
     /// Whether the machine is about to be rebooted.
     pub reboot: RebootNotice,
+    /// The state of `rollcall-node lock`.
+    pub lock: LockLink,
     /// The agent's metrics.
     pub metrics: Metrics,
 }

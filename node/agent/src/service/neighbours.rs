@@ -52,6 +52,11 @@ impl RebootNotice {
         self.by.send_if_modified(|by| by.take_if(|by| by == group).is_some());
     }
 
+    /// Makes each service look for its drain marker again.
+    pub fn check_markers(&self) {
+        self.by.send_modify(|_| {});
+    }
+
     fn note_undrained(&self, group: &GroupName, is_undrained: bool) {
         self.undrained.send_modify(|undrained| {
             if is_undrained {

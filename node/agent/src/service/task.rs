@@ -16,8 +16,9 @@ use super::prefetch::{fetch, run_prefetch};
 use super::preflight::EarlyChecks;
 use super::status::{Inputs, publish_status};
 use crate::disk::{DiskError, Journal, JournalError, read_sealed_text};
-use crate::driver::{Supervisor, find_running};
+use crate::driver::{ProcessView, Supervisor, find_running};
 use crate::hooks::HookReason;
+use crate::lock::LockedService;
 use crate::step::{Engine, EngineChannels};
 
 /// Why the agent cannot manage a service.
@@ -53,6 +54,7 @@ pub struct Service {
     context: Arc<ServiceContext>,
     orders: watch::Sender<Option<GroupOrders>>,
     status: watch::Receiver<ServiceStatus>,
+    process: watch::Receiver<ProcessView>,
 }
 
 impl Service {
@@ -129,9 +131,10 @@ impl Service {
         part("prefetch", Box::pin(prefetch));
         let channels =
             EngineChannels { orders: orders_seen, health: health_seen, settings, current, status_requests, hook_says };
+        let process = supervisor.view();
         let engine = Engine::new(Arc::clone(&context), journal, supervisor, channels);
         tasks.spawn(engine.run());
-        Self { context, orders, status: status_seen }
+        Self { context, orders, status: status_seen, process }
     }
 
     /// The group.
@@ -148,6 +151,12 @@ impl Service {
             *last = Some(orders);
             is_new
         });
+    }
+
+    /// What a lock needs to run the service's hooks.
+    #[must_use]
+    pub fn for_locks(&self) -> LockedService {
+        LockedService { context: Arc::clone(&self.context), process: self.process.clone() }
     }
 
     /// Subscribes to the status.

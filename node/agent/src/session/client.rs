@@ -27,6 +27,7 @@ use super::endpoints::Endpoints;
 use super::release_list::ReleaseLister;
 use super::security::{Reaction, Security};
 use crate::disk::SessionMemory;
+use crate::lock::LockLink;
 use crate::package::Source;
 use crate::service::{NodeContext, Service};
 
@@ -144,7 +145,7 @@ impl Router {
         let _ = timeout(FIRST_SAMPLE_LIMIT, all).await;
     }
 
-    fn route(&mut self, orders: &Orders) {
+    fn route(&mut self, orders: &Orders, lock: &LockLink) {
         if orders.revision < self.revision {
             tracing::debug!(revision = orders.revision, newest = self.revision, "ignoring orders from a lagging peer");
             return;
@@ -152,6 +153,7 @@ impl Router {
         self.revision = orders.revision;
         tracing::debug!(revision = orders.revision, "orders");
         let revision = Revision(orders.revision);
+        let lock_soak_request = lock.set_orders(orders.machine.as_ref());
         let mut valid = BTreeMap::new();
         let mut invalid = Vec::new();
         for wire in &orders.groups {
@@ -169,7 +171,7 @@ impl Router {
             // A service whose new orders are invalid keeps its previous orders.
             if !invalid.iter().any(|name| name == group.as_str()) {
                 let orders = valid.remove(group).unwrap_or_else(GroupOrders::default);
-                service.set_orders(orders, revision);
+                service.set_orders(GroupOrders { lock_soak_request, ..orders }, revision);
             }
         }
         for group in valid.keys() {
@@ -353,7 +355,7 @@ impl Session {
         match message.kind {
             Some(In::Orders(orders)) => {
                 self.record_cluster_fence(Fence(orders.highest_fence));
-                self.router.route(&orders);
+                self.router.route(&orders, &self.node.lock);
                 if !self.node.is_confirmed.send_replace(true) {
                     tracing::warn!("the cluster takes this data folder for the node's: going on with it");
                 }

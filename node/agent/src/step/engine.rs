@@ -329,9 +329,10 @@ impl Engine {
     pub(super) fn update_sampling(&self) {
         let rules = self.orders.borrow().as_ref().map(|orders| orders.health).unwrap_or_default();
         let ordered = self.orders.borrow().as_ref().and_then(|orders| orders.step.clone());
-        let soak_request = ordered.map_or(0, |step| step.soak_request);
+        let by_lock = self.orders.borrow().as_ref().and_then(|orders| orders.lock_soak_request);
+        let soak_request = ordered.map(|step| step.soak_request).or(by_lock).unwrap_or(0);
         let is_starting = self.open_step().is_some_and(|step| step.switched);
-        let mode = if is_starting { SamplingMode::Verifying } else { SamplingMode::Idle };
+        let mode = if is_starting || by_lock.is_some() { SamplingMode::Verifying } else { SamplingMode::Idle };
         self.settings.send_if_modified(|settings| {
             let next = HealthSettings { rules, mode, soak_request };
             let is_new = *settings != next;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use rollcall_steps::{Event, Failure, FailureReason, Hook, Phase, StepOpened, Target};
+use rollcall_steps::{Event, Failure, FailureReason, Hook, Phase, Reason, StepOpened, Target};
 
 use super::engine::{Engine, failure};
 use super::hooks::failure_of;
@@ -26,6 +26,9 @@ enum Installed {
 impl Engine {
     /// Runs the target's `install` hook, unless it already succeeded on this node.
     pub(super) async fn install(&mut self) -> Result<(), JournalError> {
+        if matches!(self.step().opened.reason, Reason::Restart | Reason::Reboot) {
+            return self.skip_install().await;
+        }
         self.begin(Phase::Installing).await?;
         let step = self.step();
         if self.is_installed(&step.opened.to) {

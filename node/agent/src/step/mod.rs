@@ -9,6 +9,7 @@ mod hooks;
 mod install;
 mod prepare;
 mod reboot;
+mod restart;
 mod settle;
 mod start;
 mod startup;

@@ -35,6 +35,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         is_confirmed: watch::Sender::new(true),
         fetching: tokio::sync::Mutex::default(),
         downloader: Default::default(),
+        lock: Default::default(),
         in_use: Mutex::default(),
         reboot: RebootNotice::default(),
         metrics: Metrics::default(),

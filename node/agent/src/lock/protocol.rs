@@ -1,0 +1,36 @@
+//! The messages on the lock socket, one JSON value per line.
+//!
+//! A command may upgrade the agent, so the two sides can differ in version. The caller skips unknown notices.
+
+use serde::{Deserialize, Serialize};
+
+/// BOUND: the characters of a purpose.
+pub(super) const MAX_PURPOSE_CHARS: usize = 200;
+
+/// The caller's answer to [`Notice::Ready`]. It has locked the command file.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Request {
+    pub purpose: String,
+}
+
+/// A message from the agent. If the connection ends before `Run` or `Refused`, the caller asks again.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Notice {
+    /// The agent serves this caller now, and has created the command file.
+    Ready,
+    /// What the lock waits for.
+    Waiting(String),
+    /// The command must not run.
+    Refused(String),
+    /// The command may run.
+    Run { fence: u64 },
+    /// The caller need not wait for the release of the lock, for this reason.
+    Dismissed(String),
+    /// The services are healthy, and the lock is released.
+    Released,
+}
+
+pub(super) fn line(message: &impl Serialize) -> String {
+    serde_json::to_string(message).expect("messages hold only strings and numbers") + "\n"
+}

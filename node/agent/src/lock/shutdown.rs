@@ -1,0 +1,26 @@
+//! Detects a shutdown that a command has asked for. `systemctl reboot` returns while the services still run.
+
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::process::Command;
+
+/// BOUND: one question to systemd.
+const QUERY_LIMIT: Duration = Duration::from_secs(5);
+
+/// Whether systemd has scheduled or begun a shutdown.
+pub(super) async fn is_pending() -> bool {
+    let manager = "org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager";
+    // ORDER: a shutdown is scheduled, then delayed by inhibitors, then carried out.
+    Path::new("/run/systemd/system").exists()
+        && (Path::new("/run/systemd/shutdown/scheduled").exists()
+            || prints("busctl", &format!("get-property {manager} PreparingForShutdown"), "b true").await
+            || prints("systemctl", "is-system-running", "stopping").await)
+}
+
+async fn prints(program: &str, arguments: &str, expected: &str) -> bool {
+    let output = Command::new(program).args(arguments.split(' ')).stdin(Stdio::null()).kill_on_drop(true).output();
+    let output = tokio::time::timeout(QUERY_LIMIT, output).await;
+    matches!(output, Ok(Ok(output)) if output.stdout.trim_ascii() == expected.as_bytes())
+}
