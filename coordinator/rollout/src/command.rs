@@ -249,6 +249,18 @@ pub enum Command {
     Proved(Box<crate::Proved>),
     /// Changes keys, people, invitations or the CA. Since feature level 4.
     Access(Box<crate::AccessCommand>),
+    /// Starts a rollout in which each member keeps its release. Since feature level 5.
+    StartRestart {
+        /// The group.
+        group: GroupName,
+        /// Whether each step reboots its machine.
+        reboots: bool,
+    },
+    /// Grants the lock that a node waits for. Since feature level 5.
+    GrantLock {
+        /// The node.
+        node: NodeId,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::NewLevel),

@@ -116,7 +116,7 @@ pub(crate) fn release_to_follow(
         if (head == target && !is_promoted) || (only_upgrades && state.compare_releases(&head, &target).is_lt()) {
             return Err(StayReason::TargetIsNewer(target));
         }
-        if head == target && (group.settled || group.active_rollout.is_some()) {
+        if head == target && (group.settled || state.active_update(&group.name).is_some()) {
             return Err(StayReason::AlreadyTarget);
         }
     }

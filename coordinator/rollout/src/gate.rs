@@ -56,7 +56,12 @@ impl<'a> Candidate<'a> {
     /// Whether the node has fetched the step's release.
     pub fn is_fetched(&self) -> bool {
         let target = self.rollout.target_of(self.step);
-        self.service.prefetch.as_ref().is_some_and(|fetched| fetched.release == *target && fetched.outcome.is_ok())
+        self.rollout.kind.is_restart()
+            || self
+                .service
+                .prefetch
+                .as_ref()
+                .is_some_and(|fetched| fetched.release == *target && fetched.outcome.is_ok())
     }
 
     fn name_of(&self, node: &NodeId) -> Option<&'a NodeName> {
@@ -69,9 +74,10 @@ pub(crate) fn may_be_granted(candidate: &Candidate<'_>) -> Result<(), WaitingOn>
     rollout_moves(candidate.state, candidate.rollout)?;
     group_is_open(candidate)?;
     is_its_turn(candidate)?;
-    is_not_held(candidate)?;
-    is_present(candidate)?;
-    holds_no_token(candidate)?;
+    is_not_held(candidate.node)?;
+    is_present(candidate.node)?;
+    agent_knows_step(candidate)?;
+    holds_no_token(candidate.state, candidate.node)?;
     is_prefetched(candidate)?;
     batch_admits(candidate)?;
     is_within_parallel(candidate)?;
@@ -97,7 +103,7 @@ pub(crate) fn may_commit(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
 /// Whether the rollout as a whole lets steps begin.
 pub(crate) fn rollout_moves(state: &State, rollout: &Rollout) -> Result<(), WaitingOn> {
     match rollout.status {
-        RolloutStatus::Running if state.quarantined(&rollout.target).is_some() => {
+        RolloutStatus::Running if !rollout.kind.is_restart() && state.quarantined(&rollout.target).is_some() => {
             Err(WaitingOn::Quarantined { release: rollout.target.clone() })
         }
         RolloutStatus::Running | RolloutStatus::RollingBack => Ok(()),
@@ -129,35 +135,41 @@ fn is_its_turn(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     }
 }
 
-fn is_not_held(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    match &candidate.node.hold {
+pub(crate) fn is_not_held(node: &Node) -> Result<(), WaitingOn> {
+    match &node.hold {
         Some(_) if is_planted(Planted::HoldIgnored) => Ok(()),
-        Some(hold) => Err(WaitingOn::NodeHeld {
-            node: candidate.node.name.clone(),
-            by: hold.by.0.clone(),
-            reason: hold.reason.clone(),
-        }),
+        Some(hold) => {
+            Err(WaitingOn::NodeHeld { node: node.name.clone(), by: hold.by.0.clone(), reason: hold.reason.clone() })
+        }
         None => Ok(()),
     }
 }
 
-fn is_present(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    if candidate.node.session().is_some() {
+pub(crate) fn is_present(node: &Node) -> Result<(), WaitingOn> {
+    if node.session().is_some() {
         return Ok(());
     }
-    Err(WaitingOn::NodeAway { node: candidate.node.name.clone(), departed: candidate.node.is_departed() })
+    Err(WaitingOn::NodeAway { node: node.name.clone(), departed: node.is_departed() })
 }
 
-/// INVARIANT I-02: a node holds at most one token over all its groups.
-fn holds_no_token(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    match candidate.state.tokens.get(&candidate.node.id) {
+/// INVARIANT I-02: a node holds at most one token or lock over all its groups.
+pub(crate) fn holds_no_token(state: &State, node: &Node) -> Result<(), WaitingOn> {
+    match state.tokens.get(&node.id) {
         Some(token) => Err(WaitingOn::TokenElsewhere {
-            node: candidate.node.name.clone(),
+            node: node.name.clone(),
             group: token.group.clone(),
             rollout: token.rollout,
         }),
+        None if state.held_lock(node.id).is_some() => Err(WaitingOn::NodeLocked { node: node.name.clone() }),
         None => Ok(()),
     }
+}
+
+fn agent_knows_step(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if !candidate.rollout.kind.is_restart() || candidate.state.has_capable_agent(candidate.node) {
+        return Ok(());
+    }
+    Err(WaitingOn::AgentTooOld { node: candidate.node.name.clone() })
 }
 
 /// Before the first grant, every connected member must have the release. After that, only the candidate must.

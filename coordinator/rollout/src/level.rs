@@ -10,11 +10,12 @@
 //! | 2 | 0.2.0 | `apply/level_2.rs`: a soak ends with a health check, killed services pause the rollout |
 //! | 3 | 0.2.0 | `apply/level_3.rs`: natural order, request ids kept by time, a deletion counts as a change |
 //! | 4 | 0.2.0 | `access`: keys, roles and invitations. An open cluster decides as at level 3 |
+//! | 5 | 0.2.0 | `apply/restart.rs`, `lock`: restarts, reboots and locks; later rollouts of a release inherit its digest |
 
 use crate::{Command, LogEntry, State};
 
 /// The highest level of this release.
-const LEVEL: u32 = 4;
+const LEVEL: u32 = 5;
 
 /// The highest level that this build knows.
 #[must_use]

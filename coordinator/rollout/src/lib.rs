@@ -29,8 +29,10 @@ mod explain;
 mod follow;
 mod gate;
 mod level;
+mod lock;
 mod log_entry;
 mod machine;
+mod maintenance_rejection;
 mod map;
 #[cfg(debug_assertions)]
 mod next_release;
@@ -61,12 +63,15 @@ pub use event::{Event, HistoryRecord};
 pub use explain::{Explanation, Subject, explain, turns};
 pub use follow::{PromotionEffect, StayReason, promotion_effects};
 pub use level::{TooOld, check_level, first_of_level, known_level, next_level};
+pub use lock::{Lock, LockChange, LockClaim, LockOrder, LockPhase, LockProgress, lock_waits_for};
 pub use log_entry::{Actor, LogEntry, Proposal, Stamp};
+pub use maintenance_rejection::MaintenanceRejection;
 pub use map::Map;
 #[cfg(debug_assertions)]
 pub use next_release::{NewLevel, play_next_release};
 pub use orders::{
-    Go, GroupOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, orders_changed, orders_for, sessions_opened,
+    Go, GroupOrders, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, orders_changed, orders_for,
+    sessions_opened,
 };
 pub use plan::{PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview};
 pub use planted::{Planted, is_planted};
@@ -82,8 +87,8 @@ pub use report::{CheckedStatus, Hello, NodeReport, PrefetchReport, Report, Servi
 pub use schedule::{Closed, Day, Freeze, Openness, Window, openness};
 pub use state::{
     Added, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, GoingBack, Group, GroupPatch,
-    Health, HealthOverride, Hold, Instance, Level3, Node, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding, Phase,
-    Prefetch, Presence, Quarantine, RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, Session, SkipCause,
-    Source, State, Step, StepFailure, StepNotes, StepTimings, Tally, Token, Turn, Way,
+    Health, HealthOverride, Hold, Instance, Level3, Level5, Node, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding,
+    Phase, Prefetch, Presence, Quarantine, RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, Session,
+    SkipCause, Source, State, Step, StepFailure, StepNotes, StepTimings, Tally, Token, Turn, Way,
 };
 pub use waiting_on::{NameList, Waiting, WaitingOn};

@@ -9,11 +9,14 @@ use rollcall_ident::{GroupName, NodeId, RolloutId};
 use crate::gate::{Candidate, has_room_for, primaries_go_last};
 use crate::planted::{Planted, is_planted};
 use crate::schedule::covering;
-use crate::state::{Group, Node, Rollout, Service, Step};
+use crate::state::{Group, Node, Rollout, RolloutKind, Service, Step};
 use crate::{Closed, Openness, State, WaitingOn, openness};
 
 /// Whether the step is known to reboot its machine.
 pub(crate) fn reboots(state: &State, rollout: &Rollout, step: &Step) -> bool {
+    if rollout.kind.is_restart() {
+        return rollout.kind == RolloutKind::Reboot;
+    }
     let known = &state.added().reboots;
     !known.is_empty() && known.contains_key(&rollout.target_of(step).bare())
 }
@@ -24,8 +27,11 @@ pub(crate) fn reboots_by(state: &State, rollout: RolloutId, node: NodeId) -> boo
     rollout.is_some_and(|rollout| rollout.steps.get(&node).is_some_and(|step| reboots(state, rollout, step)))
 }
 
-/// Whether a step of another group reboots `node`, and so stops its service of group `name`.
+/// Whether a lock, or another group's reboot, may stop the service of group `name` on `node`.
 pub(crate) fn goes_down_for_another(state: &State, node: NodeId, name: &GroupName) -> bool {
+    if state.held_lock(node).is_some() {
+        return true;
+    }
     let token = state.tokens.get(&node).filter(|token| token.group != *name);
     !is_planted(Planted::RebootUnasked) && token.is_some_and(|token| reboots_by(state, token.rollout, node))
 }
@@ -55,11 +61,7 @@ pub(crate) fn can_be_spared(candidate: &Candidate<'_>) -> Result<(), WaitingOn> 
         return Ok(());
     }
     for (group, service) in neighbours(candidate.state, candidate.node, &candidate.group.name) {
-        spares(candidate, group, service).map_err(|on| WaitingOn::MachineNeeded {
-            node: candidate.node.name.clone(),
-            group: group.name.clone(),
-            on: Box::new(on),
-        })?;
+        spares(candidate.state, candidate.node, group, service)?;
     }
     Ok(())
 }
@@ -77,12 +79,17 @@ pub(crate) fn openness_of(state: &State, group: &Group) -> Openness {
     openness(group.windows.values(), covering(&state.freezes, &group.name), state.now.wall_time)
 }
 
-fn spares(candidate: &Candidate<'_>, group: &Group, service: &Service) -> Result<(), WaitingOn> {
+/// Checks that a group allows the machine of `node` to go down.
+pub(crate) fn spares(state: &State, node: &Node, group: &Group, service: &Service) -> Result<(), WaitingOn> {
     // `closed` is kept up to date only while a group has a rollout.
-    match openness_of(candidate.state, group).closed {
-        Some(Closed::OutsideWindow { opens_at }) => return Err(WaitingOn::OutsideWindow { opens_at }),
-        Some(Closed::Frozen { freeze, until, reason }) => return Err(WaitingOn::Frozen { freeze, until, reason }),
-        None => {}
-    }
-    has_room_for(candidate.state, group, candidate.node, service)
+    let verdict = match openness_of(state, group).closed {
+        Some(Closed::OutsideWindow { opens_at }) => Err(WaitingOn::OutsideWindow { opens_at }),
+        Some(Closed::Frozen { freeze, until, reason }) => Err(WaitingOn::Frozen { freeze, until, reason }),
+        None => has_room_for(state, group, node, service),
+    };
+    verdict.map_err(|on| WaitingOn::MachineNeeded {
+        node: node.name.clone(),
+        group: group.name.clone(),
+        on: Box::new(on),
+    })
 }

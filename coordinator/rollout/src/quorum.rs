@@ -58,9 +58,10 @@ pub(crate) fn nodes_of(state: &State, peer: PeerId) -> impl Iterator<Item = Node
     state.hosts.range(all).map(|((_, node), ())| *node)
 }
 
-/// Whether a step in flight on a node other than `but` may take the peer down.
+/// Whether a step or a lock on a node other than `but` may take the peer down.
 fn is_at_risk(state: &State, peer: PeerId, but: NodeId) -> bool {
-    nodes_of(state, peer).any(|node| node != but && state.tokens.contains_key(&node))
+    nodes_of(state, peer)
+        .any(|node| node != but && (state.tokens.contains_key(&node) || state.held_lock(node).is_some()))
 }
 
 /// Checks that the machine of `node` is not needed for the quorum and does not host the leader.

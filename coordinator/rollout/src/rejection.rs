@@ -452,6 +452,9 @@ pub enum Rejection {
     /// The caller lacks a right, or a change of access is invalid. Since feature level 4.
     #[error(transparent)]
     Access(#[from] crate::AccessRejection),
+    /// A restart, a reboot or a lock is refused. Since feature level 5.
+    #[error(transparent)]
+    Maintenance(#[from] crate::MaintenanceRejection),
 }
 
 impl Rejection {
@@ -461,6 +464,7 @@ impl Rejection {
         match self {
             Self::NotGrantable(waiting_on) => waiting_on.name(),
             Self::Access(rejection) => rejection.into(),
+            Self::Maintenance(rejection) => rejection.into(),
             other => other.into(),
         }
     }

@@ -81,6 +81,8 @@ pub enum Report {
     FetchedToReboot(PrefetchReport),
     /// Services were taken out of the agent's config, but not retired. Since feature level 2.
     LeftBehind(Vec<GroupName>),
+    /// The node's claim to a lock, if any. An agent that knows feature level 5 sends it in each session.
+    Machine(Option<crate::LockClaim>),
 }
 
 /// A service's status with details of its step.

@@ -180,6 +180,16 @@ pub enum WaitingOn {
         /// Why that group can't allow the reboot.
         on: Box<WaitingOn>,
     },
+    /// A command runs under the node's lock. Since feature level 5.
+    NodeLocked {
+        /// The node.
+        node: NodeName,
+    },
+    /// The node's agent does not know restarts and reboots. Since feature level 5.
+    AgentTooOld {
+        /// The node.
+        node: NodeName,
+    },
 }
 
 impl WaitingOn {
@@ -212,6 +222,8 @@ impl WaitingOn {
             | Self::TurningBack { node }
             | Self::HealthNotGood { node, .. }
             | Self::Soak { node }
+            | Self::NodeLocked { node }
+            | Self::AgentTooOld { node }
             | Self::MachineNeeded { node, .. }
             | Self::StepFailed { node, .. } => vec![node.clone()],
             Self::Paused { .. }
@@ -292,6 +304,8 @@ impl fmt::Display for WaitingOn {
             Self::HealthNotGood { node, detail } => write!(f, "{node} to become healthy: {detail}"),
             Self::Soak { node } => write!(f, "{node} to stay healthy for min_healthy_time"),
             Self::StepFailed { node, reason } => write!(f, "{node} failed: {reason}"),
+            Self::NodeLocked { node } => write!(f, "{node}, which holds a lock"),
+            Self::AgentTooOld { node } => write!(f, "{node}, whose agent is too old for restarts and reboots"),
             Self::Nothing => f.write_str("nothing"),
             Self::MachineNeeded { node, group, on } => {
                 write!(f, "{group}, which can't spare the machine of {node} for its reboot: {on}")

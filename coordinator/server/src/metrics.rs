@@ -186,6 +186,13 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
         let held = seconds(now.since(token.granted_at.cluster_time));
         tokens.values.push((vec![("group", token.group.to_string()), ("node", node)], held));
     }
+    for (id, lock) in state.locks().iter().filter(|(_, lock)| lock.phase.is_held()) {
+        let Some((node, (_, granted_at))) = state.nodes().get(id).zip(lock.grant) else { continue };
+        for group in node.services.keys() {
+            let labels = vec![("group", group.to_string()), ("node", node.name.to_string())];
+            tokens.values.push((labels, seconds(now.since(granted_at.cluster_time))));
+        }
+    }
     vec![states, steps, durations, paused, waiting, health, tokens]
 }
 

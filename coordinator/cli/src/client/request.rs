@@ -57,7 +57,7 @@ writes! {
     AddWindowRequest, ApplyGroupRequest, CreateChannelRequest, CreateFreezeRequest, DeleteChannelRequest,
     DeleteGroupRequest, DemoteRequest, HoldNodeRequest, LiftFreezeRequest, PromoteRequest, QuarantineRequest,
     ReleaseNodeRequest, RemoveNodeRequest, RemoveWindowRequest, ReplaceNodeRequest, RevokeTokenRequest, RolloutVerbRequest,
-    SetHealthRequest, StartRolloutRequest, UndoRolloutRequest,
+    SetHealthRequest, RestartRolloutRequest, StartRolloutRequest, UndoRolloutRequest,
 }
 
 membership_changes! {

@@ -9,7 +9,7 @@ use crate::app::App;
 use crate::args::{DigestArgs, ListArgs, ReadArgs, TargetArgs, WriteArgs};
 use crate::client::{read_options, rollouts};
 use crate::commands::pages::{OnePage, all_pages};
-use crate::commands::rollout_start::{EarlierRollout, start, undo};
+use crate::commands::rollout_start::{EarlierRollout, RestartArgs, restart, start, undo};
 use crate::commands::rollout_status::{self, StatusArgs};
 use crate::commands::rollout_verb::{Verb, VerbArgs};
 use crate::failure::{Exit, Failure, Outcome};
@@ -43,6 +43,12 @@ Examples:
         #[command(flatten)]
         write: WriteArgs,
     },
+    /// Restart every member with the release that it runs, and print the rollout's id
+    #[command(after_help = "Example:\n  rollcall rollout restart redis.default --reason 'new libssl'")]
+    Restart(RestartArgs),
+    /// Reboot every member's machine, and print the rollout's id
+    #[command(after_help = "Example:\n  rollcall rollout reboot redis.default --reason 'new kernel'")]
+    Reboot(RestartArgs),
     Status(StatusArgs),
     /// Show all rollouts, newest first
     #[command(after_help = "Example:\n  rollcall rollout list --limit 20")]
@@ -152,6 +158,8 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
     match command {
         RolloutCommand::Plan { target, read } => plan(&target, &read, app).await,
         RolloutCommand::Start { target, digest, write } => start(&target, digest, write, app).await,
+        RolloutCommand::Restart(args) => restart(args, false, app).await,
+        RolloutCommand::Reboot(args) => restart(args, true, app).await,
         RolloutCommand::Status(args) => rollout_status::run(args, app).await,
         RolloutCommand::List { list } => {
             let rollouts = fetch_all(None, &list, app).await?;

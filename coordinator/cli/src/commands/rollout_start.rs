@@ -1,4 +1,4 @@
-//! `rollcall rollout start` and `undo`.
+//! `rollcall rollout start`, `restart`, `reboot` and `undo`.
 
 use std::str::FromStr;
 
@@ -36,6 +36,25 @@ pub async fn start(target: &TargetArgs, digest: DigestArgs, write: WriteArgs, ap
         options: Some(write.into_wire()),
     };
     let response = app.client.call(request, async |channel, request| rollouts(channel).start(request).await).await?;
+    show(response, app)?;
+    Ok(Exit::Done)
+}
+
+/// The arguments of `rollout restart` and `rollout reboot`.
+#[derive(Debug, clap::Args)]
+pub struct RestartArgs {
+    /// The group
+    #[arg(value_name = "GROUP")]
+    group: GroupName,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+/// Runs `rollout restart` or `rollout reboot`.
+pub async fn restart(args: RestartArgs, reboot: bool, app: &App) -> Outcome {
+    let request =
+        v1::RestartRolloutRequest { group: args.group.to_string(), reboot, options: Some(args.write.into_wire()) };
+    let response = app.client.call(request, async |channel, request| rollouts(channel).restart(request).await).await?;
     show(response, app)?;
     Ok(Exit::Done)
 }

@@ -22,7 +22,7 @@ pub enum TokenCommand {
         #[command(flatten)]
         list: ListArgs,
     },
-    /// Revoke a node's token; without --force, only explain the risk
+    /// Revoke a node's token or lock; without --force, only explain the risk
     #[command(after_help = "\
 Examples:
   rollcall token revoke redis-3
@@ -51,6 +51,7 @@ async fn show_all(list: &ListArgs, app: &App) -> Outcome {
     let request = v1::ListTokensRequest { options: read_options(&list.read) };
     let response = app.client.call(request, async |channel, request| tokens(channel).list(request).await).await?;
     let items = response.tokens.into_iter().map(|token| TokenView::from_wire(token, response.now.as_ref()));
+    let items = items.chain(response.locks.into_iter().map(|lock| TokenView::of_lock(lock, response.now.as_ref())));
     let all = List { revision: response.revision, items: items.collect() };
     app.output.show(&in_natural_order(all, list.limit, |token| &token.node_name))?;
     Ok(Exit::Done)

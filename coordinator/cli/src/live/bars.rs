@@ -166,7 +166,7 @@ impl Bars {
 
 fn head_line(rollout: &RolloutView) -> String {
     let name = console::Style::new().bold().apply_to(&rollout.rollout_id);
-    format!("{name}  {} to {}", rollout.group, rollout.target)
+    format!("{name}  {}", rollout.headline())
 }
 
 fn note_tone(step: &StepView) -> Tone {

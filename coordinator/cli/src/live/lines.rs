@@ -37,7 +37,7 @@ impl<'a> Lines<'a> {
     pub fn update(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
         let is_first = self.header.is_empty();
         if is_first {
-            self.output.line(&format!("{}  {} to {}", rollout.rollout_id, rollout.group, rollout.target))?;
+            self.output.line(&format!("{}  {}", rollout.rollout_id, rollout.headline()))?;
         }
         if !self.is_connected {
             self.is_connected = true;

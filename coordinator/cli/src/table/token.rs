@@ -17,19 +17,27 @@ impl View for List<TokenView> {
             [
                 cell(&token.node_name, Tone::Plain),
                 cell(&token.group, Tone::Plain),
-                cell(or_none(token.rollout_id.as_deref()), Tone::Plain),
+                cell(or_none(token.rollout_id.as_deref().or(token.lock.as_ref().map(|_| "lock"))), Tone::Plain),
                 cell(&token.phase, Tone::of(&token.phase)),
                 cell(token.held_ms.map_or_else(|| NONE.to_owned(), millis), Tone::Plain),
                 cell(token.fence, Tone::Plain),
                 cell(next, Tone::Plain),
             ]
         });
-        table(
+        let tokens = table(
             page,
             ["NODE", "GROUP", "ROLLOUT", "PHASE", "HELD FOR", "FENCE", "NEXT DEADLINE"],
             &["FENCE", "ROLLOUT", "GROUP"],
             rows,
-        )
+        );
+        let locks = self.items.iter().filter_map(|token| Some((&token.node_name, token.lock.as_ref()?)));
+        let rows: Vec<_> = locks
+            .map(|(node, lock)| [node, &lock.purpose, &lock.waiting_on].map(|text| cell(text, Tone::Plain)))
+            .collect();
+        if rows.is_empty() {
+            return tokens;
+        }
+        format!("{tokens}\n\n{}", table(page, ["NODE", "LOCK FOR", "WAITS FOR"], &[], rows))
     }
 }
 

@@ -103,6 +103,14 @@ impl From<v1::Rollout> for RolloutView {
 }
 
 impl RolloutView {
+    /// The group and what happens to it.
+    pub fn headline(&self) -> String {
+        match self.kind.as_str() {
+            kind @ ("restart" | "reboot") => format!("{kind} of {}", self.group),
+            _ => format!("{} to {}", self.group, self.target),
+        }
+    }
+
     /// Sets the time of the response.
     pub fn at_moment(mut self, now: Option<&v1::Moment>) -> Self {
         self.now_at = wall(now);

@@ -19,6 +19,18 @@ pub struct TokenView {
     pub held_ms: Option<u64>,
     pub next_deadline: Option<String>,
     pub next_deadline_in_ms: Option<u64>,
+    /// Set for a turn of `rollcall-node lock`. `group` then lists all groups of the node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lock: Option<LockView>,
+}
+
+/// What only a lock has.
+#[derive(Debug, Serialize)]
+pub struct LockView {
+    pub purpose: String,
+    pub requested_at: Option<String>,
+    pub waiting_on: String,
+    pub overdue: bool,
 }
 
 /// The result of revoking a token.
@@ -46,6 +58,16 @@ impl TokenView {
             group: token.group,
             rollout_id: empty_as_none(token.rollout_id),
             fence: token.fence,
+            lock: None,
         }
+    }
+
+    /// Shows a lock as a token without a rollout.
+    pub fn of_lock(lock: v1::Lock, now: Option<&v1::Moment>) -> Self {
+        let v1::Lock { node_id, node_name, fence, granted_at, purpose, waiting_on, overdue, .. } = lock;
+        let token =
+            v1::Token { node_id, node_name, group: lock.groups.join(","), fence, granted_at, ..Default::default() };
+        let details = LockView { purpose, requested_at: wall(lock.requested_at.as_ref()), waiting_on, overdue };
+        Self { phase: lock.phase, lock: Some(details), ..Self::from_wire(token, now) }
     }
 }

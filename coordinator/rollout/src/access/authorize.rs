@@ -63,6 +63,7 @@ impl Rules<'_> {
             Command::StartRollout { kind: RolloutKind::CatchUp, .. }
             | Command::AdvanceClock
             | Command::GrantToken { .. }
+            | Command::GrantLock { .. }
             | Command::CloseSession { .. }
             | Command::OrphanSessions { .. }
             | Command::Reports { .. }
@@ -94,6 +95,7 @@ impl Rules<'_> {
             // A group could otherwise be deleted and declared again without approval.
             Command::DeleteGroup { group } => self.may_operate([group]).and_then(|()| self.may_drop_approval(group)),
             Command::StartRollout { group, .. } | Command::UndoRollout { group, .. } => self.may_start(group),
+            Command::StartRestart { group, reboots } => self.may_restart(group, *reboots),
             Command::Steer { rollout, verb } => self.may_steer(*rollout, verb),
             Command::AddWindow { group, .. } | Command::RemoveWindow { group, .. } => self.may_operate([group]),
             Command::CreateFreeze { groups, .. } => self.may_operate_or_all(groups),
@@ -116,6 +118,11 @@ impl Rules<'_> {
                     Some(node) => self.may_operate_or_all(node.services.keys()),
                     None => self.may_operate([]),
                 }
+            }
+            Command::RevokeToken { node, .. }
+                if !state.tokens.contains_key(node) && state.locks().contains_key(node) =>
+            {
+                self.may_operate_or_all(state.nodes[node].services.keys())
             }
             Command::RevokeToken { node, .. } => self.may_operate(state.tokens.get(node).map(|token| &token.group)),
         }
@@ -188,6 +195,13 @@ impl Rules<'_> {
         refuse_unless(!self.state.is_admin_only(group) || self.is_admin(), || {
             AccessRejection::GroupHostsPeer(group.clone())
         })
+    }
+
+    /// A reboot also stops the other services on the members' machines.
+    fn may_restart(&self, name: &GroupName, reboots: bool) -> Verdict {
+        self.may_start(name)?;
+        let Some(group) = self.state.groups.get(name).filter(|_| reboots) else { return Ok(()) };
+        self.may_operate(self.state.members(group).flat_map(|(node, _)| node.services.keys()))
     }
 
     /// A group change counts as a start even if it starts nothing now. The next rollout delivers its channel and configuration.

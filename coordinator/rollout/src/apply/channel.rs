@@ -84,7 +84,7 @@ impl Transition<'_> {
         let mut ended = Vec::new();
         for group in followers(self.state, channel, releases) {
             // Demoting the target affects its rollout even if the target is not the channel's head.
-            match self.state.active_rollout(&group) {
+            match self.state.active_update(&group) {
                 Some(rollout) if releases.contains(&rollout.target.bare()) && rollout.going_back.is_none() => {
                     let (id, target) = (rollout.id, rollout.target.clone());
                     self.apply_on_demote(id, format!("{target} was demoted out of {channel}"));

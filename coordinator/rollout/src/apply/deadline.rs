@@ -27,12 +27,16 @@ impl Transition<'_> {
                 self.remove_pause_causes(rollout, |cause| cause == PauseCause::Operator)
             }
             AlarmKey::PauseRollout(rollout) => self.add_pause_cause(rollout, PauseCause::Operator),
+            // The entry itself wakes the planner.
+            AlarmKey::WaitingLocks => {}
             AlarmKey::ReleaseNode(node) => self.end_hold(node),
         }
     }
 
     fn fire(&mut self, key: DeadlineKey) {
         match key {
+            DeadlineKey::LockTimeout(node) => self.time_out_lock(node),
+            DeadlineKey::LockSoak(node) => self.ask_for_lock_checks(node, true),
             DeadlineKey::StaleAfter(node) => self.forget_health(node),
             DeadlineKey::LostAfter(node) => self.note_departed(node),
             DeadlineKey::MinHealthyTime(rollout, node) => self.end_soak(rollout, node),

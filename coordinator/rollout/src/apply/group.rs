@@ -90,7 +90,7 @@ impl Transition<'_> {
     /// starts and the next rollout delivers the configuration.
     fn roll_config(&mut self, name: &GroupName) {
         let Some(group) = self.state.groups.get(name).filter(|group| group.policy.auto_start) else { return };
-        let active = self.state.active_rollout(name);
+        let active = self.state.active_update(name);
         let goes_on = active.map_or(group.settled, |rollout| rollout.going_back.is_none());
         let Some(target) = group.target.as_ref().map(|target| target.with_config(group.config)) else { return };
         if Some(&target) == group.target.as_ref() {

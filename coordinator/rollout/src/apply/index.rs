@@ -60,6 +60,7 @@ impl Transition<'_> {
     pub(super) fn touch_member(&mut self, name: &GroupName, id: NodeId) {
         self.update_member_sets(name, id);
         self.touch_step(name, id);
+        self.refresh_lock(id);
     }
 
     /// Updates the group's index sets for one member.

@@ -78,6 +78,7 @@ impl Transition<'_> {
 
     pub(super) fn apply_checked_status(&mut self, node: NodeId, report: &CheckedStatus) -> Result<(), Rejection> {
         self.update_service(node, &report.status)?;
+        self.note_lock_check(node, report);
         let group = &report.status.group;
         let Some(id) = self.state.tokens.get(&node).filter(|token| token.group == *group).map(|token| token.rollout)
         else {

@@ -47,7 +47,7 @@ impl Transition<'_> {
     /// Records that the target of this step reboots the machine.
     pub(super) fn note_target_reboots(&mut self, id: RolloutId, node: NodeId) {
         let target = |rollout: &Rollout| Some(rollout.target_of(rollout.steps.get(&node)?).clone());
-        if let Some(target) = self.state.rollouts.get(&id).and_then(target) {
+        if let Some(target) = self.state.rollouts.get(&id).filter(|it| !it.kind.is_restart()).and_then(target) {
             self.note_reboots(&target);
         }
     }
@@ -92,7 +92,7 @@ impl Transition<'_> {
 
     /// Re-ranks the node's steps in other groups. The rank of a rebooting step depends on every service on the machine.
     pub(super) fn rank_steps_that_reboot(&mut self, name: &GroupName, node: NodeId) {
-        if self.state.added().reboots.is_empty() {
+        if self.state.feature_level < 5 && self.state.added().reboots.is_empty() {
             return;
         }
         let Some(services) = self.state.nodes.get(&node).map(|node| &node.services) else { return };

@@ -21,6 +21,8 @@ mod group;
 mod index;
 mod level_2;
 mod level_3;
+mod lock;
+mod lock_soak;
 mod machine;
 mod member;
 mod operator;
@@ -30,6 +32,7 @@ mod reconcile;
 mod recovery;
 mod replace;
 mod request;
+mod restart;
 mod rollback;
 mod rollout;
 mod rollout_commands;
@@ -198,6 +201,8 @@ impl Transition<'_> {
             Command::StartRollout { group, target, digest, kind } => {
                 self.start_rollout_by_request(group, target, *digest, *kind)
             }
+            Command::StartRestart { group, reboots } => self.start_restart(group, *reboots),
+            Command::GrantLock { node } => self.grant_lock(*node),
             Command::UndoRollout { group, to } => self.undo_rollout(group, *to),
             Command::Steer { rollout, verb } => self.steer(*rollout, verb),
             Command::GrantToken { rollout, node, based_on: _ } => self.grant_token(*rollout, *node),

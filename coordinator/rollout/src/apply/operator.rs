@@ -93,7 +93,7 @@ impl Transition<'_> {
     /// does not take the next node down.
     pub(super) fn revoke_token(&mut self, id: NodeId, force: bool) -> Result<Reply, Rejection> {
         let name = self.node_mut(id)?.name.clone();
-        let token = self.state.tokens.get(&id).ok_or_else(|| Rejection::NoToken(name.clone()))?;
+        let Some(token) = self.state.tokens.get(&id) else { return self.revoke_lock(id, force) };
         let (rollout, fence, group) = (token.rollout, token.fence, token.group.clone());
         if let Some(modified) = self.state.rollouts.get(&rollout).map(|rollout| rollout.modified_revision) {
             self.expect_unchanged_since(modified)?;
@@ -176,7 +176,7 @@ impl Transition<'_> {
             .state
             .groups
             .values()
-            .filter_map(|group| self.state.active_rollout(&group.name))
+            .filter_map(|group| self.state.active_update(&group.name))
             .filter(|rollout| {
                 (rollout.target == *release || rollout.target.bare() == *release) && rollout.going_back.is_none()
             })

@@ -112,6 +112,9 @@ impl Transition<'_> {
     fn assume_available(&mut self, group: &GroupName, id: NodeId) {
         let opened_at = self.now;
         self.state.tokens.remove(&id);
+        if self.state.held_lock(id).is_some() {
+            self.release_lock(id);
+        }
         let Some(node) = self.state.nodes.get_mut(&id) else { return };
         node.hold = None;
         node.health_override = None;

@@ -6,7 +6,7 @@ use rollcall_ident::{GroupName, NodeId, RolloutId};
 use super::Transition;
 use crate::explain::waiting_on;
 use crate::policy::OfflinePolicy;
-use crate::state::{DeadlineKey, PauseCause, Phase, Rollout, RolloutStatus, SkipCause, Step, Way};
+use crate::state::{DeadlineKey, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way};
 use crate::{Event, Waiting, WaitingOn};
 
 impl Transition<'_> {
@@ -26,6 +26,7 @@ impl Transition<'_> {
             self.rearm_progress_deadline(id);
         }
         self.note_needed_machines(&reconciled);
+        self.set_lock_alarm();
     }
 
     fn take_touched_members(&mut self, group: &GroupName) -> Vec<NodeId> {
@@ -56,6 +57,9 @@ impl Transition<'_> {
         };
         if rollout.going_back.is_some() {
             return self.reconcile_rollback_step(id, name, node);
+        }
+        if rollout.kind.is_restart() {
+            return self.reconcile_restart_step(id, name, node);
         }
         let is_there = service.release.as_ref() == Some(&rollout.target);
         let on_warning = self.policy_of(id).on_warning;
@@ -138,7 +142,7 @@ impl Transition<'_> {
         if rollout.is_complete() {
             let (status, why) = match &rollout.going_back {
                 Some(back) => (RolloutStatus::RolledBack, format!("every updated member is back: {}", back.why)),
-                None => (RolloutStatus::Succeeded, succeeded(rollout.tally.of(Phase::Skipped))),
+                None => (RolloutStatus::Succeeded, succeeded(rollout)),
             };
             self.end_rollout(id, status, why);
         } else if failed > 0 && rollout.queue.is_empty() && rollout.in_flight.is_empty() {
@@ -183,7 +187,11 @@ impl Transition<'_> {
     /// Whether the rollout waits for an operator, a point in time or another group.
     fn waits_without_deadline(&self, rollout: &Rollout) -> bool {
         let Some(on) = rollout.waiting.as_ref().map(|waiting| &waiting.on) else { return false };
-        let is_held = |name| self.state.node_named(name).is_some_and(|node| node.hold.is_some());
+        let is_held = |name| {
+            self.state
+                .node_named(name)
+                .is_some_and(|node| node.hold.is_some() || self.state.held_lock(node.id).is_some())
+        };
         match on {
             WaitingOn::Next
             | WaitingOn::Delay
@@ -191,8 +199,9 @@ impl Transition<'_> {
             | WaitingOn::Frozen { .. }
             | WaitingOn::Quarantined { .. }
             | WaitingOn::MachineNeeded { .. }
+            | WaitingOn::NodeLocked { .. }
             | WaitingOn::NodeHeld { .. } => true,
-            // A held node uses the budget.
+            // A held or locked node uses the budget.
             WaitingOn::BudgetExhausted { nodes, .. } => nodes.named().iter().any(is_held),
             _ => false,
         }
@@ -225,7 +234,7 @@ impl Transition<'_> {
         let group = rollout.group.clone();
         let name = self.state.name_of(node);
         self.emit(Event::StepSkipped { rollout: id, group: group.clone(), node, name, cause });
-        if cause == SkipCause::Operator && way == Way::Forward {
+        if cause == SkipCause::Operator && way == Way::Forward && !self.is_restart(id) {
             if let Some(group) = self.state.groups.get_mut(&group) {
                 group.left_out.insert(node, ());
             }
@@ -234,10 +243,15 @@ impl Transition<'_> {
     }
 }
 
-fn succeeded(skipped: usize) -> String {
-    match skipped {
-        0 => "every member runs the target".to_owned(),
-        1 => "every member runs the target, but one that was left out".to_owned(),
-        n => format!("every member runs the target, but {n} that were left out"),
+fn succeeded(rollout: &Rollout) -> String {
+    let result = match rollout.kind {
+        RolloutKind::Update | RolloutKind::Rollback | RolloutKind::CatchUp => "runs the target",
+        RolloutKind::Restart => "has restarted",
+        RolloutKind::Reboot => "has rebooted",
+    };
+    match rollout.tally.of(Phase::Skipped) {
+        0 => format!("every member {result}"),
+        1 => format!("every member {result}, but one that was left out"),
+        n => format!("every member {result}, but {n} that were left out"),
     }
 }

@@ -125,9 +125,10 @@ impl Transition<'_> {
         }
     }
 
-    /// Whether the step's rollout was superseded, or rolls back while the step leads forward.
+    /// Whether the step's rollout was superseded, or rolls back while the step leads forward. A step of a restart
+    /// always runs to its end, which brings its service back soonest.
     pub(super) fn is_obsolete(&self, id: RolloutId, node: NodeId) -> bool {
-        self.state.rollouts.get(&id).is_some_and(|rollout| {
+        self.state.rollouts.get(&id).filter(|rollout| !rollout.kind.is_restart()).is_some_and(|rollout| {
             let leads_forward = || rollout.steps.get(&node).is_some_and(|step| step.way == Way::Forward);
             rollout.status == RolloutStatus::Superseded || (rollout.going_back.is_some() && leads_forward())
         })
@@ -142,6 +143,7 @@ impl Transition<'_> {
         let policy = self.policy_of(id);
         match policy.failure_action {
             FailureAction::Pause => self.add_pause_cause(id, cause),
+            FailureAction::Rollback if rollout.kind.is_restart() => self.add_pause_cause(id, cause),
             FailureAction::Rollback => {
                 let target = rollout.target.clone();
                 // If a rollback is impossible, the rollout pauses for an operator.
@@ -194,7 +196,7 @@ impl Transition<'_> {
         }
         let group = rollout.group.clone();
         if goes_down_for_another(self.state, node, &group) {
-            // Another group's step reboots the machine. The member is checked again when that step ends.
+            // The member is checked again when the lock or the other group's step ends.
             return;
         }
         let detail = self.health_detail(id, node);

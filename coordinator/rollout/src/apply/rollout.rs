@@ -8,7 +8,7 @@ use crate::gate::member_count;
 use crate::state::{
     AlarmKey, Batch, DeadlineKey, EndedBy, Phase, Rollout, RolloutKind, RolloutStatus, Source, Step, Tally, Turn,
 };
-use crate::{Event, Map, Rejection, Reply};
+use crate::{Event, Group, Map, Rejection, Reply};
 
 impl Transition<'_> {
     pub(super) fn start_rollout_by_request(
@@ -18,6 +18,9 @@ impl Transition<'_> {
         digest: Option<Digest>,
         kind: RolloutKind,
     ) -> Result<Reply, Rejection> {
+        if kind.is_restart() {
+            return self.start_restart(group, kind == RolloutKind::Reboot);
+        }
         let source = if kind == RolloutKind::CatchUp { Source::CatchUp } else { Source::Operator };
         let current = self.state.groups.get(group).and_then(|group| group.target.as_ref());
         // A release without a configuration gets the group's current one. A catch-up uses its target unchanged.
@@ -62,15 +65,10 @@ impl Transition<'_> {
         source: Source,
     ) -> Result<RolloutId, Rejection> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
-        let digest = self.state.check_start(group, target, digest)?;
-        // `rollout plan` prints the state's revision. Neither the group nor its latest rollout may have changed since.
-        let modified = match self.state.latest_rollout(name) {
-            Some(latest) => latest.modified_revision.max(group.modified_revision),
-            None => group.modified_revision,
-        };
-        self.expect_unchanged_since(modified)?;
+        let digest = self.state.check_start(group, target, digest)?.or_else(|| self.state.reached_digest(name, target));
+        self.expect_group_unchanged(group)?;
         let (mut previous, mut was_settled) = (group.target.clone(), group.settled);
-        if let Some(active) = self.state.active_rollout(name) {
+        if let Some(active) = self.state.active_update(name) {
             if active.target == *target {
                 return Err(Rejection::AlreadyGoingThere {
                     group: name.clone(),
@@ -88,24 +86,61 @@ impl Transition<'_> {
         if let Some(active) = self.state.active_rollout(name).map(|active| active.id) {
             self.end_rollout(active, RolloutStatus::Superseded, format!("superseded by a rollout to {target}"));
         }
-        let id = self.free_id();
-        let group = self.state.groups.get(name).expect("looked up above");
+        let (steps, unchanged) = self.steps_towards(name, target);
+        let rollout = self.new_rollout(&self.state.groups[name], target, kind, source);
+        let id = self.activate(Rollout { digest, previous, was_settled, unchanged, ..rollout }, steps);
+        let group = self.state.groups.get_mut(name).expect("looked up above");
+        // A change of configuration alone keeps the declined release.
+        if group.target.as_ref().map(ReleaseIdent::bare) != Some(target.bare()) {
+            group.declined = None;
+        }
+        group.target = Some(target.clone());
+        // The target's configuration becomes the group's, even if it is an earlier one.
+        group.config = target.config();
+        let left_out = std::mem::take(&mut group.left_out);
+        group.settled = false;
+        self.keep_left_out(id, &left_out);
+        self.emit(Event::RolloutStarted { rollout: id, group: name.clone(), target: target.clone(), kind });
+        self.touch_all_members(name);
+        if kind == RolloutKind::CatchUp {
+            self.skip_left_out(id, &left_out);
+        }
+        self.update_openness(name);
+        Ok(id)
+    }
+
+    pub(super) fn expect_group_unchanged(&self, group: &Group) -> Result<(), Rejection> {
+        // `rollout plan` prints the state's revision. Neither the group nor its latest rollout may have changed since.
+        let modified = match self.state.latest_rollout(&group.name) {
+            Some(latest) => latest.modified_revision.max(group.modified_revision),
+            None => group.modified_revision,
+        };
+        self.expect_unchanged_since(modified)
+    }
+
+    /// A rollout of `group` that starts now and has no steps yet.
+    pub(super) fn new_rollout(
+        &self,
+        group: &Group,
+        target: &ReleaseIdent,
+        kind: RolloutKind,
+        source: Source,
+    ) -> Rollout {
         // A catch-up needs no approval, because its target was already approved.
         let needs_approval = group.policy.approval_required && kind != RolloutKind::CatchUp;
         let status = if needs_approval { RolloutStatus::AwaitingApproval } else { RolloutStatus::Running };
         let batch = Batch::first(&group.policy, member_count(group));
-        let (steps, unchanged) = self.steps_towards(name, target);
-        let mut rollout = Rollout {
-            id,
-            group: name.clone(),
+        Rollout {
+            id: self.free_id(),
+            group: group.name.clone(),
             target: target.clone(),
-            digest,
+            digest: None,
             kind,
             source,
             started_by: self.actor.clone(),
             reason: self.reason.map(str::to_owned),
-            previous,
-            was_settled,
+            previous: group.target.clone(),
+            was_settled: group.settled,
             approved_by: None,
             status,
             going_back: None,
@@ -120,37 +155,25 @@ impl Transition<'_> {
             batch,
             permits: 0,
             is_one_way: false,
-            unchanged,
+            unchanged: Map::default(),
             begun: false,
             started_at: self.now,
             ended: None,
             progress_at: self.now,
             waiting: None,
             modified_revision: self.revision,
-        };
+        }
+    }
+
+    /// Stores a new rollout as the active one of its group.
+    pub(super) fn activate(&mut self, mut rollout: Rollout, steps: Vec<Step>) -> RolloutId {
+        let id = rollout.id;
         steps.into_iter().for_each(|step| rollout.put_step(step));
+        let group = self.state.groups.get_mut(&rollout.group).expect("the caller looked it up");
+        (group.active_rollout, group.latest_rollout) = (Some(id), Some(id));
         self.state.rollouts.insert(id, rollout);
         self.create_step_index(id);
-        let group = self.state.groups.get_mut(name).expect("looked up above");
-        // A change of configuration alone keeps the declined release.
-        if group.target.as_ref().map(ReleaseIdent::bare) != Some(target.bare()) {
-            group.declined = None;
-        }
-        group.target = Some(target.clone());
-        // The target's configuration becomes the group's, even if it is an earlier one.
-        group.config = target.config();
-        let left_out = std::mem::take(&mut group.left_out);
-        group.settled = false;
-        group.active_rollout = Some(id);
-        group.latest_rollout = Some(id);
-        self.keep_left_out(id, &left_out);
-        self.emit(Event::RolloutStarted { rollout: id, group: name.clone(), target: target.clone(), kind });
-        self.touch_all_members(name);
-        if kind == RolloutKind::CatchUp {
-            self.skip_left_out(id, &left_out);
-        }
-        self.update_openness(name);
-        Ok(id)
+        id
     }
 
     /// The id for a new rollout: the entry's revision. Further rollouts of the same entry add multiples of 2^40.
@@ -183,6 +206,7 @@ impl Transition<'_> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         let nothing = |problem: String| Rejection::NothingToUndo { group: name.clone(), problem };
         let target = match to {
+            Some(id) if self.is_restart(id) => return Err(nothing(format!("{id} changed no release"))),
             Some(id) => {
                 let of_group = self.state.rollouts.get(&id).filter(|rollout| rollout.group == *name);
                 of_group
@@ -193,6 +217,7 @@ impl Transition<'_> {
             None => {
                 let earlier = self.state.rollouts.values().rev().find(|rollout| {
                     rollout.group == *name
+                        && !rollout.kind.is_restart()
                         && rollout.status == RolloutStatus::Succeeded
                         && group.target.as_ref() != Some(&rollout.target)
                 });
@@ -219,6 +244,7 @@ impl Transition<'_> {
         rollout.status = status;
         rollout.batch.awaits_promotion = false;
         let (previous, was_settled) = (rollout.previous.clone(), rollout.was_settled);
+        let is_restart = rollout.kind.is_restart();
         rollout.pause_causes.clear();
         rollout.ended = Some(EndedBy { at: now, why });
         rollout.waiting = None;
@@ -232,6 +258,7 @@ impl Transition<'_> {
         group.active_rollout = None;
         group.closed = None;
         match status {
+            _ if is_restart => {}
             RolloutStatus::RolledBack | RolloutStatus::Denied => {
                 group.declined = std::mem::replace(&mut group.target, previous);
                 group.config = group.target.as_ref().map_or(group.config, ReleaseIdent::config);
@@ -247,7 +274,7 @@ impl Transition<'_> {
         }
         self.touch(&name);
         self.turn_back_uncommitted(id);
-        if status == RolloutStatus::Superseded {
+        if status == RolloutStatus::Superseded && !is_restart {
             for node in self.in_flight(id) {
                 self.end_obsolete_step(id, node);
             }
@@ -282,19 +309,21 @@ impl Transition<'_> {
 
     /// BOUND: keeps the group's last `kept` ended rollouts, and any with a step in flight.
     pub(super) fn forget_rollouts(&mut self, group: &GroupName, kept: usize) {
-        let ended: Vec<RolloutId> = self
+        // Restarts are counted apart, so that they don't displace the rollouts that `undo` needs.
+        let (restarts, updates): (Vec<RolloutId>, Vec<RolloutId>) = self
             .state
             .rollouts
             .values()
             .filter(|rollout| rollout.group == *group && !rollout.is_active())
             .filter(|rollout| rollout.in_flight.is_empty())
             .map(|rollout| rollout.id)
-            .collect();
-        for id in ended.iter().rev().skip(kept) {
+            .partition(|id| self.is_restart(*id));
+        for id in [restarts, updates].iter().flat_map(|ended| ended.iter().rev().skip(kept)) {
             let target = self.state.rollouts.get(id).map(|rollout| rollout.target.clone());
             self.state.rollouts.remove(id);
             self.forget_notes(*id);
             self.state.level_3.0.end_requests.remove(id);
+            self.state.level_5.0.replaced.remove(id);
             target.iter().for_each(|target| self.forget_reboots(target));
         }
     }

@@ -101,6 +101,9 @@ impl Transition<'_> {
             RolloutVerb::Abort if status == RolloutStatus::AwaitingApproval => {
                 self.end_rollout(id, RolloutStatus::Denied, self.with_reason("aborted"));
             }
+            RolloutVerb::Abort if self.is_restart(id) => {
+                self.end_rollout(id, RolloutStatus::Stopped, self.with_reason("aborted"));
+            }
             RolloutVerb::Abort => self.abort(id)?,
         }
         if let Some(rollout) = self.state.rollouts.get_mut(&id) {

@@ -74,6 +74,7 @@ impl Transition<'_> {
         self.state.added.0.left_behind.remove(&id);
         self.update_memberships(hello, before.as_ref())?;
         self.restart_step_deadlines(id);
+        self.refresh_lock(id);
         Ok(Reply::SessionOpened(epoch))
     }
 
@@ -212,6 +213,7 @@ impl Transition<'_> {
         self.state.deadlines.set(DeadlineKey::StaleAfter(id), since.cluster_time + stale_after);
         self.state.deadlines.set(DeadlineKey::LostAfter(id), since.cluster_time + lost_after);
         self.emit(Event::SessionClosed { node: id, name, epoch });
+        self.refresh_lock(id);
         if let Some(rollout) = self.state.tokens.get(&id).map(|token| token.rollout) {
             // INVARIANT I-07: the node keeps its token. The timeout only pauses the rollout.
             let timeout = self.policy_of(rollout).reboot_timeout;
@@ -226,7 +228,7 @@ impl Transition<'_> {
     }
 
     /// The shortest value of `timeout` among the node's groups, or the default if it has none.
-    fn shortest_timeout(&self, id: NodeId, timeout: fn(&Policy) -> Millis) -> Millis {
+    pub(super) fn shortest_timeout(&self, id: NodeId, timeout: fn(&Policy) -> Millis) -> Millis {
         let names = self.state.nodes.get(&id).into_iter().flat_map(|node| node.services.keys());
         let timeouts = names.filter_map(|name| self.state.groups.get(name)).map(|group| timeout(&group.policy));
         timeouts.min().unwrap_or_else(|| timeout(&Policy::default()))
@@ -262,6 +264,7 @@ impl Transition<'_> {
             }
             self.skip_step(rollout, id, SkipCause::Left);
         }
+        self.remove_lock_with_node(id, force)?;
         for group in groups {
             self.remove_member(id, &group);
         }

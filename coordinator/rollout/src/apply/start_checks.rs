@@ -34,7 +34,7 @@ impl State {
     }
 
     /// Checks that the inventory lists exactly the members, or that every member has the order's label.
-    fn order_fits_members(&self, group: &Group) -> Result<(), Rejection> {
+    pub(super) fn order_fits_members(&self, group: &Group) -> Result<(), Rejection> {
         let members = || self.members(group).map(|(node, _)| node);
         match &group.policy.order {
             Order::Inventory => {

@@ -103,7 +103,7 @@ impl Transition<'_> {
             self.return_batch_slot(id, had_batch_slot);
         }
         if phase == Phase::Succeeded {
-            self.update_typical_step(&group, granted_at);
+            self.update_typical_step(&group, granted_at.filter(|_| !self.is_restart(id)));
             if !is_in_batches {
                 self.begin_delay(id);
             }
@@ -209,6 +209,7 @@ impl Transition<'_> {
                 self.enter(id, node, next);
                 if next == Phase::Stopping {
                     self.grant_announced_reboot(id, node);
+                    self.note_replaced(id, node);
                 }
             }
             Err(_) if candidate.step.phase.is_before_a() => self.enter(id, node, Phase::Queued),
@@ -218,6 +219,9 @@ impl Transition<'_> {
 
     /// Records the new process and starts its verification.
     pub(super) fn note_started(&mut self, id: RolloutId, node: NodeId, instance: &Instance) {
+        if let Some(failure) = self.missing_proof(id, node, instance) {
+            return self.fail_step(id, node, failure);
+        }
         let is_obsolete = self.is_obsolete(id, node);
         let step = self.step_mut(id, node);
         if step.phase == Phase::Starting {

@@ -38,6 +38,7 @@ impl Transition<'_> {
                 self.note_reboots(&prefetch.release);
                 Ok(())
             }
+            Report::Machine(claim) => self.apply_claim(report.node, report.epoch, claim.as_ref()),
             Report::LeftBehind(groups) => {
                 self.state.added.0.left_behind.insert(report.node, groups.clone());
                 Ok(())

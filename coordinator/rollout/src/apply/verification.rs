@@ -58,7 +58,9 @@ impl Transition<'_> {
         if step.phase != Phase::Verifying {
             return None;
         }
-        let runs_the_target = service.instance.is_some() && service.release.as_ref() == Some(rollout.target_of(step));
+        let runs_the_target =
+            service.instance.as_ref().is_some_and(|it| self.state.proves_restart(rollout, node.id, it))
+                && service.release.as_ref() == Some(rollout.target_of(step));
         let is_same_process = service.instance == step.instance;
         let is_healthy = node.health_of(service).is_good(group.policy.on_warning) && node.session().is_some();
         Some(ProcessCondition {

@@ -53,9 +53,10 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 35] = [
+const CHECKS: [(&str, Check); 36] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
+    ("stuck_lock", nodes::stuck_lock),
     ("rollout_paused", rollouts::rollout_paused),
     ("target_quarantined", rollouts::target_quarantined),
     ("release_not_fetched", rollouts::release_not_fetched),

@@ -66,7 +66,7 @@ pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
 
 pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
-        let goes_there = rollout.is_some_and(|rollout| rollout.going_back.is_none());
+        let goes_there = rollout.is_some_and(|rollout| rollout.going_back.is_none() && !rollout.kind.is_restart());
         let catches_up = rollout.is_none() && group.settled && !group.astray.is_empty();
         let Some(target) = group.target.as_ref().filter(|_| goes_there || catches_up) else { continue };
         let Some(quarantine) = context.state.quarantined(target) else { continue };

@@ -64,6 +64,7 @@ impl Event {
             | Self::FreezeLifted { .. }
             | Self::ReleaseQuarantined { .. }
             | Self::QuarantineLifted { .. }
+            | Self::Lock { .. }
             | Self::NodeHeld { .. }
             | Self::NodeReleased { .. }
             | Self::HealthOverridden { .. }
@@ -117,6 +118,7 @@ impl Event {
             | Self::StepSkipped { node, name, .. }
             | Self::StepForced { node, name, .. }
             | Self::TokenRevoked { node, name, .. }
+            | Self::Lock { node, name, .. }
             | Self::NodeHeld { node, name }
             | Self::NodeReleased { node, name }
             | Self::HealthOverridden { node, name, .. }

@@ -360,6 +360,13 @@ pub enum Event {
     },
     /// Since feature level 4.
     Access(crate::AccessEvent),
+    /// Since feature level 5.
+    Lock {
+        node: NodeId,
+        name: NodeName,
+        purpose: String,
+        change: crate::LockChange,
+    },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
@@ -384,6 +391,7 @@ impl Event {
     pub fn name(&self) -> &'static str {
         match self {
             Self::Access(event) => event.into(),
+            Self::Lock { change, .. } => change.name(),
             other => other.into(),
         }
     }

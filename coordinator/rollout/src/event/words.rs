@@ -43,6 +43,13 @@ impl fmt::Display for Event {
             Self::ChannelDeleted { channel } => write!(f, "channel {channel} deleted"),
             Self::ReleasePromoted { release, channel, .. } => write!(f, "{release} promoted into {channel}"),
             Self::ReleaseDemoted { release, channel } => write!(f, "{release} demoted out of {channel}"),
+            Self::Lock { name, purpose, change: crate::LockChange::Entered(phase), .. } => {
+                write!(f, "lock of {name} for {purpose:?}: {phase}")
+            }
+            Self::Lock { name, purpose, change, .. } => write!(f, "lock of {name} for {purpose:?}: {change}"),
+            Self::RolloutStarted { rollout, group, kind, .. } if kind.is_restart() => {
+                write!(f, "{rollout} started: {kind} of {group}")
+            }
             Self::RolloutStarted { rollout, group, target, kind } => {
                 write!(f, "{rollout} started: {kind} of {group} to {target}")
             }

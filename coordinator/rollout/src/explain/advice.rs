@@ -11,7 +11,11 @@ use crate::{Node, PauseCause, Phase, Rollout, State, Step, WaitingOn};
 pub(crate) fn removal(state: &State, node: &Node) -> String {
     let token = state.tokens.get(&node.id);
     let step = token.and_then(|token| state.rollouts.get(&token.rollout)?.steps.get(&node.id));
-    let force = if step.is_some_and(|step| step.phase.is_past_b()) { " --force" } else { "" };
+    let force = if step.is_some_and(|step| step.phase.is_past_b()) || state.held_lock(node.id).is_some() {
+        " --force"
+    } else {
+        ""
+    };
     format!("`rollcall node remove {}{force}`", node.name)
 }
 
@@ -36,7 +40,11 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
     let id = rollout.id;
     // `abort` is not offered if the release forbids a rollback.
     let past = skip_drain_hint(rollout);
-    let abort = if rollout.is_one_way { String::new() } else { format!(" or `rollcall rollout abort {id}`,") };
+    let abort = if rollout.is_one_way || rollout.kind.is_restart() {
+        String::new()
+    } else {
+        format!(" or `rollcall rollout abort {id}`,")
+    };
     match on {
         WaitingOn::Paused { causes } => causes.first().map_or_else(
             || format!("`rollcall rollout resume {id}`"),
@@ -113,6 +121,8 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
             format!("`rollcall rollout retry {id}`{}, or a rollout to a good release", skip_drain_hint(rollout))
         }
         WaitingOn::Nothing => "the planner, immediately".to_owned(),
+        WaitingOn::NodeLocked { node } => format!("the end of its lock, or `rollcall token revoke {node} --force`"),
+        WaitingOn::AgentTooOld { node } => format!("an upgrade of its agent, or `rollcall rollout skip {id} --node {node}`"),
         WaitingOn::MachineNeeded { on, .. } => released_by(state, on, rollout),
     }
 }

@@ -3,6 +3,7 @@
 
 mod access;
 mod advice;
+mod lock;
 
 pub(crate) use advice::removal;
 use advice::{away_members, released_by};
@@ -170,7 +171,8 @@ impl Chain<'_> {
                 self.link(0, subject, "settled", text, since, "a new release".to_owned());
             }
             (Some(target), false) => {
-                let last = self.state.latest_rollout(&group.name).and_then(|last| Some((last, last.ended.as_ref()?)));
+                let last = self.state.latest_rollout(&group.name).filter(|last| !last.kind.is_restart());
+                let last = last.and_then(|last| Some((last, last.ended.as_ref()?)));
                 let how = last.map_or_else(
                     || "didn't reach its end".to_owned(),
                     |(_, ended)| format!("has ended: {}", ended.why),
@@ -186,6 +188,7 @@ impl Chain<'_> {
             }
         }
         self.admin_only(group);
+        self.locks_in(group, 1);
         let unhealthy: Vec<_> = group.unavailable.keys().filter_map(|id| self.state.nodes.get(id)).cloned().collect();
         for node in unhealthy {
             self.health_of(&node, &group.name, 1);
@@ -202,6 +205,7 @@ impl Chain<'_> {
     fn has_reached_another(&self, group: &Group) -> bool {
         self.state.rollouts.values().any(|rollout| {
             rollout.group == group.name
+                && !rollout.kind.is_restart()
                 && rollout.status == RolloutStatus::Succeeded
                 && group.target.as_ref() != Some(&rollout.target)
         })
@@ -237,6 +241,7 @@ impl Chain<'_> {
             }
             self.paused_by(rollout, depth + 1);
             self.causes(&on, rollout, depth + 1);
+            self.locks_in(&self.state.groups[&rollout.group], depth + 1);
         }
         let failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node)).take(MAX_STEPS);
         let open: Vec<&Step> = failed.chain(rollout.steps_in_flight().take(MAX_STEPS)).collect();
@@ -329,6 +334,7 @@ impl Chain<'_> {
                 self.missing_key(node, *since, depth + 1);
             }
         }
+        self.lock_of(node, depth + 1);
         let groups: Vec<GroupName> = node.services.keys().cloned().collect();
         for group in groups {
             self.health_of(node, &group, depth + 1);

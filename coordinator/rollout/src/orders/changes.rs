@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 
 use crate::State;
+use crate::lock::first_in_queues;
 use crate::state::{Group, Rollout};
 
 /// The nodes whose orders may differ between `before` and `after`. The cost is proportional to the change.
@@ -26,6 +27,12 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
         }
     }
     nodes.extend(before.added().steps.changes(&after.added().steps).map(|((_, node), ..)| *node));
+    nodes.extend(before.locks().changes(after.locks()).map(|(node, ..)| *node));
+    // The first of a queue is told what it waits for, which can depend on anything.
+    nodes.extend(first_in_queues(before).chain(first_in_queues(after)).map(|node| node.id));
+    if before.feature_level != after.feature_level {
+        nodes.extend(after.nodes.keys());
+    }
     if before.channels.changes(&after.channels).next().is_some() {
         // Rollback steps take their digests from the channels.
         let ordered = after.tokens.values().map(|token| token.rollout);

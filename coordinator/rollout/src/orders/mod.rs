@@ -9,7 +9,7 @@ use std::sync::Arc;
 use rollcall_ident::{Digest, Fence, GroupName, NodeId, PackageName, ReleaseIdent, Revision, RolloutId};
 
 use crate::state::{Phase, RebootAnswer, Rollout, RolloutKind, Step, Turn, Way};
-use crate::{State, WarningPolicy};
+use crate::{LockOrder, State, WarningPolicy, lock};
 pub use changes::{orders_changed, sessions_opened};
 
 /// All that a node should be doing now.
@@ -21,6 +21,15 @@ pub struct Orders {
     pub groups: Box<[GroupOrders]>,
     /// The highest fence that the node has reported. An agent that has a lower one has lost data.
     pub highest_fence: Fence,
+    /// Present from feature level 5 on.
+    pub machine: Option<MachineOrders>,
+}
+
+/// The orders for the whole machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MachineOrders {
+    /// The lock that the node holds or waits for. Boxed, because peers keep the orders of every session.
+    pub lock: Option<Box<LockOrder>>,
 }
 
 /// What it should be doing for one group.
@@ -125,7 +134,9 @@ pub enum Go {
 pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
     let node = state.nodes.get(&node)?;
     let groups = node.services.keys().map(|group| group_orders(state, node.id, group)).collect();
-    Some(Orders { revision: state.revision, groups, highest_fence: node.highest_fence })
+    let machine =
+        (state.feature_level >= 5).then(|| MachineOrders { lock: lock::order_for(state, node).map(Box::new) });
+    Some(Orders { revision: state.revision, groups, machine, highest_fence: node.highest_fence })
 }
 
 fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
@@ -136,7 +147,7 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
     let step = token
         .and_then(|token| state.rollouts.get(&token.rollout))
         .and_then(|rollout| Some(step_order(state, rollout, rollout.steps.get(&node)?, policy.max_reboots)));
-    let prefetch = state.active_rollout(name).and_then(|rollout| {
+    let prefetch = state.active_update(name).and_then(|rollout| {
         let step = rollout.steps.get(&node).filter(|step| !step.phase.is_settled())?;
         let release = rollout.target_of(step).clone();
         let (digest, config) = (digest_of(state, rollout, step), config_of(state, name, &release));
@@ -176,7 +187,7 @@ fn kind_of(rollout: &Rollout, step: &Step) -> RolloutKind {
     match (&step.from, rollout.kind) {
         _ if step.way == Way::Back => RolloutKind::Rollback,
         (Some(from), RolloutKind::Update | RolloutKind::Rollback) if is_downgrade(from) => RolloutKind::Rollback,
-        (_, RolloutKind::CatchUp) => RolloutKind::CatchUp,
+        (_, kind @ (RolloutKind::CatchUp | RolloutKind::Restart | RolloutKind::Reboot)) => kind,
         _ => RolloutKind::Update,
     }
 }

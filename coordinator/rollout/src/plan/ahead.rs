@@ -16,7 +16,9 @@ pub fn plan_ahead(state: &State) -> Vec<Command> {
     loop {
         let wanted = plan(&ahead);
         // Planning stops after a rollout starts, because its id is a revision that is not known yet.
-        let is_last = !wanted.iter().all(|command| matches!(command, Command::GrantToken { .. })) || wanted.is_empty();
+        let is_last =
+            !wanted.iter().all(|command| matches!(command, Command::GrantToken { .. } | Command::GrantLock { .. }))
+                || wanted.is_empty();
         for command in wanted {
             let is_refused = propose(&mut ahead, command.clone()).is_err();
             // A grant for one group can block a grant for another.

@@ -12,6 +12,7 @@ pub use ahead::plan_ahead;
 pub use preview::{PlannedRound, PlannedStep, Preview, WindowFit, preview};
 
 use crate::gate::{Candidate, may_be_granted};
+use crate::lock::{first_in_queues, may_lock};
 use crate::state::{Group, RolloutKind};
 use crate::{Command, State, WaitingOn, machine, quorum};
 
@@ -31,17 +32,26 @@ pub fn plan(state: &State) -> Vec<Command> {
         _ => true,
     };
     let wanted = state.groups.values().filter_map(|group| next_grant(state, group).or_else(|| catch_up(state, group)));
-    wanted.filter(|command| is_free(command)).collect()
+    let commands: Vec<Command> = wanted.filter(|command| is_free(command)).collect();
+    // Rollouts go first, so that a long queue of locks can't delay a rollback.
+    if commands.is_empty() { next_lock(state).into_iter().collect() } else { commands }
+}
+
+/// The grant for the oldest waiting lock that passes its gates.
+fn next_lock(state: &State) -> Option<Command> {
+    first_in_queues(state).find(|node| may_lock(state, node).is_ok()).map(|node| Command::GrantLock { node: node.id })
 }
 
 /// The peers to transfer leadership to, best first. Empty unless the leader's presence on a machine is all that blocks
-/// a step.
+/// a step or a lock.
 #[must_use]
 pub fn next_leaders(state: &State) -> Vec<PeerId> {
     let moving = state.groups.keys().filter_map(|name| state.active_rollout(name)).filter(|it| it.status.is_moving());
     let mut firsts = moving.filter_map(|rollout| Candidate::first(state, rollout));
     let held = firsts.find(|first| matches!(may_be_granted(first), Err(WaitingOn::LeaderMoves { .. })));
-    held.map(|first| quorum::successors(state, first.node.id)).unwrap_or_default()
+    let locking =
+        || first_in_queues(state).find(|node| matches!(may_lock(state, node), Err(WaitingOn::LeaderMoves { .. })));
+    held.map(|first| first.node).or_else(locking).map(|node| quorum::successors(state, node.id)).unwrap_or_default()
 }
 
 /// The grant for the first step in the queue, if all gates pass.

@@ -25,6 +25,10 @@ pub enum DeadlineKey {
     ProgressDeadline(RolloutId),
     /// The delay between two batches ends.
     Delay(RolloutId),
+    /// The node's lock has been in its phase for too long. Since feature level 5.
+    LockTimeout(NodeId),
+    /// The services of a locked node have been healthy for `min_healthy_time`. Since feature level 5.
+    LockSoak(NodeId),
 }
 
 impl DeadlineKey {
@@ -46,4 +50,6 @@ pub enum AlarmKey {
     PauseRollout(RolloutId),
     /// A hold ends.
     ReleaseNode(NodeId),
+    /// A window or a freeze that concerns a waiting lock begins or ends. Since feature level 5.
+    WaitingLocks,
 }

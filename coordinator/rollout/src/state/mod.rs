@@ -7,6 +7,7 @@ mod deadline;
 mod deletions;
 mod group;
 mod level_3;
+mod level_5;
 mod node;
 mod outcomes;
 mod peer;
@@ -25,6 +26,8 @@ pub(crate) use deletions::{Deletable, Deletions};
 pub use group::{Group, GroupPatch};
 pub use level_3::{EndRequest, Level3};
 pub(crate) use level_3::{StepIndex, StepSet};
+pub use level_5::Level5;
+pub(crate) use level_5::Replaced;
 pub use node::{Health, HealthOverride, Hold, Instance, Node, Prefetch, Presence, Service, Session};
 pub(crate) use outcomes::Outcomes;
 pub use peer::{Peer, PeerFacts, PeerStanding};
@@ -80,6 +83,8 @@ pub struct State {
     pub(crate) level_3: StoredApart<Level3>,
     /// What feature level 4 adds.
     pub(crate) access: StoredApart<Access>,
+    /// What feature level 5 adds.
+    pub(crate) level_5: StoredApart<Level5>,
 }
 
 impl State {

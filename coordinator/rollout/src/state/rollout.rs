@@ -101,6 +101,7 @@ impl Rollout {
     #[must_use]
     pub fn target_of<'a>(&'a self, step: &'a Step) -> &'a ReleaseIdent {
         match (step.way, &step.origin) {
+            _ if self.kind.is_restart() => step.from.as_ref().unwrap_or(&self.target),
             (Way::Back, Some(origin)) => origin,
             _ => &self.target,
         }
@@ -236,6 +237,18 @@ pub enum RolloutKind {
     Rollback,
     /// Moves new and drifted members to the group's target.
     CatchUp,
+    /// Restarts each member with the release that it runs. Since feature level 5.
+    Restart,
+    /// Like a restart, and reboots each machine. Since feature level 5.
+    Reboot,
+}
+
+impl RolloutKind {
+    /// Whether it is a restart or a reboot, which changes no release.
+    #[must_use]
+    pub fn is_restart(self) -> bool {
+        matches!(self, Self::Restart | Self::Reboot)
+    }
 }
 
 /// What started a rollout.

@@ -8,6 +8,7 @@ use rollcall_rollout::{
 };
 
 use super::field::{Keep, clipped};
+use super::lock::{lock_claim, machine_orders};
 use super::node::phase;
 use super::{FieldError, optional, required};
 
@@ -104,6 +105,9 @@ pub fn node_report(
             Report::FetchedToReboot(prefetch_report(prefetch)?)
         }
         v1::report::Kind::Prefetch(prefetch) => Report::Prefetch(prefetch_report(prefetch)?),
+        v1::report::Kind::Machine(machine) if feature_level >= 5 => {
+            Report::Machine(machine.lock.map(lock_claim).transpose()?)
+        }
         v1::report::Kind::Machine(_) => return Err(FieldError::new("machine", "needs feature level 5")),
     };
     Ok(NodeReport { node, epoch, report })
@@ -238,7 +242,7 @@ pub fn orders(orders: &Orders) -> v1::Orders {
         revision: orders.revision.0,
         groups: orders.groups.iter().map(group_orders).collect(),
         highest_fence: orders.highest_fence.0,
-        machine: None,
+        machine: orders.machine.as_ref().map(machine_orders),
     }
 }
 
@@ -274,6 +278,8 @@ fn step_order(order: &StepOrder) -> v1::StepOrder {
         RolloutKind::Update => "update",
         RolloutKind::Rollback => "rollback",
         RolloutKind::CatchUp => "catch-up",
+        RolloutKind::Restart => "restart",
+        RolloutKind::Reboot => "reboot",
     };
     v1::StepOrder {
         rollout_id: rollout.to_string(),

@@ -80,6 +80,7 @@ pub fn refused(rejection: &Rejection) -> Status {
         | Rejection::ReplacedByItself(_)
         | Rejection::RequestIdReused(_) => Code::InvalidArgument,
         Rejection::Access(rejection) => access_code(rejection),
+        Rejection::Maintenance(_) => Code::FailedPrecondition,
         Rejection::RevisionMoved { .. } => Code::Aborted,
         Rejection::Busy { .. } => Code::ResourceExhausted,
         Rejection::GroupBusy { .. }

@@ -54,8 +54,12 @@ impl RolloutService for Rollouts {
         self.start_with(&caller, options, command).await
     }
 
-    async fn restart(&self, _: Request<v1::RestartRolloutRequest>) -> Started {
-        Err(Status::unimplemented("restarts need feature level 5"))
+    async fn restart(&self, request: Request<v1::RestartRolloutRequest>) -> Started {
+        let caller = Caller::of(&request);
+        let v1::RestartRolloutRequest { group, reboot, options } = request.into_inner();
+        self.0.expect_level(5, if reboot { "reboot" } else { "restart" })?;
+        let command = Command::StartRestart { group: convert::required("group", &group)?, reboots: reboot };
+        self.start_with(&caller, options, command).await
     }
 
     async fn undo(&self, request: Request<v1::UndoRolloutRequest>) -> Started {

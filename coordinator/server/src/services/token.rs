@@ -24,7 +24,7 @@ impl TokenService for Tokens {
             revision: view.revision.0,
             now: Some(convert::moment(now)),
             tokens: tokens.collect(),
-            locks: Vec::new(),
+            locks: convert::locks(state),
         }))
     }
 

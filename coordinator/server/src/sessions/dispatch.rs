@@ -101,11 +101,11 @@ fn ended_by(state: &State, me: PeerId, node: NodeId, epoch: SessionEpoch) -> Opt
 
 fn push(hosted: &mut Hosted, state: &State, node: NodeId) {
     let Some(orders) = orders_for(state, node) else { return };
-    if hosted.last.as_ref() == Some(&orders.groups) {
+    if hosted.last.as_ref().is_some_and(|(groups, machine)| *groups == orders.groups && *machine == orders.machine) {
         return;
     }
     hosted.orders.send_replace(Some(convert::orders(&orders)));
-    hosted.last = Some(orders.groups);
+    hosted.last = Some((orders.groups, orders.machine));
 }
 
 /// Status of the stream of a session that the state assigns to this peer.

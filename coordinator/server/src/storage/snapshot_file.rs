@@ -13,7 +13,7 @@ use std::sync::Arc;
 use bincode::{CodecError, Decode, Encode, HEADER_BYTES, Kind};
 use bytes::Bytes;
 use rollcall_ident::Revision;
-use rollcall_rollout::{Access, Added, ChainHead, ChainedRecord, Level3, State, check_level};
+use rollcall_rollout::{Access, Added, ChainHead, ChainedRecord, Level3, Level5, State, check_level};
 
 use super::disk::{LogIdV1, StoredMembershipV1};
 use super::error::{IoContext as _, StorageError};
@@ -51,6 +51,8 @@ enum SectionV1 {
     Level3(Level3),
     /// What feature level 4 adds to the state. Written from that level on.
     Access(Access),
+    /// What feature level 5 adds to the state. Written from that level on.
+    Level5(Level5),
 }
 
 /// The zstd level. It is low because the peer keeps serving during a snapshot.
@@ -148,7 +150,11 @@ impl SnapshotFile {
                     state = state.with_access(section);
                     continue;
                 }
-                SectionV1::Added(_) | SectionV1::Level3(_) | SectionV1::Access(_) => {
+                SectionV1::Level5(section) if found == 0 => {
+                    state = state.with_level_5(section);
+                    continue;
+                }
+                SectionV1::Added(_) | SectionV1::Level3(_) | SectionV1::Access(_) | SectionV1::Level5(_) => {
                     return Err(damaged("a part of the state stands behind its history"));
                 }
                 SectionV1::End { pages, history_floor, anchor } => break (pages, history_floor, anchor),
@@ -288,7 +294,8 @@ impl SnapshotWriter {
         let level_2 = (state.feature_level() >= 2).then(|| SectionV1::Added(state.added().clone()));
         let level_3 = (state.feature_level() >= 3).then(|| SectionV1::Level3(state.level_3().clone()));
         let level_4 = (state.feature_level() >= 4).then(|| SectionV1::Access(state.access().clone()));
-        for section in [Some(SectionV1::State(state)), level_2, level_3, level_4].iter().flatten() {
+        let level_5 = (state.feature_level() >= 5).then(|| SectionV1::Level5(state.level_5().clone()));
+        for section in [Some(SectionV1::State(state)), level_2, level_3, level_4, level_5].iter().flatten() {
             writer.packed(section)?;
         }
         Ok(writer)
@@ -375,6 +382,7 @@ mod tests {
         let tag = |section| bincode::seal(Kind::SNAPSHOT, &section)[HEADER_BYTES];
         assert_eq!([SectionV1::Added(Added::default()), SectionV1::Level3(Level3::default())].map(tag), [5, 6]);
         assert_eq!(tag(SectionV1::Access(Access::default())), 7);
+        assert_eq!(tag(SectionV1::Level5(Level5::default())), 8);
     }
 
     #[test]

@@ -1,0 +1,142 @@
+//! Locks. A lock is a node's turn to run a command of its own, and counts in the budget of each of its groups.
+//!
+//! ```text
+//! waiting ─grant→ preparing ─A→ draining ─B→ running → verifying ⇄ finishing → released
+//!                     └────────────┴→ turning_back → released            any phase → revoked
+//! ```
+//!
+//! The agent reports a [`LockClaim`] for as long as it wants or uses the lock. `apply/lock.rs` has the transitions.
+//!
+//! # Invariants
+//! - I-31: a lock passes the gates of a reboot at its grant and at both commit points.
+//! - I-32: after commit point B, only healthy services or an operator end a lock. No timeout does.
+
+mod gate;
+mod queue;
+mod status;
+
+use std::collections::BTreeSet;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{Fence, GroupName, Revision};
+
+pub(crate) use gate::{groups_of, may_go_down, may_lock, unhealthy_service};
+pub(crate) use queue::{QueuePlace, first_in_queues};
+pub(crate) use status::order_for;
+pub use status::{LockOrder, lock_waits_for};
+
+use crate::Stamp;
+
+/// A node's lock, from the request to the release.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct Lock {
+    /// The agent's latest report.
+    pub claim: LockClaim,
+    /// False once the agent has dropped that claim.
+    pub is_claimed: bool,
+    /// The phase.
+    pub phase: LockPhase,
+    /// When the phase began.
+    pub phase_since: Stamp,
+    /// When the lock was requested.
+    pub requested_at: Stamp,
+    /// The fence and the time of the grant.
+    pub grant: Option<(Fence, Stamp)>,
+    /// `ready_timeout`, `drain_timeout` or `healthy_deadline` has passed.
+    pub is_overdue: bool,
+    pub(crate) soak: Soak,
+    pub(crate) place: Option<QueuePlace>,
+}
+
+/// The phase of a lock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum LockPhase {
+    /// It is not the node's turn yet.
+    Waiting,
+    /// The services are asked whether they are ready.
+    Preparing,
+    /// The services drain.
+    Draining,
+    /// The command may run.
+    Running,
+    /// The services must become and stay healthy.
+    Verifying,
+    /// The services are verified, and the agent undrains them.
+    Finishing,
+    /// The command must not start, and the agent undrains the services.
+    TurningBack,
+    /// The lock no longer counts. It stays until the agent drops its claim, so that a repeated report can't renew it.
+    Revoked,
+}
+
+impl LockPhase {
+    /// Whether the lock uses the budgets.
+    #[must_use]
+    pub fn is_held(self) -> bool {
+        !matches!(self, Self::Waiting | Self::Revoked)
+    }
+}
+
+/// The verification after a command. It begins and ends with a requested health check, because the processes may be
+/// the same as before, and their last samples may be older than the command.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub(crate) enum Soak {
+    NotBegun,
+    Checking { asked: Revision, unanswered: BTreeSet<GroupName>, is_last: bool },
+    Running,
+}
+
+/// One request of `rollcall-node lock`.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct LockClaim {
+    /// A random number that identifies the request.
+    pub id: u64,
+    /// The caller's reason, or the name of the program.
+    pub purpose: String,
+    /// How far the agent is.
+    pub progress: LockProgress,
+    /// What the agent waits for.
+    pub detail: String,
+}
+
+/// How far an agent is with its lock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub enum LockProgress {
+    /// A caller wants the lock.
+    Requested,
+    /// Asks for commit point A.
+    Prepared,
+    /// Asks for commit point B.
+    Drained,
+    /// The command has ended.
+    Ended,
+}
+
+/// What happened to a lock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum LockChange {
+    /// The node asked for it.
+    Requested,
+    /// It entered a phase.
+    Entered(LockPhase),
+    /// A timeout passed.
+    Overdue,
+    /// It ended.
+    Released,
+}
+
+impl LockChange {
+    /// The event's name.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Requested => "lock_requested",
+            Self::Entered(LockPhase::Preparing) => "lock_granted",
+            Self::Entered(LockPhase::Revoked) => "lock_revoked",
+            Self::Entered(_) => "lock_entered",
+            Self::Overdue => "lock_overdue",
+            Self::Released => "lock_released",
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The queues of waiting locks.
+//!
+//! Nodes for which the gates must give the same answer share a queue. The planner checks only the first of each, so a
+//! whole fleet can ask at once, and no lock waits behind one that is blocked for another reason.
+
+use std::ops::Bound;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{ClusterTime, GroupName, NodeId};
+
+use super::{Lock, LockPhase, groups_of};
+use crate::{Node, State, quorum};
+
+/// What the gates read of a node.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+struct Queue {
+    /// The node's groups, and whether it costs budget in each.
+    groups: Vec<(GroupName, bool)>,
+    /// Set if a gate may stop this node alone.
+    only: Option<NodeId>,
+}
+
+/// The place of a waiting lock.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub(crate) struct QueuePlace {
+    queue: Queue,
+    requested_at: ClusterTime,
+    node: NodeId,
+}
+
+impl QueuePlace {
+    /// The place that a lock should have now, if it can be granted at all.
+    pub fn of(state: &State, node: &Node, lock: &Lock) -> Option<Self> {
+        if lock.phase != LockPhase::Waiting || !state.has_capable_agent(node) {
+            return None;
+        }
+        let groups = groups_of(state, node).map(|(group, service)| {
+            (group.name.clone(), service.release.is_some() && !node.is_broken(&group.name, group.policy.on_warning))
+        });
+        let is_special = node.services.is_empty()
+            || node.hold.is_some()
+            || state.tokens.contains_key(&node.id)
+            || !quorum::hosted(state, node).is_empty();
+        let queue = Queue { groups: groups.collect(), only: is_special.then_some(node.id) };
+        Some(Self { queue, requested_at: lock.requested_at.cluster_time, node: node.id })
+    }
+
+    pub fn is_first(&self, state: &State) -> bool {
+        state.level_5().lock_queues.range(..self).next_back().is_none_or(|(before, ())| before.queue != self.queue)
+    }
+}
+
+/// The first node of each queue, oldest request first.
+pub(crate) fn first_in_queues(state: &State) -> impl Iterator<Item = &Node> {
+    let queues = &state.level_5().lock_queues;
+    let next_queue = |place: &&QueuePlace| {
+        let end = QueuePlace { requested_at: ClusterTime(u64::MAX), ..(*place).clone() };
+        queues.range((Bound::Excluded(end), Bound::Unbounded)).next().map(|(place, ())| place)
+    };
+    let mut firsts: Vec<_> = std::iter::successors(queues.first().map(|(place, ())| place), next_queue).collect();
+    firsts.sort_by_key(|place| place.requested_at);
+    firsts.into_iter().filter_map(|place| state.nodes.get(&place.node))
+}

@@ -1,0 +1,70 @@
+//! What agents and operators are told about a lock.
+
+use rollcall_ident::{Fence, Revision};
+
+use super::{Lock, LockPhase, Soak, may_lock, unhealthy_service};
+use crate::gate::is_present;
+use crate::{Node, State, WaitingOn};
+
+const EARLIER_REQUESTS: &str = "nodes that asked for a lock earlier";
+
+/// The order for a node's lock.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LockOrder {
+    /// The claim that it belongs to.
+    pub id: u64,
+    /// What the agent may do.
+    pub phase: LockPhase,
+    /// The grant.
+    pub fence: Option<Fence>,
+    /// What the lock waits for.
+    pub waiting_on: String,
+    /// Requests a health check of each service.
+    pub confirm: Option<Revision>,
+    /// A timeout of the policy has passed.
+    pub is_overdue: bool,
+}
+
+pub(crate) fn order_for(state: &State, node: &Node) -> Option<LockOrder> {
+    let lock = state.locks().get(&node.id)?;
+    // Otherwise each grant would change the orders of the whole queue.
+    let is_behind = lock.place.as_ref().is_some_and(|place| !place.is_first(state));
+    Some(LockOrder {
+        id: lock.claim.id,
+        phase: lock.phase,
+        fence: lock.grant.map(|(fence, _)| fence),
+        waiting_on: if is_behind { EARLIER_REQUESTS.to_owned() } else { lock_waits_for(state, node, lock) },
+        confirm: match lock.soak {
+            Soak::Checking { asked, .. } => Some(asked),
+            Soak::NotBegun | Soak::Running => None,
+        },
+        is_overdue: lock.is_overdue,
+    })
+}
+
+/// What the node's lock waits for, as text.
+#[must_use]
+pub fn lock_waits_for(state: &State, node: &Node, lock: &Lock) -> String {
+    let with = |what: &str, detail: &str| if detail.is_empty() { what.to_owned() } else { format!("{what}: {detail}") };
+    if let Err(away) = is_present(node) {
+        return away.to_string();
+    }
+    match lock.phase {
+        LockPhase::Waiting if lock.place.is_none() => "a report from the agent".to_owned(),
+        LockPhase::Waiting => match may_lock(state, node) {
+            Ok(()) => "the grant".to_owned(),
+            Err(WaitingOn::MachineNeeded { group, on, .. }) => format!("{group}: {on}"),
+            Err(on) => on.to_string(),
+        },
+        LockPhase::Preparing => with("the services to be ready", &lock.claim.detail),
+        LockPhase::Draining => with("the services to drain", &lock.claim.detail),
+        LockPhase::Running => with("the command", &lock.claim.detail),
+        LockPhase::Verifying => match unhealthy_service(state, node) {
+            Some((group, service)) => with(&format!("{} to become healthy", group.name), &service.health_detail),
+            None => "the services to stay healthy for min_healthy_time".to_owned(),
+        },
+        LockPhase::Finishing | LockPhase::TurningBack | LockPhase::Revoked => {
+            with("the services to undrain", &lock.claim.detail)
+        }
+    }
+}

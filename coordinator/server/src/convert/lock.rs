@@ -1,0 +1,67 @@
+//! Locks.
+
+use rollcall_proto::v1;
+use rollcall_rollout::{LockClaim, LockOrder, LockPhase, LockProgress, MachineOrders, State, lock_waits_for};
+
+use super::field::{Keep, clipped};
+use super::{FieldError, moment};
+
+/// BOUND: each text of a claim.
+const MAX_TEXT_BYTES: usize = 512;
+
+/// The locks that nodes hold or wait for.
+pub fn locks(state: &State) -> Vec<v1::Lock> {
+    let current = state.locks().iter().filter(|(_, lock)| lock.phase != LockPhase::Revoked);
+    current
+        .filter_map(|(id, lock)| Some((state.nodes().get(id)?, lock)))
+        .map(|(node, lock)| v1::Lock {
+            node_id: node.id.to_string(),
+            node_name: node.name.to_string(),
+            groups: node.services.keys().map(ToString::to_string).collect(),
+            purpose: lock.claim.purpose.clone(),
+            phase: lock.phase.to_string(),
+            fence: lock.grant.map_or(0, |(fence, _)| fence.0),
+            requested_at: Some(moment(lock.requested_at)),
+            granted_at: lock.grant.map(|(_, at)| moment(at)),
+            waiting_on: lock_waits_for(state, node, lock),
+            overdue: lock.is_overdue,
+        })
+        .collect()
+}
+
+pub(super) fn lock_claim(claim: v1::LockClaim) -> Result<LockClaim, FieldError> {
+    let progress = match claim.progress() {
+        v1::LockProgress::Requested => LockProgress::Requested,
+        v1::LockProgress::Prepared => LockProgress::Prepared,
+        v1::LockProgress::Drained => LockProgress::Drained,
+        v1::LockProgress::Ended => LockProgress::Ended,
+        v1::LockProgress::Unspecified => return Err(FieldError::new("progress", "is missing, or of a newer version")),
+    };
+    let [purpose, detail] = [claim.purpose, claim.detail].map(|text| clipped(text, MAX_TEXT_BYTES, Keep::Begin));
+    Ok(LockClaim { id: claim.id, purpose, progress, detail })
+}
+
+pub(super) fn machine_orders(orders: &MachineOrders) -> v1::MachineOrders {
+    v1::MachineOrders { lock: orders.lock.as_deref().map(lock_order) }
+}
+
+fn lock_order(order: &LockOrder) -> v1::LockOrder {
+    let phase = match order.phase {
+        LockPhase::Waiting => v1::LockPhase::Waiting,
+        LockPhase::Preparing => v1::LockPhase::Preparing,
+        LockPhase::Draining => v1::LockPhase::Draining,
+        LockPhase::Running => v1::LockPhase::Running,
+        LockPhase::Verifying => v1::LockPhase::Verifying,
+        LockPhase::Finishing => v1::LockPhase::Finishing,
+        LockPhase::TurningBack => v1::LockPhase::TurningBack,
+        LockPhase::Revoked => v1::LockPhase::Revoked,
+    };
+    v1::LockOrder {
+        id: order.id,
+        phase: phase.into(),
+        fence: order.fence.map_or(0, |fence| fence.0),
+        waiting_on: order.waiting_on.clone(),
+        confirm: order.confirm.map_or(0, |asked| asked.0),
+        overdue: order.is_overdue,
+    }
+}
