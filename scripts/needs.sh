@@ -96,7 +96,7 @@ need_deny() {
 # The other tools that the manual's examples use.
 need_manual() {
     local tool
-    for tool in curl jq; do
+    for tool in curl jq openssl; do
         command -v $tool >/dev/null && continue
         echo "installing Debian's $tool"
         install_without_service $tool

@@ -5,8 +5,8 @@ use std::fmt;
 
 use rollcall_ident::RolloutId;
 
-use crate::access::check_access;
 use crate::LockPhase;
+use crate::access::check_access;
 use crate::apply::MemberSets;
 use crate::gate::Candidate;
 use crate::lock::{QueuePlace, Soak, groups_of, unhealthy_service};
@@ -75,19 +75,19 @@ fn check_tokens(state: &State, found: &mut Findings) {
 fn check_locks(state: &State, found: &mut Findings) {
     let queues = &state.level_5().lock_queues;
     for (id, lock) in state.locks().iter() {
-        found.require("I-31", state.nodes.contains_key(id), || format!("the lock of {id} has no node"));
+        found.require("I-30", state.nodes.contains_key(id), || format!("the lock of {id} has no node"));
         let Some(node) = state.nodes.get(id) else { continue };
         if lock.phase.is_held() {
             found.require("I-02", !state.tokens.contains_key(id), || format!("{id} holds a lock and a token"));
             let is_counted =
                 groups_of(state, node).all(|(group, it)| it.release.is_none() || group.disrupted.contains_key(id));
-            found.require("I-31", is_counted && lock.grant.is_some(), || {
+            found.require("I-30", is_counted && lock.grant.is_some(), || {
                 format!("the lock of {id} is outside a budget")
             });
         }
         let counts_as_healthy = lock.phase == LockPhase::Finishing || lock.soak != Soak::NotBegun;
         let is_healthy = node.session().is_some() && unhealthy_service(state, node).is_none();
-        found.require("I-32", is_healthy || !counts_as_healthy, || format!("the lock of {id} ignores a bad sample"));
+        found.require("I-31", is_healthy || !counts_as_healthy, || format!("the lock of {id} ignores a bad sample"));
         let is_placed =
             lock.place == QueuePlace::of(state, node, lock) && lock.place.iter().all(|it| queues.contains_key(it));
         found.require("I-19", is_placed, || format!("the lock of {id} is in the wrong queue"));
@@ -114,7 +114,7 @@ fn check_rollouts(state: &State, found: &mut Findings) {
             let is_proved = step.phase != Phase::Succeeded || step.is_soaked;
             found.require("I-05", is_proved, || format!("{id} {} succeeded without its soak", step.node));
             let is_new = step.instance.as_ref().is_none_or(|it| state.proves_restart(rollout, step.node, it));
-            found.require("I-30", is_new || !step.is_soaked, || {
+            found.require("I-29", is_new || !step.is_soaked, || {
                 format!("{id} {} verified its old process or boot", step.node)
             });
             let notes = state.added().steps.get(&(id, step.node));
@@ -135,7 +135,7 @@ fn check_rollouts(state: &State, found: &mut Findings) {
         let claims_all = matches!(rollout.status, RolloutStatus::Succeeded | RolloutStatus::RolledBack);
         found.require("I-11", !claims_all || is_complete, || format!("{id} is {} with open steps", rollout.status));
         let goes_back = rollout.going_back.is_some();
-        found.require("I-30", !(goes_back && rollout.kind.is_restart()), || format!("the restart {id} rolls back"));
+        found.require("I-29", !(goes_back && rollout.kind.is_restart()), || format!("the restart {id} rolls back"));
         found.require("I-11", rollout.status != RolloutStatus::RollingBack || goes_back, || {
             format!("{id} is rolling back without a recorded reason")
         });

@@ -3,8 +3,12 @@
 use crate::site::{REBOOT, Site, assert_mentions, steps};
 
 /// Two machines that both run release 1 of `web` and `db`. The file `sick-NODE` makes `db` critical on that node.
-fn shared_machines() -> Site {
-    let mut site = Site::new();
+pub fn shared_machines() -> Site {
+    share_machines(Site::new())
+}
+
+/// Adds the machines of [`shared_machines`] to an empty site.
+pub fn share_machines(mut site: Site) -> Site {
     site.release("web", 1, "", &[]);
     site.release("db", 1, "", &[("health-check", "[ ! -e $SITE/sick-$ROLLCALL_NODE ] || exit 2")]);
     for _ in 0..2 {

@@ -17,7 +17,7 @@ pub const REBOOT: &str = "touch $SITE/$ROLLCALL_NODE/reboot; exec sleep 1000";
 
 pub struct Site {
     agents: Vec<Agent>,
-    peers: Peers,
+    pub peers: Peers,
 }
 
 pub fn ident(service: &str, version: u32) -> String {
@@ -41,10 +41,14 @@ pub fn assert_mentions(text: &str, phrases: &[&str]) {
 }
 
 impl Site {
-    /// A cluster at feature level 2 or higher, without nodes.
+    /// A cluster at feature level 5 or higher, without nodes.
     pub fn new() -> Self {
-        let site = Self { agents: Vec::new(), peers: Peers::of(1) };
-        eventually("feature level 2", || (site.peers.status()["feature_level"].as_u64()? >= 2).then_some(()));
+        Self::with_peers(1)
+    }
+
+    pub fn with_peers(count: usize) -> Self {
+        let site = Self { agents: Vec::new(), peers: Peers::of(count) };
+        eventually("feature level 5", || (site.peers.status()["feature_level"].as_u64()? >= 5).then_some(()));
         // Hooks may run as another user.
         set_mode(site.peers.path(), 0o755);
         site.touch("trace");

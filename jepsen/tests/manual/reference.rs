@@ -63,6 +63,7 @@ fn key_tables_list_the_keys_that_the_programs_accept() {
         ("docs/configuration.md", "Agent", "rollcall-node --config rollcall.toml", ""),
         ("docs/configuration.md", "Services", "rollcall-node --config rollcall.toml", "[[service]]"),
         ("docs/configuration.md", "CLI", "rollcall node list --config rollcall.toml", ""),
+        ("docs/downloads.md", "Download keys", "rollcall-node --config rollcall.toml", "[download]"),
         ("docs/groups.md", "Group keys", "rollcall group apply -f rollcall.toml", "[group]"),
         ("docs/groups.md", "Maintenance windows", "rollcall group apply -f rollcall.toml", "[[window]]"),
         ("docs/hooks.md", "The manifest", "rollcall-node check .", ""),

@@ -79,7 +79,7 @@ impl Transition<'_> {
         lock.is_claimed = false;
         match lock.phase {
             Waiting | Preparing | Draining | TurningBack | Revoked => self.release_lock(id),
-            // INVARIANT I-32: the command may have run.
+            // INVARIANT I-31: the command may have run.
             Running => self.enter_lock_phase(id, Verifying),
             Verifying | Finishing => self.refresh_lock(id),
         }

@@ -7,7 +7,7 @@ use crate::lock::{Soak, groups_of, unhealthy_service};
 use crate::{CheckedStatus, DeadlineKey, LockPhase, Policy};
 
 impl Transition<'_> {
-    /// INVARIANT I-32: a bad sample or a new session restarts the verification, and only its end releases the lock.
+    /// INVARIANT I-31: a bad sample or a new session restarts the verification, and only its end releases the lock.
     pub(super) fn verify_lock(&mut self, id: NodeId) {
         let (node, lock) = (&self.state.nodes[&id], &self.state.locks()[&id]);
         let is_healthy = self.state.has_capable_agent(node) && unhealthy_service(self.state, node).is_none();

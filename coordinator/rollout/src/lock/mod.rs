@@ -8,8 +8,8 @@
 //! The agent reports a [`LockClaim`] for as long as it wants or uses the lock. `apply/lock.rs` has the transitions.
 //!
 //! # Invariants
-//! - I-31: a lock passes the gates of a reboot at its grant and at both commit points.
-//! - I-32: after commit point B, only healthy services or an operator end a lock. No timeout does.
+//! - I-30: a lock passes the gates of a reboot at its grant and at both commit points.
+//! - I-31: after commit point B, only healthy services or an operator end a lock. No timeout does.
 
 mod gate;
 mod queue;

@@ -59,7 +59,7 @@ impl State {
         self.active_rollout(group).filter(|rollout| !rollout.kind.is_restart())
     }
 
-    /// INVARIANT I-30: a restart needs a new process, and a reboot needs a new boot.
+    /// INVARIANT I-29: a restart needs a new process, and a reboot needs a new boot.
     pub(crate) fn proves_restart(&self, rollout: &Rollout, node: NodeId, instance: &Instance) -> bool {
         let replaced = self.level_5().replaced.get(&rollout.id).and_then(|steps| steps.get(&node));
         match rollout.kind {

@@ -39,6 +39,9 @@ fn replay(level: u32, log: Log) -> Recorded {
         if level >= 4 {
             bytes.extend(bincode::seal(Kind::SNAPSHOT, state.access()));
         }
+        if level >= 5 {
+            bytes.extend(bincode::seal(Kind::SNAPSHOT, state.level_5()));
+        }
         let hash = blake3::hash(&bytes);
         hashes.push(*hash.as_bytes().first_chunk().unwrap());
     }
@@ -63,7 +66,7 @@ fn recorded_logs_give_the_same_results() {
             }
             let (state, added, level_3) = recorded.sections;
             assert_eq!(
-                replayed.sections.0.with_access(Default::default()),
+                replayed.sections.0.with_access(Default::default()).with_level_5(Default::default()),
                 state.with_added(added).with_level_3(level_3)
             );
         }
@@ -79,6 +82,9 @@ fn busy_keeps_its_bytes() {
 
 /// The logs to record: random histories, the scripts that are newer than level 1, reboots and requests.
 fn logs(level: u32) -> Vec<Log> {
+    if level == 5 {
+        return crate::maintenance::logs().into_iter().chain([requests(level)]).collect();
+    }
     if level == 4 {
         // This level changes nothing in an open cluster.
         return crate::access::logs().into_iter().chain([requests(level)]).collect();

@@ -15,6 +15,7 @@ mod format_levels;
 mod golden;
 mod identity;
 mod machine;
+mod maintenance;
 mod natural_order;
 mod orders;
 mod ordinary;

@@ -28,6 +28,8 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
             channel: "stable".parse().unwrap(),
         },
         ["start", version] => return Some(world.start(version)),
+        ["rollout", kind] => Command::StartRestart { group, reboots: kind == "reboot" },
+        ["grant-lock", name] => Command::GrantLock { node: world.id(name) },
         ["delete-group"] => Command::DeleteGroup { group },
         ["create-channel", name] => Command::CreateChannel { channel: name.parse().unwrap() },
         ["delete-channel", name] => Command::DeleteChannel { channel: name.parse().unwrap() },

@@ -1,7 +1,7 @@
 //! Tests of keys, roles and invitations. Most are scenarios in `tests/access`.
 
 mod properties;
-mod script;
+pub mod script;
 
 use rollcall_ident::{ClusterTime, KeyId, Revision, WallTime};
 use rollcall_rollout::{

@@ -1,0 +1,220 @@
+//! Four machines that two groups share, with agents that restart, reboot and take locks.
+//!
+//! A script is a list of commands, separated by `;` or line ends. `COMMAND => REASON` expects a rejection, and
+//! `? QUERY => TEXT` expects the answer to contain the text.
+
+use std::collections::BTreeMap;
+
+use rollcall_ident::{Digest, GroupName, Millis};
+use rollcall_rollout::{
+    Command, Health, LockClaim, LockOrder, LockPhase, LockProgress, Phase, Rejection, Report, RolloutKind, StepEvent,
+    Subject, diagnose, explain, orders_for,
+};
+
+use crate::script;
+use crate::support::shared_machines::{self, NAMES, etcd};
+use crate::support::{World, group, release};
+
+#[derive(Clone)]
+pub struct Fleet {
+    pub world: World,
+    pub jobs: BTreeMap<String, Job>,
+}
+
+/// What an agent knows about its lock.
+#[derive(Clone)]
+pub struct Job {
+    claim: LockClaim,
+    pub is_drained: bool,
+    pub is_running: bool,
+}
+
+pub fn groups() -> [GroupName; 2] {
+    [group(), etcd()]
+}
+
+impl Fleet {
+    pub fn new() -> Self {
+        let mut fleet = Self { world: shared_machines::world(Default::default()), jobs: BTreeMap::new() };
+        fleet.world.confirms = true;
+        fleet.expect("start 1; claim a; claim b; claim c; claim d");
+        fleet
+    }
+
+    pub fn expect(&mut self, script: &str) {
+        let lines = script.lines().filter(|line| !line.starts_with('#')).flat_map(|line| line.split(';'));
+        for line in lines.map(str::trim).filter(|line| !line.is_empty()) {
+            let (asked, expected) = line.split_once(" => ").unwrap_or((line, "accepted"));
+            let answer = match asked.strip_prefix("? ") {
+                Some(query) => self.query(query),
+                None => {
+                    self.perform(asked).map_or_else(|it| format!("{}: {it}", it.name()), |()| "accepted".to_owned())
+                }
+            };
+            assert!(answer.contains(expected), "`{line}` gives: {answer}\nin: {script}");
+        }
+    }
+
+    pub fn perform(&mut self, line: &str) -> Result<(), Rejection> {
+        match line.split(' ').collect::<Vec<_>>()[..] {
+            ["in", name] => self.world.group = name.parse().unwrap(),
+            ["as", actor] => self.world.actor = actor.to_owned(),
+            ["plan"] => drop(self.world.plan()),
+            ["act", name] => drop(self.act(name)),
+            ["until", name, phase] => self.act_until(name, phase.parse().unwrap()),
+            ["run"] => self.run(),
+            ["settle"] => self.settle(),
+            ["claim", name] => return self.report_claim(name),
+            ["connect", name] => return self.world.connect(name).outcome.map(drop),
+            ["lock", name] => {
+                let (id, purpose) = (self.world.state.revision().0, "apt".to_owned());
+                let claim = LockClaim { id, purpose, progress: LockProgress::Requested, detail: String::new() };
+                self.jobs.entry(name.to_owned()).or_insert(Job { claim, is_drained: false, is_running: false });
+                return self.report_claim(name);
+            }
+            ["end", name] => {
+                if let Some(job) = self.jobs.get_mut(name).filter(|job| job.is_running) {
+                    (job.is_running, job.claim.progress) = (false, LockProgress::Ended);
+                }
+                return self.report_claim(name);
+            }
+            ["forget", name] => {
+                self.jobs.remove(name);
+                return self.report_claim(name);
+            }
+            [health @ ("sick" | "well"), name] if self.world.service(name).instance.is_some() => {
+                self.world.service(name).health = if health == "sick" { Health::Critical } else { Health::Healthy };
+                return self.world.report_status(name);
+            }
+            ["sick" | "well", _] => {}
+            ["runs", name, version] => drop(self.world.start_process(name, &release(version))),
+            ["cheat", name] => return self.skip_stop_and_reboot(name),
+            ["start-with-digest", version] => {
+                let (target, digest, kind) = (release(version), Some(Digest([0xab; 32])), RolloutKind::Update);
+                return self
+                    .world
+                    .propose(Command::StartRollout { group: group(), target, digest, kind })
+                    .outcome
+                    .map(drop);
+            }
+            _ => return script::run(&mut self.world, line).outcome.map(drop),
+        }
+        Ok(())
+    }
+
+    pub fn query(&self, query: &str) -> String {
+        let (world, state) = (&self.world, &self.world.state);
+        let rollout = || state.latest_rollout(&world.group).unwrap();
+        let each = |text: &dyn Fn(&str) -> String| NAMES.map(text).join(" ");
+        let service = |name: &str| &world.machines[name].services[&world.group];
+        let step = |name: &str| &rollout().steps[&world.id(name)];
+        match query.split_once(' ').unwrap_or((query, "")) {
+            ("locks", _) => each(&|name| self.order(name).map_or("-".to_owned(), |order| order.phase.to_string())),
+            ("waits", name) => self.order(name).unwrap().waiting_on,
+            ("steps", _) => each(&|name| step(name).phase.to_string()),
+            ("boots", _) => each(&|name| world.machines[name].boot.to_string()),
+            ("versions", _) => each(&|name| service(name).release.as_ref().unwrap().version().to_string()),
+            ("rollout", _) => format!("{} {}", rollout().kind, rollout().status),
+            ("digest", _) => rollout().digest.map_or("none".to_owned(), |digest| digest.to_string()),
+            ("quarantined", _) => state.quarantine().len().to_string(),
+            ("alarm", _) => format!("{:?}", state.next_alarm().map(|at| at.0 - world.wall_time().0)),
+            ("doctor", _) => format!("{:?}", diagnose(state, state.now())),
+            ("explain", "") => format!("{:?}", explain(state, &Subject::Group(world.group.clone()))),
+            ("explain", name) => format!("{:?}", explain(state, &Subject::Node(world.id(name)))),
+            _ => panic!("unknown query {query}"),
+        }
+    }
+
+    fn order(&self, name: &str) -> Option<Box<LockOrder>> {
+        orders_for(&self.world.state, self.world.id(name))?.machine?.lock
+    }
+
+    fn report_claim(&mut self, name: &str) -> Result<(), Rejection> {
+        self.world.report(name, Report::Machine(self.jobs.get(name).map(|job| job.claim.clone())))
+    }
+
+    /// Reports a start of the process that runs now, as a faulty agent would.
+    fn skip_stop_and_reboot(&mut self, name: &str) -> Result<(), Rejection> {
+        let instance = self.world.service(name).instance.clone().unwrap();
+        [
+            StepEvent::Stopped { killed: false },
+            StepEvent::Installed { hook_ran: false },
+            StepEvent::Started { instance },
+        ]
+        .into_iter()
+        .try_for_each(|event| self.world.report_step(name, event))
+    }
+
+    /// Takes the agent's next action for its lock and for each service. Returns false if there is none.
+    fn act(&mut self, name: &str) -> bool {
+        if !self.world.machines[name].connected {
+            return false;
+        }
+        let boot = self.world.machines[name].boot;
+        let mut is_busy = self.act_for_lock(name);
+        let asked = self.order(name).and_then(|order| order.confirm);
+        for group in groups() {
+            is_busy |= self.world.within(&group, |world| {
+                let (step, service) = (world.orders(name).and_then(|orders| orders.step), world.service(name));
+                if let Some(asked) =
+                    asked.filter(|asked| service.health == Health::Healthy && service.confirmed != *asked)
+                {
+                    service.confirmed = asked;
+                    world.report_status(name).is_ok()
+                } else if step
+                    .is_some_and(|it| (it.kind, it.phase, it.reboots) == (RolloutKind::Reboot, Phase::Installing, 0))
+                {
+                    let boot_id = world.state.nodes()[&world.id(name)].boot_id;
+                    world.report_step(name, StepEvent::RebootWanted { boot_id }).is_ok()
+                } else {
+                    shared_machines::act(world, name)
+                }
+            });
+        }
+        if self.world.machines[name].boot != boot {
+            self.report_claim(name).unwrap();
+        }
+        is_busy
+    }
+
+    fn act_for_lock(&mut self, name: &str) -> bool {
+        let order = self.order(name);
+        let Some(job) = self.jobs.get_mut(name) else { return false };
+        match order.map(|order| (order.id == job.claim.id, order.phase, job.claim.progress)) {
+            None => {}
+            Some((true, LockPhase::Preparing, _)) => job.claim.progress = LockProgress::Prepared,
+            Some((true, LockPhase::Draining, _)) => {
+                (job.is_drained, job.claim.progress) = (true, LockProgress::Drained)
+            }
+            Some((true, LockPhase::Running, LockProgress::Drained)) if !job.is_running => job.is_running = true,
+            Some((true, LockPhase::Finishing | LockPhase::TurningBack | LockPhase::Revoked, _)) => {
+                drop(self.jobs.remove(name))
+            }
+            Some(_) => return false,
+        }
+        self.report_claim(name).unwrap();
+        true
+    }
+
+    fn act_until(&mut self, name: &str, phase: Phase) {
+        self.world.plan();
+        while self.world.orders(name).unwrap().step.unwrap().phase != phase {
+            assert!(self.act(name), "{name} does not reach {phase}");
+        }
+    }
+
+    /// Runs the planner and the agents until they are idle.
+    fn run(&mut self) {
+        let is_idle =
+            (0..500).any(|_| self.world.plan().is_empty() & !NAMES.map(|name| self.act(name)).contains(&true));
+        assert!(is_idle, "the cluster never becomes idle");
+    }
+
+    /// Like `run`, and lets the soaks pass.
+    fn settle(&mut self) {
+        self.run();
+        while self.world.state.next_deadline().is_some_and(|at| at.since(self.world.clock) <= Millis::from_secs(10)) {
+            self.expect("clock 10s; run");
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Tests of restarts, reboots and locks. Each paragraph in `tests/maintenance` is a scenario for a new [`Fleet`].
+
+mod fleet;
+mod properties;
+
+use rollcall_ident::Revision;
+use rollcall_rollout::{LockClaim, LockProgress, LogEntry, Report, orders_changed, orders_for};
+
+use self::fleet::Fleet;
+use crate::access::script::Scenario;
+use crate::script;
+use crate::support::World;
+
+type Log = Vec<(Revision, LogEntry)>;
+
+const RESTARTS: &str = include_str!("../../maintenance/restarts.txt");
+const LOCKS: &str = include_str!("../../maintenance/locks.txt");
+
+fn run(scenarios: &str) -> Vec<Log> {
+    let fresh = Fleet::new();
+    let run_one = |script| {
+        let mut fleet = fresh.clone();
+        fleet.expect(script);
+        fleet.world.log
+    };
+    scenarios.split("\n\n").map(run_one).collect()
+}
+
+/// The logs to record for feature level 5.
+pub fn logs() -> Vec<Log> {
+    [run(RESTARTS), run(LOCKS), vec![rights()]].concat()
+}
+
+#[test]
+fn restart_scenarios_hold() {
+    run(RESTARTS);
+}
+
+#[test]
+fn lock_scenarios_hold() {
+    run(LOCKS);
+}
+
+fn request() -> Report {
+    let claim = LockClaim { id: 1, purpose: "apt".into(), progress: LockProgress::Requested, detail: String::new() };
+    Report::Machine(Some(claim))
+}
+
+#[test]
+fn nothing_new_is_accepted_or_ordered_below_level_5() {
+    let mut world = World::at_level(4);
+    world.connect("a");
+    assert_eq!(script::run(&mut world, "rollout restart").outcome.unwrap_err().name(), "level_too_low");
+    assert_eq!(world.report("a", request()).unwrap_err().name(), "level_too_low");
+    assert_eq!(orders_for(&world.state, world.id("a")).unwrap().machine, None);
+    let before = world.state.clone();
+    world.raise_level();
+    assert!(orders_changed(&before, &world.state).contains(&world.id("a")));
+    world.report("a", request()).unwrap();
+}
+
+#[test]
+fn a_grant_changes_the_orders_of_two_nodes_however_many_wait() {
+    let mut world = World::new();
+    script::run(&mut world, "group");
+    for name in (0..20).map(|number| format!("n{number}")) {
+        world.connect(&name);
+        world.report(&name, request()).unwrap();
+    }
+    let before = world.state.clone();
+    script::run(&mut world, "grant-lock n0").outcome.unwrap();
+    assert_eq!(orders_changed(&before, &world.state).len(), 2);
+}
+
+#[test]
+fn restarts_and_locks_need_their_rights() {
+    rights();
+}
+
+fn rights() -> Log {
+    let mut scenario = Scenario::run(
+        "secure-cluster
+         person oli operator groups=redis.*
+         person ona operator
+         person vic viewer
+         ada group
+         machine a
+         machine b
+         configure a cache.main
+         a connect a
+         ada start 1
+         settle healthy",
+    );
+    let world = &mut scenario.world;
+    world.report("a", request()).unwrap();
+    world.report("b", Report::Machine(None)).unwrap();
+    // The session of one node can't speak for another.
+    world.machine("b").epoch = world.machine("a").epoch;
+    assert_eq!(world.report("b", request()).unwrap_err().name(), "stale_session");
+    scenario.expect(
+        "claim:eve rollout restart => unauthenticated
+         vic rollout restart => role_missing
+         a rollout restart => role_missing
+         oli rollout reboot => group_not_allowed
+         oli rollout restart
+         oli stop
+         ona rollout reboot
+         a grant-lock a => coordinator_only
+         b revoke a => role_missing
+         oli revoke a => group_not_allowed
+         ona revoke a",
+    );
+    scenario.world.log
+}

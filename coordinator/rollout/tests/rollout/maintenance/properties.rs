@@ -1,0 +1,105 @@
+//! Random histories of restarts, reboots, updates and locks, judged by what happens on the machines.
+
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::RngSeed;
+use rollcall_rollout::{orders_changed, orders_for};
+
+use super::fleet::{Fleet, groups};
+use crate::support::shared_machines::{NAMES, down};
+
+/// Commands that take nothing down by themselves. `N` stands for a node.
+const HARMLESS: &[&str] = &[
+    "lock N",
+    "lock N",
+    "end N",
+    "end N",
+    "forget N",
+    "grant-lock N",
+    "rollout restart",
+    "rollout reboot",
+    "start 3",
+    "in etcd.main",
+    "in redis.default",
+    "stop",
+    "pause",
+    "resume",
+    "clock 10s",
+    "clock 10s",
+    "run",
+    "leave N",
+    "connect N;claim N",
+    "connect N;claim N",
+    "hold N",
+    "release N",
+];
+
+const FAULTS: &[&str] = &[
+    "sick N",
+    "well N",
+    "reboot N;end N",
+    "revoke N --force",
+    "abort",
+    "undo",
+    "retry",
+    "skip N",
+    "clock 2h",
+    "set-health N healthy",
+    "set-health N auto",
+    "group max_unavailable=2",
+    "connect N",
+    "freeze 0s 1h",
+];
+
+fn history(commands: Vec<&'static str>) -> impl Strategy<Value = Vec<String>> {
+    let command = prop_oneof![Just("plan;act N"), select(commands)];
+    prop::collection::vec((command, select(&NAMES[..])).prop_map(|(line, name)| line.replace('N', name)), 0..150)
+}
+
+/// Performs a line, and checks that peers would push every order that it changes.
+fn perform(fleet: &mut Fleet, line: &str) {
+    let before = fleet.world.state.clone();
+    line.split(';').for_each(|command| drop(fleet.perform(command)));
+    let changed = orders_changed(&before, &fleet.world.state);
+    for id in before.nodes().keys().filter(|id| !changed.contains(id)) {
+        let [was, is] = [&before, &fleet.world.state].map(|state| orders_for(state, *id).unwrap().machine);
+        assert_eq!(was, is, "after {line}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+
+    #[test]
+    fn no_group_loses_two_members_and_every_lock_ends(lines in history(HARMLESS.to_vec())) {
+        let mut fleet = Fleet::new();
+        for line in lines {
+            perform(&mut fleet, &line);
+            for group in groups() {
+                let down = down(&mut fleet.world, &group);
+                // A member that is still down after a reboot costs no more budget, so it may also be drained.
+                let is_out = |name: &&str| down.contains(name) || fleet.jobs.get(*name).is_some_and(|job| job.is_drained);
+                prop_assert!(NAMES.into_iter().filter(is_out).count() <= 1, "{group} after {line}");
+            }
+        }
+        for name in NAMES {
+            perform(&mut fleet, &format!("release {name};connect {name};claim {name}"));
+        }
+        for _ in NAMES {
+            fleet.expect("settle; end a; end b; end c; end d; settle");
+        }
+        fleet.expect("? locks => - - - -");
+        prop_assert!(fleet.jobs.is_empty() && fleet.world.state.tokens().is_empty());
+    }
+
+    /// The linter runs after every entry.
+    #[test]
+    fn faults_keep_the_invariants_and_never_quarantine_the_running_release(lines in history([HARMLESS, FAULTS].concat())) {
+        let mut fleet = Fleet::new();
+        fleet.expect("group failure_action=rollback");
+        for line in lines.iter().filter(|line| !line.starts_with("start")) {
+            perform(&mut fleet, line);
+            fleet.expect("? quarantined => 0; ? versions => 1 1 1 1");
+        }
+    }
+}
