@@ -235,6 +235,10 @@ pub struct RefoundArgs {
     #[arg(long, value_name = "HOST:PORT")]
     pub advertise: Option<String>,
 
+    /// The file from `cluster export-ca-key`; without a CA key, all nodes and people must join again
+    #[arg(long, value_name = "FILE")]
+    pub ca_key: Option<PathBuf>,
+
     /// Reason, for the audit trail
     #[arg(long, env = "ROLLCALL_REASON", hide_env_values = true, value_name = "TEXT")]
     pub reason: Option<String>,
@@ -268,6 +272,7 @@ impl RefoundArgs {
     /// Converts them to arguments of `rollcall-coordinator`.
     pub fn into_arguments(self) -> Vec<OsString> {
         let mut arguments = vec!["--data-dir".into(), self.data_dir.into_os_string()];
+        arguments.extend(self.ca_key.into_iter().flat_map(|file| ["--ca-key".into(), file.into_os_string()]));
         let actor = self.actor.filter(|actor| !actor.is_empty()).unwrap_or_else(crate::client::operator);
         for (option, value) in [("--advertise", self.advertise), ("--reason", self.reason), ("--actor", Some(actor))] {
             if let Some(value) = value {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{Stream, StreamExt as _, stream};
+use rollcall_proto::v1::authority_service_server::AuthorityServiceServer;
 use rollcall_proto::v1::{
     access_service_server::AccessServiceServer, agent_service_server::AgentServiceServer,
     channel_service_server::ChannelServiceServer, cluster_service_server::ClusterServiceServer,
@@ -29,10 +30,11 @@ use rollcall_ident::MachineId;
 use crate::access::{Guard, MAX_UNAUTHENTICATED_BYTES};
 use crate::advertise::{self, AdvertiseError};
 use crate::announce::announce;
+use crate::authority::{self, Authorities};
 use crate::config::Config;
 use crate::http::{self, Page};
 use crate::leader;
-use crate::listener::{self, HttpCertificate, LimitedListener, LocalSocket, Port};
+use crate::listener::{self, LimitedListener, LocalSocket, Port};
 use crate::metrics::Metrics;
 use crate::open_files::{self, FileBudget};
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
@@ -74,9 +76,6 @@ pub enum AppError {
     /// The peer has no address to advertise.
     #[error(transparent)]
     Advertise(#[from] AdvertiseError),
-    /// The HTTP port's certificate is unusable.
-    #[error(transparent)]
-    HttpCertificate(#[from] rollcall_tls::Error),
     /// Consensus or storage doesn't start.
     #[error(transparent)]
     Start(#[from] StartError),
@@ -140,15 +139,13 @@ impl App {
         Box::pin(async move {
             let (grpc_listener, grpc) = listen(&config.grpc, "gRPC", "--grpc").await?;
             let (http_listener, http) = listen(&config.http, "HTTP", "--http").await?;
-            let certificate = config.security.http_files.clone().map(|(chain, key)| HttpCertificate::load(chain, key));
-            let http_port = Port::Http(certificate.transpose()?.map(Arc::new));
             let (peer, metrics) = start_peer(&config, grpc).await?;
             let (budget, security) = (FileBudget::of(open_files::limit()), peer.security());
             let remote = LimitedListener::new(grpc_listener, budget.grpc, Port::Grpc, security.clone()).into_stream();
             let local = LocalSocket::bind(&config.data_dir)
                 .inspect_err(|error| tracing::warn!(%error, "this peer runs without its local socket"));
             let incoming = stream::select(remote, stream::iter(local.ok().map(LocalSocket::into_stream)).flatten());
-            let http_listener = LimitedListener::new(http_listener, budget.http, http_port, security.clone());
+            let http_listener = LimitedListener::new(http_listener, budget.http, Port::Http, security.clone());
             let (mut app, page) = Self::assemble(config, peer, metrics, grpc, incoming)?;
             app.servers.push(spawn(http::serve(http_listener, page, app.closing.clone())));
             app.http = Some(http);
@@ -286,6 +283,7 @@ async fn once_running(
 ) {
     let Ok(running) = running.wait_for(Option::is_some).await.map(|running| running.clone()) else { return };
     if let Some(consensus) = running {
+        spawn(stopping.clone().run_until_cancelled_owned(authority::keep_up(consensus.clone())));
         spawn(clock.follow(consensus.clone()));
         spawn(announce(consensus.clone(), machine, stopping.clone()));
         leader::lead(consensus, stopping).await;
@@ -333,6 +331,7 @@ fn services(
         .add_service(limited!(AccessServiceServer::new(AccessControl { api: api.clone(), guard: guard.clone() })))
         .add_service(enrolment.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
         .add_service(health.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
+        .add_service(limited!(AuthorityServiceServer::new(Authorities::new(api.clone()))))
         .add_service(reflection().build_v1()?)
         .add_service(reflection().build_v1alpha()?))
 }

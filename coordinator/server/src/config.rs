@@ -6,14 +6,17 @@ use std::{env, fs};
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, ValueEnum};
 use rollcall_ident::{Endpoint, EndpointError, MachineId, Millis, refuse_shell_words};
+use rollcall_tls::secret_input::{redact, wipe_from_process};
 use rustls::pki_types::ServerName;
 use serde::Deserialize;
 
 use crate::advertise::AUTO;
 use crate::raft::Tuning;
 use crate::security::{Adopt, SecurityConfig};
-pub use crate::subcommands::{ClusterCommand, Command, Origin, RefoundArgs, SnapshotCommand};
+pub use crate::subcommands::{ClusterCommand, Command, InitArgs, Origin, RefoundArgs, SnapshotCommand};
 
+/// `init` and `join` read this file to find the peer, unless an option names it.
+const PACKAGED_CONFIG: &str = "/etc/rollcall/coordinator.toml";
 const DEFAULT_DATA_DIR: &str = "/var/lib/rollcall-coordinator";
 const DEFAULT_GRPC: &str = "127.0.0.1:7400";
 const DEFAULT_HTTP: &str = "127.0.0.1:7480";
@@ -75,16 +78,17 @@ pub struct Args {
     /// warnings unless they are named: info,openraft=info.
     #[arg(long, value_name = "FILTER", default_value = "info", env = "ROLLCALL_LOG")]
     pub log: String,
-    /// An offline command to run instead of the peer.
+    /// A command to run instead of the peer.
     #[command(subcommand)]
     pub command: Option<Command>,
 }
 
 const EXAMPLE: &str = "\
 Example: three peers on three machines
-  rollcall-coordinator --data-dir /var/lib/rollcall --grpc 0.0.0.0:7400 --advertise 10.0.0.1:7400
-  … and so on the other two; then, once, from anywhere:
-  rollcall --endpoints 10.0.0.1:7400 cluster init 10.0.0.2:7400 10.0.0.3:7400";
+  rollcall-coordinator --grpc 0.0.0.0:7400 --advertise 10.0.0.1:7400 --adopt local
+  … and so on the other two; then, on the first:
+  rollcall-coordinator init
+  … which prints the line to paste on the others";
 
 /// How log lines look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -181,7 +185,10 @@ impl Config {
     /// # Errors
     /// Names the file, and the line and key in it.
     pub fn load(args: &Args) -> Result<Self, ConfigError> {
-        let file = args.config.as_deref().map(File::read).transpose()?.unwrap_or_default();
+        let seeks_peer =
+            args.data_dir.is_none() && matches!(args.command, Some(Command::Init(_) | Command::Join { .. }));
+        let packaged = Some(Path::new(PACKAGED_CONFIG)).filter(|path| seeks_peer && path.exists());
+        let file = args.config.as_deref().or(packaged).map(File::read).transpose()?.unwrap_or_default();
         args.check()?;
         let tuning = tuning(args, &file)?;
         let security = security(args, &file)?;
@@ -274,8 +281,16 @@ fn tuning(args: &Args, file: &File) -> Result<Tuning, ConfigError> {
 impl Args {
     /// Parses the command line, or exits with a usage error. Empty environment variables count as unset.
     pub fn from_process() -> Self {
-        let matches = ignore_empty_variables(Self::command()).get_matches();
-        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+        let matches = ignore_empty_variables(Self::command()).try_get_matches();
+        wipe_from_process();
+        matches.and_then(|matches| Self::from_arg_matches(&matches)).unwrap_or_else(|error| {
+            if !error.use_stderr() {
+                error.exit();
+            }
+            // A usage error may quote an invitation.
+            eprint!("{}", redact(&error.to_string()));
+            std::process::exit(error.exit_code())
+        })
     }
 
     /// Applies the config file's checks to the flags.

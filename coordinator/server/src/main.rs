@@ -1,13 +1,17 @@
 //! `rollcall-coordinator`: parses the arguments and runs the peer until a signal stops it.
 
 use std::io::Write as _;
+use std::net::ToSocketAddrs as _;
 use std::num::NonZero;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::CommandFactory as _;
 use rollcall_coordinator::config::{Args, ClusterCommand, Command, Config, Origin, RefoundArgs, SnapshotCommand};
-use rollcall_coordinator::{app, inspect, logging, open_files, refound};
+use rollcall_coordinator::{advertise, app, inspect, logging, open_files, refound, setup};
+use rollcall_tls::InvitationKind;
+use rollcall_tls::secret_input::{read_invitation, redact};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The state's persistent maps allocate and free millions of small nodes. At 100,000 nodes glibc's allocator takes a
@@ -41,31 +45,45 @@ fn main() -> ExitCode {
     match run(&args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            rollcall_daemon::log::print_fatal(&format!("rollcall-coordinator: {error:#}"));
+            rollcall_daemon::log::print_fatal(&redact(&format!("rollcall-coordinator: {error:#}")));
             ExitCode::FAILURE
         }
     }
 }
 
-/// Runs an offline command and prints its result.
-fn offline(args: &Args, command: &Command) -> anyhow::Result<()> {
-    let refounding = |origin: &Origin| {
-        let Config { data_dir, advertise, .. } = Config::load(args)?;
-        anyhow::Ok((data_dir, RefoundArgs { advertise, origin: origin.clone() }))
-    };
+/// Runs a subcommand and prints its result.
+fn run_command(args: &Args, command: &Command) -> anyhow::Result<()> {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = match command {
         Command::Describe(command) => return Ok(command.run(Args::command())?),
-        Command::Snapshot(SnapshotCommand::Inspect { file }) => inspect::snapshot(file)?,
-        Command::Snapshot(SnapshotCommand::Restore { file, origin }) => {
-            let (data_dir, refounding) = refounding(origin)?;
-            refound::snapshot(file, &data_dir, refounding)?
+        Command::Init(init) => runtime()?.block_on(setup::init(&Config::load(args)?.data_dir, init))?,
+        Command::Join { invitation, file } => {
+            let data_dir = Config::load(args)?.data_dir;
+            let invitation = read_invitation(InvitationKind::Peer, invitation.as_deref(), file.as_deref())?;
+            runtime()?.block_on(setup::join(&data_dir, &invitation))?
         }
-        Command::Cluster(ClusterCommand::Recover { force, origin }) => {
-            let (data_dir, refounding) = refounding(origin)?;
-            refound::peer(&data_dir, refounding, *force)?
+        Command::Snapshot(SnapshotCommand::Inspect { file }) => inspect::snapshot(file)?.to_string(),
+        Command::Snapshot(SnapshotCommand::Restore { file, ca_key, origin }) => {
+            let config = Config::load(args)?;
+            refound::snapshot(file, &config.data_dir, refounding(&config, ca_key.clone(), origin)?)?.to_string()
+        }
+        Command::Cluster(ClusterCommand::Recover { force, ca_key, origin }) => {
+            let config = Config::load(args)?;
+            refound::peer(&config.data_dir, refounding(&config, ca_key.clone(), origin)?, *force)?.to_string()
         }
     };
     Ok(writeln!(std::io::stdout(), "{result}")?)
+}
+
+fn refounding(config: &Config, ca_key: Option<PathBuf>, origin: &Origin) -> anyhow::Result<RefoundArgs> {
+    let advertise = match config.advertise.as_deref() {
+        auto @ Some(advertise::AUTO) => {
+            let listens = config.grpc.to_socket_addrs()?.next().context("`grpc` resolves to no address")?;
+            Some(advertise::resolve(auto, listens, &config.data_dir)?)
+        }
+        _ => config.advertise.clone(),
+    };
+    Ok(RefoundArgs { advertise, ca_key, origin: origin.clone() })
 }
 
 /// Test switches of debug builds: act as the next release if the program's path says so, and plant a fault.
@@ -88,7 +106,7 @@ fn run(args: &Args) -> anyhow::Result<()> {
     #[cfg(debug_assertions)]
     apply_test_switches()?;
     if let Some(command) = &args.command {
-        return offline(args, command);
+        return run_command(args, command);
     }
     logging::init(&args.log, args.log_format)?;
     let config = Config::load(args)?;

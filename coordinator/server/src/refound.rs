@@ -9,7 +9,9 @@ use serde_json::{Value, json};
 
 use crate::config::{Origin, RefoundArgs};
 use crate::environment::wall_clock;
-use crate::storage::{RefoundError, Refounded, Refounding, Remains, look_at_peer, refound_peer, refound_snapshot};
+use crate::storage::{
+    RefoundError, Refounded, Refounding, Remains, look_at_peer, refound_peer, refound_snapshot, rejoin_invitation_file,
+};
 
 /// Why the command failed. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
@@ -78,18 +80,29 @@ pub fn snapshot(file: &Path, path: &Path, args: RefoundArgs) -> Result<Value, Re
 }
 
 fn refounding(args: RefoundArgs) -> Result<Refounding, RefoundCommandError> {
-    let RefoundArgs { advertise: address, origin: Origin { actor, reason } } = args;
+    let RefoundArgs { advertise: address, ca_key, origin: Origin { actor, reason } } = args;
     if let Some(address) = &address {
         crate::raft::check_address(address)
             .map_err(|expected| RefoundCommandError::Address { address: address.clone(), expected })?;
     }
     let cluster = ClusterId(uuid::Uuid::new_v4().into_bytes());
-    Ok(Refounding { cluster, address, actor: Actor(actor), reason, wall_time: wall_clock() })
+    Ok(Refounding { cluster, address, actor: Actor(actor), reason, wall_time: wall_clock(), ca_key })
 }
 
 /// Describes the result. The JSON field names are a public interface.
 fn described(path: &Path, refounded: Refounded) -> Value {
-    let Refounded { identity, address, revision, remains, given_up, freeze, former_files } = refounded;
+    let Refounded { identity, address, revision, remains, given_up, freeze, former_files, access, has_new_ca } =
+        refounded;
+    let security = access.map(|access| {
+        json!({
+            "ca_replaced": has_new_ca,
+            "invitation_file": (has_new_ca && !access.nodes.is_empty()).then(|| rejoin_invitation_file(path)),
+            "nodes": access.nodes.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "suspended_users": access.suspended.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "voided_invitation_count": access.voided_invitations,
+            "voided_key_count": access.voided_keys,
+        })
+    });
     json!({
         "data_dir": path,
         "cluster_id": identity.cluster.to_string(),
@@ -102,5 +115,6 @@ fn described(path: &Path, refounded: Refounded) -> Value {
         "given_up_peer_ids": given_up.iter().map(ToString::to_string).collect::<Vec<_>>(),
         "freeze_id": freeze.to_string(),
         "former_files": former_files,
+        "security": security,
     })
 }

@@ -3,10 +3,23 @@
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, Subcommand};
+use rollcall_ident::UserName;
 
-/// The offline commands.
+/// The commands that run instead of the peer.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Make the running, blank peer the first of a secure cluster, and print invitations.
+    #[command(after_help = "Example:\n  sudo rollcall-coordinator init --admin ann")]
+    Init(InitArgs),
+    /// Make the running peer a voter of a secure cluster. Without arguments, it asks for the invitation.
+    #[command(after_help = "Example:\n  sudo rollcall-coordinator join --file peer.invitation")]
+    Join {
+        /// An invitation for one use. Pass any other on standard input or with --file.
+        invitation: Option<String>,
+        /// A file with the invitation.
+        #[arg(long, value_name = "FILE", conflicts_with = "invitation")]
+        file: Option<PathBuf>,
+    },
     /// Inspect and restore snapshots.
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
@@ -16,6 +29,23 @@ pub enum Command {
     /// `man` and `completions`.
     #[command(flatten)]
     Describe(rollcall_daemon::help::HelpCommand),
+}
+
+/// The options of `init`.
+#[derive(Debug, ClapArgs)]
+pub struct InitArgs {
+    /// The name of the first admin.
+    #[arg(long, value_name = "NAME", default_value = "admin")]
+    pub admin: UserName,
+    /// How many further peers the printed invitation admits.
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=100))]
+    pub peers: u32,
+    /// How many nodes the printed invitation admits.
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    pub nodes: u32,
+    /// For the audit trail.
+    #[command(flatten)]
+    pub origin: Origin,
 }
 
 /// Commands on the data directory of a stopped peer.
@@ -30,6 +60,9 @@ Example: preview the recovery, then run it
         /// Recover instead of showing a preview. The other peers' data becomes unusable.
         #[arg(long)]
         force: bool,
+        /// The file from `rollcall cluster export-ca-key`. Without a CA key, all nodes and people must join again.
+        #[arg(long, value_name = "FILE")]
+        ca_key: Option<PathBuf>,
         /// For the audit trail.
         #[command(flatten)]
         origin: Origin,
@@ -52,6 +85,8 @@ pub struct Origin {
 pub struct RefoundArgs {
     /// The peer's new address; `None` keeps the old one.
     pub advertise: Option<String>,
+    /// The exported CA key.
+    pub ca_key: Option<PathBuf>,
     /// For the audit trail.
     pub origin: Origin,
 }
@@ -74,6 +109,9 @@ Example:
         /// The file.
         #[arg(value_name = "FILE")]
         file: PathBuf,
+        /// The file from `rollcall cluster export-ca-key`. Without a CA key, all nodes and people must join again.
+        #[arg(long, value_name = "FILE")]
+        ca_key: Option<PathBuf>,
         /// For the audit trail.
         #[command(flatten)]
         origin: Origin,

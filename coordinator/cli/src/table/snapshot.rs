@@ -96,7 +96,38 @@ impl View for RefoundedView {
             "frozen",
             format!("all groups: `rollcall freeze lift {}` after you have checked them", self.freeze_id),
         ));
-        lines.push(("next", "start the peer, then `rollcall cluster add-peer` for each new, blank peer".to_owned()));
+        lines.extend(self.access_lines());
+        let add = if self.security.is_some() { "invite peer" } else { "cluster add-peer" };
+        lines.push(("next", format!("start the peer, then `rollcall {add}` for each new, blank peer")));
         key_values(page, lines)
+    }
+}
+
+impl RefoundedView {
+    fn access_lines(&self) -> Vec<(&'static str, String)> {
+        let Some(access) = &self.security else { return Vec::new() };
+        let (invitations, keys, nodes) = (access.voided_invitation_count, access.voided_key_count, access.nodes.len());
+        let mut lines = vec![("voided", format!("invitations: {invitations}, bearer keys: {keys}"))];
+        if !access.suspended_users.is_empty() {
+            let login = if access.ca_replaced { " and `rollcall --local invite user NAME`" } else { "" };
+            let users = first_names(&access.suspended_users);
+            lines.push(("suspended", format!("{users}: run `rollcall user confirm NAME`{login} on this machine")));
+        }
+        if let Some(file) = &access.invitation_file {
+            lines.push(("new CA", format!("nodes that must run `rollcall-node join` again: {nodes}")));
+            lines.push(("invitation", file.clone()));
+        }
+        if nodes > 0 {
+            let names = first_names(&access.nodes);
+            lines.push(("check nodes", format!("{names}: repeat any `rollcall node remove` that was lost")));
+        }
+        lines
+    }
+}
+
+fn first_names(names: &[String]) -> String {
+    match names.split_at(names.len().min(20)) {
+        (all, []) => all.join(", "),
+        (first, rest) => format!("{} and {} more", first.join(", "), rest.len()),
     }
 }

@@ -102,4 +102,20 @@ pub struct RefoundedView {
     pub freeze_id: String,
     /// Where the previous files were moved.
     pub former_files: Option<String>,
+    /// `None` for an open cluster.
+    pub security: Option<RecoveredAccessView>,
+}
+
+/// What a recovery did to credentials.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RecoveredAccessView {
+    /// Whether the CA key was lost, so that nodes and people must join again.
+    pub ca_replaced: bool,
+    /// The file with the invitation for all nodes.
+    pub invitation_file: Option<String>,
+    /// The nodes that had a key.
+    pub nodes: Vec<String>,
+    pub suspended_users: Vec<String>,
+    pub voided_invitation_count: u64,
+    pub voided_key_count: u64,
 }

@@ -4,6 +4,7 @@
 //! - Any peer of a cluster answers, even without a majority. A failed query becomes a finding.
 //! - It changes nothing.
 
+mod keys;
 mod peers;
 
 use std::collections::BTreeMap;
@@ -57,11 +58,17 @@ pub async fn examine(
         let sessions = sessions_by_host(&view.state, &members);
         let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions, refused_clone };
         let mut findings = evidence.findings();
+        findings.extend(keys::findings(&view.state, &evidence.peers, now.wall_time));
         findings.extend(diagnose(&view.state, now));
         findings.sort_by_key(|finding| finding.severity);
         findings
     });
-    Ok(Diagnosis { revision, findings: looked.await?, checks: STATE_CHECKS + peers::CHECKS.len(), peers_asked })
+    Ok(Diagnosis {
+        revision,
+        findings: looked.await?,
+        checks: STATE_CHECKS + keys::CHECKS + peers::CHECKS.len(),
+        peers_asked,
+    })
 }
 
 /// A linearizable read, unless `stale` is set or the read fails.

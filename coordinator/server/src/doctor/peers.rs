@@ -114,12 +114,12 @@ fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
         (0, 1) => (
             Severity::Warning,
             "a single peer: the cluster is lost with its disk".to_owned(),
-            "start two more, blank, and `rollcall cluster add-peer HOST:PORT` each",
+            "add two more with `rollcall invite peer`, or in an open cluster with `rollcall cluster add-peer HOST:PORT`",
         ),
         (0, 2) => (
             Severity::Warning,
             "two voters: nothing moves once either is down".to_owned(),
-            "`rollcall cluster add-peer HOST:PORT` a third",
+            "add a third with `rollcall invite peer`, or in an open cluster with `rollcall cluster add-peer HOST:PORT`",
         ),
         (0, voters) => (
             Severity::Error,
@@ -319,6 +319,7 @@ mod tests {
             slowest_sync_us: 20_000,
         };
         let examined = |peer| Examined {
+            keys: None,
             peer,
             asked_at: WallTime(NOW),
             answered_at: WallTime(NOW + 10),

@@ -5,6 +5,7 @@
 //! - `host_watch` closes the sessions of unresponsive peers.
 //! - `peer_watch` records the status of the voters.
 //! - `level_watch` raises the feature level.
+//! - `rotate_after_removals` replaces the CA key that a removed peer has.
 //! - `hand_over` transfers leadership before the leader's machine is updated.
 //!
 //! # Invariants
@@ -27,6 +28,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use crate::authority::rotate_after_removals;
 use crate::raft::{Consensus, View, WriteOutcome};
 
 /// Delay after a failed proposal. A leader that has lost its majority steps down within a second or two.
@@ -49,6 +51,7 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
                 host_watch::run(consensus.clone()).boxed(),
                 peer_watch::run(consensus.clone()).boxed(),
                 level_watch::run(consensus.clone()).boxed(),
+                rotate_after_removals(consensus.clone()).boxed(),
                 hand_over::run(consensus.clone()).boxed(),
             ];
             for task in tasks {

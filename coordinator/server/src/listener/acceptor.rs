@@ -115,7 +115,7 @@ impl Acceptor {
         place: Place,
         is_kept: bool,
     ) {
-        let handshake = timeout(HANDSHAKE_TIMEOUT, handshake(stream, address, &self.port, &self.security, is_kept));
+        let handshake = timeout(HANDSHAKE_TIMEOUT, handshake(stream, address, self.port, &self.security, is_kept));
         let finished = place.evicted.run_until_cancelled(handshake).await;
         lock(&self.waiting).handshakes.remove(&place);
         self.place_freed.notify_one();

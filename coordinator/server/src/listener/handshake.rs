@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::num::NonZero;
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use rollcall_tls::Chain;
 use tokio::net::TcpStream;
@@ -11,7 +11,6 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::HttpCertificate;
 use crate::security::{Connection, ConnectionInfo, Presented, Security, Transport};
 
 /// The first byte of a TLS handshake. No HTTP request starts with it.
@@ -28,18 +27,17 @@ static THREADS: LazyLock<Option<Runtime>> = LazyLock::new(|| {
 });
 
 /// Which port a listener serves.
-#[derive(Clone)]
+#[derive(Clone, Copy)]
 pub enum Port {
     Grpc,
-    /// Without a certificate of the operator's, the port presents the peer's.
-    Http(Option<Arc<HttpCertificate>>),
+    Http,
 }
 
 /// An urgent handshake, which may be a peer's, doesn't queue behind the others.
 pub async fn handshake(
     stream: TcpStream,
     address: SocketAddr,
-    port: &Port,
+    port: Port,
     security: &Security,
     is_urgent: bool,
 ) -> io::Result<Connection> {
@@ -55,14 +53,13 @@ pub async fn handshake(
     }
     let threads = if is_urgent && is_grpc { None } else { THREADS.as_ref() };
     let runtime = threads.map_or_else(Handle::current, |threads| threads.handle().clone());
-    AbortOnDropHandle::new(runtime.spawn(accept_tls(stream, address, port.clone(), security.clone()))).await?
+    AbortOnDropHandle::new(runtime.spawn(accept_tls(stream, address, port, security.clone()))).await?
 }
 
 async fn accept_tls(stream: TcpStream, address: SocketAddr, port: Port, security: Security) -> io::Result<Connection> {
     let config = match port {
         Port::Grpc => security.grpc_config(),
-        Port::Http(None) => security.http_config(),
-        Port::Http(Some(certificate)) => Ok(certificate.current()),
+        Port::Http => security.http_config(),
     };
     let stream = TlsAcceptor::from(config.map_err(io::Error::other)?).accept(stream).await?;
     let chain = stream.get_ref().1.peer_certificates().and_then(|chain| Chain::from_der(chain).ok());

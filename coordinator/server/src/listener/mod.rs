@@ -6,7 +6,6 @@
 
 mod acceptor;
 mod handshake;
-mod http_certificate;
 mod local;
 mod places;
 
@@ -25,7 +24,6 @@ use crate::task::spawn;
 use acceptor::Acceptor;
 
 pub use handshake::Port;
-pub use http_certificate::{HttpCertificate, https_config};
 pub use local::LocalSocket;
 
 /// BOUND: the accept backlog. The kernel caps it at `net.core.somaxconn`, 4,096 by default. A client that doesn't fit

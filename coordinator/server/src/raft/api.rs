@@ -2,7 +2,7 @@
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterId, Millis, PeerId, Revision, WallTime};
-use rollcall_rollout::{Actor, Command, Proposal};
+use rollcall_rollout::{Actor, Command, Proof, Proposal};
 use tokio::time::Instant;
 
 use crate::storage::DiskSpace;
@@ -147,20 +147,27 @@ pub enum ReadError {
     Stopping,
 }
 
-/// The actor and reason of a membership change, for the audit trail.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+/// Who asked for a change of the peers or the CA, and why.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
     /// The actor.
     pub actor: Actor,
     /// The reason.
     pub reason: Option<String>,
+    /// How the caller authenticated.
+    pub proof: Proof,
 }
 
 impl Origin {
-    /// A proposal of `command` with this actor and reason.
-    pub(super) fn proposal(&self, command: Command) -> Proposal {
-        let Self { actor, reason } = self.clone();
-        Proposal { actor, reason, request_id: None, expected_revision: None, command }
+    /// The coordinator itself.
+    pub fn coordinator(reason: impl Into<String>) -> Self {
+        Self { actor: Actor::coordinator(), reason: Some(reason.into()), proof: Proof::Claimed }
+    }
+
+    /// A proposal of `command` from this origin.
+    pub fn proposal(&self, command: Command) -> Proposal {
+        let Self { actor, reason, proof } = self.clone();
+        Proposal { actor, reason, request_id: None, expected_revision: None, command: command.proved(proof) }
     }
 }
 
@@ -406,4 +413,13 @@ pub struct Capacity {
     pub median_sync: Millis,
     /// The configured `election_timeout`.
     pub election_timeout: Millis,
+}
+
+/// A peer's report on its keys.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub struct KeyReport {
+    /// Whether it has the key of the CA that it knows as current.
+    pub has_ca_key: bool,
+    /// When the operator's certificate for its HTTP port expires.
+    pub http_certificate_expires_at: Option<WallTime>,
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use openraft::errors::{InitializeError, RaftError};
 use rollcall_ident::{ClusterId, PeerId};
-use rollcall_rollout::{Command, Rejection, Reply};
+use rollcall_rollout::{Command, Proof, Rejection, Reply};
+use tokio::sync::MutexGuard;
 use tokio::time::Instant;
 
 use super::api::{MembershipError, Origin};
@@ -17,7 +18,7 @@ use crate::storage::Identity;
 use crate::storage::types::PeerNode;
 
 /// The peer that makes the cluster. No later peer gets this id: entry 1 of the log is the first leader's blank one.
-const FIRST: PeerId = PeerId(1);
+pub const FIRST_PEER: PeerId = PeerId(1);
 
 /// BOUND: for the first peer to elect itself and write.
 const FIRST_WRITES: Duration = Duration::from_secs(15);
@@ -35,8 +36,13 @@ impl Peer {
             let _one_at_a_time = self.inner.joining.lock().await;
             let identity = match self.consensus() {
                 Some(consensus) => unfinished_identity(&consensus)?,
-                None => Identity { cluster: ClusterId(environment::random_id().into_bytes()), peer: FIRST },
+                None => new_identity(),
             };
+            if self.security().requires_tls() {
+                return Err(refused(String::from(
+                    "this peer has the keys of a secure cluster; run `rollcall-coordinator init` or `join`",
+                )));
+            }
             self.check_all_blank(identity, others).await?;
             let consensus = match self.consensus() {
                 Some(consensus) => consensus,
@@ -49,6 +55,25 @@ impl Peer {
             consensus.add_peer(address, origin.clone()).await?;
         }
         Ok(consensus.cluster_id())
+    }
+
+    /// Creates a cluster of this peer alone, or finishes an interrupted attempt. An existing cluster stays as it is.
+    ///
+    /// # Errors
+    /// The call can be repeated.
+    pub async fn init_alone(
+        &self,
+        _adoption: &MutexGuard<'_, ()>,
+        origin: &Origin,
+    ) -> Result<Consensus, MembershipError> {
+        let consensus = match self.consensus() {
+            Some(consensus) => consensus,
+            None => self.store_identity_and_run(new_identity()).await.map_err(|error| unfinished(error.to_string()))?,
+        };
+        if self.security().roster().is_provisional && unfinished_identity(&consensus).is_ok() {
+            self.write_first(&consensus, origin).await?;
+        }
+        Ok(consensus)
     }
 
     async fn check_all_blank(&self, me: Identity, others: &[String]) -> Result<(), MembershipError> {
@@ -87,7 +112,7 @@ impl Peer {
     /// Writes the initial membership and registers the first peer.
     async fn write_first(&self, consensus: &Consensus, origin: &Origin) -> Result<(), MembershipError> {
         let node = PeerNode { grpc_addr: self.address().to_owned() };
-        match consensus.inner.raft.initialize(BTreeMap::from([(FIRST.0, node)])).await {
+        match consensus.inner.raft.initialize(BTreeMap::from([(FIRST_PEER.0, node)])).await {
             // An earlier attempt has already initialised the log.
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
             Err(error) => return Err(unfinished(error.to_string())),
@@ -102,11 +127,15 @@ impl Peer {
         }
         let own = Command::AddPeer { address: self.address().to_owned() };
         match propose_first(consensus, origin, own, deadline).await? {
-            Ok(Reply::PeerAdded(FIRST)) | Err(Rejection::PeerAddressTaken { peer: FIRST, .. }) => Ok(()),
+            Ok(Reply::PeerAdded(FIRST_PEER)) | Err(Rejection::PeerAddressTaken { peer: FIRST_PEER, .. }) => Ok(()),
             Ok(other) => Err(refused(format!("the registry answers {other:?}"))),
             Err(rejection) => Err(refused(rejection.to_string())),
         }
     }
+}
+
+fn new_identity() -> Identity {
+    Identity { cluster: ClusterId(environment::random_id().into_bytes()), peer: FIRST_PEER }
 }
 
 async fn propose_first(
@@ -115,6 +144,8 @@ async fn propose_first(
     command: Command,
     deadline: Instant,
 ) -> Result<Result<Reply, Rejection>, MembershipError> {
+    // A new cluster starts at a feature level that has no proofs.
+    let origin = Origin { proof: Proof::Claimed, ..origin.clone() };
     let applied = consensus.propose_until(origin.proposal(command), deadline).await;
     applied
         .map(|applied| applied.outcome.map_err(|rejection| *rejection))
@@ -125,8 +156,8 @@ async fn propose_first(
 /// cluster.
 fn unfinished_identity(consensus: &Consensus) -> Result<Identity, MembershipError> {
     let identity = consensus.inner.identity;
-    let written = consensus.state().state.peers().contains_key(&FIRST);
-    if identity.peer == FIRST && !written {
+    let written = consensus.state().state.peers().contains_key(&FIRST_PEER);
+    if identity.peer == FIRST_PEER && !written {
         return Ok(identity);
     }
     Err(MembershipError::AlreadyInitialised { cluster: identity.cluster, peer: identity.peer })

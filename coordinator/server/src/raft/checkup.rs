@@ -5,11 +5,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use rollcall_ident::{Millis, PeerId, WallTime};
 
-use super::api::{Capacity, Checkup, MemberStatus};
+use super::api::{Capacity, Checkup, KeyReport, MemberStatus};
 use super::consensus::Consensus;
 use super::wire::{BodyV1, Lane, ReplyV1};
 use crate::environment::{run_blocking, wall_clock};
 use crate::open_files;
+use crate::security::SECURITY_LEVEL;
 
 /// BOUND: a peer that takes longer to answer is reported as unreachable.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,6 +28,8 @@ pub struct Examined {
     pub outcome: Result<Checkup, String>,
     /// `None` if the peer is unreachable or runs version 0.1.0.
     pub capacity: Option<Capacity>,
+    /// `None` if the peer is unreachable or runs a release without TLS.
+    pub keys: Option<KeyReport>,
 }
 
 impl Consensus {
@@ -60,7 +63,24 @@ impl Consensus {
         };
         let answered_at = wall_clock();
         let capacity = if outcome.is_ok() { self.ask_capacity(member.peer).await } else { None };
-        Examined { peer: member.peer, asked_at, answered_at, outcome, capacity }
+        let keys = if outcome.is_ok() { self.ask_key_report(member.peer).await } else { None };
+        Examined { peer: member.peer, asked_at, answered_at, outcome, capacity, keys }
+    }
+
+    pub(super) async fn key_report(&self) -> KeyReport {
+        let security = self.security().clone();
+        let has_ca_key = security.authority().is_some();
+        let expires_at = run_blocking(move || security.http_certificate_expires_at()).await;
+        KeyReport { has_ca_key, http_certificate_expires_at: expires_at.ok().flatten() }
+    }
+
+    async fn ask_key_report(&self, peer: PeerId) -> Option<KeyReport> {
+        if peer == self.peer_id() {
+            return Some(self.key_report().await);
+        }
+        self.state().state.peers().get(&peer)?.facts.as_ref().filter(|facts| facts.feature_level >= SECURITY_LEVEL)?;
+        let ReplyV1::KeyReport(report) = self.ask(peer, BodyV1::KeyReport, QUERY_TIMEOUT).await? else { return None };
+        Some(report)
     }
 
     pub(super) fn capacity(&self) -> Capacity {

@@ -339,6 +339,11 @@ impl Consensus {
         }
     }
 
+    /// Stops this peer with a reason.
+    pub fn fail(&self, reason: String) {
+        self.inner.fatal.send_replace(Some(reason));
+    }
+
     async fn raft_stopped(&self) -> Option<String> {
         // All metrics channels close when openraft's core ends. This one changes least often.
         let mut ended = self.inner.raft.server_metrics();

@@ -13,7 +13,7 @@
 //! | `writing/`, `reading/` | batching and forwarding of writes; linearizable reads |
 //! | `membership/` | adding, removing and moving peers |
 //! | `consensus` | starts the parts above and is their public handle |
-//! | `peer`, `checkup`, `export` | the process's life cycle; facts for `doctor`; saved snapshots |
+//! | `peer`, `keys`, `checkup`, `export` | the process's life cycle; moving the CA key; facts for `doctor`; saved snapshots |
 //! | `bootstrap`, `inbound/` | creating a cluster; serving other peers |
 //!
 //! # Invariants
@@ -33,6 +33,7 @@ mod checkup;
 mod consensus;
 mod export;
 mod inbound;
+mod keys;
 mod leadership;
 mod membership;
 mod peer;
@@ -44,9 +45,10 @@ mod wire;
 mod writing;
 
 pub use api::{
-    Capacity, Checkup, Leadership, MemberStatus, MembershipError, NotProposed, Origin, PeerProblem, ProposeError,
-    RaftStatus, ReadError, Unknown,
+    Capacity, Checkup, KeyReport, Leadership, MemberStatus, MembershipError, NotProposed, Origin, PeerProblem,
+    ProposeError, RaftStatus, ReadError, Unknown,
 };
+pub use bootstrap::FIRST_PEER;
 pub use checkup::Examined;
 pub use consensus::{Consensus, Observers};
 pub use export::{Export, ExportError, ExportTurn};
@@ -63,7 +65,9 @@ pub use crate::storage::types::WriteOutcome;
 /// Internals for the integration tests. A unit test that starts a peer would compile all of openraft a second time.
 #[doc(hidden)]
 pub mod for_tests {
-    pub use super::wire::{BodyV1, CALL, FrameCodec, MAX_FRAME_BYTES, RefusalV1, ReplyV1, RequestV1, open, seal};
+    pub use super::wire::{
+        BodyV1, CALL, ForwardedV1, FrameCodec, MAX_FRAME_BYTES, RefusalV1, ReplyV1, RequestV1, open, seal,
+    };
 
     pub fn openraft(consensus: &super::Consensus) -> &crate::storage::types::Raft {
         &consensus.inner.raft

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use rollcall_ident::{ClusterId, PeerId};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, MutexGuard, watch};
 
 use super::consensus::{Consensus, Observers};
 use super::start_error::StartError;
@@ -130,6 +130,23 @@ impl Peer {
         let dir = self.inner.dir.clone();
         run_blocking(move || dir.store_identity(identity)).await??;
         self.run_as(identity).await
+    }
+
+    /// While the guard is held, nobody else makes this peer part of a cluster.
+    pub async fn lock_adoption(&self) -> MutexGuard<'_, ()> {
+        self.inner.joining.lock().await
+    }
+
+    /// Starts a blank peer under the identity from its enrolment.
+    ///
+    /// # Errors
+    /// See [`start`](Self::start).
+    pub async fn run_enrolled(
+        &self,
+        _adoption: MutexGuard<'_, ()>,
+        identity: Identity,
+    ) -> Result<Consensus, StartError> {
+        self.store_identity_and_run(identity).await
     }
 
     /// Joins a cluster at its leader's request. Idempotent.

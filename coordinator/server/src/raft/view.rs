@@ -52,6 +52,11 @@ impl StateWatch {
         Some(View::of(&self.applied.borrow_and_update()))
     }
 
+    /// Waits until the state meets `condition`. Returns `false` if the peer stops first.
+    pub async fn wait_until(&mut self, mut condition: impl FnMut(&State) -> bool) -> bool {
+        self.applied.wait_for(|applied| condition(&applied.state)).await.is_ok()
+    }
+
     /// Waits until `revision` is applied, and returns the newest state; `None` if that isn't so by the deadline, or the
     /// peer has stopped.
     pub async fn wait_for(&mut self, revision: Revision, deadline: Instant) -> Option<View> {

@@ -24,7 +24,7 @@ const PEER_KEY_FILE: &str = "peer.key";
 const ROSTER_FILE: &str = "roster";
 
 const REPLACE_PEER: &str = "run `rollcall cluster remove-peer`, move the data directory away, and run \
-                            `rollcall-coordinator join`; for an only peer, delete the file and run `rollcall cluster recover`";
+                            `rollcall-coordinator join`; for an only peer, run `rollcall cluster recover`";
 
 /// Why this peer's keys can't be read, stored or used.
 #[derive(Debug, thiserror::Error)]

@@ -12,9 +12,10 @@ use rollcall_ident::PeerId;
 use rollcall_tls::{Authority, Chain, KeyId, PrivateKey};
 use tokio::sync::{Notify, watch};
 
+use super::http_certificate::HttpCertificate;
 use super::own_certificate::OwnCertificate;
 use super::{KeyError, KeyFolder, Roster, lock};
-use crate::environment::run_blocking;
+use crate::environment::{run_blocking, simulated};
 use crate::raft::View;
 use crate::storage::Identity;
 
@@ -55,6 +56,7 @@ pub(super) struct Shared {
     changing: Mutex<()>,
     authority: watch::Sender<Option<Arc<Authority>>>,
     pub certificate: Mutex<Option<Arc<OwnCertificate>>>,
+    pub http_certificate: Option<HttpCertificate>,
     /// The wall time of the last applied entry, in seconds.
     pub log_time: AtomicU64,
     /// Peers that have asked for TLS, although the roster doesn't have their key yet.
@@ -115,6 +117,11 @@ impl Security {
             changing: Mutex::default(),
             authority: watch::Sender::new(None),
             certificate: Mutex::default(),
+            http_certificate: config
+                .http_files
+                .clone()
+                .map(|(chain, key)| HttpCertificate::load(chain, key))
+                .transpose()?,
             log_time: AtomicU64::new(0),
             asked_for_tls: Mutex::default(),
             peer_addresses: Mutex::default(),
@@ -132,7 +139,7 @@ impl Security {
     }
 
     /// Fails if the cluster knows this peer by a key that it doesn't have.
-    pub(crate) fn check_own_key(&self) -> Result<(), KeyError> {
+    fn check_own_key(&self) -> Result<(), KeyError> {
         match self.registered_key() {
             Some(key) if self.0.keys.load().own.as_ref().map(PrivateKey::id) != Some(key) => {
                 Err(self.0.folder.wrong_peer_key())
@@ -234,6 +241,18 @@ impl Security {
             Ok(())
         })
         .await
+    }
+
+    /// Updates the roster if `view` has a newer one.
+    pub async fn follow(&self, view: &View) -> Result<(), KeyError> {
+        self.note_log_time(view.state.now().wall_time);
+        let Some(me) = self.0.identity.get().map(|identity| identity.peer) else { return Ok(()) };
+        if simulated().is_some() || !self.roster().is_outdated_by(&view.state, me) {
+            return Ok(());
+        }
+        let state = view.state.clone();
+        self.update_roster(move |roster| roster.is_outdated_by(&state, me).then(|| Roster::of(&state))).await?;
+        self.check_own_key()
     }
 
     /// Presents `chain` until this peer has a CA key.

@@ -12,6 +12,7 @@ mod admission;
 mod connection;
 mod folder;
 mod handle;
+mod http_certificate;
 mod own_certificate;
 mod roster;
 mod stream;
@@ -24,6 +25,14 @@ pub use own_certificate::is_clock_set;
 pub use rollcall_tls::KeyId;
 pub use roster::Roster;
 pub use stream::Connection;
+
+/// The feature level from which a cluster can have a CA.
+pub(crate) const SECURITY_LEVEL: u32 = 4;
+
+/// Converts a key id to the state's type.
+pub(crate) fn to_state(key: KeyId) -> rollcall_ident::KeyId {
+    rollcall_ident::KeyId(key.0)
+}
 
 /// Locks a mutex whose content stays valid after a panic.
 pub(crate) fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

@@ -14,6 +14,7 @@ use rollcall_tls::{
 };
 use rustls::ServerConfig;
 
+use super::http_certificate::https_config;
 use super::{Security, lock};
 use crate::environment::wall_clock;
 
@@ -46,7 +47,7 @@ impl Security {
     }
 
     /// Records the wall time of the last applied entry.
-    pub fn note_log_time(&self, time: WallTime) {
+    pub(super) fn note_log_time(&self, time: WallTime) {
         if time.0 / 1_000 >= EARLIEST_TIME {
             self.0.log_time.store(time.0 / 1_000, Ordering::Relaxed);
         }
@@ -66,7 +67,15 @@ impl Security {
     }
 
     pub(crate) fn http_config(&self) -> Result<Arc<ServerConfig>, Error> {
-        Ok(self.certificate()?.http.clone())
+        match &self.0.http_certificate {
+            Some(configured) => Ok(configured.current().config),
+            None => Ok(self.certificate()?.http.clone()),
+        }
+    }
+
+    /// When the operator's certificate for the HTTP port expires, if there is one. Blocks.
+    pub(crate) fn http_certificate_expires_at(&self) -> Option<WallTime> {
+        Some(WallTime(self.0.http_certificate.as_ref()?.current().expires_at.as_secs() * 1_000))
     }
 
     /// Connects to other peers by mutual TLS.
@@ -102,7 +111,7 @@ impl Security {
         };
         Ok(OwnCertificate {
             grpc: server_config(&key, &chain)?,
-            http: crate::listener::https_config(chain.to_der(), key.to_der())?,
+            http: https_config(chain.to_der(), key.to_der())?,
             fresh: earliest..unix_time(latest.as_secs() + CERTIFICATE_LIFETIME.as_secs() / 2),
             key,
             chain,

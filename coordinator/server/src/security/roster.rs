@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{PeerId, Revision};
+use rollcall_rollout::{SecurityMode, State};
 use rollcall_tls::KeyId;
 
 /// The CA certificates and the peers' keys. The default is that of an open cluster.
@@ -25,6 +26,35 @@ pub struct Roster {
 }
 
 impl Roster {
+    /// Copies the roster from a state.
+    pub fn of(state: &State) -> Self {
+        Self {
+            revision: state.revision(),
+            is_provisional: false,
+            requires_tls: state.access().mode == SecurityMode::Secure,
+            ca_certificates: state.access().ca.as_ref().map(|ca| ca.chain.clone()).unwrap_or_default(),
+            peers: peers_in(state).collect(),
+        }
+    }
+
+    /// The roster of a peer whose state is still empty.
+    pub fn provisional(me: PeerId, key: KeyId, ca_certificates: Vec<Vec<u8>>) -> Self {
+        let peers = [(me, Some(key.0))].into();
+        Self { revision: Revision(0), is_provisional: true, requires_tls: true, ca_certificates, peers }
+    }
+
+    /// Whether `state` has a newer roster for the peer `me`.
+    pub(super) fn is_outdated_by(&self, state: &State, me: PeerId) -> bool {
+        let access = state.access();
+        let Some(ca) = access.ca.as_ref().filter(|_| state.revision() >= self.revision) else { return false };
+        if self.is_provisional {
+            return access.peer_keys.get(&me).map(|key| KeyId(key.0)) == self.key_of(me);
+        }
+        self.requires_tls != (access.mode == SecurityMode::Secure)
+            || self.ca_certificates.first() != ca.chain.first()
+            || peers_in(state).ne(self.peers.iter().map(|(peer, key)| (*peer, *key)))
+    }
+
     /// The registered key of `peer`.
     pub fn key_of(&self, peer: PeerId) -> Option<KeyId> {
         self.peers.get(&peer).copied().flatten().map(KeyId)
@@ -44,4 +74,8 @@ impl Roster {
     pub(super) fn was_removed(&self, peer: PeerId) -> bool {
         peer.0 <= self.revision.0 && !self.peers.contains_key(&peer)
     }
+}
+
+fn peers_in(state: &State) -> impl Iterator<Item = (PeerId, Option<[u8; 32]>)> {
+    state.peers().keys().map(|peer| (*peer, state.access().peer_keys.get(peer).map(|key| key.0)))
 }

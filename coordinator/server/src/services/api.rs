@@ -266,7 +266,7 @@ impl Api {
             let problem = "isn't checked for changes of the peers; leave it out";
             return Err(convert::FieldError::new("expected_revision", problem).into());
         }
-        Ok(Origin { actor: actor(caller, options.actor)?, reason: reason(options.reason)? })
+        Ok(Origin { actor: actor(caller, options.actor)?, reason: reason(options.reason)?, proof: caller.proof() })
     }
 }
 

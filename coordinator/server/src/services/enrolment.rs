@@ -13,6 +13,7 @@ use tonic::{Code, Request, Response, Status};
 use super::api::{Api, Caller, caller_address};
 use super::certificates;
 use crate::access::{CallerKind, Guard, refuse};
+use crate::authority::enrol_peer;
 use crate::convert::{self, FieldError};
 use crate::raft::{Consensus, View};
 
@@ -39,9 +40,10 @@ impl Enrolments {
         let applicant = match applicant {
             Some(enrol_request::Applicant::Node(node)) => node_applicant(&consensus, node)?,
             Some(enrol_request::Applicant::User(_)) => Applicant::User,
-            Some(enrol_request::Applicant::Peer(_)) | None => {
-                return Err(FieldError::new("applicant", "must be a node, a user or a peer").into());
+            Some(enrol_request::Applicant::Peer(peer)) => {
+                return enrol_peer(&consensus, presented, secret, peer.clone()).await;
             }
+            None => return Err(FieldError::new("applicant", "must be a node, a user or a peer").into()),
         };
         let is_login = applicant == Applicant::User;
         let enrolment = Enrolment { key: KeyId(presented.key.0), secret: secret_hash(secret)?, applicant };

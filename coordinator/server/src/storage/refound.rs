@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _};
 use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, WallTime};
-use rollcall_rollout::{Actor, ChainedRecord, Recovered, Recovery, State};
+use rollcall_rollout::{Actor, ChainedRecord, Recovered, RecoveredAccess, Recovery, State};
 
 use super::disk::VoteV1;
 use super::error::{IoContext as _, StorageError};
@@ -28,12 +28,14 @@ use super::files::create_dir_durable;
 use super::identity::{DataDir, Identity};
 use super::log_store::LogStore;
 use super::recover::{LOG_DIR, SNAPSHOT_DIR, Sizes, Storage};
+use super::refound_keys;
 use super::replace::{self, Replacement};
 use super::snapshot_build::SnapshotBuilder;
 use super::snapshot_file::SnapshotFile;
 use super::snapshot_store::SnapshotStore;
 use super::state_machine::AppliedState;
 use super::types::{Entry, LogId, Membership, PeerNode, StoredMembership, Vote, log_id};
+use crate::security::KeyError;
 
 /// A temporary data directory into which a saved snapshot is installed for reading.
 const SOURCE_DIR: &str = "source";
@@ -51,6 +53,8 @@ pub struct Refounding {
     pub reason: Option<String>,
     /// The time of the recovery on this machine's clock.
     pub wall_time: WallTime,
+    /// The file from `cluster export-ca-key`.
+    pub ca_key: Option<PathBuf>,
 }
 
 /// A summary of the surviving data.
@@ -83,6 +87,10 @@ pub struct Refounded {
     pub freeze: FreezeId,
     /// The folder that keeps the old files.
     pub former_files: Option<PathBuf>,
+    /// What happened to credentials. `None` for an open cluster.
+    pub access: Option<RecoveredAccess>,
+    /// Whether the CA key was lost, so that nodes and people must join again.
+    pub has_new_ca: bool,
 }
 
 /// Why a recovery failed. The data directory is unchanged.
@@ -91,6 +99,27 @@ pub enum RefoundError {
     /// The folder can't be used.
     #[error(transparent)]
     Storage(#[from] StorageError),
+    /// A key file can't be read or written.
+    #[error(transparent)]
+    Keys(#[from] KeyError),
+    /// The exported CA key is the wrong one.
+    #[error(
+        "{} isn't the CA key for this data: {what}; name the matching file from `rollcall cluster export-ca-key`, or leave \
+         out `--ca-key`",
+        path.display()
+    )]
+    CaKey {
+        /// The file.
+        path: PathBuf,
+        /// What is wrong with it.
+        what: String,
+    },
+    /// The nodes' invitation needs the peer's address.
+    #[error("without `--ca-key FILE`, all nodes must join again; give `--advertise HOST:PORT` for their invitation")]
+    NoAddress,
+    /// A new CA would already have expired.
+    #[error("this machine's clock isn't set; correct it, for example with `timedatectl set-ntp true`")]
+    ClockNotSet,
     /// The folder holds no peer.
     #[error(
         "{} holds no peer: name the data directory of a stopped peer of the cluster, or make one of a saved snapshot with \
@@ -152,7 +181,7 @@ pub fn refound_peer(path: &Path, refounding: &Refounding) -> Result<Refounded, R
     let replacement = Replacement::begin(&dir)?;
     let source = Source::open(&dir, path)?;
     let address = refounding.address.clone().unwrap_or_else(|| source.address_of(identity.peer));
-    let refounded = source.refound(replacement.path(), Some(identity.peer), address, refounding)?;
+    let refounded = source.refound(path, replacement.path(), Some(identity.peer), address, refounding)?;
     let former_files = replacement.commit()?;
     Ok(Refounded { former_files, ..refounded })
 }
@@ -179,7 +208,7 @@ pub fn refound_snapshot(file: &Path, path: &Path, refounding: &Refounding) -> Re
     SnapshotStore::open(&source_path.join(SNAPSHOT_DIR))?.0.install(&meta, &snapshot)?;
     let source = Source::open(&source_dir, file)?;
     let address = refounding.address.clone().unwrap_or_default();
-    let refounded = source.refound(replacement.path(), None, address, refounding)?;
+    let refounded = source.refound(path, replacement.path(), None, address, refounding)?;
     drop(source_dir);
     fs::remove_dir_all(&source_path).at("remove", &source_path)?;
     replacement.commit()?;
@@ -251,6 +280,7 @@ impl Source {
     /// Writes the new cluster's files into `target`.
     fn refound(
         self,
+        data_dir: &Path,
         target: &Path,
         peer: Option<PeerId>,
         address: String,
@@ -260,8 +290,19 @@ impl Source {
         let Tail { mut state, mut records, .. } = self.tail;
         let before = state.audit_head();
         let recovery = Recovery { cluster_id: *cluster, peer, address: address.clone() };
-        let Recovered { revision, peer, given_up, freeze, record, .. } =
-            state.recover(Revision(self.last.index), *wall_time, actor, reason.as_deref(), &recovery);
+        let new_ca = refound_keys::store_ca(&state, data_dir, target, &address, refounding)?;
+        let Recovered { revision, peer, given_up, freeze, record, access } = state.recover_with(
+            Revision(self.last.index),
+            *wall_time,
+            actor,
+            reason.as_deref(),
+            &recovery,
+            new_ca.as_ref(),
+        );
+        let access = state.access().ca.is_some().then_some(access);
+        if access.is_some() {
+            refound_keys::store_peer(&state, peer, target)?;
+        }
         records.push(ChainedRecord::new(before, record));
         // Start above every term that this peer saw in the old cluster.
         let term = self.vote.map_or(0, |vote| vote.leader_id.term).max(self.last.leader_id.term) + 1;
@@ -279,7 +320,17 @@ impl Source {
         SnapshotBuilder::new(start, history, old_snapshots).build_successor(&snapshots, &begun, records)?;
         begin_log(&target.join(LOG_DIR), begins, peer)?;
         dir.store_identity(identity)?;
-        Ok(Refounded { identity, address, revision, remains, given_up, freeze, former_files: None })
+        Ok(Refounded {
+            identity,
+            address,
+            revision,
+            remains,
+            given_up,
+            freeze,
+            former_files: None,
+            access,
+            has_new_ca: new_ca.is_some(),
+        })
     }
 }
 

@@ -64,6 +64,13 @@ impl<'a> Replacement<'a> {
     }
 }
 
+impl Drop for Replacement<'_> {
+    /// Removes an uncommitted replacement, which may hold keys. If that fails, the next attempt removes it.
+    fn drop(&mut self) {
+        let _ = remove_if_exists(&self.path);
+    }
+}
+
 /// Moves the parts of a committed replacement into place, if there is one. Returns the folder with the old data.
 pub(super) fn finish(dir: &Path) -> Result<Option<PathBuf>, StorageError> {
     let ready = dir.join(READY);

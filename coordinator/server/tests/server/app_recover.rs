@@ -28,7 +28,7 @@ async fn recovered_cluster_is_frozen_and_uses_higher_fences() {
     cluster.peers[0].stop().await;
 
     let origin = Origin { actor: "ann".to_owned(), reason: Some("burned".to_owned()) };
-    let args = RefoundArgs { advertise: None, origin };
+    let args = RefoundArgs { advertise: None, ca_key: None, origin };
     let folder = dir.clone();
     let made = eventually("the folder is free", || async {
         let (folder, args) = (folder.clone(), args.clone());

@@ -11,16 +11,16 @@ use futures::future::join_all;
 use futures::{Stream, StreamExt as _};
 use openraft::raft::AppendEntriesRequest;
 use rollcall_ident::{PeerId, Revision};
-use rollcall_rollout::Proposal;
+use rollcall_rollout::{Command, Proposal};
 use tonic::{Status, Streaming};
 
 use super::heartbeat;
 use crate::environment::run_blocking;
-use crate::raft::api::{NotProposed, ProposeError, ReadError};
+use crate::raft::api::{NotProposed, Origin, ProposeError, ReadError};
 use crate::raft::consensus::Consensus;
 use crate::raft::peer::{JoinError, Peer};
-use crate::raft::wire::{self, BodyV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1};
-use crate::security::{ConnectionInfo, NotAdmitted, Sender};
+use crate::raft::wire::{self, BodyV1, ChangeV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1};
+use crate::security::{ConnectionInfo, KeyId, NotAdmitted, Sender};
 use crate::storage::types::TypeConfig;
 use crate::storage::{LogIdV1, SnapshotReceiver};
 
@@ -94,14 +94,14 @@ impl Receiver {
                 Err(JoinError::Start(error)) => ReplyV1::Failed(error.to_string()),
             }),
             _ => match self.admit(&request) {
-                Ok(consensus) => Ok(answer_admitted(&consensus, request.body).await),
+                Ok((consensus, sender)) => Ok(answer_admitted(&consensus, sender, request.body).await),
                 Err(refusal) => Ok(self.refuse(&request, refusal)),
             },
         }
     }
 
     /// Checks that a message comes from a member of this cluster and is addressed to this peer.
-    fn admit(&self, request: &RequestV1) -> Result<Consensus, RefusalV1> {
+    fn admit(&self, request: &RequestV1) -> Result<(Consensus, Sender), RefusalV1> {
         let addressed = request.to;
         let consensus = self.peer.consensus().ok_or(RefusalV1::Blank { addressed })?;
         if consensus.inner.stopping.load(Ordering::Relaxed) {
@@ -117,8 +117,11 @@ impl Receiver {
         if consensus.was_removed(request.from) {
             return Err(RefusalV1::Removed { cluster, peer: request.from });
         }
-        self.admit_sender(request.from)?;
-        Ok(consensus)
+        let sender = self.admit_sender(request.from)?;
+        if sender == Sender::WithoutKey && needs_key(&request.body, &consensus) {
+            return Err(RefusalV1::NotAdmitted { what: NotAdmitted::NeedsTls.to_string() });
+        }
+        Ok((consensus, sender))
     }
 
     fn refuse(&self, request: &RequestV1, refusal: RefusalV1) -> ReplyV1 {
@@ -195,7 +198,7 @@ impl Receiver {
             self.stop_if_too_old(frame);
             ReplyV1::Failed(status.message().to_owned())
         })?;
-        let consensus = self.admit(&request).map_err(|refusal| self.refuse(&request, refusal))?;
+        let (consensus, _) = self.admit(&request).map_err(|refusal| self.refuse(&request, refusal))?;
         match request.body {
             BodyV1::Append(append) => append.try_into().map(|append| (consensus, append)).map_err(ReplyV1::Failed),
             _ => Err(ReplyV1::Failed(String::from("only appends go into a stream of appends"))),
@@ -206,7 +209,7 @@ impl Receiver {
     /// levels before it writes, so this peer must have been downgraded.
     fn stop_if_too_old(&self, frame: &[u8]) {
         let Some(RequestHeadV1 { cluster, from, to }) = wire::header_if_unknown(frame) else { return };
-        let Ok(consensus) = self.admit(&RequestV1 { cluster, from, to, body: BodyV1::Members }) else { return };
+        let Ok((consensus, _)) = self.admit(&RequestV1 { cluster, from, to, body: BodyV1::Members }) else { return };
         let why = format!(
             "peer {from} sends entries that this binary ({}, feature level {}) doesn't know: the cluster runs a newer \
              release. Start this peer with it; its data is as it was",
@@ -221,7 +224,7 @@ impl Receiver {
         let Some(first) = frames.message().await? else { return Err(Status::invalid_argument("no snapshot came")) };
         let request = open(&first)?;
         let consensus = match self.admit(&request) {
-            Ok(consensus) => consensus,
+            Ok((consensus, _)) => consensus,
             Err(refusal) => return Ok(self.refuse(&request, refusal)),
         };
         let BodyV1::SnapshotHead(head) = request.body else {
@@ -254,6 +257,27 @@ impl Receiver {
     }
 }
 
+/// Whether a request vouches for a caller, changes credentials, or changes a peer that has a key. Anybody can pose as a
+/// peer that has not run `join`, so such a peer may not send it.
+fn needs_key(body: &BodyV1, consensus: &Consensus) -> bool {
+    match body {
+        BodyV1::Propose { writes, .. } => writes.iter().any(|write| {
+            use Command::{Access, AddPeer, MovePeer, Proved, RemovePeer};
+            matches!(
+                write.proposal.command,
+                Proved(_) | Access(_) | AddPeer { .. } | MovePeer { .. } | RemovePeer { .. }
+            )
+        }),
+        BodyV1::Change(ChangeV1::RemovePeer { peer, .. } | ChangeV1::PeerMoved { peer, .. }) => {
+            !consensus.security().roster().lacks_key(*peer)
+        }
+        BodyV1::Change(ChangeV1::AddPeer { .. } | ChangeV1::RemovePeerWithProof { .. }) | BodyV1::Promote { .. } => {
+            true
+        }
+        _ => false,
+    }
+}
+
 async fn install(
     consensus: &Consensus,
     head: &wire::SnapshotHeadV1,
@@ -271,7 +295,7 @@ async fn install(
     }
 }
 
-async fn answer_admitted(consensus: &Consensus, body: BodyV1) -> ReplyV1 {
+async fn answer_admitted(consensus: &Consensus, sender: Sender, body: BodyV1) -> ReplyV1 {
     let (raft, membership) = (&consensus.inner.raft, &consensus.inner.membership);
     match body {
         BodyV1::Vote(request) => reply(raft.vote(request.into()).await, |vote| ReplyV1::Vote(vote.into())),
@@ -295,6 +319,14 @@ async fn answer_admitted(consensus: &Consensus, body: BodyV1) -> ReplyV1 {
         BodyV1::Checkup => ReplyV1::Checkup(Box::new(consensus.checkup().await)),
         BodyV1::WhichProcess => ReplyV1::Process(membership.process),
         BodyV1::Capacity => ReplyV1::Capacity(consensus.capacity()),
+        BodyV1::KeyReport => ReplyV1::KeyReport(consensus.key_report().await),
+        BodyV1::CaKey { pin } => ReplyV1::CaKey(consensus.give_ca_key(sender, KeyId(pin)).await),
+        BodyV1::TakeCaKey { pin, revision } => {
+            ReplyV1::CaKeyTaken(consensus.take_ca_key(sender, KeyId(pin), revision).await.is_some())
+        }
+        BodyV1::Promote { address } => {
+            ReplyV1::Changed(consensus.add_peer(&address, Origin::coordinator("it has enrolled")).await.map(Some))
+        }
         BodyV1::SnapshotHead(_) | BodyV1::SnapshotChunk(_) => {
             ReplyV1::Failed(String::from("a snapshot has a stream of its own"))
         }

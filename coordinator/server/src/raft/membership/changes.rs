@@ -13,11 +13,12 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use rollcall_ident::PeerId;
-use rollcall_rollout::{Command, Reply, State};
+use rollcall_rollout::{Command, Proof, Reply, State};
 use tokio::time::{Instant, timeout};
 
 use super::Membership;
 use crate::raft::api::{Leadership, MemberStatus, MembershipError, Origin, ProposeError};
+use crate::raft::view::StateWatch;
 use crate::raft::wire::{
     self, BodyV1, CallError, ChangeV1, IdentityV1, Lane, RefusalV1, ReplyV1, check_address, identify,
 };
@@ -44,18 +45,27 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 const JOIN: Duration = Duration::from_secs(10);
 
+/// BOUND: the wait for the new CA key after a removal.
+const ROTATION: Duration = Duration::from_secs(5);
+
 type WriteError = RaftError<TypeConfig, ClientWriteError<TypeConfig>>;
 
 impl Membership {
     pub async fn add_peer(&self, address: &str, origin: Origin) -> Result<PeerId, MembershipError> {
         check_address(address)
             .map_err(|expected| MembershipError::BadAddress { address: address.to_owned(), expected })?;
-        let added = self.change(ChangeV1::AddPeer { address: address.to_owned(), origin }).await?;
+        let added = self.change(ChangeV1::AddPeer { address: address.to_owned(), origin: origin.into() }).await?;
         added.ok_or_else(|| unfinished(String::from("the leader didn't say which id it has")))
     }
 
     pub async fn remove_peer(&self, peer: PeerId, origin: Origin) -> Result<(), MembershipError> {
-        self.change(ChangeV1::RemovePeer { peer, origin }).await.map(drop)
+        // The entries of an open cluster carry no proof, so that older peers can read them.
+        let change = if origin.proof == Proof::Claimed || self.state().access().ca.is_none() {
+            ChangeV1::RemovePeer { peer, origin: origin.into() }
+        } else {
+            ChangeV1::RemovePeerWithProof { peer, proof: origin.proof, origin: origin.into() }
+        };
+        self.change(change).await.map(drop)
     }
 
     pub async fn transfer_leader(&self, to: PeerId) -> Result<(), MembershipError> {
@@ -116,8 +126,15 @@ impl Membership {
         let this = self.clone();
         let work = spawn(async move {
             match change {
-                ChangeV1::AddPeer { address, origin } => this.add_peer_here(&address, origin).await.map(Some),
-                ChangeV1::RemovePeer { peer, origin } => this.remove_peer_here(peer, origin).await.map(|()| None),
+                ChangeV1::AddPeer { address, origin } => {
+                    this.add_peer_here(&address, origin.with(Proof::Claimed)).await.map(Some)
+                }
+                ChangeV1::RemovePeer { peer, origin } => {
+                    this.remove_peer_here(peer, origin.with(Proof::Claimed)).await.map(|()| None)
+                }
+                ChangeV1::RemovePeerWithProof { peer, origin, proof } => {
+                    this.remove_peer_here(peer, origin.with(proof)).await.map(|()| None)
+                }
                 ChangeV1::MoveLeader { to } => this.move_leader_here(to).await.map(|()| None),
                 ChangeV1::PeerMoved { peer, address } => this.move_peer_here(peer, &address).await.map(|()| None),
             }
@@ -132,6 +149,12 @@ impl Membership {
     async fn add_peer_here(&self, address: &str, origin: Origin) -> Result<PeerId, MembershipError> {
         let _one_at_a_time = self.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
         self.finish_joint_consensus().await?;
+        if self.state().access().ca.is_some() && registered_at(&self.state(), address).is_none() {
+            let what = format!(
+                "no peer has enrolled at {address}; run `rollcall invite peer`, then `rollcall-coordinator join` on that machine"
+            );
+            return Err(MembershipError::Refused { what });
+        }
         let found = self.identify(address).await?;
         let level = self.state().feature_level();
         if found.feature_level < level {
@@ -264,6 +287,7 @@ impl Membership {
     async fn remove_peer_here(&self, peer: PeerId, origin: Origin) -> Result<(), MembershipError> {
         let one_at_a_time = self.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
         self.finish_joint_consensus().await?;
+        self.check_may_remove(peer, &origin)?;
         let members = self.members_here();
         let registered = self.state().peers().contains_key(&peer);
         let Some(member) = members.iter().find(|member| member.peer == peer) else {
@@ -294,6 +318,29 @@ impl Membership {
             self.change_registry(Command::RemovePeer { peer }, &origin).await?;
         }
         tracing::info!(peer = peer.0, "a peer was removed");
+        // The leader's tasks replace the CA key. If that takes longer, they finish it in the background.
+        let mut applied = StateWatch::new(self.applied.clone());
+        let _ = timeout(
+            ROTATION,
+            applied.wait_until(|state| !state.peers().contains_key(&peer) && !state.access().needs_rotation),
+        )
+        .await;
+        Ok(())
+    }
+
+    /// ORDER: Raft's membership changes before the registry does, so `apply` would refuse too late.
+    fn check_may_remove(&self, peer: PeerId, origin: &Origin) -> Result<(), MembershipError> {
+        let state = self.state();
+        let allowed = state.authorize(&origin.proposal(Command::RemovePeer { peer }), state.now());
+        allowed.map_err(|rejection| MembershipError::Refused { what: rejection.to_string() })?;
+        let security = self.directory.clients().security();
+        if security.roster().key_of(peer).is_some() && security.authority().is_none() {
+            let me = self.peer_id();
+            let what = format!(
+                "the leader, peer {me}, needs the CA key to replace it; run `rollcall-coordinator join` there first"
+            );
+            return Err(MembershipError::Refused { what });
+        }
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use rollcall_ident::PeerId;
-use rollcall_rollout::{Actor, Command};
+use rollcall_rollout::Command;
 use tokio::time::timeout;
 
 use super::Membership;
@@ -116,7 +116,7 @@ impl Membership {
         }
         let registered = self.state().peers().get(&peer).is_some_and(|known| known.address != address);
         if registered {
-            let origin = Origin { actor: Actor::coordinator(), reason: Some(format!("it was at {known}")) };
+            let origin = Origin::coordinator(format!("it was at {known}"));
             self.change_registry(Command::MovePeer { peer, address: address.to_owned() }, &origin).await?;
         }
         if known != address {

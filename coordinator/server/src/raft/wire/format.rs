@@ -10,7 +10,7 @@ use rollcall_ident::{ClusterId, ClusterTime, PeerId, Revision, WallTime};
 use rollcall_rollout::{Actor, Command, Proposal, Rejection, Reply, Stamp};
 
 use super::messages::*;
-use crate::raft::api::{Checkup, MemberStatus, MembershipError, NotProposed, Origin, PeerProblem, ReadError, Unknown};
+use crate::raft::api::{Checkup, MemberStatus, MembershipError, NotProposed, PeerProblem, ReadError, Unknown};
 use crate::storage::types::{PeerNode, WriteOutcome};
 use crate::storage::{DiskSpace, EntryV1, LogIdV1, MembershipV1, PayloadV1, StoredMembershipV1, VoteV1};
 
@@ -31,7 +31,7 @@ fn samples() -> Vec<(&'static str, Bytes)> {
     let vote = VoteV1 { term: 7, node: 3, committed: true };
     let id = LogIdV1 { term: 6, index: 300 };
     let (cluster, peer) = (ClusterId([0xAB; 16]), PeerId(3));
-    let origin = || Origin { actor: Actor("ada".to_owned()), reason: None };
+    let origin = || super::OriginV1 { actor: Actor("ada".to_owned()), reason: None };
     let address = || "10.0.0.3:7400".to_owned();
     let membership = || MembershipV1 {
         configs: vec![BTreeSet::from([1, 3])],

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::client::{Lane, PeerClient};
-use super::messages::{BodyV1, IdentityV1, ReplyV1};
+use super::client::{CallError, Lane, PeerClient};
+use super::messages::{BodyV1, IdentityV1, RefusalV1, ReplyV1};
 
 /// BOUND: one query.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,6 +23,9 @@ pub async fn identify(client: &PeerClient) -> Result<IdentityV1, String> {
         match client.call(Lane::Control, BodyV1::Identify, QUERY_TIMEOUT).await {
             Ok(ReplyV1::Identity(identity)) => return Ok(identity),
             Ok(other) => return Err(client.unexpected(&other).to_string()),
+            Err(error @ CallError::Refused { refusal: RefusalV1::NotAdmitted { .. }, .. }) => {
+                return Err(error.to_string());
+            }
             Err(error) if error.is_unsent() && Instant::now() + RETRY_PAUSE < deadline => sleep(RETRY_PAUSE).await,
             Err(error) => return Err(error.to_string()),
         }

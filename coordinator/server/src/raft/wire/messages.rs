@@ -10,9 +10,11 @@ use std::sync::Arc;
 use bincode::{CodecError, Decode, Encode, Kind};
 use bytes::Bytes;
 use rollcall_ident::{ClusterId, PeerId, Revision};
-use rollcall_rollout::Proposal;
+use rollcall_rollout::{Actor, Proof, Proposal};
 
-use crate::raft::api::{Capacity, Checkup, MemberStatus, MembershipError, NotProposed, Origin, ReadError, Unknown};
+use crate::raft::api::{
+    Capacity, Checkup, KeyReport, MemberStatus, MembershipError, NotProposed, Origin, ReadError, Unknown,
+};
 use crate::storage::types::WriteOutcome;
 use crate::storage::{EntryV1, LogIdV1, StoredMembershipV1, VoteV1};
 
@@ -63,13 +65,42 @@ pub enum BodyV1 {
     TransferLeader(TransferLeaderV1),
     Identify,
     Join,
-    Propose { writes: Vec<ForwardedV1>, timeout_ms: u64 },
-    ReadIndex { timeout_ms: u64 },
+    Propose {
+        writes: Vec<ForwardedV1>,
+        timeout_ms: u64,
+    },
+    ReadIndex {
+        timeout_ms: u64,
+    },
     Change(ChangeV1),
     Members,
     Checkup,
     WhichProcess,
     Capacity,
+    KeyReport,
+    /// Asks for a CA key.
+    CaKey {
+        pin: [u8; 32],
+    },
+    /// Tells the receiver to fetch a CA key from the sender, once it has applied `revision`.
+    TakeCaKey {
+        pin: [u8; 32],
+        revision: Revision,
+    },
+    /// The sender has enrolled and asks to become a voter.
+    Promote {
+        address: String,
+    },
+}
+
+/// A private key as PEM.
+#[derive(Clone, PartialEq, Encode, Decode)]
+pub struct KeyPemV1(pub String);
+
+impl std::fmt::Debug for KeyPemV1 {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("KeyPemV1(…)")
+    }
 }
 
 /// A write that a follower forwards to the leader.
@@ -120,10 +151,30 @@ pub struct TransferLeaderV1 {
 /// A membership change, forwarded to the leader.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
 pub enum ChangeV1 {
-    AddPeer { address: String, origin: Origin },
-    RemovePeer { peer: PeerId, origin: Origin },
+    AddPeer { address: String, origin: OriginV1 },
+    RemovePeer { peer: PeerId, origin: OriginV1 },
     MoveLeader { to: PeerId },
     PeerMoved { peer: PeerId, address: String },
+    RemovePeerWithProof { peer: PeerId, origin: OriginV1, proof: Proof },
+}
+
+/// An [`Origin`] without its proof.
+#[derive(Debug, Clone, PartialEq, Encode, Decode)]
+pub struct OriginV1 {
+    pub actor: Actor,
+    pub reason: Option<String>,
+}
+
+impl OriginV1 {
+    pub fn with(self, proof: Proof) -> Origin {
+        Origin { actor: self.actor, reason: self.reason, proof }
+    }
+}
+
+impl From<Origin> for OriginV1 {
+    fn from(Origin { actor, reason, .. }: Origin) -> Self {
+        Self { actor, reason }
+    }
 }
 
 /// The answer to a message.
@@ -149,6 +200,9 @@ pub enum ReplyV1 {
     Checkup(Box<Checkup>),
     Process(ProcessId),
     Capacity(Capacity),
+    KeyReport(KeyReport),
+    CaKey(Option<KeyPemV1>),
+    CaKeyTaken(bool),
 }
 
 /// The reply to `Identify`.

@@ -252,7 +252,11 @@ impl Cluster {
 }
 
 pub fn origin() -> Origin {
-    Origin { actor: Actor(String::from("test")), reason: Some(String::from("a test")) }
+    Origin {
+        actor: Actor(String::from("test")),
+        reason: Some(String::from("a test")),
+        proof: rollcall_rollout::Proof::Claimed,
+    }
 }
 
 /// An observable write that creates a channel.

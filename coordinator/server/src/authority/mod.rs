@@ -1,0 +1,89 @@
+//! The life of the cluster's certificate authority (CA): its creation, its key's way to each peer, and its rotation.
+//!
+//! # Invariants
+//! - The CA key never enters the log. It goes only to registered peer keys and to an admin who exports it.
+//! - A key is on disk before the entry that names it is proposed. Repeating an interrupted call finishes it.
+
+mod create;
+mod enrol;
+mod join;
+mod rotate;
+mod service;
+mod upkeep;
+
+use std::time::Duration;
+
+use rollcall_ident::WallTime;
+use rollcall_rollout::{CaCertificates, Proposal, Reply};
+use rollcall_tls::Authority;
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+use crate::convert;
+use crate::raft::{Consensus, View};
+use crate::security::{KeyError, is_clock_set, to_state};
+
+pub use enrol::enrol_peer;
+pub use rotate::rotate_after_removals;
+pub use service::Authorities;
+pub use upkeep::keep_up;
+
+/// BOUND: one read or write, including an election.
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The public part of a CA, as the state holds it.
+pub fn certificates_of(authority: &Authority) -> CaCertificates {
+    let chain = authority.certificates();
+    let expires_at = WallTime(chain.first().not_after.as_secs() * 1_000);
+    CaCertificates { pin: to_state(authority.pin()), chain: chain.to_der(), expires_at }
+}
+
+/// Reads linearizably, and updates the roster.
+async fn read(consensus: &Consensus) -> Result<View, Status> {
+    let view = consensus.read(Instant::now() + STEP_TIMEOUT).await.map_err(|error| convert::not_read(&error))?;
+    consensus.security().follow(&view).await?;
+    Ok(view)
+}
+
+/// Writes, and waits until this peer's state and roster include the entry.
+async fn write(consensus: &Consensus, proposal: Proposal) -> Result<Reply, Status> {
+    let deadline = Instant::now() + STEP_TIMEOUT;
+    let applied = consensus.propose_until(proposal, deadline).await.map_err(|error| convert::not_proposed(&error))?;
+    let reply = applied.outcome.map_err(|rejection| convert::refused(&rejection))?;
+    let view = consensus.applied().wait_for(applied.revision, deadline).await;
+    let behind = || convert::unknown_outcome(format!("done, at revision {}, but this peer lags", applied.revision));
+    consensus.security().follow(&view.ok_or_else(behind)?).await?;
+    Ok(reply)
+}
+
+fn refusal(reason: &str, message: impl Into<String>) -> Status {
+    convert::problem(Code::FailedPrecondition, reason, message)
+}
+
+/// The current CA. If this peer lacks the key, it asks the others first.
+async fn current(consensus: &Consensus) -> Result<std::sync::Arc<Authority>, Status> {
+    let security = consensus.security();
+    if security.pin().is_none() {
+        return Err(refusal(
+            "cluster_is_open",
+            "this cluster is open and has no CA; run `rollcall cluster secure` on a peer",
+        ));
+    }
+    consensus.fetch_current_ca_key().await?;
+    security.authority().ok_or_else(|| {
+        let message = format!("peer {} doesn't have the CA key yet; see `rollcall doctor`", consensus.peer_id());
+        convert::retry_later("ca_key_missing", message)
+    })
+}
+
+/// A CA made with an unset clock would have expired decades ago.
+fn check_clock() -> Result<(), Status> {
+    let message = "this machine's clock isn't set; correct it, for example with `timedatectl set-ntp true`";
+    if is_clock_set() { Ok(()) } else { Err(refusal("clock_not_set", message)) }
+}
+
+impl From<KeyError> for Status {
+    fn from(error: KeyError) -> Self {
+        refusal("key_unusable", error.to_string())
+    }
+}
