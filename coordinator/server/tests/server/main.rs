@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't go on says where")]
 
 mod app_support;
+mod peer_admission;
 mod process;
 mod raft_support;
 mod storage_support;

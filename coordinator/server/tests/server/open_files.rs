@@ -1,5 +1,6 @@
 //! A peer under a low limit on open files.
 
+use std::io::Write as _;
 use std::process::Command;
 
 use rollcall_coordinator::open_files::FileBudget;
@@ -19,6 +20,10 @@ async fn peer_raises_its_limit_and_refuses_sessions_before_files_run_out() {
     let (child, address) = started(&mut limited);
     let mut operator = ClusterServiceClient::connect(format!("http://{address}")).await.unwrap();
     operator.init(v1::InitClusterRequest::default()).await.unwrap();
+
+    // An open cluster never closes these for being idle, so the sessions below must evict them.
+    let unauthenticated: Vec<_> = (0..HARD_LIMIT).map(|_| std::net::TcpStream::connect(&address).unwrap()).collect();
+    unauthenticated.iter().for_each(|mut stream| drop(stream.write_all(b"PRI")));
 
     let open = |number| Session::open(&address, Identity::new(number, "web.default").hello());
     let mut sessions = Vec::new();

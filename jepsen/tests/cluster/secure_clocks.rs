@@ -1,0 +1,83 @@
+//! A secure cluster after a long pause and with wrong clocks.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
+use rollcall_jepsen::binaries::Binaries;
+use rollcall_tls::{Connector, InvitationKind, Pinned, UnixTime};
+
+use crate::support::secured::assert_refused;
+use crate::support::{Peers, eventually};
+
+/// Wraps the programs so that their wall clock follows [`set_clock`].
+fn with_fake_clock(peers: &Peers) -> Binaries {
+    let mut libraries =
+        fs::read_dir("/usr/lib").unwrap().map(|entry| entry.unwrap().path().join("faketime/libfaketimeMT.so.1"));
+    let library =
+        libraries.find(|path| path.exists()).expect("libfaketime is missing: . scripts/needs.sh; need_nemeses");
+    let (folder, clock) = (peers.path().join("fake-clock"), peers.path().join("clock"));
+    fs::create_dir(&folder).unwrap();
+    for name in ["rollcall", "rollcall-node", "rollcall-coordinator"] {
+        let program = peers.programs.folder.join(name);
+        let script = format!(
+            "#!/bin/sh\nLD_PRELOAD={library:?} FAKETIME_TIMESTAMP_FILE={clock:?} FAKETIME_DONT_FAKE_MONOTONIC=1 \
+             FAKETIME_CACHE_DURATION=1 NO_FAKE_STAT=1 exec {program:?} \"$@\"\n"
+        );
+        fs::write(folder.join(name), script).unwrap();
+        fs::set_permissions(folder.join(name), Permissions::from_mode(0o755)).unwrap();
+    }
+    set_clock(peers, "+0");
+    Binaries::in_folder(&folder).unwrap()
+}
+
+fn set_clock(peers: &Peers, offset: &str) {
+    fs::write(peers.path().join("clock.new"), format!("{offset}\n")).unwrap();
+    fs::rename(peers.path().join("clock.new"), peers.path().join("clock")).unwrap();
+}
+
+/// Checks a peer's certificate against the true time.
+#[tokio::main(flavor = "current_thread")]
+async fn handshake(address: &str, trust: Pinned) {
+    Connector::new(trust, None).unwrap().connect(address).await.unwrap();
+}
+
+#[test]
+fn cluster_that_was_off_for_a_year_comes_back_and_renews_while_running() {
+    let mut peers = Peers::secure(3);
+    peers.programs = with_fake_clock(&peers);
+    let mut agent = peers.start_joined_agent("node-1");
+    let epoch = peers.await_session(0, "node-1", 0);
+    agent.kill().unwrap();
+    peers.machines.iter_mut().for_each(|machine| machine.kill());
+
+    set_clock(&peers, "+365d");
+    (0..3).for_each(|index| peers.start(index));
+    agent.start().unwrap();
+    peers.await_session(0, "node-1", epoch);
+    assert_refused(&peers.as_admin(&["channel", "list"]), &["expired", "rollcall login"]);
+
+    // A login checks the dates of the peer's certificate. The one from the start has expired by now.
+    set_clock(&peers, "+500d");
+    eventually("a person logs in again", || {
+        peers.as_admin(&["login", &peers.invite(0, InvitationKind::User, &["ann"])]);
+        peers.as_admin(&["channel", "list"]).status.success().then_some(())
+    });
+}
+
+#[test]
+fn peer_with_a_wrong_clock_is_admitted_and_presents_a_valid_certificate() {
+    let mut peers = Peers::secure(3);
+    let wrong = with_fake_clock(&peers);
+    let to_1970 = format!("-{}d", UnixTime::now().as_secs() / 86_400 - 1);
+    for (name, offset) in [("ahead", "+3650d"), ("behind", &to_1970)] {
+        peers.machines[2].kill();
+        set_clock(&peers, offset);
+        peers.machines[2].start(&wrong);
+        peers.local(2, &["channel", "create", name]);
+        handshake(&peers.machines[2].grpc, Pinned { pin: peers.await_authority(0).pin(), peer_time: None });
+    }
+    peers.machines.push(peers.new_machine());
+    peers.machines[3].start(&wrong);
+    assert_refused(&peers.coordinator(3, &["init"], ""), &["clock", "timedatectl"]);
+    assert_refused(&peers.join(3, &peers.invite(0, InvitationKind::Peer, &[])), &["1970", "timedatectl"]);
+}

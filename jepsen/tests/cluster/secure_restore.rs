@@ -1,0 +1,95 @@
+//! `snapshot restore` and `cluster recover` of a secure cluster.
+
+use std::fs;
+use std::process::Output;
+
+use rollcall_tls::InvitationKind::{Peer, User};
+use rollcall_tls::{PrivateKey, files};
+use serde_json::{Value, json};
+
+use crate::support::secured::{assert_refused, join_node};
+use crate::support::{Peers, done};
+
+fn file(peers: &Peers, name: &str) -> String {
+    peers.path().join(name).to_str().unwrap().to_owned()
+}
+
+fn back_up_and_lose_the_disk(peers: &mut Peers) {
+    done(&peers.as_admin(&["cluster", "export-ca-key", &file(peers, "ca.key")]));
+    done(&peers.as_admin(&["snapshot", "save", &file(peers, "backup")]));
+    peers.machines[0].kill();
+    peers.machines[0].lose_disk();
+}
+
+fn restore(peers: &Peers, more: &[&str]) -> Output {
+    let (backup, dir) = (file(peers, "backup"), peers.machines[0].dir.to_str().unwrap());
+    peers.as_admin(&[&["-o", "json", "snapshot", "restore", &backup, "--data-dir", dir], more].concat())
+}
+
+fn security_in(output: &Output) -> Value {
+    serde_json::from_str::<Value>(&done(output)).unwrap()["security"].take()
+}
+
+#[test]
+fn restore_with_the_ca_key_keeps_agents_and_suspends_people() {
+    let mut peers = Peers::secure(1);
+    let _agent = peers.start_joined_agent("node-1");
+    let (epoch, invitation) = (peers.await_session(0, "node-1", 0), peers.invite(0, Peer, &[]));
+    peers.local(0, &["key", "create", "ci", "--role", "viewer"]);
+    back_up_and_lose_the_disk(&mut peers);
+
+    files::write_private(&peers.path().join("other.key"), &PrivateKey::generate().unwrap().to_pem()).unwrap();
+    assert_refused(&restore(&peers, &["--ca-key", &file(&peers, "other.key")]), &["another cluster", "export-ca-key"]);
+    let security = security_in(&restore(&peers, &["--ca-key", &file(&peers, "ca.key")]));
+    assert_eq!((&security["nodes"], &security["suspended_users"]), (&json!(["node-1"]), &json!(["ann"])));
+    assert_eq!((&security["ca_replaced"], &security["voided_key_count"]), (&json!(false), &json!(1)));
+    peers.start(0);
+    peers.await_session(0, "node-1", epoch);
+    assert_refused(&peers.as_admin(&["node", "list"]), &["user confirm"]);
+    peers.local(0, &["user", "confirm", "ann"]);
+    done(&peers.as_admin(&["node", "list"]));
+    let new = peers.add_blank();
+    assert_refused(&peers.join(new, &invitation), &["rollcall invite peer"]);
+    done(&peers.join(new, &peers.invite(0, Peer, &[])));
+}
+
+#[test]
+fn restore_without_the_ca_key_makes_one_invitation_for_all_nodes() {
+    let mut peers = Peers::secure(1);
+    let agents = ["node-1", "node-2"].map(|name| peers.start_joined_agent(name));
+    let epoch = peers.await_session(0, "node-2", 0);
+    back_up_and_lose_the_disk(&mut peers);
+
+    assert_refused(&restore(&peers, &[]), &["--advertise"]);
+    let security = security_in(&restore(&peers, &["--advertise", &peers.endpoints()]));
+    assert_eq!((&security["ca_replaced"], &security["nodes"]), (&json!(true), &json!(["node-1", "node-2"])));
+    let invitation = fs::read_to_string(security["invitation_file"].as_str().unwrap()).unwrap();
+    peers.start(0);
+    peers.local(0, &["user", "confirm", "ann"]);
+    for agent in &agents {
+        done(&join_node(agent, &invitation));
+        peers.await_session(0, &agent.name, epoch);
+    }
+    assert_refused(&peers.as_admin(&["node", "list"]), &["CA"]);
+    done(&peers.as_admin(&["login", &peers.invite(0, User, &["ann"])]));
+    done(&peers.as_admin(&["node", "list"]));
+}
+
+#[test]
+fn recover_keeps_the_ca_and_the_agents() {
+    let mut peers = Peers::secure(2);
+    let _agent = peers.start_joined_agent("node-1");
+    let (epoch, pin) = (peers.await_session(1, "node-1", 0), peers.await_authority(1).pin());
+    peers.machines.iter_mut().for_each(|machine| machine.kill());
+
+    let dir = peers.machines[1].dir.to_str().unwrap();
+    let printed = done(&peers.as_admin(&["cluster", "recover", "--force", "--data-dir", dir]));
+    assert!(printed.contains("user confirm") && printed.contains("node-1"), "{printed}");
+    peers.start(1);
+    peers.await_session(1, "node-1", epoch);
+    assert_refused(&peers.as_admin(&["node", "list"]), &["user confirm"]);
+    peers.machines[0].lose_disk();
+    peers.start(0);
+    done(&peers.join(0, &peers.invite(1, Peer, &[])));
+    assert_eq!((peers.voter_count(0), peers.await_authority(0).pin()), (2, pin));
+}
