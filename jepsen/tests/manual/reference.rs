@@ -120,7 +120,7 @@ fn api_tables_list_every_rpc_with_its_request_fields() {
             // Several RPCs may share a request type. Each row lists the fields that its RPC uses.
             let users = service.method.iter().filter(|rpc| rpc.input_type().rsplit('.').next() == Some(request.name()));
             let cells: Vec<_> = users.map(|rpc| &rows.iter().find(|row| row[0] == rpc.name()).unwrap()[1]).collect();
-            let listed: BTreeSet<&str> = cells.iter().flat_map(|cell| cell.split(", ")).collect();
+            let listed: BTreeSet<&str> = cells.iter().flat_map(|cell| cell.split_terminator(", ")).collect();
             let fields: BTreeSet<&str> = request.field.iter().map(|field| field.name()).collect();
             assert!(cells.is_empty() || listed == fields, "{} has {fields:?}, not {listed:?}", request.name());
         }
