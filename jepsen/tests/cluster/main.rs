@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
+mod access;
 mod access_history;
 mod agent_upgrade;
 mod cli;
