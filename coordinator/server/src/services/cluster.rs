@@ -93,6 +93,7 @@ impl ClusterService for Clusters {
         let origin = Api::origin(&caller, options)?;
         let consensus = self.0.consensus()?;
         let address = convert::endpoint("address", &address)?;
+        self.0.confirm(&caller, &consensus.state().state)?;
         let adding = consensus.clone();
         let added = spawn(async move { adding.add_peer(&address, origin).await });
         let added = added.await.map_err(|error| Status::internal(error.to_string()))?;
@@ -108,6 +109,7 @@ impl ClusterService for Clusters {
         let v1::RemovePeerRequest { peer_id, options } = request.into_inner();
         let origin = Api::origin(&caller, options)?;
         let consensus = self.0.consensus()?;
+        self.0.confirm(&caller, &consensus.state().state)?;
         let removing = consensus.clone();
         let removed = spawn(async move { removing.remove_peer(PeerId(peer_id), origin).await });
         let removed = removed.await.map_err(|error| Status::internal(error.to_string()))?;
