@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_proto::v1::NodeApplicant;
-use rollcall_tls::Connector;
+use rollcall_tls::{Connector, EnrolError};
 use tokio::time::{sleep, timeout};
 
 use super::client::{Router, Session, SessionEnd};
@@ -41,6 +41,7 @@ pub async fn run_session(
             sleep(pause).await;
         } else {
             let _ = timeout(pause, files.changed()).await;
+            sessions.denial_count = 0;
         }
     }
 }
@@ -68,6 +69,7 @@ impl Sessions {
         let end = self.session.run(&endpoint, connector, &self.configured, &mut self.endpoints).await;
         self.session.node.metrics.note_session(false);
         if self.endpoints.failure_count() == 0 {
+            self.denial_count = 0;
             self.logged.clear();
         }
         if end.is_about_credentials() {
@@ -105,7 +107,14 @@ impl Sessions {
         } else {
             tracing::error!("no session: {blocked}. Services keep running");
         }
-        if blocked.is_transient() { self.endpoints.advance() } else { REFUSED_PAUSE }
+        // A lagging peer may refuse an enrolment that another accepts.
+        let is_denial = matches!(blocked, Blocked::Enrolment(EnrolError::Refused(_)));
+        self.denial_count += usize::from(is_denial);
+        if blocked.is_transient() || is_denial && self.denial_count <= self.endpoints.count() {
+            self.endpoints.advance()
+        } else {
+            REFUSED_PAUSE
+        }
     }
 
     fn pause_after(&mut self, endpoint: &str, end: &SessionEnd) -> Duration {
