@@ -96,6 +96,7 @@ need_deny() {
 # The other tools that the manual's examples use.
 need_manual() {
     local tool
+    command -v pgrep >/dev/null || install_without_service procps
     for tool in curl jq openssl; do
         command -v $tool >/dev/null && continue
         echo "installing Debian's $tool"

@@ -18,6 +18,7 @@ macro_rules! pages {
 }
 
 pages! {
+    access_page_works: "docs/access.md",
     api_page_works: "docs/api.md",
     audit_page_works: "docs/audit.md",
     backup_page_works: "docs/backup.md",
@@ -32,12 +33,15 @@ pages! {
     packs_page_works: "docs/packs.md",
     restarts_page_works: "docs/restarts.md",
     rollouts_page_works: "docs/rollouts.md",
+    secure_cluster_page_works: "docs/secure-cluster.md",
+    securing_page_works: "docs/securing.md",
+    security_page_works: "docs/security.md",
     troubleshooting_page_works: "docs/troubleshooting.md",
     upgrade_page_works: "docs/upgrade.md",
     readme_works: "README.md",
 }
 
-fn run_page(path: &str) {
+pub fn run_page(path: &str) {
     let mut shell = Shell::start();
     if let Err(error) = runner::run(&mut shell, &Page::load(path)) {
         println!("{}", shell.log_tails());

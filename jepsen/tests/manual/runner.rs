@@ -61,6 +61,7 @@ fn run_command(shell: &mut Shell, text: &str, shown: &str) -> Result<()> {
     let expected = text.split_once("  # exit code ").map_or(Ok(0), |(_, code)| code.parse())?;
     let command = without_comment(text);
     let script = NOT_RUN.iter().find(|(listed, _)| *listed == command).map_or(command, |(_, check)| check);
+    let script = &on_hosts(text, pasted(shell, script)?);
     let in_background = command.ends_with('&');
     let may_wait = !shown.is_empty() && (in_background || is_query(command));
     let deadline = Instant::now() + STATE_TIMEOUT;
@@ -77,6 +78,25 @@ fn run_command(shell: &mut Shell, text: &str, shown: &str) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Completes an invitation such as `rollcall-node-…` from earlier output. A command for a real machine, with `sudo`,
+/// must have been printed as a whole.
+fn pasted(shell: &Shell, command: &str) -> Result<String> {
+    let Some(start) = command.split_whitespace().find_map(|word| word.strip_suffix('…')) else {
+        return Ok(command.to_owned());
+    };
+    let complete = |output: String| {
+        let rest = output.split_whitespace().find_map(|word| word.strip_prefix(start))?;
+        Some(command.replace('…', rest)).filter(|line| !line.contains("sudo") || output.contains(line))
+    };
+    shell.outputs().find_map(complete).with_context(|| format!("no command printed `{command}`"))
+}
+
+/// Applies a comment such as `# on node-1, node-2`. See `hosts.sh`.
+fn on_hosts(text: &str, script: String) -> String {
+    let Some((_, hosts)) = text.split_once("  # on ") else { return script };
+    hosts.split(", ").map(|host| format!("on {host} '{}'\n", script.replace('\'', r"'\''"))).collect()
 }
 
 /// Whether the command only looks at a state that changes with time, so that a reader would repeat it.

@@ -57,7 +57,13 @@ impl Shell {
 
     /// What the last script has printed so far, on stdout and stderr.
     pub fn output(&self) -> String {
-        String::from_utf8_lossy(&fs::read(self.script_file().with_extension("out")).unwrap_or_default()).into_owned()
+        self.outputs().next().unwrap_or_default()
+    }
+
+    /// The output of each script, newest first.
+    pub fn outputs(&self) -> impl Iterator<Item = String> {
+        let files = (1..=self.command_count).rev().map(|number| self.folder.path().join(format!("{number}.out")));
+        files.map(|file| String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).into_owned())
     }
 
     /// Runs `script`, which must end with `code`, and returns its output.
