@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
+use rollcall_ident::UserName;
 use rollcall_proto::v1;
 use rollcall_tls::InvitationKind;
 use serde_json::json;
@@ -26,7 +27,7 @@ Examples:
     Secure {
         /// The first admin [default: the user who ran sudo, or admin]
         #[arg(long, value_name = "NAME", conflicts_with = "finish")]
-        admin: Option<String>,
+        admin: Option<UserName>,
         /// Refuse all callers without a key from now on
         #[arg(long)]
         finish: bool,
@@ -81,20 +82,14 @@ pub async fn fetch_status(read: &ReadArgs, app: &App) -> Result<SecurityView, Fa
 }
 
 /// Repeating it prints new invitations, so an interrupted run can be resumed.
-async fn secure(admin: Option<String>, write: WriteArgs, app: &App) -> Outcome {
+async fn secure(admin: Option<UserName>, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::AuthorityRequest { options: Some(write.clone().into_wire()) };
-    match app.client.call(request, async |channel, request| authority(channel).secure(request).await).await {
-        Err(failure) if !failure.is_refusal("already_secure") => return Err(failure),
-        _ => {}
-    }
+    app.client.call(request, async |channel, request| authority(channel).secure(request).await).await?;
     let view = fetch_status(&ReadArgs::default(), app).await?;
     if view.mode == "secure" {
         return app.output.show_change(&view, "the cluster is already secure").map(|()| Exit::Done);
     }
-    app.output.show_change(
-        &view,
-        "The cluster has a CA, and agents enrol by themselves. Callers without a key still work.",
-    )?;
+    app.output.show_change(&view, "The cluster has a CA. Agents enrol by themselves once every peer has joined.")?;
     if app.output.format() != Format::Table {
         app.output.note("next: `rollcall --local invite peer` and `rollcall --local invite user NAME --role admin`");
         return Ok(Exit::Done);
@@ -106,10 +101,11 @@ async fn secure(admin: Option<String>, write: WriteArgs, app: &App) -> Outcome {
     };
     let uses = view.without_key.iter().filter(|caller| caller.kind == "peer").map(|_| 1).sum();
     if uses > 0 {
-        invite("\nRun on each other peer:", InvitationKind::Peer, v1::InviteRequest { uses, ..Default::default() })
+        invite("\nRun now on each other peer:", InvitationKind::Peer, v1::InviteRequest { uses, ..Default::default() })
             .await?;
     }
-    let user = admin.or_else(|| std::env::var("SUDO_USER").ok()).unwrap_or_else(|| "admin".to_owned());
+    let user = admin.or_else(|| std::env::var("SUDO_USER").ok()?.parse().ok());
+    let user = user.map_or("admin".to_owned(), |user| user.to_string());
     let request = v1::InviteRequest { user, grant: grant(&[Role::Admin], Vec::new()), ..Default::default() };
     invite("\nRun on your own machine:", InvitationKind::User, request).await?;
     app.output

@@ -1,6 +1,7 @@
 //! `rollcall login` and `rollcall whoami`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use rollcall_proto::v1;
@@ -14,6 +15,9 @@ use crate::contexts::{Context, Contexts, user_of};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::duration;
 use crate::view::{CallerView, ContextView};
+
+/// BOUND: the handshake with one peer. It is as long as that of an enrolment.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Log in to a secure cluster with an invitation, and make it the current context
 #[derive(Debug, Args)]
@@ -82,7 +86,7 @@ async fn expect_same_cluster(context: &Context, enrolment: &Enrolment) -> Result
     let stored = Connector::new(Pinned { pin, peer_time: None }, None)?;
     let invited = Connector::new(enrolment.trust, None)?;
     for address in &enrolment.endpoints {
-        if invited.connect(address).await.is_err() {
+        if !matches!(tokio::time::timeout(PROBE_TIMEOUT, invited.connect(address)).await, Ok(Ok(_))) {
             continue;
         }
         return match stored.connect(address).await {
