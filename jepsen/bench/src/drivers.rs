@@ -1,0 +1,59 @@
+//! Measures the drivers on a machine with systemd: an idle agent with ten supervised services, and the time that a step
+//! takes with each driver. Needs root. The machine's disk is in memory, so the step times include no syncs.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use rollcall_harness::binaries::Binaries;
+use serde_json::Value;
+use tokio::process::Command;
+
+use crate::report::Findings;
+use crate::row::Row;
+
+/// Runs the benchmark.
+pub async fn measure(quick: bool) -> Result<Findings> {
+    // A full run covers two rounds of health checks.
+    let (rollouts, idle_seconds) = if quick { (5, 5) } else { (31, 60) };
+    let results = run_script(rollouts, idle_seconds).await?;
+    let (idle, rollouts) = results.split_first().context("the script printed nothing")?;
+    let (memory, cpu) = (number(idle, "/memory_kib")? / 1024.0, number(idle, "/cpu_us")? / 1e4 / f64::from(idle_seconds));
+    // The drivers take turns.
+    let supervise = median_step_ms(rollouts.iter().step_by(2))?;
+    let systemd = median_step_ms(rollouts.iter().skip(1).step_by(2))?;
+    let rows = vec![
+        Row::new("drivers.memory", "ten services: memory of the agent", memory, "MiB").at_most(24.0).note("with its helpers"),
+        Row::new("drivers.cpu", "ten services: CPU of the agent", cpu, "% of a core").at_most(1.0).note("with its helpers and hooks"),
+        Row::new("drivers.step", "extra time of a step through systemd, p50", systemd - supervise, "ms")
+            .at_most(100.0)
+            .note(format!("{systemd:.0} ms, and {supervise:.0} ms with supervise")),
+    ];
+    Ok(Findings { rows })
+}
+
+async fn run_script(rollouts: u32, idle_seconds: u32) -> Result<Vec<Value>> {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let output = Command::new(repository.join("scripts/machines"))
+        .args(["run", "bash", "-c", include_str!("drivers.sh"), "drivers.sh"])
+        .args([rollouts.to_string(), idle_seconds.to_string()])
+        .current_dir(repository.join("jepsen/tests/machines"))
+        .env("PROGRAMS", Binaries::find()?.folder.canonicalize()?)
+        .kill_on_drop(true)
+        .output()
+        .await
+        .context("can't start scripts/machines")?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Ok(serde_json::Deserializer::from_slice(&output.stdout).into_iter().collect::<Result<_, _>>()?)
+}
+
+/// The time of a step without its hooks. The stop and the start count, because the service itself needs no time.
+fn median_step_ms<'a>(rollouts: impl Iterator<Item = &'a Value>) -> Result<f64> {
+    let time = |rollout| Ok(number(rollout, "/steps/0/timings/total_ms")? - number(rollout, "/steps/0/timings/hooks_ms")?);
+    let mut times: Vec<f64> = rollouts.map(time).collect::<Result<_>>()?;
+    times.sort_by(f64::total_cmp);
+    times.get(times.len() / 2).copied().context("no rollout was measured")
+}
+
+fn number(value: &Value, pointer: &str) -> Result<f64> {
+    value.pointer(pointer).and_then(Value::as_f64).with_context(|| format!("{pointer} is missing in {value}"))
+}
