@@ -92,6 +92,10 @@ fn meant_hook(name: &str, path: &Path) -> Option<Hook> {
         None => (name, ""),
     };
     let letters = letters_of(stem);
+    // Releases from before this hook existed may have a helper such as `preflight.sh`.
+    if letters == Hook::Preflight.name() && !ending.is_empty() {
+        return None;
+    }
     let is_same = |hook: &Hook| letters_of(hook.name()) == letters;
     if let Some(hook) = Hook::ALL.into_iter().find(is_same).filter(|_| ending != "txt" || is_runnable(path)) {
         return Some(hook);

@@ -12,11 +12,11 @@ use rollcall_steps::Target;
 
 use super::{ServiceContext, ServiceError, fetch};
 use crate::disk::Journal;
-use crate::driver::{Installation, UnitRecord};
+use crate::driver::{Installation, StartBlock, UnitRecord, find_running};
 use crate::package::{FetchError, Release};
 use crate::systemd::UnitName;
 
-const PLACEHOLDER: &str = "adopted/unit/0/19700101000000";
+const PLACEHOLDER: &str = "adopted/unit/unknown/19700101000000";
 
 /// The release of a unit that was adopted without one.
 #[must_use]
@@ -67,6 +67,24 @@ impl ReleaseToAdopt {
         fetch(context, &target).await.map_err(|error| error.to_string())?;
         Ok(target.release)
     }
+}
+
+/// Refuses a change of the driver or the unit that would leave the former process running or the former unit blocked.
+pub(super) fn check_same_driver(context: &ServiceContext, has_release: bool) -> Result<(), ServiceError> {
+    let ServiceContext { layout, node, group, .. } = context;
+    let former = match (UnitRecord::load(layout).name.parse::<UnitName>().ok(), &context.unit) {
+        // The unit was never adopted or started, for example because its name was wrong.
+        (Some(former), None) if !has_release && !StartBlock::of(&former).is_set() => {
+            UnitRecord::update(layout, |record| *record = UnitRecord::default())?;
+            None
+        }
+        (Some(former), None) => Some(former.to_string()),
+        (Some(former), Some(unit)) => (former != *unit && StartBlock::of(&former).is_set()).then(|| former.to_string()),
+        (None, Some(_)) => find_running(layout, node.node_id, group, node.boot_id, None)
+            .map(|found| format!("process {}", found.instance.pid)),
+        (None, None) => None,
+    };
+    former.map_or(Ok(()), |former| Err(ServiceError::DriverChanged { former, group: group.clone() }))
 }
 
 /// Records the unit, and adopts it as `release` unless a step has already changed it.

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::ServiceContext;
-use super::adoption::{ReleaseToAdopt, placeholder, register_unit};
+use super::adoption::{ReleaseToAdopt, check_same_driver, placeholder, register_unit};
 use super::health::{HealthSettings, HealthView, watch_health};
 use super::neighbours::drain_for_reboots;
 use super::post_run::run_post_run;
@@ -37,6 +37,17 @@ pub enum ServiceError {
         release: String,
         /// Why it can't be fetched.
         problem: String,
+    },
+    /// The config names another driver or unit than before.
+    #[error(
+        "its driver or unit has changed, but the agent still manages {former}. Undo the change, or take the [[service]] out, \
+         run `rollcall-node retire {group}`, and add it again"
+    )]
+    DriverChanged {
+        /// The former unit or process.
+        former: String,
+        /// The service's group.
+        group: rollcall_ident::GroupName,
     },
     /// One of the service's tasks ended, which is a bug.
     #[error("the {part} of {group} has ended unexpectedly")]
@@ -69,6 +80,7 @@ impl Service {
     ) -> Result<Self, ServiceError> {
         let mut journal = Journal::open(&context.layout.journal())?;
         restore_current(&context, &mut journal)?;
+        check_same_driver(&context, journal.state().current.is_some())?;
         if let Some(unit) = context.unit.clone() {
             register_unit(&context, &mut journal, &unit, adopt).await?;
             let current = journal.state().current.clone();

@@ -5,7 +5,9 @@ use std::io::{Read, Seek, SeekFrom};
 use std::sync::Arc;
 
 use rollcall_ident::ReleaseIdent;
-use rollcall_steps::{Action, Event, Facts, Failure, FailureReason, Hook, Instance, Phase, StepState, decide};
+use rollcall_steps::{
+    Action, Event, Facts, Failure, FailureReason, Hook, Instance, Milestone, Phase, StepState, decide,
+};
 
 use super::engine::{Engine, failure};
 use super::hooks::failure_of;
@@ -22,7 +24,8 @@ impl Engine {
     pub(super) async fn start(&mut self, with_init: bool) -> Result<(), JournalError> {
         self.begin(Phase::Starting).await?;
         let step = self.step();
-        self.end_installation(Some(&step.opened.to));
+        let has_installed = step.milestones.contains(&Milestone::Installed { hook_ran: true });
+        self.end_installation(has_installed.then_some(&step.opened.to));
         if let Some(instance) = self.instance_of(&step.opened.to).filter(|_| !self.is_unit_blocked()) {
             // The agent started this process and crashed before journalling it.
             return self.record_instance(instance).await;

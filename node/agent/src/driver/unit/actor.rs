@@ -15,7 +15,7 @@ use rollcall_ident::ReleaseIdent;
 use rollcall_steps::{Hook, Instance};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::{StartBlock, UnitRecord};
 use crate::disk::DiskError;
@@ -29,6 +29,9 @@ use crate::systemd::{Bus, BusError, UnitName, UnitState, last_output};
 
 /// The pause before the next attempt to reach systemd.
 const RECONNECT_DELAY: Duration = Duration::from_secs(5);
+
+/// BOUND: the wait for the final state of a unit whose start has failed.
+const SETTLE_LIMIT: Duration = Duration::from_secs(5);
 
 /// BOUND: the journal lines in a health detail, and the length of each. The coordinator keeps 1 KiB.
 const DETAIL_LINES: u32 = 3;
@@ -191,6 +194,15 @@ impl UnitActor {
             self.changed().await;
             self.read().await?;
         }
+        // The process may have exited before systemd has noticed. The failure must show the state after that.
+        let deadline = Instant::now() + SETTLE_LIMIT;
+        while self.main.is_none()
+            && !self.state.is_at_rest()
+            && !self.state.awaits_restart()
+            && timeout_at(deadline, self.changed()).await.is_ok()
+        {
+            self.read().await?;
+        }
         let instance = self.view.borrow().instance.clone();
         match instance.filter(|_| old_invocation.as_ref() != Some(&self.state.invocation)) {
             Some(instance) => Ok(instance),
@@ -293,6 +305,7 @@ impl UnitActor {
         match self.state.problem() {
             Some(problem) => problem,
             None if self.block.is_set() => format!("{}; a step has stopped it", self.state),
+            None if self.state.is_active() => format!("{}, but its main process has exited", self.state),
             None => self.state.to_string(),
         }
     }
