@@ -13,6 +13,7 @@
 pub mod agent;
 pub mod api;
 pub mod binaries;
+pub mod cgroups;
 pub mod cluster;
 pub mod depot;
 pub mod interrupt;

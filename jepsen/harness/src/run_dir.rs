@@ -53,6 +53,7 @@ impl Drop for RunDir {
         if let Err(error) = kill_processes_of(&self.path) {
             eprintln!("{error:#}");
         }
+        crate::cgroups::remove_empty();
     }
 }
 

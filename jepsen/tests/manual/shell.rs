@@ -96,5 +96,6 @@ impl Drop for Shell {
         // These fail only if the session has already ended.
         let _ = self.child.kill();
         let _ = self.child.wait();
+        rollcall_harness::cgroups::remove_empty();
     }
 }
