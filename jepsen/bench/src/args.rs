@@ -61,6 +61,8 @@ pub enum Part {
     /// Resource use of an idle cluster.
     #[value(name = "P8", alias = "idle")]
     Idle,
+    /// An agent with ten services, and a step through systemd. Needs root.
+    Drivers,
 }
 
 impl Args {

@@ -17,13 +17,18 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let (rollouts, idle_seconds) = if quick { (5, 5) } else { (31, 60) };
     let results = run_script(rollouts, idle_seconds).await?;
     let (idle, rollouts) = results.split_first().context("the script printed nothing")?;
-    let (memory, cpu) = (number(idle, "/memory_kib")? / 1024.0, number(idle, "/cpu_us")? / 1e4 / f64::from(idle_seconds));
+    let (memory, cpu) =
+        (number(idle, "/memory_kib")? / 1024.0, number(idle, "/cpu_us")? / 1e4 / f64::from(idle_seconds));
     // The drivers take turns.
     let supervise = median_step_ms(rollouts.iter().step_by(2))?;
     let systemd = median_step_ms(rollouts.iter().skip(1).step_by(2))?;
     let rows = vec![
-        Row::new("drivers.memory", "ten services: memory of the agent", memory, "MiB").at_most(24.0).note("with its helpers"),
-        Row::new("drivers.cpu", "ten services: CPU of the agent", cpu, "% of a core").at_most(1.0).note("with its helpers and hooks"),
+        Row::new("drivers.memory", "ten services: memory of the agent", memory, "MiB")
+            .at_most(24.0)
+            .note("with its helpers"),
+        Row::new("drivers.cpu", "ten services: CPU of the agent", cpu, "% of a core")
+            .at_most(1.0)
+            .note("with its helpers and hooks"),
         Row::new("drivers.step", "extra time of a step through systemd, p50", systemd - supervise, "ms")
             .at_most(100.0)
             .note(format!("{systemd:.0} ms, and {supervise:.0} ms with supervise")),
@@ -48,7 +53,8 @@ async fn run_script(rollouts: u32, idle_seconds: u32) -> Result<Vec<Value>> {
 
 /// The time of a step without its hooks. The stop and the start count, because the service itself needs no time.
 fn median_step_ms<'a>(rollouts: impl Iterator<Item = &'a Value>) -> Result<f64> {
-    let time = |rollout| Ok(number(rollout, "/steps/0/timings/total_ms")? - number(rollout, "/steps/0/timings/hooks_ms")?);
+    let time =
+        |rollout| Ok(number(rollout, "/steps/0/timings/total_ms")? - number(rollout, "/steps/0/timings/hooks_ms")?);
     let mut times: Vec<f64> = rollouts.map(time).collect::<Result<_>>()?;
     times.sort_by(f64::total_cmp);
     times.get(times.len() / 2).copied().context("no rollout was measured")

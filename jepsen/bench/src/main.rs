@@ -10,6 +10,7 @@ mod args;
 mod client;
 mod connection;
 mod drive;
+mod drivers;
 mod etcd;
 mod failover;
 mod fleet;
@@ -106,6 +107,7 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::Handshakes => handshakes::measure(quick).await,
         Part::Rollout => rollout::measure(quick).await,
         Part::Start => start::measure(quick).await,
+        Part::Drivers => drivers::measure(quick).await,
         Part::Idle => idle::measure(quick).await,
     }
 }

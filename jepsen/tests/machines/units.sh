@@ -47,6 +47,7 @@ running_unit_is_adopted_and_drained() {
     rm "$SITE/shared/hold-preflight"
     eventually test -e "$SITE/shared/held"
     shows '"primary": true' node get m1 -o json
+    fails expect '*rollback*' rollcall rollout status "$rollout"
     started 0
     release_hold
     finish
@@ -94,7 +95,7 @@ failure_shows_state_and_journal() {
     app_release bad
     hook health-check 'exit 2'
     begin app bad
-    shows 'unit_failed*app.service is failed*exited with 7*unknown option' rollout status "$rollout"
+    shows 'unit failed*app.service is failed*exited with 7*unknown option' rollout status "$rollout"
     shows 'app.service is failed*unknown option' explain m1
     roll app 1
     started 'bad 1'
@@ -196,6 +197,8 @@ bad_units_are_named_and_not_stopped() {
 
 retire_leaves_the_unit_running() {
     on m1 systemctl stop rollcall-node
+    sed -i '/^driver/,$d' "$SITE/m1/etc/rollcall/node.toml"
+    expect '*still manages app.service*retire app.default*' on m1 timeout 60 rollcall-node --config /etc/rollcall/node.toml
     sed -i '/service/,$d' "$SITE/m1/etc/rollcall/node.toml"
     on m1 rollcall-node --config /etc/rollcall/node.toml retire app.default
     expect active property m1 app ActiveState

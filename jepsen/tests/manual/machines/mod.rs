@@ -17,7 +17,8 @@ use crate::tree;
 
 const INSTALL_PAGE: &str = "docs/install.md";
 const REDIS_PAGE: &str = "docs/redis-on-debian.md";
-pub const PAGES: [&str; 2] = [INSTALL_PAGE, REDIS_PAGE];
+const SYSTEMD_PAGE: &str = "docs/systemd.md";
+pub const PAGES: [&str; 3] = [INSTALL_PAGE, REDIS_PAGE, SYSTEMD_PAGE];
 
 #[test]
 fn install_page_makes_a_cluster_that_rolls_through_reboots_and_kills() {
@@ -63,6 +64,21 @@ fn redis_page_upgrades_debians_units_without_losing_a_write() {
         assert_eq!(stored.get(&write.key), Some(&Some(write.value)), "{} is lost", write.key);
     }
     assert_eq!(ledger.missed(), Vec::<String>::new());
+}
+
+#[test]
+fn systemd_page_adds_a_unit() {
+    reader::follow(&Site::start(), &Page::load(SYSTEMD_PAGE));
+}
+
+#[test]
+fn systemd_driver_rolls_units_and_names_bad_ones() {
+    Site::start().run(". units.sh");
+}
+
+#[test]
+fn supervised_services_live_in_scopes_until_the_shutdown() {
+    Site::start().run(". scopes.sh");
 }
 
 #[test]
