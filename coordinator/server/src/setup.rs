@@ -16,7 +16,7 @@ use tonic::transport::Channel;
 use crate::config::InitArgs;
 
 /// BOUND: the wait for a peer that is still starting.
-const STARTUP_WAIT: Duration = Duration::from_secs(3);
+const STARTUP_WAIT: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Why a command failed. Repeating it is safe.

@@ -82,7 +82,7 @@ fn bad_invitations_name_the_remedy_and_leave_the_peer_blank() {
     let address = &peers.machines[new].grpc;
     assert_refused(&peers.as_admin(&["cluster", "add-peer", address]), &["rollcall-coordinator join"]);
     done(&peers.coordinator(new, &["join", &good], ""));
-    assert_refused(&peers.join(late, &good), &["used", "rollcall invite peer"]);
+    assert_refused(&peers.join(late, &good), &["no use left", "rollcall invite peer"]);
 }
 
 #[test]

@@ -54,8 +54,8 @@ fn thousands_of_unauthenticated_connections_are_bounded_and_keep_no_agent_out() 
     peers.await_session(0, "node-1", steady_epoch);
     done(&peers.as_admin(&["channel", "create", "during-the-flood"]));
     flood.retain(is_open);
-    // A handshake that finishes may briefly exceed the second limit of 1,024.
-    assert!(flood.len() <= 2_100, "{} connections are open", flood.len());
+    // There are 1,024 places before the end of the handshake, and as many after it.
+    assert!(flood.len() <= 2_048, "{} connections are open", flood.len());
 
     flood.push(connect(&peers.machines[0].http, b"GET /healthz HT"));
     while let Some(stream) = flood.pop() {

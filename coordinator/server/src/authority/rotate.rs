@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rollcall_rollout::AccessCommand;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic::Status;
 
 use super::{STEP_TIMEOUT, certificates_of, current, read, refusal, write};
@@ -45,11 +45,13 @@ pub async fn rotate_after_removals(consensus: Consensus) {
     while authorities.wait_for(Option::is_some).await.is_ok()
         && applied.wait_until(|state| state.access().needs_rotation).await
     {
+        let keys = consensus.state().state.access().peer_keys.clone();
         match rotate(&consensus, &origin).await {
             Ok(()) => pause = RETRY_FIRST,
             Err(status) => {
                 tracing::warn!(error = status.message(), "could not replace the CA key; retrying");
-                sleep(pause).await;
+                // Another peer with a key may complete the majority.
+                let _ = timeout(pause, applied.wait_until(|state| state.access().peer_keys != keys)).await;
                 pause = (pause * 2).min(RETRY_LAST);
             }
         }

@@ -59,7 +59,7 @@ impl Security {
 
     /// Whether the gRPC port accepts TLS. It does from before the enrolment on, whose answer may be lost.
     pub(crate) fn serves_tls(&self) -> bool {
-        self.0.identity.get().is_some() && self.0.keys.load().own.is_some()
+        self.0.identity.get().is_some() && self.pin().is_some() && self.0.keys.load().own.is_some()
     }
 
     pub(crate) fn grpc_config(&self) -> Result<Arc<ServerConfig>, Error> {

@@ -79,3 +79,17 @@ impl Roster {
 fn peers_in(state: &State) -> impl Iterator<Item = (PeerId, Option<[u8; 32]>)> {
     state.peers().keys().map(|peer| (*peer, state.access().peer_keys.get(peer).map(|key| key.0)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn golden_bytes_of_version_1() {
+        let roster = Roster::provisional(PeerId(5), KeyId([7; 32]), vec![vec![8, 9]]);
+        let roster = Roster { revision: Revision(6), is_provisional: false, ..roster };
+        let sealed = bincode::seal(bincode::Kind::PEER_ROSTER, &roster);
+        assert_eq!(sealed[..4], [0xC5, 9, 1, 0]);
+        assert_eq!(sealed[12..], [&[6, 0, 1, 1, 2, 8, 9, 1, 5, 1][..], &[7; 32]].concat());
+    }
+}

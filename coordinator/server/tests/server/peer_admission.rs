@@ -22,8 +22,12 @@ async fn send(channel: &Channel, cluster: ClusterId, from: u64, body: BodyV1) ->
     let mut client = tonic::client::Grpc::new(channel.clone());
     client.ready().await.unwrap();
     let frame = wire::seal(&RequestV1 { cluster, from: PeerId(from), to: PeerId(1), body });
-    wire::open(client.unary(Request::new(frame), wire::CALL.parse().unwrap(), FrameCodec).await.unwrap().get_ref())
-        .unwrap()
+    match client.unary(Request::new(frame), wire::CALL.parse().unwrap(), FrameCodec).await {
+        Err(status) if status.code() == tonic::Code::Unauthenticated => {
+            ReplyV1::Refused(RefusalV1::NotAdmitted { what: status.message().to_owned() })
+        }
+        reply => wire::open(reply.unwrap().get_ref()).unwrap(),
+    }
 }
 
 fn is_refused(reply: &ReplyV1) -> bool {
@@ -51,7 +55,7 @@ async fn senders_speak_only_for_themselves_and_only_registered_keys_get_the_ca_k
         assert!(is_refused(&send(&plain, id, without_key, BodyV1::Propose { writes, timeout_ms: 1_000 }).await));
     }
 
-    let mut access = v1::access_service_client::AccessServiceClient::new(local);
+    let mut access = v1::access_service_client::AccessServiceClient::new(local.clone());
     let pem = access.status(v1::SecurityStatusRequest::default()).await.unwrap().into_inner().ca_certificate;
     let folder = KeyFolder::open(&first.dir).unwrap();
     let authority = Authority::new(folder.load_ca_key(pin).unwrap().unwrap(), Chain::from_pem(&pem).unwrap()).unwrap();
@@ -66,4 +70,16 @@ async fn senders_speak_only_for_themselves_and_only_registered_keys_get_the_ca_k
     assert!(is_refused(&send(&certified, id, 1, ca_key()).await));
     let registered = connect_as(1, folder.load_peer_key().unwrap().unwrap());
     assert!(matches!(send(&registered, id, 1, ca_key()).await, ReplyV1::CaKey(Some(_))));
+
+    // A rotation needs the new key on a majority. It also ends the admission of open connections.
+    let mut authorities = AuthorityServiceClient::new(local.clone());
+    let refusal = authorities.rotate(v1::AuthorityRequest::default()).await.unwrap_err();
+    assert!(refusal.message().contains("no majority"), "{refusal}");
+    v1::cluster_service_client::ClusterServiceClient::new(local)
+        .remove_peer(v1::RemovePeerRequest { peer_id: without_key, options: None })
+        .await
+        .unwrap();
+    authorities.rotate(v1::AuthorityRequest::default()).await.unwrap();
+    assert!(is_refused(&send(&certified, id, NEW, BodyV1::Members).await));
+    assert!(!is_refused(&send(&registered, id, 1, BodyV1::Members).await));
 }

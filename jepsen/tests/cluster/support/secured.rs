@@ -98,7 +98,8 @@ impl Peers {
 
     /// Enrols and starts an agent without services, and waits for its session.
     pub fn start_joined_agent(&self, name: &str) -> Agent {
-        let config = AgentConfig { name: name.to_owned(), ..AgentConfig::default() };
+        let endpoints = vec![self.machines[0].grpc.clone()];
+        let config = AgentConfig { name: name.to_owned(), endpoints, ..AgentConfig::default() };
         let mut agent = Agent::create(self.run.folder(name).unwrap(), self.programs.node.clone(), config).unwrap();
         done(&join_node(&agent, &self.invite(0, InvitationKind::Node, &[])));
         agent.start().unwrap();
