@@ -44,7 +44,7 @@ rolls_without_losing_a_write() {
     pack 2 options=ETCD_QUOTA_BACKEND_BYTES=200000000
     start_agents 3 ""
     roll 1
-    roll_and_undo_under_load etcd 127.0.0.1:237{1..3}
+    update_and_roll_back_under_load etcd 127.0.0.1:237{1..3}
     local snapshots=(node-1/svc/db.default/data/snapshots/*)
     [ ${#snapshots[@]} = 2 ] || die "expected one snapshot per rollout: ${snapshots[*]}"
     prints '"totalKey":[0-9]{2}' etcdctl snapshot status -w json "${snapshots[0]}"

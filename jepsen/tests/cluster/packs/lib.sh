@@ -96,15 +96,11 @@ count_members() {
 
 roll() {
     rollcall rollout start db.default --to "$(ident "$1")"
-    await_rollout
-}
-
-await_rollout() {
     rollcall rollout status db.default --watch --timeout "$((${PATIENCE:-120} * 2))s" || die "$(rollcall explain db.default)"
 }
 
-# roll_and_undo_under_load CLIENT ADDRESS…: goes to release 2 and back. The test file defines assert_runs RELEASE.
-roll_and_undo_under_load() {
+# update_and_roll_back_under_load CLIENT ADDRESS…: goes to release 2 and back. The test file defines assert_runs RELEASE.
+update_and_roll_back_under_load() {
     : >acknowledged
     /usr/bin/python3 -B "$TESTS/writer.py" "$@" >>acknowledged &
     local writer=$!
@@ -112,8 +108,7 @@ roll_and_undo_under_load() {
     roll 2
     assert_runs 2
     await_writes
-    rollcall rollout undo db.default
-    await_rollout
+    roll 1
     assert_runs 1
     await_writes
     kill $writer

@@ -25,7 +25,7 @@ rolls_without_losing_a_write() {
     start_agents 1 ""
     roll 1
     sql node-1/svc/db.default/data "ALTER USER postgres PASSWORD \$\$$PASSWORD\$\$"
-    roll_and_undo_under_load postgresql 127.0.0.1:5432
+    update_and_roll_back_under_load postgresql 127.0.0.1:5432
     prints '^2$' grep -c "checkpoint starting: immediate force wait" node-1/svc/db.default/logs/run.log
     prints '^2$' grep -c "database system is shut down" node-1/svc/db.default/logs/run.log
 }

@@ -47,7 +47,7 @@ rolls_without_losing_a_write() {
     roll 1
     form_cluster
     eventually prints '^2$' count_members '.primary and .health == "healthy"'
-    roll_and_undo_under_load redis 127.0.0.1:700{1..5}
+    update_and_roll_back_under_load redis 127.0.0.1:700{1..5}
 }
 
 checks_refuse() {
