@@ -30,9 +30,27 @@ healthy() { record_healthy; finish 0 "$1"; }
 critical() { finish 2 "$1"; }
 unknown() { finish 3 "$1"; }
 
-# The file exists from a start until the first good health check.
-record_start() { : >"$data/never-healthy"; }
-record_healthy() { [ ! -e "$data/never-healthy" ] || rm -f "$data/never-healthy"; }
+# Hooks remember facts as files in the data folder. A full disk must not end the hook, as it would with `: >FILE`.
+remember() { true >"$data/$1"; }
+forget() { [ ! -e "$data/$1" ] || rm -f "$data/$1"; }
+
+record_start() {
+    remember never-healthy
+    if [ -n "${ROLLCALL_ROLLOUT:-}" ]; then remember verifying; fi
+}
+record_healthy() { forget never-healthy; forget disconnected-at; }
+record_step_end() { forget verifying; }
+
+# disconnected MESSAGE: ends a health check. Members lose their primary for a moment during its step, and one bad check
+# of an updated member would pause the rollout. So they get time to reconnect, but not during their own step.
+disconnected() {
+    [ ! -e "$data/never-healthy" ] && [ ! -e "$data/verifying" ] || critical "$1"
+    IFS=. read -r now _ </proc/uptime
+    [ -s "$data/disconnected-at" ] || echo "$now" >"$data/disconnected-at"
+    read -r since <"$data/disconnected-at" && [ "$since" -le "$now" ] &&
+        [ $((now - since)) -lt "$reconnect_seconds" ] || critical "$1"
+    finish 0 "$1; it has $reconnect_seconds s to reconnect"
+}
 
 # state_unknown MESSAGE: ends a hook before the stop. The server may be a primary, so the step waits. The exception is
 # the rollback of a release that never worked, whose own settings may be the cause.

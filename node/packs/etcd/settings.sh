@@ -28,3 +28,5 @@ password_file=${ROLLCALL_CONFIG_PASSWORD_FILE-''}
 snapshot_dir=${ROLLCALL_CONFIG_SNAPSHOT_DIR-''}
 # Allow an older minor version, after etcdctl downgrade enable
 allow_downgrade=${ROLLCALL_CONFIG_ALLOW_DOWNGRADE-'false'}
+# How long a member that has lost its primary stays healthy, outside its own step
+reconnect_seconds=${ROLLCALL_CONFIG_RECONNECT_SECONDS-'10'}

@@ -18,7 +18,9 @@ def data_dir(member):
 def health(member):
     code, status = member.get("/leader")
     if status["state"] != "running":
-        return "critical", f"PostgreSQL is {status['state']}"
+        # Patroni may restart a replica to make it follow a new leader.
+        is_restarting = status["state"] in ("stopping", "starting", "restarting")
+        return "restarting" if is_restarting else "critical", f"PostgreSQL is {status['state']}"
     if code == 200:
         return "leader", "leader"
     if status["role"] != "replica":

@@ -18,3 +18,5 @@ options=${ROLLCALL_CONFIG_OPTIONS-''}
 long_transaction_seconds=${ROLLCALL_CONFIG_LONG_TRANSACTION_SECONDS-'5'}
 # How far a replica may be behind and still count as in sync
 max_lag_bytes=${ROLLCALL_CONFIG_MAX_LAG_BYTES-'1048576'}
+# How long a member that has lost its primary stays healthy, outside its own step
+reconnect_seconds=${ROLLCALL_CONFIG_RECONNECT_SECONDS-'60'}

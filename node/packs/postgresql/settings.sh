@@ -20,3 +20,5 @@ username=${ROLLCALL_CONFIG_USERNAME-'postgres'}
 long_transaction_seconds=${ROLLCALL_CONFIG_LONG_TRANSACTION_SECONDS-'5'}
 # How far a standby may be behind and still be healthy
 max_lag_bytes=${ROLLCALL_CONFIG_MAX_LAG_BYTES-'16777216'}
+# How long a member that has lost its primary stays healthy, outside its own step
+reconnect_seconds=${ROLLCALL_CONFIG_RECONNECT_SECONDS-'120'}

@@ -30,3 +30,5 @@ options=${ROLLCALL_CONFIG_OPTIONS-''}
 max_lag_bytes=${ROLLCALL_CONFIG_MAX_LAG_BYTES-'1048576'}
 # Allow an older series, which may be unable to read the data files
 allow_downgrade=${ROLLCALL_CONFIG_ALLOW_DOWNGRADE-'false'}
+# How long a member that has lost its primary stays healthy, outside its own step
+reconnect_seconds=${ROLLCALL_CONFIG_RECONNECT_SECONDS-'15'}

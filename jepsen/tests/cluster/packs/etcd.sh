@@ -126,5 +126,5 @@ check_lost_members() {
     eventually ctl member remove "$third"
     eventually says 75 "fewer than three voters" 1 drain
     stop 2 KILL
-    eventually says 2 "has no leader" 1 health-check
+    assert_gets_time_to_reconnect "has no leader" 1
 }

@@ -138,12 +138,20 @@ exec_hook() {
     exec setpriv --reuid "$user" --regid "$user" --clear-groups env HOME="$SITE/data-$1" \
         ROLLCALL_PKG_PATH="$folder" ROLLCALL_PKG_IDENT="${folder#*/depot/}" ROLLCALL_DATA_DIR="$SITE/data-$1" \
         ROLLCALL_GROUP=db.default ROLLCALL_NODE="node-$1" ROLLCALL_ROLLOUT=r1 ROLLCALL_REASON=update \
-        "${@:3}" "$folder/hooks/$2" </dev/null
+        ROLLCALL_CONFIG_RECONNECT_SECONDS=0 "${@:3}" "$folder/hooks/$2" </dev/null
 }
 
 # says CODE PATTERN N HOOK…: checks the exit code and the last line, which is what an operator sees.
 says() {
     exits "$1" "$2"$'[^\n]*$' hook "${@:3}"
+}
+
+# assert_gets_time_to_reconnect PATTERN N: the member is disconnected, and its own step has not ended yet.
+assert_gets_time_to_reconnect() {
+    eventually says 2 "$1" "$2" health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    says 0 "" "$2" undrain
+    says 0 "$1.*to reconnect" "$2" health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    eventually says 2 "$1" "$2" health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1
 }
 
 # start N…

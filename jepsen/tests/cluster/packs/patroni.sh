@@ -132,7 +132,7 @@ check_replica() {
 
 check_lost_members() {
     stop 1
-    eventually says 2 "does not stream" 2 health-check
+    assert_gets_time_to_reconnect "does not stream" 2
     eventually says 75 "no running leader" 2 ready-to-update
     stop 2 KILL
     says 75 "PostgreSQL runs, but Patroni does not listen" 2 drain

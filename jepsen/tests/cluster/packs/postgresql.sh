@@ -86,5 +86,5 @@ check_standby() {
     sql data-1 "CREATE TABLE filler AS SELECT generate_series(1, 1000)"
     eventually says 2 "bytes behind" 2 health-check
     stop 1 INT
-    eventually says 2 "does not stream" 2 health-check
+    assert_gets_time_to_reconnect "does not stream" 2
 }

@@ -142,6 +142,7 @@ check_replica() {
     redis 4 config set masterauth wrong
     redis 4 client kill type master
     says 2 "link is down" 4 health-check
+    says 0 "link is down.*to reconnect" 4 health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
     says 0 "" 4 ready-to-update
 }
 

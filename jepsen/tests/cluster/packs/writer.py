@@ -17,6 +17,7 @@ import sys
 PASSWORD = open("password", encoding="utf-8-sig").read().rstrip("\n")
 WRITE_INTERVAL = 0.02
 RECONNECT_INTERVAL = 0.1
+READ_BACK_SECONDS = 60
 
 
 def connect(address):
@@ -105,7 +106,9 @@ def main():
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
     acknowledged, client, is_stopping = set(), None, False
     for number in itertools.count():
-        is_stopping |= bool(signal.sigtimedwait([signal.SIGTERM], WRITE_INTERVAL if client else RECONNECT_INTERVAL))
+        if signal.sigtimedwait([signal.SIGTERM], WRITE_INTERVAL if client else RECONNECT_INTERVAL):
+            is_stopping = True
+            signal.alarm(READ_BACK_SECONDS)
         try:
             client = client or kind(next(addresses))
             if is_stopping:
