@@ -64,6 +64,8 @@ impl Transition<'_> {
             (Preparing, Prepared) => self.pass_lock_commit_point(id, Draining),
             (Draining, Drained) => self.pass_lock_commit_point(id, Running),
             (Preparing | Draining | Running | TurningBack, Ended) => self.enter_lock_phase(id, Verifying),
+            // The command may still run: a delayed copy of an older report began the verification.
+            (Verifying | Finishing, Drained) => self.enter_lock_phase(id, Running),
             // The agent is ahead of the log: the cluster or the agent's data was restored from a backup.
             (Waiting, Prepared | Drained | Ended) => self.enter_lock_phase(id, Revoked),
             (Preparing, Drained) => self.enter_lock_phase(id, TurningBack),

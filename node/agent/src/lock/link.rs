@@ -58,16 +58,16 @@ impl LockLink {
         }
     }
 
-    /// Reports the claim in each session and after each change.
+    /// Reports the claim after each change, in each session and in each phase.
     pub(super) async fn report_claims(&self, outbox: &Outbox) {
         let (mut sessions, mut claims, mut cluster) =
             (outbox.sessions(), self.claim.subscribe(), self.cluster.subscribe());
         let mut reported = None;
         loop {
             let (claim, view) = (claims.borrow_and_update().clone(), cluster.borrow_and_update().clone());
-            // The cluster ignores a claim while an earlier lock lasts, so the end of that lock repeats the report.
-            let is_blocked = view != ClusterView::Free && claim.as_ref().is_some_and(|it| view.order(it.id).is_none());
-            let current = Some((*sessions.borrow_and_update(), claim.clone(), is_blocked));
+            // The cluster may have ignored the claim during an earlier lock, or have applied a delayed report since.
+            let phase = if let ClusterView::Locked(order) = &view { Some((order.id, order.phase)) } else { None };
+            let current = Some((*sessions.borrow_and_update(), claim.clone(), phase));
             if matches!(view, ClusterView::Free | ClusterView::Locked(_)) && current != reported {
                 outbox.push_machine(claim);
                 reported = current;

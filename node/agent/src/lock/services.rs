@@ -72,6 +72,13 @@ impl LockedService {
         wait_for_survivor(token, limit, &self.context.layout.log(Hook::Drain.name()), cancel).await;
     }
 
+    /// Cancels an `undrain` that is due from an earlier reboot. It must not run during the command.
+    pub(super) fn cancel_later_undrain(&self) {
+        if std::fs::remove_file(self.context.layout.drained()).is_ok() {
+            self.context.node.reboot.check_markers();
+        }
+    }
+
     /// Has `undrain` run once the service is healthy, as after another service's reboot.
     pub(super) fn undrain_later(&self) {
         if let Err(error) = write_atomic(&self.context.layout.drained(), b"") {

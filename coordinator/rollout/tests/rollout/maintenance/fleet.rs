@@ -65,6 +65,7 @@ impl Fleet {
             ["run"] => self.run(),
             ["settle"] => self.settle(),
             ["claim", name] => return self.report_claim(name),
+            ["old-report", name] => return self.world.report(name, Report::Machine(None)),
             ["connect", name] => return self.world.connect(name).outcome.map(drop),
             ["lock", name] => {
                 let (id, purpose) = (self.world.state.revision().0, "apt".to_owned());

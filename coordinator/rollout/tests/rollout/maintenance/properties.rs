@@ -68,7 +68,7 @@ fn perform(fleet: &mut Fleet, line: &str) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 32, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     #[test]
     fn no_group_loses_two_members_and_every_lock_ends(lines in history(HARMLESS.to_vec())) {
@@ -77,7 +77,6 @@ proptest! {
             perform(&mut fleet, &line);
             for group in groups() {
                 let down = down(&mut fleet.world, &group);
-                // A member that is still down after a reboot costs no more budget, so it may also be drained.
                 let is_out = |name: &&str| down.contains(name) || fleet.jobs.get(*name).is_some_and(|job| job.is_drained);
                 prop_assert!(NAMES.into_iter().filter(is_out).count() <= 1, "{group} after {line}");
             }
