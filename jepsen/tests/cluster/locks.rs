@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
 
-use crate::reboots::{share_machines, shared_machines};
+use crate::reboots::{share_nodes, shared_machines};
 use crate::site::{Site, assert_mentions};
 use crate::support::eventually;
 
@@ -102,7 +102,8 @@ fn command_gets_the_callers_stdio_and_keeps_its_turn_until_the_services_are_heal
 
 #[test]
 fn lock_outlasts_the_caller_the_agents_and_the_leader() {
-    let mut site = share_machines(Site::with_peers(3));
+    // A simulated machine would get a new boot id with each start of its agent.
+    let mut site = share_nodes(Site::with_peers(3), Site::add_node);
     let (mut holder, mut waiter) = holder_and_waiter(&mut site, &[], "cat");
     holder.process.kill().unwrap();
     let leader = site.peers.await_leader();

@@ -4,15 +4,15 @@ use crate::site::{REBOOT, Site, assert_mentions, steps};
 
 /// Two machines that both run release 1 of `web` and `db`. The file `sick-NODE` makes `db` critical on that node.
 pub fn shared_machines() -> Site {
-    share_machines(Site::new())
+    share_nodes(Site::new(), |site, services| site.add_machine(services, ""))
 }
 
-/// Adds the machines of [`shared_machines`] to an empty site.
-pub fn share_machines(mut site: Site) -> Site {
+/// Like [`shared_machines`], on an empty `site` with nodes from `add`.
+pub fn share_nodes(mut site: Site, add: fn(&mut Site, &[&str])) -> Site {
     site.release("web", 1, "", &[]);
     site.release("db", 1, "", &[("health-check", "[ ! -e $SITE/sick-$ROLLCALL_NODE ] || exit 2")]);
     for _ in 0..2 {
-        site.add_machine(&["web", "db"], "");
+        add(&mut site, &["web", "db"]);
     }
     for service in ["web", "db"] {
         site.group(service, "");

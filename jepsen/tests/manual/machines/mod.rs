@@ -77,6 +77,11 @@ fn systemd_driver_rolls_units_and_names_bad_ones() {
 }
 
 #[test]
+fn unit_is_restarted_rebooted_and_locked() {
+    Site::start().run(". maintenance.sh");
+}
+
+#[test]
 fn supervised_services_live_in_scopes_until_the_shutdown() {
     Site::start().run(". scopes.sh");
 }
