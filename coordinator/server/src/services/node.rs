@@ -54,7 +54,12 @@ impl NodeService for Nodes {
             Some(node) => node,
             None => find_node_id(&view.state, &node)?,
         };
-        let written = self.0.write(&caller, options, Command::RemoveNode { node, force }).await?;
+        let command = match view.state.access().nodes.get(&node).and_then(|enrolled| enrolled.key) {
+            // A node that has enrolled and never connected has only its key. Revoking that frees its name.
+            Some(key) if !view.state.nodes().contains_key(&node) => AccessCommand::RevokeKey(key).into(),
+            _ => Command::RemoveNode { node, force },
+        };
+        let written = self.0.write(&caller, options, command).await?;
         Ok(Response::new(v1::RemoveNodeResponse { revision: written.revision.0 }))
     }
 
