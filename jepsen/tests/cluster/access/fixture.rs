@@ -238,14 +238,16 @@ impl Client {
         self.stream("Event/Watch", tokio_stream::once(())).await
     }
 
-    /// Opens a session that sends heartbeats, or returns the reason of the refusal.
+    /// Opens a session that sends heartbeats until it is dropped, or returns the reason of the refusal.
     pub async fn session(&self, node: u8) -> Result<Session, String> {
         let v1::NodeApplicant { node_id, node_name, .. } = applicant(node);
         let (boot_id, identity_locus) = (node_id.clone(), node_name.clone());
         let mut hello = v1::Hello { node_id, node_name, boot_id, identity_locus, ..Default::default() };
         loop {
             let (outgoing, queued) = mpsc::channel(1);
+            let session = outgoing.downgrade();
             let heartbeats = IntervalStream::new(interval(Duration::from_secs(1)))
+                .take_while(move |_| session.strong_count() > 0)
                 .map(|_| agent_message::Kind::Heartbeat(v1::Heartbeat {}));
             let messages = tokio_stream::once(agent_message::Kind::Hello(hello.clone()))
                 .chain(heartbeats.merge(ReceiverStream::new(queued)))
