@@ -146,9 +146,15 @@ impl Security {
         Ok(self.credentials.as_ref().map(Credentials::connector).transpose()?)
     }
 
-    /// Uses each configured invitation at most once, so a removed node does not return with it.
+    /// Uses each configured invitation at most once, so a revoked node does not return with it.
     async fn join(&self, applicant: NodeApplicant) -> Result<(), Blocked> {
-        let Some(invitation) = self.source.as_ref().map(JoinSource::read).transpose()? else { return Ok(()) };
+        let Some(mut invitation) = self.source.as_ref().map(JoinSource::read).transpose()? else { return Ok(()) };
+        // An invitation from before a rotation must not make the agent trust the old CA key again.
+        if let Ok(Some(Credentials { chain: Some(chain), trust, .. })) = self.store.load()
+            && chain.leads_to(invitation.pin)
+        {
+            invitation.pin = trust.pin;
+        }
         if !self.store.folder.was_enrolled_with(&invitation.secret) {
             let joined = self.store.join(invitation, applicant).await?;
             if joined.has_new_key {
