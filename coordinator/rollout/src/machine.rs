@@ -90,6 +90,6 @@ pub(crate) fn spares(state: &State, node: &Node, group: &Group, service: &Servic
     verdict.map_err(|on| WaitingOn::MachineNeeded {
         node: node.name.clone(),
         group: group.name.clone(),
-        on: Box::new(on),
+        on: crate::InnerWait(Box::new(on)),
     })
 }

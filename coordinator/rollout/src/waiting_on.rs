@@ -178,7 +178,7 @@ pub enum WaitingOn {
         /// The group.
         group: GroupName,
         /// Why that group can't allow the reboot.
-        on: Box<WaitingOn>,
+        on: crate::InnerWait,
     },
     /// A command runs under the node's lock. Since feature level 5.
     NodeLocked {
