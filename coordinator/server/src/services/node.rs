@@ -3,7 +3,7 @@
 use rollcall_ident::{GroupName, NodeId, NodeName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::node_service_server::NodeService;
-use rollcall_rollout::Command;
+use rollcall_rollout::{AccessCommand, Command};
 use tonic::{Request, Response, Status};
 
 use super::api::{Api, Caller, find_node, find_node_id};

@@ -31,7 +31,7 @@ fn samples() -> Vec<(&'static str, Bytes)> {
     let vote = VoteV1 { term: 7, node: 3, committed: true };
     let id = LogIdV1 { term: 6, index: 300 };
     let (cluster, peer) = (ClusterId([0xAB; 16]), PeerId(3));
-    let origin = || super::OriginV1 { actor: Actor("ada".to_owned()), reason: None };
+    let origin = || OriginV1 { actor: Actor("ada".to_owned()), reason: None };
     let address = || "10.0.0.3:7400".to_owned();
     let membership = || MembershipV1 {
         configs: vec![BTreeSet::from([1, 3])],
