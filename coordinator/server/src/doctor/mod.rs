@@ -58,7 +58,8 @@ pub async fn examine(
         let sessions = sessions_by_host(&view.state, &members);
         let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions, refused_clone };
         let mut findings = evidence.findings();
-        findings.extend(keys::findings(&view.state, &evidence.peers, now.wall_time));
+        let of_keys = keys::KeyEvidence { state: &view.state, members: &evidence.peers, now: now.wall_time };
+        keys::CHECKS.iter().for_each(|check| check(&of_keys, &mut findings));
         findings.extend(diagnose(&view.state, now));
         findings.sort_by_key(|finding| finding.severity);
         findings
@@ -66,7 +67,7 @@ pub async fn examine(
     Ok(Diagnosis {
         revision,
         findings: looked.await?,
-        checks: STATE_CHECKS + keys::CHECKS + peers::CHECKS.len(),
+        checks: STATE_CHECKS + keys::CHECKS.len() + peers::CHECKS.len(),
         peers_asked,
     })
 }
