@@ -1,5 +1,6 @@
 //! `rollcall-node join`: enrols the node in a secure cluster. The agent may be running.
 
+use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -36,6 +37,13 @@ fn applicant(config: &Config) -> Result<NodeApplicant, DiskError> {
     let _setup = DataDirLock::for_setup(&config.data_dir)?;
     // The machine id only affects the identity's location, which is not used here.
     let identity = Identity::load_or_create(&config.data_dir, "")?;
+    if identity.is_rewritten && rustix::process::geteuid().is_root() {
+        // The agent may run as another user than this command.
+        for path in ["identity", "identity.copy"].map(|name| config.data_dir.join(name)) {
+            let changed = config.data_dir.metadata().and_then(|folder| lchown(&path, Some(folder.uid()), None));
+            changed.map_err(DiskError::new("change the owner of", &path))?;
+        }
+    }
     let memory = Layout::open(&config.data_dir).ok().map(|layout| SessionMemory::load(&layout)).transpose()?;
     Ok(NodeApplicant {
         node_id: identity.node_id.to_string(),

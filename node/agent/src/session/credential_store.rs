@@ -38,7 +38,8 @@ impl CredentialStore {
     pub(super) async fn lock(&self) -> Result<File, Error> {
         let path = self.data_dir.join("tls.lock");
         let lock = async {
-            let file = File::options().create(true).append(true).mode(0o600).open(&path)?;
+            let no_follow = rustix::fs::OFlags::NOFOLLOW.bits().cast_signed();
+            let file = File::options().create(true).append(true).mode(0o600).custom_flags(no_follow).open(&path)?;
             if file.metadata()?.uid() == 0 {
                 fchown(&file, Some(self.data_dir.metadata()?.uid()), None)?;
             }
