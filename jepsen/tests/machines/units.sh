@@ -83,6 +83,15 @@ going_back_installs_again_after_a_daemon_reexec() {
     started 2
 }
 
+restart_gives_a_new_invocation() {
+    local before
+    before=$(property m1 app InvocationID)
+    rollout=$(rollcall rollout restart app.default)
+    finish
+    started 2
+    fails expect "$before" property m1 app InvocationID
+}
+
 failed_install_is_undone() {
     app_release 4
     hook install 'echo half >/etc/version; exit 1'
@@ -210,6 +219,7 @@ add_app
 running_unit_is_adopted_and_drained
 package_scripts_start_nothing_and_ask_nothing
 going_back_installs_again_after_a_daemon_reexec
+restart_gives_a_new_invocation
 failed_install_is_undone
 failure_shows_state_and_journal
 restart_by_somebody_else_fails_the_step

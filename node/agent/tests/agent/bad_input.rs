@@ -276,9 +276,9 @@ fn a_wrong_config_is_named() {
 
 #[test]
 fn a_driver_that_is_not_built_is_named() {
-    let config = "[[service]]\ngroup = \"x.default\"\nsource = \"dir:/nowhere\"\ndriver = \"systemd\"\n";
+    let config = "[[service]]\ngroup = \"x.default\"\nsource = \"dir:/nowhere\"\ndriver = \"hooks\"\n";
     let error = refused(&Machine::new().config(config));
-    assert!(error.contains("x.default") && error.contains("systemd") && error.contains("supervise"), "{error}");
+    assert!(error.contains("x.default") && error.contains("hooks") && error.contains("supervise"), "{error}");
 }
 
 #[test]
