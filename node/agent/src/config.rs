@@ -308,7 +308,12 @@ impl ServiceConfig {
         let group = &self.group;
         let needs_driver = |key| Err((key, format!("{group} needs driver = \"systemd\" to use this key")));
         match (self.driver == DriverKind::Systemd, &self.unit) {
-            (true, None) => Err(("service.unit", format!("{group} needs a line like unit = \"redis-server.service\""))),
+            (true, None) => Err((
+                "service.unit",
+                format!(
+                    "{group}: name its systemd unit, such as \"redis-server.service\", or use driver = \"supervise\""
+                ),
+            )),
             (true, Some(unit)) if others.iter().any(|other| other.unit == self.unit) => {
                 Err(("service.unit", format!("{unit} is listed twice")))
             }
