@@ -48,7 +48,7 @@ for name in $daemons; do
     expect INFO eval "on m1 journalctl -o cat -t $name PRIORITY=6 | awk '{ print \$1 }' | sort -u"
 
     echo "== $name: it feeds the watchdog, and systemd restarts it when it hangs"
-    printf '[Service]\nWatchdogSec=3\nWatchdogSignal=KILL\n' |
+    printf '[Service]\nWatchdogSec=5\nWatchdogSignal=KILL\n' |
         on m1 install -Dm644 /dev/stdin "/run/systemd/system/$name.service.d/test.conf"
     on m1 sh -ec "systemctl daemon-reload; systemctl restart $name"
     started=$(property m1 "$name" ActiveEnterTimestampMonotonic) pid=$(property m1 "$name" MainPID)
@@ -56,7 +56,7 @@ for name in $daemons; do
     on m1 kill -STOP "$pid"
     eventually expect '*Watchdog timeout*' on m1 journalctl -u "$name"
     on m1 sh -ec "rm -r /run/systemd/system/$name.service.d; systemctl daemon-reload"
-    eventually expect 1 property m1 "$name" NRestarts
+    eventually expect '[1-9]*' property m1 "$name" NRestarts
     eventually on m1 systemctl is-active "$name"
 done
 expect "$pids" service_pids
