@@ -22,7 +22,7 @@ eventually() {
     local deadline=$((SECONDS + ${PATIENCE:-120})) output
     until output=$("$@" 2>&1); do
         [ $SECONDS -lt $deadline ] || die "timed out: $*: $output"
-        sleep 0.3
+        sleep 0.5
     done
 }
 
@@ -62,7 +62,7 @@ assert_logs_hold_no_password() {
 
 # Rollouts with a real peer and real agents
 
-# start_agents COUNT POLICY
+# start_agents COUNT POLICY [HEALTH_CHECK_INTERVAL]
 start_agents() {
     start_peer 127.0.0.1 "$2"
     for node in $(seq "$1"); do
@@ -73,7 +73,7 @@ data_dir = "$SITE/node-$node"
 [[service]]
 group = "db.default"
 source = "dir:$SITE/depot"
-health_check_interval = "3s"
+health_check_interval = "${3:-30s}"
 [service.config]
 $(node_config "$node" | sed 's/=\(.*\)/ = "\1"/')
 CONFIG

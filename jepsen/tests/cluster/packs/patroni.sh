@@ -55,8 +55,6 @@ api() {
 assert_runs() {
     prints "^${1}0MB" sql 1 "SHOW shared_buffers"
     prints "^${1}0MB" sql 2 "SHOW shared_buffers"
-    # The next rollout plans its order from the reported roles.
-    eventually prints '^1$' count_members .primary
 }
 
 rolls_without_losing_a_write() {

@@ -43,7 +43,7 @@ rolls_without_losing_a_write() {
     # Without persistence, only the handover keeps the writes.
     pack_redis 1 "options=appendonly no" 'options=save ""'
     pack_redis 2 "options=appendonly no" 'options=save ""'
-    start_agents 5 'on_warning = "pass"'
+    start_agents 5 'on_warning = "pass"' 8s
     roll 1
     form_cluster
     eventually prints '^2$' count_members '.primary and .health == "healthy"'

@@ -16,7 +16,7 @@ import sys
 
 PASSWORD = open("password", encoding="utf-8-sig").read().rstrip("\n")
 WRITE_INTERVAL = 0.02
-RECONNECT_INTERVAL = 0.1
+RECONNECT_INTERVAL = 0.2
 READ_BACK_SECONDS = 60
 
 
@@ -122,7 +122,7 @@ def main():
         else:
             acknowledged.add(number)
             print(number, flush=True)
-    print(f"{len(lost)} of {len(acknowledged)} acknowledged writes are lost: {lost}", file=sys.stderr)
+    print(f"{len(lost)} of {len(acknowledged)} acknowledged writes are lost: {lost[:20]}", file=sys.stderr)
     sys.exit(bool(lost))
 
 
