@@ -20,7 +20,7 @@ need_rust() {
     }
 }
 
-# Installs a Debian package without starting its service. An existing policy-rc.d is left as it is.
+# Installs Debian packages without starting their services. An existing policy-rc.d is left as it is.
 install_without_service() {
     local policy=/usr/sbin/policy-rc.d laid=
     if [ ! -e "$policy" ]; then
@@ -29,7 +29,7 @@ install_without_service() {
         laid=yes
     fi
     as_root apt-get update -qq
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$1" >/dev/null
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null
     [ -z "$laid" ] || as_root rm -f "$policy"
 }
 
@@ -49,12 +49,10 @@ need_postgres() {
 
 # The servers and tools of the pack tests, besides Redis and PostgreSQL.
 need_packs() {
-    local package
-    for package in etcd-server etcd-client python3-etcd patroni dpkg-dev openssl procps; do
-        [ "$(dpkg-query -W -f '${db:Status-Status}' $package 2>/dev/null)" = installed ] && continue
-        echo "installing Debian's $package (no service is started)"
-        install_without_service $package
-    done
+    set -- etcd-server etcd-client python3-etcd patroni dpkg-dev openssl procps
+    [ "$(dpkg-query -W -f '${db:Status-Status}\n' "$@" 2>/dev/null | grep -cx installed)" = $# ] && return
+    echo "installing Debian's $* (no service is started)"
+    install_without_service "$@"
 }
 
 # grpcurl, for the manual's API examples. Debian 12 has no package, so it comes from conda-forge or is built with Go, into
