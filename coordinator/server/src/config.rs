@@ -88,7 +88,9 @@ Example: three peers on three machines
   rollcall-coordinator --grpc 0.0.0.0:7400 --advertise 10.0.0.1:7400 --adopt local
   … and so on the other two; then, on the first:
   rollcall-coordinator init
-  … which prints the line to paste on the others";
+  … which prints the line to paste on the others
+
+For an open cluster without authentication, leave out --adopt and run `rollcall cluster init`.";
 
 /// How log lines look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
