@@ -25,7 +25,7 @@ use super::{FIRST, Shared};
 const BOOT: &str = "00000000-0000-4000-8000-0000000000b0";
 
 // These values match `node/agent/src/session`.
-const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+const HANDSHAKE_LIMIT: Duration = Duration::from_secs(4);
 const WELCOME_LIMIT: Duration = Duration::from_secs(10);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEPALIVE_LIMIT: Duration = Duration::from_secs(2);
@@ -121,7 +121,7 @@ impl Node {
         // Limit only first connections. Real agents do not coordinate when they reconnect.
         let may_connect = if self.last_epoch == 0 { Some(gate.acquire().await?) } else { None };
         let endpoint = Endpoint::from_shared(format!("http://{}", self.endpoints[self.next]))?
-            .connect_timeout(CONNECT_LIMIT)
+            .connect_timeout(HANDSHAKE_LIMIT)
             .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
             .keep_alive_timeout(KEEPALIVE_LIMIT)
             .keep_alive_while_idle(true);
