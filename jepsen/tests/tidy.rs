@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 17] = [
+const ARROWS: [(&str, &[&str]); 18] = [
     ("rollcall-daemon", &["rollcall-ident"]),
     ("rollcall-tls", &["rollcall-proto"]),
     ("rollcall-codec", &[]),
@@ -51,6 +51,18 @@ const ARROWS: [(&str, &[&str]); 17] = [
         ],
     ),
     ("rollcall-fill", &["rollcall-coordinator", "rollcall-rollout"]),
+    (
+        "rollcall",
+        &[
+            "rollcall-cli",
+            "rollcall-coordinator",
+            "rollcall-daemon",
+            "rollcall-ident",
+            "rollcall-node",
+            "rollcall-rollout",
+            "rollcall-tls",
+        ],
+    ),
     ("rollcall-bench", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
     (
         "rollcall-sim",
@@ -214,7 +226,7 @@ fn apply_never_asks_the_planner() {
 #[test]
 fn raft_modules_import_only_from_lower_layers() {
     const LAYERS: &str = "api tuning view start_error wire leadership writing reading membership consensus peer checkup \
-                          export bootstrap inbound mod";
+                          export keys bootstrap inbound mod";
     for file in source_files(&["rs"]) {
         let Ok(inside) = file.strip_prefix("coordinator/server/src/raft") else { continue };
         let module = inside.iter().next().and_then(|name| name.to_str()).expect("a name").trim_end_matches(".rs");
