@@ -153,6 +153,15 @@ fn credential_folder_names_each_damaged_file() {
     fails_with("key is missing");
 }
 
+/// Bearer keys live in CI settings for years.
+#[test]
+fn text_of_version_1_stays_readable() {
+    let text =
+        "rollcall-key-040000o70s3ge1o70s3ge1o70s3ge1o70s3ge1o70s3ge1o70s3ge1o70s4gi289144gi289144gi289144m2ehhcmd8fug";
+    let key = Invitation::parse_as(InvitationKind::Key, text).unwrap();
+    assert_eq!((key.pin.0, key.secret.0, key.endpoints), ([7; 32], [9; 16], vec!["a:1".to_owned()]));
+}
+
 fn invitations() -> impl Strategy<Value = Invitation> {
     let endpoints = prop::collection::vec("[a-z0-9.]{1,30}:7400", 1..=3);
     (any::<(bool, [u8; 32], [u8; 16])>(), endpoints).prop_map(|((is_single_use, pin, secret), endpoints)| Invitation {

@@ -7,10 +7,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rollcall_ident::{ClusterId, ClusterTime, PeerId, Revision, WallTime};
-use rollcall_rollout::{Actor, Command, Proposal, Rejection, Reply, Stamp};
+use rollcall_rollout::{Actor, Command, Proof, Proposal, Rejection, Reply, Stamp};
 
 use super::messages::*;
-use crate::raft::api::{Checkup, MemberStatus, MembershipError, NotProposed, PeerProblem, ReadError, Unknown};
+use crate::raft::api::{
+    Checkup, KeyReport, MemberStatus, MembershipError, NotProposed, PeerProblem, ReadError, Unknown,
+};
 use crate::storage::types::{PeerNode, WriteOutcome};
 use crate::storage::{DiskSpace, EntryV1, LogIdV1, MembershipV1, PayloadV1, StoredMembershipV1, VoteV1};
 
@@ -160,4 +162,23 @@ fn peer_messages_of_format_1_are_read() {
         };
         assert!(is_read, "{name}");
     }
+}
+
+#[test]
+fn messages_of_secure_clusters_keep_their_bytes() {
+    fn body(value: impl bincode::Encode) -> Vec<u8> {
+        seal(&value)[bincode::HEADER_BYTES..].to_vec()
+    }
+    let (pin, text) = ([7; 32], || "a".to_owned());
+    assert_eq!(body(BodyV1::KeyReport), [15]);
+    assert_eq!(body(BodyV1::CaKey { pin }), [&[16][..], &pin].concat());
+    assert_eq!(body(BodyV1::TakeCaKey { pin, revision: Revision(9) }), [&[17][..], &pin, &[9]].concat());
+    assert_eq!(body(BodyV1::Promote { address: text() }), [18, 1, b'a']);
+    let (peer, origin) = (PeerId(3), OriginV1 { actor: Actor(text()), reason: None });
+    assert_eq!(body(ChangeV1::RemovePeerWithProof { peer, origin, proof: Proof::Local }), [4, 3, 1, b'a', 0, 2]);
+    let report = KeyReport { has_ca_key: true, http_certificate_expires_at: Some(WallTime(9)) };
+    assert_eq!(body(ReplyV1::KeyReport(report)), [15, 1, 1, 9]);
+    assert_eq!(body(ReplyV1::CaKey(Some(KeyPemV1(text())))), [16, 1, 1, b'a']);
+    assert_eq!(body(ReplyV1::CaKeyTaken(true)), [17, 1]);
+    assert_eq!(body(RefusalV1::NotAdmitted { what: text() }), [7, 1, b'a']);
 }
