@@ -94,7 +94,7 @@ impl CheckedRelease {
             self.problems.push(format!("rollcall.toml: it says that this is {ident}, but its path says {named}"));
         }
         for finding in inspect(folder, self.ident.as_ref(), &install_text(folder))? {
-            let suits_systemd = finding.problem == Problem::NoRun && folder.join("hooks").is_dir();
+            let suits_systemd = finding.problem == Problem::NoRun && folder.join("hooks/install").is_file();
             let list = if suits_systemd || finding.problem.is_machine_specific() {
                 &mut self.notes
             } else {
