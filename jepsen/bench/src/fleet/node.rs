@@ -144,6 +144,8 @@ impl Node {
         *pause = FIRST_PAUSE;
         let _is_open = Open::count(self.shared.clone());
         self.unanswered.iter_mut().for_each(|waiting| waiting.is_sent = false);
+        // An agent sends this once in each session.
+        self.queue_report(ReportKind::Machine(v1::MachineReport::default()), None);
         let mut heartbeats = interval(Duration::from_millis(welcome.heartbeat_interval_ms.max(50)));
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
