@@ -41,6 +41,10 @@ use args::{Args, Part};
 use machine::Machine;
 use report::Findings;
 
+/// The load generator shares the processors with the servers, and glibc's allocator takes a tenth of its time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[tokio::main]
 async fn main() -> ExitCode {
     let (args, began) = (Args::parse(), Instant::now());

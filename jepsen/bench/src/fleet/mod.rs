@@ -5,6 +5,8 @@
 
 mod node;
 mod step;
+mod stream;
+mod trust;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -5,21 +5,20 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, bail};
 use rand::Rng;
 use rand::seq::SliceRandom;
 use rollcall_proto::v1;
 use rollcall_proto::v1::agent_message::Kind as Out;
-use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::peer_message::Kind as In;
 use rollcall_proto::v1::report::Kind as ReportKind;
 use rollcall_tls::{Connector, Enrolment, Invitation, PrivateKey};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::transport::Endpoint;
 
 use super::step::Progress;
+use super::stream::SessionStream;
+use super::trust::VerifiedOnce;
 use super::{FIRST, Shared};
 
 const BOOT: &str = "00000000-0000-4000-8000-0000000000b0";
@@ -27,11 +26,8 @@ const BOOT: &str = "00000000-0000-4000-8000-0000000000b0";
 // These values match `node/agent/src/session`.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(4);
 const WELCOME_LIMIT: Duration = Duration::from_secs(10);
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
-const KEEPALIVE_LIMIT: Duration = Duration::from_secs(2);
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
-const OUTGOING: usize = 64;
 
 /// An instruction from the benchmark to a node.
 #[derive(Debug)]
@@ -87,7 +83,7 @@ impl Node {
         Ok(Self {
             number,
             group,
-            tls: Connector::new(enrolment.trust, Some((&key, &enrolled.chain)))?,
+            tls: Connector::new(VerifiedOnce(enrolment.trust), Some((&key, &enrolled.chain)))?,
             endpoints: enrolment.endpoints,
             next: 0,
             shared,
@@ -120,17 +116,9 @@ impl Node {
         let gate = self.gate.clone();
         // Limit only first connections. Real agents do not coordinate when they reconnect.
         let may_connect = if self.last_epoch == 0 { Some(gate.acquire().await?) } else { None };
-        let endpoint = Endpoint::from_shared(format!("http://{}", self.endpoints[self.next]))?
-            .connect_timeout(HANDSHAKE_LIMIT)
-            .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-            .keep_alive_timeout(KEEPALIVE_LIMIT)
-            .keep_alive_while_idle(true);
-        let mut client = AgentServiceClient::new(endpoint.connect_with_connector(self.tls.clone()).await?);
-        let (outgoing, stream) = mpsc::channel(OUTGOING);
-        outgoing.try_send(message(Out::Hello(self.hello())))?;
-        let opening = client.session(ReceiverStream::new(stream));
-        let mut incoming = timeout(WELCOME_LIMIT, opening).await??.into_inner();
-        let welcome = match timeout(WELCOME_LIMIT, incoming.message()).await??.and_then(|it| it.kind) {
+        let connection = timeout(HANDSHAKE_LIMIT, self.tls.connect(&self.endpoints[self.next])).await??;
+        let mut stream = timeout(WELCOME_LIMIT, SessionStream::open(connection, self.hello())).await??;
+        let welcome = match timeout(WELCOME_LIMIT, stream.receive()).await??.kind {
             Some(In::Welcome(welcome)) => welcome,
             other => {
                 if let Some(In::Refused(refused)) = &other {
@@ -152,17 +140,17 @@ impl Node {
             for waiting in self.unanswered.iter_mut().filter(|waiting| !waiting.is_sent) {
                 waiting.is_sent = true;
                 let report = v1::Report { number: waiting.number, kind: Some(waiting.kind.clone()) };
-                outgoing.send(message(Out::Report(report))).await?;
+                stream.send(Out::Report(report))?;
             }
             tokio::select! {
-                heard = incoming.message() => match heard?.ok_or_else(|| anyhow!("the peer closed the stream"))?.kind {
+                heard = stream.receive() => match heard?.kind {
                     Some(In::Orders(orders)) => self.handle_orders(&orders),
                     Some(In::Answer(answer)) => self.handle_answer(&answer)?,
                     Some(In::Refused(refused)) => bail!("refused: {}", refused.reason),
                     Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_)) | None => {}
                 },
                 Some(order) = orders.recv() => self.take(order),
-                _ = heartbeats.tick() => outgoing.send(message(Out::Heartbeat(v1::Heartbeat {}))).await?,
+                _ = heartbeats.tick() => stream.send(Out::Heartbeat(v1::Heartbeat {}))?,
             }
         }
     }
@@ -298,10 +286,6 @@ impl Drop for Open {
     fn drop(&mut self) {
         self.0.open.send_modify(|open| *open -= 1);
     }
-}
-
-fn message(kind: Out) -> v1::AgentMessage {
-    v1::AgentMessage { kind: Some(kind) }
 }
 
 fn node_id(number: usize) -> String {
