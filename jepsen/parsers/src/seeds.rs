@@ -70,8 +70,7 @@ fn session_messages() -> Vec<Vec<u8>> {
     use v1::agent_message::Kind::{Hello, Report};
     use v1::report::Kind::{Prefetch, Status, Step};
     let (group, release) = (|| GROUP.to_owned(), || RELEASE.to_owned());
-    let instance =
-        v1::Instance { pid: 7, start_time: 9, boot_id: UUID.into(), release: release(), ..Default::default() };
+    let instance = v1::Instance { pid: 7, start_time: 9, boot_id: UUID.into(), release: release() };
     let health = v1::Health::Healthy.into();
     let status = v1::ServiceStatus {
         group: group(),

@@ -59,7 +59,7 @@ impl ReleaseToAdopt {
         let release = if self.ident.to_string() == self.text {
             self.ident.bare()
         } else {
-            let releases = context.source.list(&self.ident.package()).map_err(|error| error.to_string())?;
+            let releases = context.source.list(self.ident.package()).map_err(|error| error.to_string())?;
             let newest = releases.into_iter().rfind(|found| found.to_string().starts_with(&format!("{self}/")));
             newest.ok_or("the source has no release of this version")?
         };
