@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Functions for commands that scripts/machines runs. Machine mN has the address 10.0.0.N, and the command has 10.0.0.254.
 #
 #   $SITE/mN       the machine's root file system, without its /run and /tmp
