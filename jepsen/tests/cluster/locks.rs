@@ -159,3 +159,20 @@ fn command_does_not_run_without_its_turn() {
     refused(&site, &[], 3, "can't reach the agent");
     assert_eq!(site.trace("lock"), ["node-1 web drain 1 lock", "node-1 web undrain 1 lock"]);
 }
+
+#[test]
+fn undrain_from_an_earlier_reboot_ends_before_the_lock_drains() {
+    let marker = "node-1/data/svc/web.default/drained";
+    // This hook outlasts its marker by a second, and then asks to be called again.
+    let undrain = format!(
+        "[ $ROLLCALL_REASON = reboot ] || exit 0; while [ -e $SITE/{marker} ]; do sleep 0.05; done; sleep 1; \
+         echo slow undrain ends >> $SITE/trace; exit 75"
+    );
+    let mut site = Site::running(1, "", "", &[("undrain", &undrain)]);
+    site.touch(marker);
+    restart_agent(&mut site, 1);
+    site.until("undrain runs", |site| !site.trace("undrain 1 reboot").is_empty());
+    assert_eq!(Caller::start(&site, 1, &[], "true").exit_code(), Some(0));
+    let expected = ["slow undrain ends", "node-1 web drain 1 lock", "node-1 web undrain 1 lock"].map(String::from);
+    assert!(site.trace("drain").ends_with(&expected), "{:?}", site.trace("drain"));
+}

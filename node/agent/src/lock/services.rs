@@ -73,9 +73,10 @@ impl LockedService {
     }
 
     /// Cancels an `undrain` that is due from an earlier reboot. It must not run during the command.
-    pub(super) fn cancel_later_undrain(&self) {
+    pub(super) async fn cancel_later_undrain(&self) {
         if std::fs::remove_file(self.context.layout.drained()).is_ok() {
             self.context.node.reboot.check_markers();
+            self.context.node.reboot.wait_for_hooks().await;
         }
     }
 

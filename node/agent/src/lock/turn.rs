@@ -95,7 +95,7 @@ impl Turn<'_> {
         for service in server.services.iter().filter(|service| service.is_up()) {
             self.permission_for(LockPhase::Draining).await?;
             self.store(|record| record.drained.push(service.group().to_owned()))?;
-            service.cancel_later_undrain();
+            service.cancel_later_undrain().await;
             self.run_hook(service, Hook::Drain, LockPhase::Draining).await?;
         }
         self.permission_for(LockPhase::Draining).await?;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use rollcall_ident::GroupName;
 use rollcall_steps::Hook;
-use tokio::sync::watch;
+use tokio::sync::{RwLock, watch};
 
 use super::context::{ServiceContext, new_token};
 use super::health::{HealthSettings, HealthView};
@@ -34,6 +34,8 @@ pub struct RebootNotice {
     by: watch::Sender<Option<GroupName>>,
     /// The services that still take traffic.
     undrained: watch::Sender<BTreeSet<GroupName>>,
+    /// Each running hook holds this for reading.
+    running_hooks: RwLock<()>,
 }
 
 impl RebootNotice {
@@ -55,6 +57,11 @@ impl RebootNotice {
     /// Makes each service look for its drain marker again.
     pub fn check_markers(&self) {
         self.by.send_modify(|_| {});
+    }
+
+    /// Waits for the `drain` and `undrain` hooks that run because of a reboot.
+    pub async fn wait_for_hooks(&self) {
+        drop(self.running_hooks.write().await);
     }
 
     fn note_undrained(&self, group: &GroupName, is_undrained: bool) {
@@ -117,7 +124,13 @@ async fn run_until_done(context: &ServiceContext, process: &watch::Receiver<Proc
     let Ok(release) = context.load(&instance.release) else { return };
     let (begun, mut backoff) = (Instant::now(), Backoff::new(FIRST_PAUSE, LONGEST_PAUSE));
     while let Some(run) = context.hook_run(&release, hook, HookReason::Reboot, None, new_token()) {
+        let running = context.node.reboot.running_hooks.read().await;
+        // A lock removes the marker before it drains the service again.
+        if hook == Hook::Undrain && !context.layout.drained().exists() {
+            return;
+        }
         let end = run.run().await;
+        drop(running);
         match end.exit {
             Exit::Code(0) => return,
             Exit::Code(75) if begun.elapsed() < limit => tokio::time::sleep(backoff.next_delay()).await,
