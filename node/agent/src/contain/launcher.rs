@@ -13,7 +13,7 @@
 use std::env;
 use std::ffi::CString;
 use std::io::{self, Read, Write};
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode, Stdio};
@@ -25,7 +25,7 @@ use nix::sys::signalfd::SignalFd;
 use rustix::process::{WaitOptions, wait};
 
 use crate::driver::INSTANCE_MARK;
-use crate::process::{Account, execute, launch, signal_parent};
+use crate::process::{Account, execute, signal_parent};
 
 /// The launcher's first argument. The others are container prefix, release, mark, user and the program.
 pub(super) const NAME: &str = "rollcall-reaper";
@@ -65,19 +65,36 @@ fn run(agent: &mut UnixStream) -> io::Result<()> {
     let mut order = [0];
     agent.read_exact(&mut order)?;
     match order {
-        [REAP] => reap(agent, &mut command, account.as_ref()),
-        _ => Err(execute(&mut command, account.as_ref())),
+        [REAP] => reap(agent),
+        _ => {
+            SigSet::empty().thread_set_mask()?;
+            Err(execute(&mut command, account.as_ref()))
+        }
     }
 }
 
 /// Starts the service and inherits its orphans. Returns when none of its processes is left, or at SIGTERM.
-fn reap(agent: &mut UnixStream, command: &mut Command, account: Option<&Account>) -> io::Result<()> {
+fn reap(agent: &mut UnixStream) -> io::Result<()> {
     let agent_pid = std::os::unix::process::parent_id();
     prctl::set_child_subreaper(true)?;
     let signals = SigSet::from_iter([Signal::SIGCHLD, Signal::SIGTERM]);
     signals.thread_block()?;
-    let main = launch(command.process_group(0), account)?.id();
+    // A second launcher unblocks the signals for the service. If this process did, an early SIGTERM would end it.
+    let (mut launcher, theirs) = UnixStream::pair()?;
+    let main = Command::new("/proc/self/exe")
+        .arg0(NAME)
+        .args(env::args_os().skip(1))
+        .process_group(0)
+        .stdin(OwnedFd::from(theirs))
+        .spawn()?
+        .id();
     prctl::set_name(&CString::new(format!("{TITLE}{main}"))?)?;
+    launcher.write_all(&[EXECUTE])?;
+    let failure = io::read_to_string(launcher)?;
+    if !failure.is_empty() {
+        wait(WaitOptions::empty())?;
+        return agent.write_all(failure.as_bytes());
+    }
     // ORDER: the agent opens its pidfd before the process can be reaped. From here on the agent may be gone.
     let _ = writeln!(agent, "{main}").and_then(|()| agent.read_exact(&mut [0]));
     let signals = SignalFd::new(&signals)?;
