@@ -91,13 +91,13 @@ fn session_messages() -> Vec<Vec<u8>> {
     let phase = v1::Phase::Installing.into();
     let failed = v1::Failed { phase, reason: "hook_failed".into(), detail: "exit 1".into(), output: "é".repeat(40) };
     let event = Some(v1::step_report::Event::Failed(failed));
-    let step = v1::StepReport { group: group(), rollout_id: "r-7".into(), fence: 9, attempt: 1, event };
+    let step = v1::StepReport { group: group(), rollout_id: "r7".into(), fence: 9, attempt: 1, event };
     let fetched =
         v1::PrefetchReport { group: group(), release: release(), digest: "ab".repeat(32), ..Default::default() };
     let reports =
         [Status(status), Step(step), Prefetch(fetched)].map(|kind| Report(v1::Report { number: 1, kind: Some(kind) }));
     let order = v1::StepOrder {
-        rollout_id: "r-7".into(),
+        rollout_id: "r7".into(),
         to: release(),
         go: v1::Go::Drain.into(),
         reason: "update".into(),

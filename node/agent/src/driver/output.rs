@@ -200,7 +200,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let log = dir.path().join("run.log");
         let go = dir.path().join("go");
-        let script = format!("echo one; while [ ! -e {} ]; do sleep 0.02; done; echo two", go.display());
+        // Only a running service gets a new writer, so the script waits until its line is in the log.
+        let script = format!(
+            "echo one; until [ -e {go:?} ]; do sleep 0.02; done; echo two; until grep -q two {log:?}; do sleep 0.02; done"
+        );
         let (mut process, writing) = start(&log, &script).await;
         let pipe = environment_value(process.pid(), PIPE_MARK).unwrap();
         let begun = Instant::now();
