@@ -1,7 +1,7 @@
 //! The operator's command: `rollcall`.
 //!
-//! It parses arguments ([`args`]), calls a peer over gRPC ([`client`]), converts responses to views ([`view`]) and
-//! prints them as tables, JSON or YAML ([`output`]). It stores only logins. The cluster decides what is allowed.
+//! It parses arguments (`args`), calls a peer over gRPC (`client`), converts responses to views (`view`) and
+//! prints them as tables, JSON or YAML (`output`). It stores only logins. The cluster decides what is allowed.
 
 mod app;
 mod args;
