@@ -332,6 +332,12 @@ mod tests {
         records.map(link).collect()
     }
 
+    /// sled's threads keep the file locked for a moment after the database is dropped.
+    fn reopen(folder: &Path) -> HistoryDb {
+        File::open(folder.join("db")).unwrap().lock().unwrap();
+        HistoryDb::open(folder, 1_000).unwrap()
+    }
+
     fn sealed_all(records: &[ChainedRecord]) -> Vec<Sealed> {
         records.iter().map(Sealed::from).collect()
     }
@@ -373,7 +379,7 @@ mod tests {
                 // The gap survives a restart.
                 db.flush().unwrap();
                 drop(db);
-                db = HistoryDb::open(folder.path(), 1_000).unwrap();
+                db = reopen(folder.path());
             }
             db.append(sealed_all(part), part.last().unwrap().record.revision).unwrap();
         }
@@ -410,7 +416,7 @@ mod tests {
         assert_eq!(db.read(Revision(301), 10).unwrap().next, Revision(311));
         // Simulate a crash by not flushing.
         drop(db);
-        let mut db = HistoryDb::open(folder.path(), 1_000).unwrap();
+        let mut db = reopen(folder.path());
         let stored = usize::try_from(db.bounds().applied.0).unwrap();
         assert!((201..300).contains(&stored), "{stored} of 300 KiB");
         assert_eq!(read_all(&db, 100), records[..stored]);
@@ -419,7 +425,7 @@ mod tests {
         assert_eq!(read_all(&db, 100), records);
         db.flush().unwrap();
         drop(db);
-        assert_eq!(read_all(&HistoryDb::open(folder.path(), 1_000).unwrap(), 1_000), records);
+        assert_eq!(read_all(&reopen(folder.path()), 1_000), records);
     }
 
     #[test]
