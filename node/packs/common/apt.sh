@@ -2,25 +2,26 @@
 #
 # Downloads go to a folder that `apt-get clean` leaves alone. It holds the installed and the previous version, so a
 # rollback works after the repository has dropped that version.
+# shellcheck shell=sh
 
 export DEBIAN_FRONTEND=noninteractive
 eval "$(apt-config shell apt_cache Dir::Cache/d)"
-archives=${apt_cache}rollcall/$ROLLCALL_GROUP
+archives=${apt_cache?}rollcall/$ROLLCALL_GROUP
 mkdir -p "$archives/partial" || fail "can't create $archives"
 
 download_pins() {
     are_installed "$@" && return
     logged apt-get -qq -o DPkg::Lock::Timeout=0 check || check_lock
-    case $output in *"dpkg was interrupted"*) fail "dpkg was interrupted: run dpkg --configure -a" ;; esac
+    case ${output?} in *"dpkg was interrupted"*) fail "dpkg was interrupted: run dpkg --configure -a" ;; esac
     check_unfinished_packages "$@"
     # ORDER: before the update, which may remove the installed version from the package lists.
     keep_installed_versions "$@"
-    if ! { are_available "$@" && apt_install --download-only $(with_siblings "$@"); }; then
+    if ! { are_available "$@" && with_words "$(with_siblings "$@")" apt_install --download-only; }; then
         update_lists "$@"
-        apt_install --download-only $(with_siblings "$@") || explain_refusal "$@"
+        with_words "$(with_siblings "$@")" apt_install --download-only || explain_refusal "$@"
     fi
     sync -f "$archives"
-    echo "downloaded" $(with_siblings "$@")
+    with_words "$(with_siblings "$@")" echo downloaded
 }
 
 install_pins() {
@@ -31,12 +32,11 @@ install_pins() {
     logged dpkg --force-confdef --force-confold --configure -a
     # BOUND: another program may have taken the lock since `preflight`.
     wait_for_lock=-oDPkg::Lock::Timeout=240
-    if ! apt_install $wait_for_lock $(with_siblings "$@"); then
+    if ! with_words "$(with_siblings "$@")" apt_install $wait_for_lock; then
         cause=$(output_lines '^E: |subprocess|^dpkg: error:')
         case $cause in *script*) cause="a package script failed or asked a question: $cause" ;; esac
         # After a failed step the agent starts the old release, which expects the old programs.
-        [ -n "$previous" ] && { are_installed $previous || apt_install $wait_for_lock $previous; } &&
-            outcome=is || outcome="is NOT"
+        if with_words "$previous" restore_pins; then outcome=is; else outcome="is NOT"; fi
         sync
         fail "apt can't install $*, and the previous version $outcome restored: $cause"
     fi
@@ -47,6 +47,11 @@ install_pins() {
     done
     sync
     echo "installed $*"
+}
+
+restore_pins() {
+    [ $# -gt 0 ] || return 1
+    are_installed "$@" || apt_install "$wait_for_lock" "$@"
 }
 
 # apt_install OPTION PIN…: prefers downloaded files to the repository. Keeps changed configuration files.
@@ -102,7 +107,7 @@ listed_after() {
 
 # apt would also configure other half-installed packages, and fail with them. Our own are repaired by installing.
 check_unfinished_packages() {
-    are_installed $(installed_pins "$@") || return 0
+    with_words "$(installed_pins "$@")" are_installed || return 0
     unfinished=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' | awk '/^(half-|unpacked)/ { print $2 }')
     [ -z "$unfinished" ] || fail "dpkg has not finished installing $unfinished: run apt-get --fix-broken install"
 }

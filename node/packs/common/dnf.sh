@@ -1,9 +1,10 @@
 # The dnf side of packages.sh. A version is VERSION-RELEASE. A rollback needs the old version in a repository.
+# shellcheck shell=sh
 
 download_pins() {
     are_installed "$@" && return
-    if ! dnf_install --downloadonly --refresh --setopt=exit_on_lock=True $(with_siblings "$@"); then
-        case $output in
+    if ! with_words "$(with_siblings "$@")" dnf_install --downloadonly --refresh --setopt=exit_on_lock=True; then
+        case ${output?} in
             *"already locked"*) not_yet "dnf is locked: $(output_lines 'already locked')" ;;
             *"Failed to download"* | *"Error downloading"* | *"Curl error"*)
                 fail "dnf is offline or can't download $*: $(output_lines 'Error|Failed')" ;;
@@ -11,13 +12,14 @@ download_pins() {
             *) fail "dnf can't install $*: $(output_lines 'Error|Problem|^ +- ')" ;;
         esac
     fi
-    echo "downloaded" $(with_siblings "$@")
+    with_words "$(with_siblings "$@")" echo downloaded
 }
 
 install_pins() {
     are_installed "$@" && return
-    dnf_install --cacheonly $(with_siblings "$@") && are_installed "$@" ||
+    if ! with_words "$(with_siblings "$@")" dnf_install --cacheonly || ! are_installed "$@"; then
         fail "dnf can't install $*: $(output_lines 'Error|Problem|scriptlet failed')"
+    fi
     sync
     echo "installed $*"
 }

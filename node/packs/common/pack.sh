@@ -1,4 +1,5 @@
 # The start of every hook of every pack: the settings, exit helpers, and what to do when the server does not answer.
+# shellcheck shell=sh
 
 set -u
 
@@ -6,6 +7,7 @@ data=$ROLLCALL_DATA_DIR
 # Empty with the driver `supervise`.
 unit=${ROLLCALL_UNIT:-}
 
+# shellcheck disable=SC1091 # Each pack has its own, which is found when a hook is checked.
 . "$ROLLCALL_PKG_PATH/settings.sh"
 
 case $bin_dir in
@@ -14,13 +16,22 @@ case $bin_dir in
 esac
 PATH=${bin_dir:+$bin_dir:}$PATH
 
+# with_words TEXT COMMAND…: runs the command with each word of the text as one more argument. Expands no wildcards.
+with_words() {
+    set -f
+    # shellcheck disable=SC2086 # Splits on purpose, because sh has no arrays.
+    set -- "$@" $1
+    set +f
+    shift
+    "$@"
+}
+
+print_line() { printf '%s\n' "$*"; }
+
 # finish CODE MESSAGE: ends the hook. Rollcall shows the last line, so the message is one line.
 finish() {
-    set -f
-    code=$1
-    set -- $2
-    printf '%s\n' "$*"
-    exit "$code"
+    with_words "$2" print_line
+    exit "$1"
 }
 
 fail() { finish 1 "$1"; }
@@ -44,11 +55,12 @@ record_step_end() { forget verifying; }
 # disconnected MESSAGE: ends a health check. Members lose their primary for a moment during its step, and one bad check
 # of an updated member would pause the rollout. So they get time to reconnect, but not during their own step.
 disconnected() {
-    [ ! -e "$data/never-healthy" ] && [ ! -e "$data/verifying" ] || critical "$1"
+    if [ -e "$data/never-healthy" ] || [ -e "$data/verifying" ]; then critical "$1"; fi
     IFS=. read -r now _ </proc/uptime
     [ -s "$data/disconnected-at" ] || echo "$now" >"$data/disconnected-at"
-    read -r since <"$data/disconnected-at" && [ "$since" -le "$now" ] &&
-        [ $((now - since)) -lt "$reconnect_seconds" ] || critical "$1"
+    read -r since <"$data/disconnected-at" || critical "$1"
+    [ "$since" -le "$now" ] || critical "$1"
+    [ $((now - since)) -lt "${reconnect_seconds?}" ] || critical "$1"
     finish 0 "$1; it has $reconnect_seconds s to reconnect"
 }
 
@@ -104,4 +116,5 @@ series() {
 }
 
 # A release may add its own code to all hooks.
+# shellcheck source=/dev/null
 [ ! -f "$ROLLCALL_PKG_PATH/local.sh" ] || . "$ROLLCALL_PKG_PATH/local.sh"

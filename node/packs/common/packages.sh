@@ -2,6 +2,7 @@
 #
 # The agent keeps package scripts from starting services, and repeats `install` for a rollback, only with the driver
 # `systemd`. Pins therefore need that driver.
+# shellcheck shell=sh
 
 # prepare_packages PIN…: checks and downloads everything while the service still runs.
 prepare_packages() {
@@ -18,7 +19,7 @@ install_packages() {
 }
 
 load_package_manager() {
-    [ -n "$unit" ] || fail "installing $* needs driver = \"systemd\"; with \"supervise\", choose the programs with bin_dir"
+    [ -n "${unit?}" ] || fail "installing $* needs driver = \"systemd\"; with \"supervise\", choose the programs with bin_dir"
     for pin; do
         case $pin in
             *[!A-Za-z0-9.+:~^_=-]* | *=*=*) ;;

@@ -1,4 +1,5 @@
 # Shared by the packs `postgresql` and `patroni`.
+# shellcheck shell=sh
 
 # postgresql_pin VERSION: each major version is a package of its own.
 postgresql_pin() {

@@ -1,4 +1,5 @@
 # Shared code of the etcd hooks.
+# shellcheck shell=sh
 
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 
@@ -35,8 +36,9 @@ cause() {
 }
 
 # read_status URL: sets the variables below.
+# shellcheck disable=SC2034 # The hooks use the variables.
 read_status() {
-    id= leader= running_version= db_bytes=0 alarms=
+    id='' leader='' running_version='' db_bytes=0 alarms=''
     ctl "$1" endpoint status -w fields || return 1
     while read -r name _ value; do
         case $name in
@@ -68,7 +70,7 @@ require_healthy_cluster() {
     if ! read_status "$endpoint"; then
         problem=$(cause)
         # With a password, etcdctl hides why it could not connect.
-        [ -z "$password_file" ] || password_file= ctl "$endpoint" endpoint status
+        [ -z "$password_file" ] || password_file='' ctl "$endpoint" endpoint status
         case $reply in *"connection refused"*) not_listening "$endpoint" ;; esac
         state_unknown "can't query etcd at $endpoint: $problem"
     fi
@@ -76,7 +78,10 @@ require_healthy_cluster() {
     [ "$leader" != 0 ] || state_unknown "this member has no leader"
     serves_reads "$endpoint" || state_unknown "can't read from $endpoint: $(cause)"
     find_other_voters
-    set -- $other_voters
+    with_words "$other_voters" require_healthy_voters
+}
+
+require_healthy_voters() {
     [ $# -ge 2 ] || not_yet "the cluster has fewer than three voters, so it would lose its majority"
     for voter; do
         name=${voter#*,} url=${voter##*,}

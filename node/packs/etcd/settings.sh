@@ -1,4 +1,6 @@
 # The settings of this release. The service configuration overrides those that name a variable.
+# shellcheck shell=sh
+# shellcheck disable=SC2034 # Each hook uses only some of the settings.
 
 # systemd: the exact package version to install; empty installs nothing
 version=''

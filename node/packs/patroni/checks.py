@@ -3,19 +3,22 @@
 import os
 import sys
 from pathlib import Path
+from typing import Optional, Tuple
 
-from member import Member, NotListening, Unknown
+from member import Document, Member, NotListening, Unknown
+
+Result = Tuple[str, str]
 
 MAX_LAG_BYTES = int(os.environ["max_lag_bytes"])
 # Exists from the request for a switchover until this member is a replica.
 DEMOTING = Path(os.environ["ROLLCALL_DATA_DIR"], "demoting")
 
 
-def data_dir(member):
+def data_dir(member: Member) -> Result:
     return "ok", member.data_dir
 
 
-def health(member):
+def health(member: Member) -> Result:
     code, status = member.get("/leader")
     if status["state"] != "running":
         # Patroni may restart a replica to make it follow a new leader.
@@ -33,7 +36,7 @@ def health(member):
     return "replica", "replica, in sync"
 
 
-def is_within_lag(member):
+def is_within_lag(member: Member) -> bool:
     code, status = member.get(f"/replica?lag={MAX_LAG_BYTES}")
     if not status.get("tags", {}).get("noloadbalance"):
         return code == 200
@@ -42,7 +45,7 @@ def is_within_lag(member):
     return any(isinstance(lag, int) and lag <= MAX_LAG_BYTES for lag in lags)
 
 
-def ready(member):
+def ready(member: Member) -> Result:
     _, cluster = member.get("/cluster")
     if cluster.get("pause"):
         return "wait", "Patroni is paused and would leave PostgreSQL running: run patronictl resume"
@@ -61,7 +64,7 @@ def ready(member):
     return ("wait", reasons[0]) if reasons else ("ok", "ready")
 
 
-def drain(member):
+def drain(member: Member) -> Result:
     _, cluster = member.get("/cluster")
     if running_leader(cluster) == member.name:
         successor = choose_successor(member, cluster)
@@ -92,7 +95,7 @@ def drain(member):
     return "ok", "not the leader"
 
 
-def choose_successor(member, cluster):
+def choose_successor(member: Member, cluster: Document) -> Optional[str]:
     """Prefers the replica that connected last. It already runs the new release, so the role moves only once."""
     in_sync = member.sql(f"""
         SELECT application_name FROM pg_stat_replication
@@ -110,20 +113,20 @@ def choose_successor(member, cluster):
     return next((name for name in in_sync if name in allowed), None)
 
 
-def running_leader(cluster):
+def running_leader(cluster: Document) -> Optional[str]:
     leaders = (peer for peer in cluster["members"] if peer["role"] in ("leader", "standby_leader"))
     return next((peer["name"] for peer in leaders if is_running(peer)), None)
 
 
-def is_running(peer):
+def is_running(peer: Document) -> bool:
     return peer["state"] in ("running", "streaming")
 
 
-def is_on(value):
+def is_on(value: object) -> bool:
     return str(value).lower() in ("true", "on", "yes", "1", "quorum")
 
 
-def main():
+def main() -> None:
     check = {"data_dir": data_dir, "health": health, "ready": ready, "drain": drain}[sys.argv[1]]
     try:
         print(*check(Member(os.environ["config_file"], os.environ["options"])))

@@ -1,4 +1,5 @@
 # Shared code of the Patroni hooks.
+# shellcheck shell=sh
 
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 . "$ROLLCALL_PKG_PATH/common/postgresql.sh"

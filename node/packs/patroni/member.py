@@ -2,11 +2,16 @@
 
 import base64
 import http.client
+import importlib
 import json
 import os
 import ssl
+from typing import IO, Any, Dict, List, Optional, Tuple, Union
 
 import yaml
+
+# A parsed JSON or YAML mapping.
+Document = Dict[str, Any]
 
 
 class Unknown(Exception):
@@ -18,26 +23,26 @@ class NotListening(Exception):
 
 
 class Member:
-    def __init__(self, config_file, options):
+    def __init__(self, config_file: str, options: str) -> None:
         with open(config_file, "rb") as file:
-            self.config = merged(parse(file, config_file), parse(options, "options"))
+            self.config: Document = merged(parse(file, config_file), parse(options, "options"))
         self.name = str(self.required("name"))
-        self.data_dir = self.required("postgresql.data_dir")
-        self.address = self.setting("restapi.connect_address") or self.required("restapi.listen")
-        self.database = None
+        self.data_dir: str = self.required("postgresql.data_dir")
+        self.address: str = self.setting("restapi.connect_address") or self.required("restapi.listen")
+        self.database: Any = None
 
-    def setting(self, path):
-        value = self.config
+    def setting(self, path: str) -> Any:
+        value: Any = self.config
         for key in path.split("."):
             value = value.get(key) if isinstance(value, dict) else None
         return value
 
-    def required(self, path):
+    def required(self, path: str) -> Any:
         if self.setting(path) is None:
             raise Unknown(f"Patroni's configuration file has no {path}")
         return self.setting(path)
 
-    def request(self, path, body=None, timeout=4):
+    def request(self, path: str, body: Optional[Document] = None, timeout: float = 4) -> Tuple[int, str]:
         """Returns the status code and the text. With a body, the request is an authenticated POST."""
         headers = {}
         login = self.setting("ctl.authentication") or self.setting("restapi.authentication")
@@ -46,7 +51,7 @@ class Member:
             headers["Authorization"] = "Basic " + token.decode()
         try:
             connection = self.connect(timeout)
-            connection.request("POST" if body else "GET", path, body and json.dumps(body), headers)
+            connection.request("POST" if body else "GET", path, json.dumps(body) if body else None, headers)
             response = connection.getresponse()
             return response.status, response.read().decode()
         except ConnectionRefusedError:
@@ -56,7 +61,7 @@ class Member:
         except (OSError, http.client.HTTPException) as error:
             raise Unknown(f"can't get {path} from Patroni at {self.address}: {error}")
 
-    def get(self, path):
+    def get(self, path: str) -> Tuple[int, Document]:
         """Returns the status code and the parsed document."""
         code, text = self.request(path)
         try:
@@ -64,7 +69,7 @@ class Member:
         except ValueError:
             raise Unknown(f"Patroni answers {path} with {code}: check that it reaches its DCS")
 
-    def connect(self, timeout):
+    def connect(self, timeout: float) -> http.client.HTTPConnection:
         if not self.setting("restapi.certfile"):
             return http.client.HTTPConnection(self.address, timeout=timeout)
         context = ssl.create_default_context(cafile=self.setting("ctl.cacert") or self.setting("restapi.cafile"))
@@ -74,7 +79,7 @@ class Member:
         context.load_cert_chain(keys["certfile"], keys.get("keyfile"), keys.get("keyfile_password"))
         return http.client.HTTPSConnection(self.address, timeout=timeout, context=context)
 
-    def lock_file(self):
+    def lock_file(self) -> Optional[List[str]]:
         """Returns the lines of postmaster.pid if PostgreSQL runs."""
         try:
             with open(f"{self.data_dir}/postmaster.pid") as file:
@@ -83,12 +88,12 @@ class Member:
         except OSError:
             return None
 
-    def sql(self, statement):
+    def sql(self, statement: str) -> List[Any]:
         """Returns the first column."""
         try:
-            import psycopg2 as driver
+            driver = importlib.import_module("psycopg2")
         except ImportError:
-            import psycopg as driver
+            driver = importlib.import_module("psycopg")
         try:
             self.database = self.database or driver.connect(**self.database_parameters())
             self.database.autocommit = True
@@ -98,7 +103,7 @@ class Member:
         except driver.Error as error:
             raise Unknown(f"can't query PostgreSQL: {error}")
 
-    def database_parameters(self):
+    def database_parameters(self) -> Document:
         """Connects in the same way as Patroni, which pg_hba.conf must already allow."""
         lines = self.lock_file()
         if not lines:
@@ -114,7 +119,7 @@ class Member:
         return dict(login, host=host, port=port, connect_timeout=4, options="-c statement_timeout=0")
 
 
-def parse(source, name):
+def parse(source: Union[str, IO[bytes]], name: str) -> Document:
     try:
         document = yaml.safe_load(source) or {}
     except yaml.YAMLError as error:
@@ -126,7 +131,7 @@ def parse(source, name):
     return document
 
 
-def merged(base, override):
+def merged(base: Any, override: Any) -> Any:
     if not (isinstance(base, dict) and isinstance(override, dict)):
         return override
     return {**base, **{key: merged(base.get(key), value) for key, value in override.items()}}

@@ -1,4 +1,6 @@
 # The settings of this release. The service configuration overrides those that name a variable.
+# shellcheck shell=sh
+# shellcheck disable=SC2034 # Each hook uses only some of the settings.
 
 # systemd: the exact version of the package patroni; empty leaves it
 version=''

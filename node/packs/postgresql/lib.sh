@@ -1,4 +1,5 @@
 # Shared code of the PostgreSQL hooks.
+# shellcheck shell=sh
 
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 . "$ROLLCALL_PKG_PATH/common/postgresql.sh"
@@ -35,6 +36,7 @@ find_server() {
     [ -r "$data_dir/postmaster.pid" ] || return 1
     { read -r pid; read -r _; read -r _; read -r PGPORT; read -r socket_dir; read -r address; } <"$data_dir/postmaster.pid"
     # After a crash, another process may have the pid.
+    # shellcheck disable=SC3013 # dash, bash and BusyBox all have -ef.
     [ "/proc/$pid/cwd" -ef "$data_dir" ] || return 1
     [ "$address" != "*" ] || address=localhost
     export PGPORT PGHOST="${socket_dir:-$address}" PGUSER="$username" PGCONNECT_TIMEOUT=5 PGAPPNAME=rollcall

@@ -1,9 +1,13 @@
 # Shared code of the Redis Cluster hooks.
+# shellcheck shell=sh
 
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 . "$ROLLCALL_PKG_PATH/connection.sh"
 
+own=$host:$port
+cr=$(printf '\r')
 # INFO shows this path, and with it the release that a server runs.
+# shellcheck disable=SC2034 # The hooks init and run use it.
 rendered_config=$data/etc/${ROLLCALL_PKG_IDENT##*/}/redis.conf
 
 pins() {
@@ -12,9 +16,10 @@ pins() {
 
 # read_state HOST:PORT: sets the variables below, or fails and sets $problem. It does not use PING, which a running
 # primary answers with an error when its disk is full.
+# shellcheck disable=SC2034 # The hooks use the variables.
 read_state() {
-    problem= role= running_version= uptime=0 loading=0 saving=0 disk_error= offset=0 replicas=
-    primary= link=none syncing=0 cluster= known_nodes=0 slots_assigned=0 slots_ok=0 myself=
+    problem='' role='' running_version='' uptime=0 loading=0 saving=0 disk_error='' offset=0 replicas=''
+    primary='' link=none syncing=0 cluster='' known_nodes=0 slots_assigned=0 slots_ok=0 myself=''
     reply=$(redis "$1" 'INFO
 CLUSTER INFO
 CLUSTER NODES')
@@ -66,15 +71,15 @@ owns_slots() { case $myself in *"connected "[0-9[]*) [ "$role" = master ] ;; *) 
 is_moving_slots() { case $myself in *" ["[0-9]*-[\<\>]-*) ;; *) false ;; esac; }
 may_be_elected() { case $myself in *nofailover*) false ;; esac; }
 
-# Sets $in_sync to the addresses of this primary's replicas that are within max_lag_bytes.
+# Sets $in_sync to the addresses of this primary's replicas that are within max_lag_bytes, and counts them.
 find_replicas_in_sync() {
-    in_sync=
+    in_sync='' in_sync_count=0
     for replica in $replicas; do
         replica_host=${replica#ip=} replica_port=${replica#*,port=} replica_offset=${replica#*,offset=}
         address=${replica_host%%,*}:${replica_port%%,*} wanted_offset=$((offset - max_lag_bytes))
         # Replicas confirm their offset once a second, so under load only the replica knows the current one.
         if [ "${replica_offset%%,*}" -ge $wanted_offset ] || has_reached "$address" $wanted_offset; then
-            in_sync="$in_sync $address"
+            in_sync="$in_sync $address" in_sync_count=$((in_sync_count + 1))
         fi
     done
 }
