@@ -52,17 +52,20 @@ record_start() {
 record_healthy() { forget never-healthy; forget disconnected-at; }
 record_step_end() { forget verifying; }
 
-# disconnected MESSAGE: ends a health check. Members lose their primary for a moment during its step, and one bad check
-# of an updated member would pause the rollout. So they get time to reconnect, but not during their own step.
-disconnected() {
-    if [ -e "$data/never-healthy" ] || [ -e "$data/verifying" ]; then critical "$1"; fi
+# allow_reconnect MESSAGE: ends a health check as healthy if the member still has time to reconnect. Members lose their
+# primary for a moment during its step, and one bad check of an updated member would pause the rollout. A member that
+# has yet to prove its new release gets no such time.
+allow_reconnect() {
+    if [ -e "$data/never-healthy" ] || [ -e "$data/verifying" ]; then return; fi
     IFS=. read -r now _ </proc/uptime
     [ -s "$data/disconnected-at" ] || echo "$now" >"$data/disconnected-at"
-    read -r since <"$data/disconnected-at" || critical "$1"
-    [ "$since" -le "$now" ] || critical "$1"
-    [ $((now - since)) -lt "${reconnect_seconds?}" ] || critical "$1"
-    finish 0 "$1; it has $reconnect_seconds s to reconnect"
+    read -r since <"$data/disconnected-at" || return 0
+    if [ "$since" -le "$now" ] && [ $((now - since)) -lt "${reconnect_seconds?}" ]; then
+        finish 0 "$1; it has $reconnect_seconds s to reconnect"
+    fi
 }
+
+disconnected() { allow_reconnect "$1"; critical "$1"; }
 
 # state_unknown MESSAGE: ends a hook before the stop. The server may be a primary, so the step waits. The exception is
 # the rollback of a release that never worked, whose own settings may be the cause.

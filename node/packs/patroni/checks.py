@@ -23,13 +23,20 @@ def health(member: Member) -> Result:
     if status["state"] != "running":
         # Patroni may restart a replica to make it follow a new leader.
         is_restarting = status["state"] in ("stopping", "starting", "restarting")
-        return "restarting" if is_restarting else "critical", f"PostgreSQL is {status['state']}"
+        # In a switchover, the old leader stays stopped while the new one takes the lock.
+        is_demoting = status["state"] == "stopped" and DEMOTING.exists()
+        return "restarting" if is_restarting or is_demoting else "critical", f"PostgreSQL is {status['state']}"
     if code == 200:
         return "leader", "leader"
     if status["role"] != "replica":
         return "critical", "PostgreSQL is a primary, but Patroni does not hold the leader lock"
+    try:
+        receivers = member.sql("SELECT status FROM pg_stat_wal_receiver")
+    except Unknown as error:
+        # A restart may have begun since Patroni answered.
+        return "unreachable", str(error)
     # /replica also answers 200 for a replica that has lost its connection.
-    if member.sql("SELECT status FROM pg_stat_wal_receiver") != ["streaming"]:
+    if receivers != ["streaming"]:
         return "behind", "replica that does not stream from the leader"
     if not is_within_lag(member):
         return "behind", f"replica, more than {MAX_LAG_BYTES} bytes behind"
