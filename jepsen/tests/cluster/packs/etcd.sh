@@ -53,7 +53,9 @@ rolls_without_losing_a_write() {
 checks_refuse() {
     set_up
     pack 1 options=ETCD_QUOTA_BACKEND_BYTES=1000000
-    start 1 2 3
+    start 1 3
+    check_new_member
+    start 2
     for node in 1 2 3; do
         eventually says 0 version $node health-check
     done
@@ -62,6 +64,16 @@ checks_refuse() {
     check_password
     check_versions
     check_lost_members
+}
+
+# The step of member 3 has ended before a majority ran, and its first answer falls into an election.
+check_new_member() {
+    says 0 "" 3 undrain
+    eventually ctl endpoint health --endpoints https://127.0.0.1:2373
+    kill -STOP "${servers[1]}"
+    eventually prints '^0$' metric 3 has_leader
+    says 0 "has no leader.*to reconnect" 3 health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    kill -CONT "${servers[1]}"
 }
 
 check_drain() {
@@ -121,7 +133,15 @@ check_lost_members() {
     mv data-3/db data-3/unmounted
     says 1 "has lost its data" 3 init
 
-    ctl --user "root:$PASSWORD" auth disable
+    # Without a leader, the login fails. A wrong password and a stopped server get no time to reconnect.
+    kill -STOP "${servers[1]}"
+    assert_gets_time_to_reconnect "can't query etcd" 2
+    kill -CONT "${servers[1]}"
+    eventually says 0 version 2 health-check
+    says 2 "check password_file" 2 health-check ROLLCALL_CONFIG_{USERNAME=nobody,RECONNECT_SECONDS=1000}
+    says 2 "can't query etcd" 2 health-check ROLLCALL_CONFIG_{ENDPOINT=https://127.0.0.1:2373,RECONNECT_SECONDS=1000}
+
+    eventually ctl --user "root:$PASSWORD" auth disable
     unset ROLLCALL_CONFIG_PASSWORD_FILE
     eventually ctl member remove "$third"
     eventually says 75 "fewer than three voters" 1 drain

@@ -22,7 +22,7 @@ eventually() {
     local deadline=$((SECONDS + ${PATIENCE:-120})) output
     until output=$("$@" 2>&1); do
         [ $SECONDS -lt $deadline ] || die "timed out: $*: $output"
-        sleep 0.5
+        sleep 0.3
     done
 }
 
@@ -62,31 +62,36 @@ assert_logs_hold_no_password() {
 
 # Rollouts with a real peer and real agents
 
-# start_agents COUNT POLICY [HEALTH_CHECK_INTERVAL]
+# start_agents COUNT POLICY
 start_agents() {
     start_peer 127.0.0.1 "$2"
     for node in $(seq "$1"); do
-        cat >"node-$node.toml" <<CONFIG
-name = "node-$node"
+        start_agent "$node"
+    done
+    eventually prints "^$1\$" count_members '.presence == "present"'
+}
+
+# start_agent N
+start_agent() {
+    cat >"node-$1.toml" <<CONFIG
+name = "node-$1"
 endpoints = ["127.0.0.1:7400"]
-data_dir = "$SITE/node-$node"
+data_dir = "$SITE/node-$1"
 [[service]]
 group = "db.default"
 source = "dir:$SITE/depot"
-health_check_interval = "${3:-30s}"
+health_check_interval = "1s"
 [service.config]
-$(node_config "$node" | sed 's/=\(.*\)/ = "\1"/')
+$(node_config "$1" | sed 's/=\(.*\)/ = "\1"/')
 CONFIG
-        rollcall-node --config "node-$node.toml" 2>"node-$node.log" &
-    done
-    eventually prints "^$1\$" count_members '.presence == "present"'
+    rollcall-node --config "node-$1.toml" 2>"node-$1.log" &
 }
 
 # start_peer HOST POLICY
 start_peer() {
     rollcall-coordinator --data-dir peer --grpc "$1:7400" --http 127.0.0.1:7480 2>peer.log &
     rollcall --wait-for-peers cluster init >/dev/null
-    printf '[group]\nname = "db.default"\npackage = "acme/db"\n[policy]\nmin_healthy_time = "0s"\n%s\n' "$2" >group.toml
+    printf '[group]\nname = "db.default"\npackage = "acme/db"\n[policy]\nmin_healthy_time = "3s"\n%s\n' "$2" >group.toml
     rollcall group apply -f group.toml >/dev/null
 }
 
@@ -96,6 +101,10 @@ count_members() {
 
 roll() {
     rollcall rollout start db.default --to "$(ident "$1")"
+    await_rollout
+}
+
+await_rollout() {
     rollcall rollout status db.default --watch --timeout "$((${PATIENCE:-120} * 2))s" || die "$(rollcall explain db.default)"
 }
 
@@ -103,8 +112,10 @@ roll() {
 update_and_roll_back_under_load() {
     : >acknowledged
     /usr/bin/python3 -B "$TESTS/writer.py" "$@" >>acknowledged &
-    local writer=$!
+    local writer=$! revision
     await_writes
+    eventually prints '^0$' count_members '.health != "healthy"'
+    revision=$(rollcall -o json events | jq .revision)
     roll 2
     assert_runs 2
     await_writes
@@ -115,6 +126,7 @@ update_and_roll_back_under_load() {
     wait $writer || die "the writer did not find every acknowledged write"
     rollcall -o json events --limit 1000 >events.log
     ps -ww -e -o args >ps.log
+    prints '^$' jq -r --argjson after "$revision" -f "$TESTS/disturbances.jq" events.log
 }
 
 await_writes() {

@@ -55,6 +55,8 @@ api() {
 assert_runs() {
     prints "^${1}0MB" sql 1 "SHOW shared_buffers"
     prints "^${1}0MB" sql 2 "SHOW shared_buffers"
+    # The next rollout plans its order from the reported roles.
+    eventually prints '^1$' count_members .primary
 }
 
 rolls_without_losing_a_write() {
@@ -83,6 +85,7 @@ checks_refuse() {
     check_release
     check_cluster
     check_replica
+    check_stopped_leader
     check_lost_members
 }
 
@@ -121,6 +124,9 @@ check_replica() {
     eventually says 2 "bytes behind" 2 health-check
     kill -CONT "$replayer"
 
+    # The refused request leaves a switchover pending for check_stopped_leader.
+    eventually says 75 "switchover to node-2: 401" 1 drain "ROLLCALL_CONFIG_OPTIONS=restapi: {authentication: {password: wrong}}"
+
     echo "tags: {nofailover: true, noloadbalance: true}" >>patroni-2.yml
     kill -HUP "${servers[2]}"
     eventually prints nofailover api GET /cluster
@@ -128,9 +134,26 @@ check_replica() {
     says 75 "leader without a replica" 1 drain
 }
 
+# A switchover stops the leader's PostgreSQL for a moment. A paused Patroni keeps it in that state.
+check_stopped_leader() {
+    api PATCH /config '{"pause": true}'
+    eventually prints '"pause": true' api GET /patroni
+    kill -INT "$(head -n 1 databases/1/postmaster.pid)"
+    eventually says 2 "PostgreSQL is stopped" 1 health-check
+    says 0 "is stopped.*to reconnect" 1 health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    says 0 "" 1 undrain
+    says 2 "PostgreSQL is stopped" 1 health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    api PATCH /config '{"pause": null}'
+    eventually says 0 leader 1 health-check
+}
+
 check_lost_members() {
     stop 1
     assert_gets_time_to_reconnect "does not stream" 2
+    # Patroni reports a running replica, but the query fails, as it does when a restart begins between the two.
+    local unreachable="ROLLCALL_CONFIG_OPTIONS=postgresql: {database: missing}"
+    says 0 "can't query PostgreSQL.*to reconnect" 2 health-check "$unreachable" ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    says 3 "can't query PostgreSQL" 2 health-check "$unreachable"
     eventually says 75 "no running leader" 2 ready-to-update
     stop 2 KILL
     says 75 "PostgreSQL runs, but Patroni does not listen" 2 drain

@@ -1,9 +1,10 @@
-# A single server. The checks add a standby.
+# A primary and a streaming standby.
 PACK=postgresql SERVICE_USER=postgres
 PATH=$(printf '%s\n' /usr/lib/postgresql/*/bin | tail -n 1):$PATH
 
 node_config() {
     echo "port=5432"
+    [ "$1" = 1 ] || echo "data_dir=$SITE/data-2/db"
 }
 
 as_postgres() {
@@ -15,7 +16,15 @@ sql() {
     as_postgres psql -XqAt -v ON_ERROR_STOP=1 -h "$SITE/$1" <<<"$2"
 }
 
+# create_standby PRIMARY_SOCKET_FOLDER
+create_standby() {
+    install -d -o postgres data-2
+    as_postgres pg_basebackup -h "$SITE/$1" -c fast -R -D data-2/db
+    printf "port = 5432\nlisten_addresses = ''\nunix_socket_directories = '%s'\n" $SITE/data-2 >>data-2/db/postgresql.conf
+}
+
 assert_runs() {
+    prints "^${1}0MB" sql data-2 "SHOW shared_buffers"
     prints "^${1}0MB" sql node-1/svc/db.default/data "SHOW shared_buffers"
 }
 
@@ -25,8 +34,13 @@ rolls_without_losing_a_write() {
     start_agents 1 ""
     roll 1
     sql node-1/svc/db.default/data "ALTER USER postgres PASSWORD \$\$$PASSWORD\$\$"
+    create_standby node-1/svc/db.default/data
+    start_agent 2
+    eventually prints '^2$' count_members '.health == "healthy"'
+    await_rollout
     update_and_roll_back_under_load postgresql 127.0.0.1:5432
-    prints '^2$' grep -c "checkpoint starting: immediate force wait" node-1/svc/db.default/logs/run.log
+    # One for the base backup, and one for each drain.
+    prints '^3$' grep -c "checkpoint starting: immediate force wait" node-1/svc/db.default/logs/run.log
     prints '^2$' grep -c "database system is shut down" node-1/svc/db.default/logs/run.log
 }
 
@@ -77,9 +91,7 @@ check_sessions() {
 }
 
 check_standby() {
-    install -d -o postgres data-2
-    as_postgres pg_basebackup -h $SITE/data-1 -c fast -R -D data-2/db
-    printf "port = 5432\nlisten_addresses = ''\nunix_socket_directories = '%s'\n" $SITE/data-2 >>data-2/db/postgresql.conf
+    create_standby data-1
     start 2
     eventually says 0 "standby, in sync" 2 health-check
     sql data-2 "SELECT pg_wal_replay_pause()"

@@ -43,7 +43,7 @@ rolls_without_losing_a_write() {
     # Without persistence, only the handover keeps the writes.
     pack_redis 1 "options=appendonly no" 'options=save ""'
     pack_redis 2 "options=appendonly no" 'options=save ""'
-    start_agents 5 'on_warning = "pass"' 8s
+    start_agents 5 'on_warning = "pass"'
     roll 1
     form_cluster
     eventually prints '^2$' count_members '.primary and .health == "healthy"'
@@ -64,6 +64,7 @@ checks_refuse() {
     assert_arguments_hold_no_password redis-cli 1 health-check
     check_settings
     check_busy_server
+    check_full_copy
     check_slots
     check_replica
     check_handover
@@ -112,12 +113,26 @@ check_busy_server() {
     eventually says 0 "in sync" 4 health-check
 }
 
+# A replica that changes its primary copies and loads all data.
+check_full_copy() {
+    redis 4 cluster replicate "$(redis 1 cluster myid)"
+    eventually prints '^0$' redis 4 dbsize
+    redis 2 config set rdbcompression no
+    redis 4 config set key-load-delay 50000 loading-process-events-interval-bytes 1024
+    redis 4 cluster replicate "$(redis 2 cluster myid)"
+    assert_gets_time_to_reconnect "loading its data" 4
+    redis 4 config set key-load-delay 0
+    eventually says 0 "in sync" 4 health-check
+    eventually says 0 "1 replica" 2 health-check
+}
+
 check_slots() {
     redis 1 cluster setslot 0 migrating "$(redis 2 cluster myid)"
     says 75 "a slot is being moved" 1 ready-to-update
     redis 1 cluster setslot 0 stable
     redis 1 cluster delslots 0
     says 2 "only 16383 of 16384 slots" 1 health-check
+    assert_gets_time_to_reconnect "only 16383 of 16384 slots" 1
     says 75 "16383 of 16384 slots are served" 1 ready-to-update
     redis 1 cluster addslots 0
     eventually says 0 "" 1 ready-to-update

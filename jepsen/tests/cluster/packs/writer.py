@@ -16,7 +16,7 @@ import sys
 
 PASSWORD = open("password", encoding="utf-8-sig").read().rstrip("\n")
 WRITE_INTERVAL = 0.02
-RECONNECT_INTERVAL = 0.2
+RECONNECT_INTERVAL = 0.1
 READ_BACK_SECONDS = 60
 
 
