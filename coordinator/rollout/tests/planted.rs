@@ -8,10 +8,11 @@ mod model_check;
 mod support;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use model_check::{Bounds, Cluster};
-use rollcall_rollout::{Planted, PolicyPatch, plant};
-use stateright::{Checker as _, Model as _};
+use model_check::Cluster;
+use model_check::search::{Bounds, ONE_COMMAND, ONE_FAULT, exhaust};
+use rollcall_rollout::{Planted, PolicyPatch, disable_linter, plant};
 use strum::IntoEnumIterator as _;
 use support::group;
 use support::shared_machines::{self, REBOOTS, etcd};
@@ -27,34 +28,47 @@ const NOT_OF_THE_MODEL: [Planted; 7] = [
     Planted::RoleUnchecked,
 ];
 
+/// Each fault of the model, the bounds that `model.rs` exhausts without it, and the rule that it breaks.
+const OF_THE_MODEL: [(Planted, Bounds, &str); 10] = [
+    (Planted::NoBudget, ONE_FAULT, "is unhealthy"),
+    (Planted::NoCommitPoint, ONE_FAULT, "is unhealthy"),
+    (Planted::NoFence, ONE_FAULT, "with a stale fence was accepted"),
+    (Planted::DepartedLosesToken, ONE_FAULT, "lost its token to a timeout"),
+    (Planted::SoakGoesOn, ONE_FAULT, "continues after a bad sample"),
+    (Planted::PauseForgotten, ONE_COMMAND, "resumed without a command"),
+    (Planted::HoldIgnored, ONE_COMMAND, "got a token while it is held"),
+    (Planted::UnknownIsHealthy, ONE_FAULT, "is unhealthy"),
+    (Planted::GrantUnchecked, ONE_FAULT, "max_parallel is 1"),
+    (Planted::SilenceCounts, ONE_FAULT, "rests on an old health check"),
+];
+
+/// A fault is planted for the whole process, so the tests take turns.
+fn take_turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    plant(None);
+    // An assertion in `apply` would hide whether the model's own rules notice the fault.
+    disable_linter();
+    turn
+}
+
 #[test]
-fn each_planted_fault_is_found() {
+fn each_planted_fault_is_found_by_the_rule_that_it_breaks() {
+    let _turn = take_turn();
     for fault in Planted::iter().filter(|fault| !NOT_OF_THE_MODEL.contains(fault)) {
-        let bounds = match fault {
-            Planted::HoldIgnored | Planted::PauseForgotten => {
-                Bounds { commands: 1, faults: 0, liveness_every: u64::MAX }
-            }
-            _ => Bounds { commands: 0, faults: 1, liveness_every: u64::MAX },
-        };
-        let model = Cluster::new(bounds, PolicyPatch::default());
-        plant(Some(fault));
-        let check = || model.checker().threads(2).target_state_count(400_000).spawn_bfs().join();
-        let Ok(checker) = catch_unwind(AssertUnwindSafe(check)) else {
-            plant(None);
-            println!("{fault}: an assertion in `apply`");
-            continue;
-        };
-        // `discoveries` replays the path, so the fault must still be planted.
-        let found = checker.discoveries().remove("nothing is wrong");
-        let path = found.unwrap_or_else(|| panic!("{fault} wasn't found in {} states", checker.unique_state_count()));
-        let violation = path.last_state().violation.clone().unwrap();
-        println!("{fault}: {violation} after {:?}", path.into_actions());
+        let (_, bounds, rule) = OF_THE_MODEL.iter().find(|row| row.0 == fault).expect("each fault is in one list");
         plant(None);
+        let model = Cluster::new(*bounds);
+        plant(Some(fault));
+        let found = exhaust(model).expect_err(&format!("{fault} breaks no rule"));
+        println!("{fault}: {} after {:?}", found.rule, found.path);
+        assert!(found.rule.contains(rule), "{fault} must break {rule:?}");
     }
 }
 
 #[test]
 fn unapproved_reboot_is_detected() {
+    let _turn = take_turn();
     let update_both = || {
         let mut world = shared_machines::world([PolicyPatch::default(), PolicyPatch::default()]);
         for group in [group(), etcd()] {

@@ -1,4 +1,4 @@
-//! A model around the real `apply` and `plan`: three nodes, operator commands, faults, leader changes and a faulty
+//! A model around the real `apply` and `plan`: a few nodes, operator commands, faults, leader changes and a faulty
 //! planner, in every order up to small bounds. The checks see both the replicated state and the machines' actual state.
 
 use std::fmt;
@@ -6,27 +6,21 @@ use std::hash::{Hash, Hasher};
 
 use rollcall_ident::{Millis, NodeId, PeerId, SessionEpoch};
 use rollcall_rollout::{
-    Command, GroupPatch, Health, PauseCause, Phase, PolicyPatch, RolloutStatus, RolloutVerb, State, StepEvent, Subject,
-    check, explain,
+    Command, GroupPatch, Health, Node, PauseCause, Phase, PolicyPatch, RolloutStatus, RolloutVerb, State, StepEvent,
+    Subject, check, explain,
 };
 use stateright::{Model, Property};
 
+use self::search::Bounds;
 use crate::support::{World, group, release};
 
+pub mod search;
 mod view;
 
 pub const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// The limits of the search.
-#[derive(Clone, Copy)]
-pub struct Bounds {
-    /// Operator commands per path.
-    pub commands: u8,
-    /// Faults per path.
-    pub faults: u8,
-    /// Liveness is checked in one of this many states. A check costs about a thousand steps.
-    pub liveness_every: u64,
-}
+/// Liveness is checked in one of this many states. A check costs about a thousand steps.
+const LIVENESS_EVERY: u64 = 64;
 
 pub struct Cluster {
     pub bounds: Bounds,
@@ -104,11 +98,15 @@ impl fmt::Debug for ModelState {
 }
 
 impl Cluster {
-    /// Three healthy members on release 1, with a new rollout to release 2.
-    pub fn new(bounds: Bounds, policy: PolicyPatch) -> Self {
+    /// Healthy members on release 1, with a new rollout to release 2.
+    pub fn new(bounds: Bounds) -> Self {
         let mut world = World::new();
         world.confirms = true;
-        let policy = PolicyPatch { min_healthy_time: Some(Millis::from_secs(2)), ..policy };
+        let policy = PolicyPatch {
+            min_healthy_time: Some(Millis::from_secs(2)),
+            failure_action: Some(bounds.failure_action),
+            ..PolicyPatch::default()
+        };
         let package = Some("acme/redis".parse().unwrap());
         let patch = GroupPatch {
             name: group(),
@@ -120,7 +118,7 @@ impl Cluster {
             windows: None,
         };
         world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
-        for name in NAMES {
+        for name in &NAMES[..bounds.nodes] {
             world.connect(name).outcome.unwrap();
         }
         world.start("1").outcome.unwrap();
@@ -141,15 +139,18 @@ impl Model for Cluster {
     }
 
     fn actions(&self, state: &ModelState, actions: &mut Vec<Action>) {
+        if state.violation.is_some() {
+            return;
+        }
         let is_up = |node: usize| state.world.machines[NAMES[node]].connected;
         actions.extend([Action::Plan, Action::Clock]);
-        for node in 0..NAMES.len() {
+        for node in 0..self.bounds.nodes {
             let free = if is_up(node) { Action::Act(node) } else { Action::Connect(node) };
             actions.extend([free, Action::Grant(node), Action::StaleReport(node)]);
         }
         if state.faults < self.bounds.faults {
             actions.push(Action::LeaderChange);
-            for node in (0..NAMES.len()).filter(|node| is_up(*node)) {
+            for node in (0..self.bounds.nodes).filter(|node| is_up(*node)) {
                 actions.extend([
                     Action::Disconnect(node),
                     Action::Reboot(node),
@@ -170,7 +171,7 @@ impl Model for Cluster {
             ];
             actions.extend(everybody.map(Action::Operator));
             actions.extend([1, 2, 3].map(|version| Action::Operator(OperatorCommand::Start(version))));
-            for node in 0..NAMES.len() {
+            for node in 0..self.bounds.nodes {
                 let words = [
                     OperatorCommand::Skip(node),
                     OperatorCommand::Hold(node),
@@ -209,8 +210,8 @@ impl Model for Cluster {
             Property::always("explain says something", |_, state: &ModelState| {
                 explain(&state.world.state, &Subject::Group(group())).is_some_and(|chain| !chain.is_empty())
             }),
-            Property::always("there is a way forward", |model: &Self, state: &ModelState| {
-                !state.is_sampled(model.bounds.liveness_every) || can_finish(state.world.clone())
+            Property::always("there is a way forward", |_, state: &ModelState| {
+                !state.is_sampled(LIVENESS_EVERY) || can_finish(state.world.clone())
             }),
         ]
     }
@@ -231,7 +232,7 @@ impl ModelState {
 
 /// Completes all prefetches at once. The model does not vary their timing.
 fn fetch(world: &mut World) {
-    for name in NAMES {
+    for name in &NAMES[..world.machines.len()] {
         world.prefetch(name);
     }
 }
@@ -336,7 +337,7 @@ fn find_violation(before: &World, after: &World, action: Action) -> Option<Strin
     if let Some(node) = granted.and_then(|node| before.state.nodes().get(node)).filter(|node| node.hold.is_some()) {
         return Some(format!("{} got a token while it is held", node.name));
     }
-    let stops = NAMES.iter().find(|name| {
+    let stops = NAMES[..after.machines.len()].iter().find(|name| {
         let id = after.id(name);
         phase(&before.state, id) < Some(Phase::Stopping) && phase(&after.state, id) == Some(Phase::Stopping)
     });
@@ -366,7 +367,7 @@ fn stop_violation(before: &World, name: &str) -> Option<String> {
         let service = &machine.services[&group()];
         machine.connected && service.instance.is_some() && service.health == Health::Healthy
     };
-    let other = NAMES.iter().find(|other| {
+    let other = NAMES[..before.machines.len()].iter().find(|other| {
         **other != name && !is_healthy(other) && before.state.node_named(&other.parse().unwrap()).is_some()
     });
     other.filter(|_| is_healthy(name)).map(|other| format!("{name} goes down while {other} is unhealthy"))
@@ -376,7 +377,7 @@ fn stop_violation(before: &World, name: &str) -> Option<String> {
 /// restart on its own, and that no timeout takes a token from a node that may be down.
 fn outcome_violation(before: &World, after: &World) -> Option<String> {
     for (id, rollout) in after.state.rollouts().iter() {
-        let earlier = before.state.rollouts().get(id)?;
+        let Some(earlier) = before.state.rollouts().get(id) else { continue };
         if !earlier.is_active() && earlier.status != rollout.status {
             return Some(format!("{id} was {} and is {}", earlier.status, rollout.status));
         }
@@ -394,6 +395,13 @@ fn outcome_violation(before: &World, after: &World) -> Option<String> {
             return Some(format!("{id} resumed without a command"));
         }
         for step in rollout.steps.values() {
+            let node = after.state.nodes().get(&step.node);
+            let is_bad = |node: &&Node| node.session().is_none() || node.services[&group()].health != Health::Healthy;
+            if let Some(node) =
+                node.filter(is_bad).filter(|_| step.phase == Phase::Verifying && step.healthy_since.is_some())
+            {
+                return Some(format!("the soak of {} continues after a bad sample", node.name));
+            }
             let was = earlier.steps.get(&step.node).map(|step| step.phase);
             if step.phase == Phase::Succeeded && was != Some(Phase::Succeeded) {
                 let (name, machine) = after.machines.iter().find(|(_, machine)| machine.id == step.node)?;
@@ -426,12 +434,12 @@ fn can_finish(mut world: World) -> bool {
         digest: None,
         kind: rollcall_rollout::RolloutKind::Update,
     });
-    for name in NAMES {
+    for name in &NAMES[..world.machines.len()] {
         world.connect(name);
         let node = world.id(name);
         world.propose(Command::ReleaseNode { node });
         if let Some(old) =
-            world.service(name).release.clone().filter(|_| world.machines[name].services[&group()].instance.is_none())
+            world.service(name).release.clone().filter(|_| world.machines[*name].services[&group()].instance.is_none())
         {
             world.start_process(name, &old);
         }
