@@ -25,6 +25,7 @@ pub mod security;
 mod services;
 mod sessions;
 pub mod setup;
+pub mod shared;
 pub mod storage;
 mod subcommands;
 mod task;

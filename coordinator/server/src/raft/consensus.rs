@@ -23,6 +23,7 @@ use super::wire::{Clients, Directory, Network};
 use super::writing::{CommitObserver, Proposer, Writer};
 use crate::environment;
 use crate::security::Security;
+use crate::shared::Shared;
 use crate::storage::types::{Raft, WriteOutcome};
 use crate::storage::{
     AppliedState, ApplyObserver, DataDir, History, Identity, LogMetrics, LogStore, Sizes, SnapshotStore, Storage,
@@ -45,7 +46,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// A running peer. Clones share their state.
 #[derive(Clone)]
 pub struct Consensus {
-    pub(super) inner: Arc<Inner>,
+    pub(super) inner: Shared<Inner>,
 }
 
 pub(super) struct Inner {
@@ -163,7 +164,7 @@ impl Consensus {
             tasks: std::sync::Mutex::new(tasks),
             dir,
         };
-        Ok(Self { inner: Arc::new(inner) })
+        Ok(Self { inner: Shared::new(inner) })
     }
 
     /// Announces this peer's address in the background until the cluster has recorded it.

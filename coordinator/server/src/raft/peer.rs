@@ -13,6 +13,7 @@ use super::tuning::Tuning;
 use super::wire::{RefusalV1, check_address};
 use crate::environment::run_blocking;
 use crate::security::{NotAdmitted, Security, SecurityConfig};
+use crate::shared::Shared;
 use crate::storage::{DataDir, Identity};
 
 /// A peer's configuration.
@@ -33,7 +34,7 @@ pub struct PeerConfig {
 /// A peer. Clones share their state.
 #[derive(Clone)]
 pub struct Peer {
-    pub(super) inner: Arc<Inner>,
+    pub(super) inner: Shared<Inner>,
 }
 
 pub(super) struct Inner {
@@ -62,7 +63,7 @@ impl Peer {
         })
         .await??;
         let running = watch::Sender::new(None);
-        let peer = Self { inner: Arc::new(Inner { config, dir, security, running, joining: Mutex::new(()) }) };
+        let peer = Self { inner: Shared::new(Inner { config, dir, security, running, joining: Mutex::new(()) }) };
         match identity {
             Some(identity) => {
                 peer.run_as(identity).await?.announce_address();

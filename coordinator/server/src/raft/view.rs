@@ -1,19 +1,18 @@
 //! The applied state of this peer, as readers and watchers see it.
 
-use std::sync::Arc;
-
 use rollcall_ident::Revision;
 use rollcall_rollout::State;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
+use crate::shared::Shared;
 use crate::storage::AppliedState;
 
 /// The state after some revision. Cheap to clone, never changes.
 #[derive(Debug, Clone)]
 pub struct View {
     /// The state.
-    pub state: Arc<State>,
+    pub state: Shared<State>,
     /// The last applied entry.
     pub revision: Revision,
 }

@@ -1,8 +1,11 @@
 //! Reads and writes with a deadline, shared by all services.
+//!
+//! The futures of Raft are boxed here, for the reason that [`crate::shared`] gives.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use rollcall_ident::{NodeId, NodeName, RequestId, Revision};
 use rollcall_proto::v1;
 use rollcall_rollout::{
@@ -150,7 +153,7 @@ impl Api {
         let consensus = self.consensus()?;
         let view = match options {
             Some(v1::ReadOptions { stale: true }) => consensus.state(),
-            _ => consensus.read(caller.deadline).await.map_err(|error| convert::not_read(&error))?,
+            _ => consensus.read(caller.deadline).boxed().await.map_err(|error| convert::not_read(&error))?,
         };
         self.confirm(caller, &view.state)?;
         Ok(view)
@@ -186,7 +189,7 @@ impl Api {
     /// Like [`write`](Self::write), for a finished proposal.
     pub async fn commit(&self, proposal: Proposal, deadline: Instant) -> Result<Written, Status> {
         let consensus = self.consensus()?;
-        let applied = consensus.propose_until(proposal, deadline).await;
+        let applied = consensus.propose_until(proposal, deadline).boxed().await;
         let applied = applied.map_err(|error| convert::not_proposed(&error))?;
         let reply = applied.outcome.map_err(|rejection| convert::refused(&rejection))?;
         let mut watch = consensus.applied();

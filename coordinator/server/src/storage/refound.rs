@@ -309,7 +309,7 @@ impl Source {
         let begins = log_id(term, revision.0);
         let begun = AppliedState {
             refused_clone: None,
-            state: state.into(),
+            state: crate::shared::Shared::new(state),
             last_applied: Some(begins),
             membership: only_voter(peer, &address, begins),
         };

@@ -25,6 +25,7 @@ use super::snapshot_build::SnapshotBuilder;
 use super::snapshot_file::SnapshotFile;
 use super::snapshot_store::{SnapshotStore, run_blocking};
 use super::types::{Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, WriteOutcome};
+use crate::shared::Shared;
 
 /// BOUND: entries that are published and answered together.
 const APPLY_BATCH: usize = 256;
@@ -33,7 +34,7 @@ const APPLY_BATCH: usize = 256;
 #[derive(Debug, Clone, Default)]
 pub struct AppliedState {
     /// The state after `last_applied`.
-    pub state: Arc<State>,
+    pub state: Shared<State>,
     /// The last entry that was applied.
     pub last_applied: Option<LogId>,
     /// The membership at that entry.
@@ -50,7 +51,7 @@ impl AppliedState {
 
     pub(super) fn from_snapshot(meta: &SnapshotMeta, state: State) -> Self {
         Self {
-            state: Arc::new(state),
+            state: Shared::new(state),
             last_applied: meta.last_log_id,
             membership: meta.last_membership.clone(),
             refused_clone: None,
@@ -117,7 +118,7 @@ impl StateMachine {
                 answers.push((responder, answer));
             }
         }
-        let state = Arc::new(self.state.clone());
+        let state = Shared::new(self.state.clone());
         self.publish.send_modify(|published| {
             published.state = state;
             published.refused_clone = refused_clone.or(published.refused_clone.take());

@@ -88,7 +88,7 @@ async fn restart_loads_the_snapshot_and_replays_the_log() {
     assert_eq!(peer.applied().revision(), Revision(100));
     apply_committed(&mut peer.storage).await.unwrap();
     assert_eq!(peer.applied().last_applied, before.last_applied);
-    assert_eq!(peer.applied().state, before.state);
+    assert_eq!(*peer.applied().state, *before.state);
     assert_eq!(peer.revisions_from(1).await, (1..=150).collect::<Vec<_>>());
 }
 
@@ -148,13 +148,13 @@ async fn transferred_snapshot_includes_the_history() {
     assert_eq!(received.meta, sent.meta);
     follower.storage.state_machine.install_snapshot(&received.meta, received.snapshot).await.unwrap();
 
-    assert_eq!(follower.applied().state, leader.applied().state);
+    assert_eq!(*follower.applied().state, *leader.applied().state);
     assert_eq!(follower.applied().last_applied, Some(log_id(1, 3000)));
     assert_eq!(follower.revisions_from(1).await, (1..=3000).collect::<Vec<_>>());
     assert_eq!(follower.storage.snapshots.current().unwrap().meta, sent.meta);
     drop(follower);
     let follower = Peer::open(folder.path());
-    assert_eq!(follower.applied().state, leader.applied().state);
+    assert_eq!(*follower.applied().state, *leader.applied().state);
     assert_eq!(follower.revisions_from(1).await, (1..=3000).collect::<Vec<_>>());
 }
 

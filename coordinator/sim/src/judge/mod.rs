@@ -198,7 +198,7 @@ impl Judge {
     }
 
     /// Checks a state that a peer has applied.
-    pub fn applied(&self, peer: &str, state: &Arc<State>) {
+    pub fn applied(&self, peer: &str, state: &State) {
         let found = {
             let mut inner = self.lock();
             let (hash, found) = inner.states.applied(peer, state);

@@ -1,7 +1,6 @@
 //! Checks that each applied state is valid, follows from the previous one, and is the same on all peers.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use rollcall_codec::{Kind, seal};
 use rollcall_rollout::{Phase, State, check};
@@ -14,13 +13,13 @@ use crate::planted::uses_linter;
 pub struct States {
     /// Each state's hash and first peer, by revision.
     hashes: BTreeMap<u64, (String, String)>,
-    last: BTreeMap<String, Arc<State>>,
+    last: BTreeMap<String, State>,
 }
 
 impl States {
     /// Checks a state that a peer has applied. Returns its hash and any violations.
-    pub fn applied(&mut self, peer: &str, state: &Arc<State>) -> (String, Vec<Violation>) {
-        let hash = blake3::hash(&seal(Kind::SNAPSHOT, &(&**state, state.access()))).to_hex()[..12].to_owned();
+    pub fn applied(&mut self, peer: &str, state: &State) -> (String, Vec<Violation>) {
+        let hash = blake3::hash(&seal(Kind::SNAPSHOT, &(state, state.access()))).to_hex()[..12].to_owned();
         let findings = if uses_linter() { check(state) } else { Vec::new() };
         let mut found: Vec<_> = findings
             .into_iter()

@@ -16,6 +16,7 @@ use super::leadership::FailureDetector;
 use super::tuning::Tuning;
 use super::wire::{Directory, ProcessId};
 use super::writing::Writer;
+use crate::shared::Shared;
 use crate::storage::types::Raft;
 use crate::storage::{AppliedState, Identity};
 
@@ -48,7 +49,7 @@ impl Membership {
         self.leadership.borrow().is_some_and(|leadership| leadership.is_me)
     }
 
-    fn state(&self) -> Arc<State> {
+    fn state(&self) -> Shared<State> {
         self.applied.borrow().state.clone()
     }
 }
