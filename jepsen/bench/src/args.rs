@@ -26,7 +26,7 @@ pub struct Args {
     /// The folder for the report.
     #[arg(long, value_name = "DIR", default_value = "target/bench")]
     pub out: PathBuf,
-    /// Compare with the build in DIR, such as an earlier copy of target/release. Goals are not checked.
+    /// Compare with the build in DIR, such as an earlier copy of target/dist. Goals are not checked.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["parts", "quick"])]
     pub against: Vec<PathBuf>,
 }

@@ -34,7 +34,11 @@ const BACK_WITHIN: Duration = Duration::from_secs(30);
 /// BOUND: timeout of one write.
 const WRITE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Measures Rollcall and etcd.
+/// Rollcall's default `leader_timeout`. etcd draws each timeout between this value and twice it, in whole heartbeats. The
+/// heartbeat is a tenth of the timeout, as in etcd's defaults.
+const SAME_TIMEOUT: [(&str, &str); 2] = [("--election-timeout", "450"), ("--heartbeat-interval", "45")];
+
+/// Measures Rollcall, and etcd both with its default timeout and with Rollcall's.
 pub async fn measure(quick: bool) -> Result<Findings> {
     let kills = if quick { 6 } else { 20 };
     let mut rollcall = Rollcall::start().await?;
@@ -42,9 +46,10 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     rollcall.add_agents(agents.clone()).await?;
     // Alternate between the systems in two halves, so that both see similar machine load.
     let mut etcd = Etcd::start().await?;
+    let mut tuned_etcd = Etcd::start_with(&SAME_TIMEOUT).await?;
     let mut open = Rollcall::start_with(Binaries::find()?, Mode::Open).await?;
     open.add_agents(agents).await?;
-    let mut without_tls = Vec::new();
+    let (mut without_tls, mut tuned) = (Vec::new(), Vec::new());
     let (mut ours, mut theirs, mut departed) = (Vec::new(), Vec::new(), 0);
     for half in 0..2 {
         let since = rollcall.events_since(0).await.map(|(_, revision)| revision).unwrap_or_default();
@@ -52,6 +57,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         departed += rollcall.count_departed(since).await?;
         without_tls.extend(kill_leaders(&mut open, half, kills / 2).await?);
         theirs.extend(kill_leaders(&mut etcd, half, kills / 2).await?);
+        tuned.extend(kill_leaders(&mut tuned_etcd, half, kills / 2).await?);
     }
     let (ours, theirs) = (Times::new(ours), Times::new(theirs));
     let row = |percent: f64, name: &str| {
@@ -63,10 +69,18 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         );
         row.beside(theirs.percentile_ms(percent))
     };
-    let of = format!("of {} kills each", ours.count());
+    let tuned = Times::new(tuned);
+    let same_timeout = |percent: f64, name: &str| {
+        let what = format!("the same {name}, beside etcd with a timeout of 450 ms too");
+        Row::new(format!("P4.same_timeout.{name}"), what, ours.percentile_ms(percent), "ms")
+            .beside(tuned.percentile_ms(percent))
+    };
+    let of = format!("of {} kills each; default timeouts: 450 ms, and etcd's 1,000 ms", ours.count());
     let rows = vec![
         row(50.0, "p50").at_most_times(0.5).note(of),
         row(100.0, "max").at_most_times(0.5),
+        same_timeout(50.0, "p50"),
+        same_timeout(100.0, "max"),
         Row::new("P4.tls", "the same p50, beside an open cluster", ours.percentile_ms(50.0), "ms")
             .beside(Times::new(without_tls).percentile_ms(50.0))
             .at_most_times(1.1),

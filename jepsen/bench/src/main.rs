@@ -59,6 +59,10 @@ async fn main() -> ExitCode {
     let (mut found, mut failed) = (Findings::default(), Vec::new());
     for part in args.chosen() {
         let name = part.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
+        if part == Part::Drivers && args.parts.is_empty() && !nix::unistd::geteuid().is_root() {
+            eprintln!("{name} is left out: it needs root");
+            continue;
+        }
         eprintln!("{:5.0} s  {name}", began.elapsed().as_secs_f64());
         let measured = tokio::select! {
             measured = measure(part, args.quick) => measured,

@@ -19,7 +19,7 @@ const ENDS_WITHIN: Duration = Duration::from_secs(300);
 pub async fn measure(quick: bool) -> Result<Findings> {
     let nodes = if quick { 1_000 } else { 10_000 };
     let steps_per_second = roll(nodes).await.with_context(|| format!("a rollout over {nodes} nodes"))?;
-    let row = Row::new("P6.steps", format!("rollout over {nodes} nodes"), steps_per_second, "steps/s");
+    let row = Row::new("P6.steps", format!("rollout over {nodes} simulated nodes"), steps_per_second, "steps/s");
     Ok(Findings { rows: vec![row.at_least(1_000.0)] })
 }
 

@@ -44,7 +44,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     fleet.ensure_nothing_refused()?;
     let departed = rollcall.count_departed(0).await?;
     let rows = vec![
-        Row::new("P5.cpu", format!("{count} sessions: CPU of all peers together"), cores, "cores")
+        Row::new("P5.cpu", format!("{count} simulated agents: CPU of all peers together"), cores, "cores")
             .at_most(1.0)
             .note(format!("{changes:.0} changes of health a second")),
         Row::new("P5.memory", "memory of all peers together, per session", per_session, "KiB").at_most(64.0),

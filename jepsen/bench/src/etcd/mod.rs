@@ -46,6 +46,11 @@ struct Member {
 impl Etcd {
     /// Starts three members of a new cluster, and waits until they have a leader.
     pub async fn start() -> Result<Self> {
+        Self::start_with(&[]).await
+    }
+
+    /// Like [`Self::start`], with further flags and their values.
+    pub async fn start_with(settings: &[(&str, &str)]) -> Result<Self> {
         let run = RunDir::create("rollcall-bench-etcd-")?;
         let authority = Authority::generate(UnixTime::now())?;
         let (key, chain) = identity(&authority, Holder::Peer(1))?;
@@ -85,7 +90,7 @@ impl Etcd {
                 ("--peer-trusted-ca-file", &ca),
                 ("--peer-client-cert-auth", "true"),
             ];
-            let arguments = arguments.into_iter().map(|(flag, value)| format!("{flag}={value}")).collect();
+            let arguments = arguments.iter().chain(settings).map(|(flag, value)| format!("{flag}={value}")).collect();
             let address = format!("127.0.0.1:{client}");
             members.push(Member { address, arguments, log: folder.join("log"), process: None });
         }
