@@ -29,7 +29,7 @@ Exit codes: 0 done, 1 refused or failed, 2 usage, 3 unreachable or no leader, 4 
 
 /// Rolls out a release to the nodes of a service group, checking each node's health before the next.
 #[derive(Debug, Parser)]
-#[command(name = "rollcall", version, after_help = AFTER_HELP, max_term_width = 100)]
+#[command(name = "rollcall", version = rollcall_ident::version_text(), after_help = AFTER_HELP, max_term_width = 100)]
 pub struct Cli {
     #[command(flatten)]
     pub global: GlobalArgs,

@@ -12,19 +12,18 @@
 //! | 4 | 0.2.0 | `access`: keys, roles and invitations. An open cluster decides as at level 3 |
 //! | 5 | 0.2.0 | `apply/restart.rs`, `lock`: restarts, reboots and locks; later rollouts of a release inherit its digest |
 
-use crate::{Command, LogEntry, State};
+use rollcall_ident::FEATURE_LEVEL;
 
-/// The highest level of this release.
-const LEVEL: u32 = 5;
+use crate::{Command, LogEntry, State};
 
 /// The highest level that this build knows.
 #[must_use]
 pub fn known_level() -> u32 {
     #[cfg(debug_assertions)]
     if crate::next_release::is_played() {
-        return LEVEL + 1;
+        return FEATURE_LEVEL + 1;
     }
-    LEVEL
+    FEATURE_LEVEL
 }
 
 /// This build is too old for the cluster's feature level.
@@ -74,7 +73,7 @@ pub fn next_level(state: &State) -> Option<u32> {
 #[must_use]
 pub fn first_of_level(level: u32) -> Option<Command> {
     #[cfg(debug_assertions)]
-    if level > LEVEL {
+    if level > FEATURE_LEVEL {
         return Some(Command::TryLevel(crate::NewLevel(level)));
     }
     let _ = level;
@@ -112,7 +111,7 @@ mod tests {
         apply(&mut state, Command::AddPeer { address: "p1:1".to_owned() }).unwrap();
         apply(&mut state, Command::AddPeer { address: "p3:1".to_owned() }).unwrap();
         let lacks = |known| Err(Rejection::PeerLacksLevel { peer: PeerId(3), known, level: 2 });
-        describe(&mut state, 1, LEVEL + 1);
+        describe(&mut state, 1, FEATURE_LEVEL + 1);
         assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), lacks(0), "it hasn't said anything");
         describe(&mut state, 3, 1);
         assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), lacks(1));
@@ -124,8 +123,8 @@ mod tests {
         assert_eq!(next_level(&state), Some(2));
         assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), Ok(Reply::Done));
         assert_eq!(state.feature_level(), 2);
-        describe(&mut state, 3, LEVEL + 1);
-        for level in 3..=LEVEL {
+        describe(&mut state, 3, FEATURE_LEVEL + 1);
+        for level in 3..=FEATURE_LEVEL {
             assert_eq!(next_level(&state), Some(level));
             apply(&mut state, Command::RaiseFeatureLevel { level }).unwrap();
         }
@@ -136,7 +135,7 @@ mod tests {
     fn unknown_level_is_detected_before_apply() {
         let raise = |level| Proposal::internal(Command::RaiseFeatureLevel { level });
         let entry = |level| LogEntry::new(State::default().now(), raise(level));
-        assert_eq!(entry(LEVEL).check_level(), Ok(()));
-        assert_eq!(entry(LEVEL + 1).check_level(), Err(TooOld { found: LEVEL + 1 }));
+        assert_eq!(entry(FEATURE_LEVEL).check_level(), Ok(()));
+        assert_eq!(entry(FEATURE_LEVEL + 1).check_level(), Err(TooOld { found: FEATURE_LEVEL + 1 }));
     }
 }

@@ -23,7 +23,7 @@ const DEFAULT_HTTP: &str = "127.0.0.1:7480";
 
 /// A permanent peer of a Rollcall cluster.
 #[derive(Debug, Parser)]
-#[command(name = "rollcall-coordinator", version, about, long_about = None, after_help = EXAMPLE)]
+#[command(name = "rollcall-coordinator", version = rollcall_ident::version_text(), about, long_about = None, after_help = EXAMPLE)]
 pub struct Args {
     /// TOML file with any of: data_dir, grpc, advertise, http, machine_id, history_revisions, snapshot_every,
     /// heartbeat_interval, leader_timeout, election_timeout, adopt, san, http_cert, http_key.

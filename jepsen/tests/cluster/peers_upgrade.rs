@@ -8,6 +8,8 @@ use rollcall_jepsen::binaries::Binaries;
 use crate::support::writer::{Writers, assert_none_failed_or_lost};
 use crate::support::{Peers, done, eventually, fails, stderr};
 
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
 fn level(peers: &Peers) -> u64 {
     peers.status()["feature_level"].as_u64().unwrap()
 }
@@ -59,6 +61,9 @@ fn the_level_rises_once_all_peers_know_it_and_an_older_release_is_refused_then()
         peers.machines[index].start(&next);
         peers.await_leader();
         knows(&peers, index, current + 1);
+        // Both builds have the same version, so only their levels differ.
+        let findings = String::from_utf8(peers.rollcall(&["doctor", "-o", "json"]).stdout).unwrap();
+        assert_eq!(findings.contains("peer_versions"), index < 2, "{findings}");
         go_on(&peers);
     }
     eventually("the level rises", || (level(&peers) == current + 1).then_some(()));
@@ -74,10 +79,10 @@ fn the_level_rises_once_all_peers_know_it_and_an_older_release_is_refused_then()
     // The peer stops either at the entry that raised the level or at one that it can't decode.
     let raised = current + 1;
     let names_the_level = said.contains(&format!(
-        "the cluster is at feature level {raised}, and this binary (0.1.0) knows levels up to {current}"
+        "the cluster is at feature level {raised}, and this binary ({VERSION}) knows levels up to {current}"
     ));
     let names_the_entry =
-        said.contains(&format!("holds what this binary (0.1.0, feature level {current}) doesn't know"));
+        said.contains(&format!("holds what this binary ({VERSION}, feature level {current}) doesn't know"));
     assert!(names_the_level || names_the_entry, "{said}");
     peers.machines[put_back].start(&next);
     peers.await_leader();

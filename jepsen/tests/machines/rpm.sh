@@ -20,7 +20,7 @@ expect '' eval 'rpm -q --requires $names |
 
 echo "== contents and scripts"
 for name in $names; do
-    expect "$name $(rpm -q --qf '%{VERSION}' "$name")" "$empty/usr/bin/$name" --version
+    expect "$name $(rpm -q --qf '%{VERSION}' "$name") (feature level *)" "$empty/usr/bin/$name" --version
     ls "$empty"/usr/share/{bash-completion/completions/$name,zsh/site-functions/_$name}
     expect "*/$name.[18].gz*" rpm -qd "$name"
     expect '' eval 'rpm -ql $name | grep -v rollcall'

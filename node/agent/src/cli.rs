@@ -21,7 +21,7 @@ const DEFAULT_CONFIG: &str = "/etc/rollcall/node.toml";
 #[derive(Debug, Parser)]
 #[command(
     name = "rollcall-node",
-    version,
+    version = rollcall_ident::version_text(),
     after_help = "\
 Examples:
   rollcall-node --config /etc/rollcall/node.toml --log-format json

@@ -20,6 +20,7 @@ mod policy_fields;
 mod release;
 mod text;
 mod time;
+mod version;
 mod written;
 
 pub use access::{KeyId, Pattern, SecretHash, UserName};
@@ -34,6 +35,7 @@ pub use name::{ChannelName, GroupName, NodeName, RequestId};
 pub use order::natural_key;
 pub use release::{PackageName, ReleaseIdent};
 pub use time::{ClusterTime, Millis, WallTime};
+pub use version::{FEATURE_LEVEL, version_text};
 pub use written::refuse_shell_words;
 
 /// Why a text isn't a well-formed name, ident, id or duration.

@@ -89,7 +89,10 @@ fn every_command_has_help_with_an_example() {
 #[test]
 fn version_is_printed() {
     let output = rollcall().arg("--version").output().unwrap();
-    assert_eq!(stdout(&output), format!("rollcall {}\n", env!("CARGO_PKG_VERSION")));
+    assert_eq!(
+        stdout(&output),
+        format!("rollcall {} (feature level {})\n", env!("CARGO_PKG_VERSION"), rollcall_ident::FEATURE_LEVEL)
+    );
 }
 
 #[test]

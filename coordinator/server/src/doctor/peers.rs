@@ -266,9 +266,14 @@ fn clock_skew(evidence: &Evidence, found: &mut Vec<Finding>) {
 
 fn peer_versions(evidence: &Evidence, found: &mut Vec<Finding>) {
     let versions: BTreeSet<&str> = evidence.answers().map(|(_, checkup)| checkup.version.as_str()).collect();
-    if versions.len() > 1 {
-        let each: Vec<String> =
-            evidence.answers().map(|(peer, checkup)| format!("{} on peer {}", checkup.version, peer.peer)).collect();
+    // The programs of release 0.2.0 call themselves 0.1.0, so only the level tells the two apart.
+    let levels: BTreeSet<u32> = evidence.answers().filter_map(|(peer, _)| peer.feature_level).collect();
+    if versions.len() > 1 || levels.len() > 1 {
+        let describe = |(peer, checkup): (&Examined, &Checkup)| {
+            let level = peer.feature_level.map(|level| format!(" (feature level {level})")).unwrap_or_default();
+            format!("{}{level} on peer {}", checkup.version, peer.peer)
+        };
+        let each: Vec<String> = evidence.answers().map(describe).collect();
         let text = format!("the peers run different versions: {}", each.join(", "));
         let advice = "finish the update, one peer after the other".to_owned();
         found.push(finding(Severity::Warning, "peer_versions", cluster(), text, advice));
@@ -320,6 +325,7 @@ mod tests {
         };
         let examined = |peer| Examined {
             keys: None,
+            feature_level: Some(1),
             peer,
             asked_at: WallTime(NOW),
             answered_at: WallTime(NOW + 10),
@@ -442,6 +448,8 @@ mod tests {
         assert_eq!(found(of_last(|peer| peer.slowest_sync_us = 1_000_000)), warning("disk_slow"));
         let versions = found(of_last(|peer| peer.version = "0.2.0".to_owned()));
         assert_eq!(versions, [("peer_versions", Severity::Warning, "cluster".to_owned())]);
+        assert_eq!(found(|evidence| evidence.peers[2].feature_level = Some(5)), versions);
+        assert_eq!(found(|evidence| evidence.peers[2].feature_level = None), []);
         let hosts = |count| move |evidence: &mut Evidence| evidence.sessions.extend([(PeerId(7), count)]);
         assert_eq!(found(hosts(0)), [], "80 sessions may be so");
         assert_eq!(found(hosts(32_000)), []);

@@ -26,6 +26,8 @@ pub struct Examined {
     pub answered_at: WallTime,
     /// Its report, or the error.
     pub outcome: Result<Checkup, String>,
+    /// The highest feature level that the peer has announced in the log.
+    pub feature_level: Option<u32>,
     /// `None` if the peer is unreachable or runs version 0.1.0.
     pub capacity: Option<Capacity>,
     /// `None` if the peer is unreachable or runs a release without TLS.
@@ -64,7 +66,12 @@ impl Consensus {
         let answered_at = wall_clock();
         let capacity = if outcome.is_ok() { self.ask_capacity(member.peer).await } else { None };
         let keys = if outcome.is_ok() { self.ask_key_report(member.peer).await } else { None };
-        Examined { peer: member.peer, asked_at, answered_at, outcome, capacity, keys }
+        let feature_level = self.feature_level_of(member.peer);
+        Examined { peer: member.peer, asked_at, answered_at, outcome, feature_level, capacity, keys }
+    }
+
+    fn feature_level_of(&self, peer: PeerId) -> Option<u32> {
+        Some(self.state().state.peers().get(&peer)?.facts.as_ref()?.feature_level)
     }
 
     pub(super) async fn key_report(&self) -> KeyReport {
@@ -78,7 +85,7 @@ impl Consensus {
         if peer == self.peer_id() {
             return Some(self.key_report().await);
         }
-        self.state().state.peers().get(&peer)?.facts.as_ref().filter(|facts| facts.feature_level >= SECURITY_LEVEL)?;
+        self.feature_level_of(peer).filter(|level| *level >= SECURITY_LEVEL)?;
         let ReplyV1::KeyReport(report) = self.ask(peer, BodyV1::KeyReport, QUERY_TIMEOUT).await? else { return None };
         Some(report)
     }
@@ -96,7 +103,7 @@ impl Consensus {
             return Some(self.capacity());
         }
         // Version 0.1.0 rejects this message, and the rejection would be logged as an unreachable peer.
-        self.state().state.peers().get(&peer)?.facts.as_ref().filter(|facts| facts.feature_level > 1)?;
+        self.feature_level_of(peer).filter(|level| *level > 1)?;
         match self.inner.directory.client(peer).ok()?.call(Lane::Control, BodyV1::Capacity, QUERY_TIMEOUT).await {
             Ok(ReplyV1::Capacity(capacity)) => Some(capacity),
             _ => None,

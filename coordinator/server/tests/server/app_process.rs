@@ -85,7 +85,7 @@ fn help_has_an_example_and_version_matches_the_crate() {
         assert!(help.contains(part), "{part}: {help}");
     }
     let version = binary(dir.path()).arg("--version").output().unwrap();
-    assert!(String::from_utf8(version.stdout).unwrap().contains(env!("CARGO_PKG_VERSION")));
+    assert!(String::from_utf8(version.stdout).unwrap().contains(rollcall_ident::version_text()));
 }
 
 fn inspected(file: &Path) -> Output {
