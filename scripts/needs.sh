@@ -1,236 +1,297 @@
-# Installs the tools that the scripts need. Source this file; don't run it.
+# shellcheck shell=bash
+# The tools that the scripts need. Source this file in the checkout's top folder.
+#
+# A `need_*` function only notes what is missing. `install_needs` then lists it, asks, and installs it.
+
+# shellcheck source=scripts/needs.d/apt.sh
+. scripts/needs.d/apt.sh
+
+TARGET=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+TOOLS=$TARGET/tools
+PATH=$PATH:/usr/sbin:/sbin:$TOOLS/bin
+
+missing_packages=()
+installers=()
+installer_descriptions=()
+unmet_needs=()
+changes_machine=
+
+has() {
+    command -v "$1" >/dev/null
+}
 
 # as_root COMMAND…: runs it directly as root, otherwise with sudo.
 as_root() {
     if [ "$(id -u)" = 0 ]; then
         "$@"
-    elif command -v sudo >/dev/null; then
-        sudo "$@"
+    elif has sudo; then
+        sudo env PATH="$PATH" "$@"
     else
         echo "this needs root: $*" >&2
         return 1
     fi
 }
 
-# The Rust toolchain must already be installed.
-need_rust() {
-    command -v cargo >/dev/null || {
-        echo "cargo is missing: install Rust with rustup first (https://rustup.rs)" >&2
-        exit 1
-    }
+# Prints the comment at the top of the running script.
+print_usage() {
+    sed -n '2,/^[^#]/s/^# \{0,1\}//p' "scripts/${0##*/}"
 }
 
-# Installs Debian packages without starting their services. An existing policy-rc.d is left as it is.
-install_without_service() {
-    local policy=/usr/sbin/policy-rc.d laid=
-    if [ ! -e "$policy" ]; then
-        printf '#!/bin/sh\nexit 101\n' | as_root tee "$policy" >/dev/null
-        as_root chmod 755 "$policy"
-        laid=yes
-    fi
-    as_root apt-get update -qq
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null
-    [ -z "$laid" ] || as_root rm -f "$policy"
+# plan_tool FUNCTION DESCRIPTION: the function installs something inside the checkout.
+plan_tool() {
+    installers+=("$1")
+    installer_descriptions+=("$2, in $TOOLS")
 }
 
-# Redis, as binaries.
-need_redis() {
-    command -v redis-server >/dev/null && command -v redis-cli >/dev/null && return
-    echo "installing Debian's redis-server (its service isn't started)"
-    install_without_service redis-server
+# plan_change FUNCTION DESCRIPTION: the function changes something outside the checkout.
+plan_change() {
+    installers+=("$1")
+    installer_descriptions+=("$2")
+    changes_machine=yes
 }
 
-# PostgreSQL, as binaries.
-need_postgres() {
-    [ -n "$(find /usr/lib/postgresql -name postgres -print -quit 2>/dev/null)" ] && command -v psql >/dev/null && return
-    echo "installing Debian's postgresql (its service isn't started)"
-    install_without_service postgresql
-}
-
-# The servers and tools of the pack tests, besides Redis and PostgreSQL.
-need_packs() {
-    set -- etcd-server etcd-client python3-etcd patroni dpkg-dev openssl procps
-    [ "$(dpkg-query -W -f '${db:Status-Status}\n' "$@" 2>/dev/null | grep -cx installed)" = $# ] && return
-    echo "installing Debian's $* (no service is started)"
-    install_without_service "$@"
-}
-
-# grpcurl, for the manual's API examples. Debian 12 has no package, so it comes from conda-forge or is built with Go, into
-# target/grpcurl.
-need_grpcurl() {
-    command -v grpcurl >/dev/null && return
-    local folder module=github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.3
-    folder=$(realpath -m "${CARGO_TARGET_DIR:-target}/grpcurl")
-    if [ ! -x "$folder/bin/grpcurl" ]; then
-        echo "installing grpcurl into $folder"
-        if command -v micromamba >/dev/null; then
-            micromamba create -q -y -p "$folder" -c conda-forge grpcurl
-        elif command -v go >/dev/null; then
-            GOBIN=$folder/bin go install "$module"
+# Installs nothing unless every need can be met. Asks on a terminal before it changes anything outside the checkout.
+install_needs() {
+    local installer answer
+    if [ ${#missing_packages[@]} -gt 0 ]; then
+        if has apt-get && can_be_root; then
+            installers=(install_missing_packages "${installers[@]}")
+            installer_descriptions+=("these packages and their dependencies, with their services disabled: ${missing_packages[*]}")
+            changes_machine=yes
         else
-            false
-        fi || {
-            echo "grpcurl is missing. Install it with one of:" >&2
-            echo "  micromamba create -y -p $folder -c conda-forge grpcurl" >&2
-            echo "  GOBIN=$folder/bin go install $module" >&2
-            return 1
-        }
+            unmet_needs+=("Install these packages as root (Debian's names): ${missing_packages[*]}")
+        fi
     fi
-    PATH=$PATH:$folder/bin
+    if [ ${#unmet_needs[@]} -gt 0 ]; then
+        echo "This can't run here, and nothing was installed."
+        printf -- '- %s\n' "${unmet_needs[@]}"
+        exit 1
+    fi
+    [ ${#installers[@]} -gt 0 ] || return 0
+    echo "This installs:"
+    printf -- '- %s\n' "${installer_descriptions[@]}"
+    if [ -n "$changes_machine" ] && [ -t 0 ]; then
+        read -rp "Continue? [y/N] " answer || true
+        [[ ${answer,,} =~ ^y(es)?$ ]] || { echo "Nothing was installed." && exit 1; }
+    fi
+    for installer in "${installers[@]}"; do
+        "$installer"
+    done
+} >&2
+
+install_missing_packages() {
+    install_without_services "${missing_packages[@]}"
 }
 
-# cargo-deny, from conda-forge if micromamba is there, or else compiled.
-need_deny() {
-    command -v cargo-deny >/dev/null && return
-    local folder
-    folder=$(realpath -m "${CARGO_TARGET_DIR:-target}/deny")
-    PATH=$PATH:$folder/bin
-    [ ! -x "$folder/bin/cargo-deny" ] || return 0
-    echo "installing cargo-deny into $folder"
-    command -v micromamba >/dev/null && micromamba create -q -y -p "$folder" -c conda-forge cargo-deny && return
-    cargo install --locked --quiet --debug --root "$folder" cargo-deny
+# link_tool FILE: puts a program on the scripts' PATH.
+link_tool() {
+    mkdir -p "$TOOLS/bin"
+    ln -sf "$1" "$TOOLS/bin"
 }
 
-# The other tools that the manual's examples use.
-need_manual() {
-    local tool
-    command -v pgrep >/dev/null || install_without_service procps
-    for tool in curl jq openssl; do
-        command -v $tool >/dev/null && continue
-        echo "installing Debian's $tool"
-        install_without_service $tool
+# from_conda PACKAGE PROGRAM…
+from_conda() {
+    local program
+    # micromamba keeps its cache and a list of environments in the home folder.
+    HOME=$TOOLS MAMBA_ROOT_PREFIX=$TOOLS/mamba micromamba create -q -y -p "$TOOLS/conda/$1" -c conda-forge "$1" || return
+    for program in "${@:2}"; do
+        link_tool "$TOOLS/conda/$1/bin/$program"
     done
 }
 
-# debian_mirror ARCHIVE: the address of `debian` or `debian-security` in apt's configuration, if there is one.
-debian_mirror() {
-    apt-get --print-uris update | sed -n "s|^'\(.*/$1/\)dists/.*|\1|p" | sed -n 1p
+from_cargo() {
+    cargo install --locked --quiet --debug --root "$TOOLS" "$1"
 }
 
-# apt-get with the package lists of Debian's trixie suite, in a folder of their own: apt_of_trixie FOLDER ARGUMENT…
-apt_of_trixie() {
-    local folder=$1
-    shift
-    apt-get -qq -o "Dir::Etc::SourceList=$folder/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$folder/lists" \
-        -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o APT::Sandbox::User=root "$@"
+can_be_root() {
+    [ "$(id -u)" = 0 ] || has sudo
 }
 
-# etcd 3.5 from Debian's trixie suite, unpacked into target/etcd and put on PATH, so that the benchmark compares with a current
-# version whatever is installed. Changes nothing on the machine.
-need_etcd() {
-    local folder=${CARGO_TARGET_DIR:-target}/etcd mirror
-    mkdir -p "$folder"
-    folder=$(cd "$folder" && pwd)
-    if [ ! -x "$folder/usr/bin/etcd" ]; then
-        echo "unpacking etcd from Debian's trixie suite into $folder"
-        mirror=$(debian_mirror debian)
-        [ -n "$mirror" ] || {
-            echo "no Debian mirror is configured on this machine: unpack etcd 3.5 or later into $folder/usr/bin" >&2
-            return 1
-        }
-        echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >"$folder/sources.list"
-        mkdir -p "$folder/lists/partial"
-        apt_of_trixie "$folder" update
-        (cd "$folder" && apt_of_trixie "$folder" download etcd-server && dpkg-deb --extract etcd-server_*.deb .)
-        rm -rf "$folder"/etcd-server_*.deb "$folder/lists"
-    fi
-    PATH=$folder/usr/bin:$PATH
+need_rust() {
+    has cargo || unmet_needs+=("Install Rust with rustup (https://rustup.rs).")
+    has "${CC:-cc}" || unmet_needs+=("Install a C compiler, such as gcc.")
 }
 
-# The recovery tests use strace to kill an agent at a system call.
-need_strace() {
-    command -v strace >/dev/null && return
-    echo "installing Debian's strace"
-    as_root apt-get update -qq
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends strace >/dev/null
-}
-
-# One test mounts an XFS image.
-need_xfs() {
-    command -v mkfs.xfs >/dev/null || install_without_service xfsprogs
-}
-
-# Test machines need ip, unshare and FUSE.
-need_machines() {
-    command -v ip >/dev/null && command -v unshare >/dev/null || {
-        echo "installing Debian's iproute2 and util-linux"
-        as_root apt-get update -qq
-        as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends iproute2 util-linux >/dev/null
-    }
-    [ -e /dev/fuse ] || as_root mknod -m 666 /dev/fuse c 10 229
-    as_root sh -c ': <>/dev/fuse' || {
-        echo "this kernel has no FUSE: load its module (modprobe fuse), or allow /dev/fuse to this container" >&2
-        return 1
-    }
+want_package() {
+    [[ " ${missing_packages[*]} " = *" $1 "* ]] || missing_packages+=("$1")
 }
 
 # need_tool PROGRAM PACKAGE
 need_tool() {
-    command -v "$1" >/dev/null && return
-    echo "installing Debian's $2" >&2
-    install_without_service "$2"
+    has "$1" || want_package "$2"
 }
 
-# What scripts/package runs.
+need_packages() {
+    local package
+    for package; do
+        is_installed "$package" || want_package "$package"
+    done
+}
+
+# Redis for the demo, which runs as any user.
+need_redis() {
+    if has redis-server && has redis-cli; then
+        return
+    elif has apt-get || has micromamba; then
+        plan_tool unpack_redis "Redis"
+    else
+        unmet_needs+=("Put redis-server and redis-cli on the PATH, from your distribution's Redis package.")
+    fi
+}
+
+unpack_redis() {
+    if has apt-get; then
+        unpack_package "$TOOLS" redis-server redis-server redis-cli
+    else
+        from_conda redis-server redis-server redis-cli
+    fi
+}
+
+# The benchmark compares with etcd 3.5 or later, whatever is installed.
+need_etcd() {
+    PATH=$TOOLS/etcd/usr/bin:$TOOLS/conda/etcd/bin:$PATH
+    if [[ $(command -v etcd) = "$TOOLS"/* ]]; then
+        return
+    elif [ -n "$(debian_mirror debian)" ] || has micromamba; then
+        plan_tool unpack_etcd "etcd"
+    else
+        unmet_needs+=("Put etcd 3.5 or later into $TOOLS/etcd/usr/bin.")
+    fi
+}
+
+unpack_etcd() {
+    if [ -n "$(debian_mirror debian)" ]; then
+        unpack_from_suite "$TOOLS/etcd" trixie etcd-server
+    else
+        from_conda etcd
+    fi
+}
+
+# What the tests with `#[ignore]` run. The servers are installed, because the tests use their users and paths.
+need_test_tools() {
+    need_packages redis-server etcd-server etcd-client python3-etcd patroni dpkg-dev openssl procps curl jq strace xfsprogs
+    compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || want_package postgresql
+    if has grpcurl; then
+        return
+    elif has micromamba || has go; then
+        plan_tool install_grpcurl "grpcurl"
+    else
+        unmet_needs+=("Put grpcurl on the PATH, or micromamba or Go to install it with. Debian 12 has no package of it.")
+    fi
+}
+
+install_grpcurl() {
+    if has micromamba; then
+        from_conda grpcurl grpcurl
+    else
+        GOBIN=$TOOLS/bin go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.3
+    fi
+}
+
+need_namespaces() {
+    if ! can_be_root; then
+        unmet_needs+=("Run it as root, or install sudo.")
+    elif ! as_root unshare --mount --net --pid --fork --mount-proc true; then
+        unmet_needs+=("Root must be able to make namespaces. Use a virtual machine or a privileged container.")
+    fi
+}
+
+# The machines of Jepsen and the power cuts: namespaces, FUSE disks, partitions and clock jumps.
+need_fault_injection() {
+    need_namespaces
+    need_tool ip iproute2
+    need_tool iptables iptables
+    [ -n "$(find /usr/lib -name libfaketime.so.1 -print -quit 2>/dev/null)" ] || want_package libfaketime
+    if [ -e /dev/fuse ]; then
+        return
+    elif grep -qw fuse /proc/filesystems; then
+        plan_change make_fuse_device "the device /dev/fuse"
+    else
+        unmet_needs+=("Load the kernel's FUSE module: modprobe fuse")
+    fi
+}
+
+make_fuse_device() {
+    as_root mknod -m 666 /dev/fuse c 10 229
+}
+
+# need_packaging FORMAT…
 need_packaging() {
-    need_tool dpkg-shlibdeps dpkg-dev
-    need_tool rpmbuild rpm
+    [[ $* != *deb* ]] || need_tool dpkg-shlibdeps dpkg-dev
+    [[ $* != *rpm* ]] || need_tool rpmbuild rpm
 }
 
 # What scripts/machines runs, and the Debian image that its machines boot.
 need_systemd_machines() {
+    local image
     need_tool ip iproute2
+    need_tool pgrep procps
     need_tool systemd-nspawn systemd-container
     need_tool mmdebstrap mmdebstrap
-    need_packaging
+    [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || want_package debian-archive-keyring
+    need_packaging deb rpm
+    image=$(scripts/machines.d/image --path)
+    [ -d "$image" ] || plan_change build_image "a Debian image for test machines, in $image"
+}
+
+build_image() {
     as_root scripts/machines.d/image >/dev/null
 }
 
+EMULATOR_KERNEL=/var/cache/rollcall-machines/vmlinuz
+
 # QEMU and Debian's kernel, for the test of an OOM kill.
 need_emulator() {
-    local kernel=/var/cache/rollcall-machines/vmlinuz folder
     need_tool qemu-system-x86_64 qemu-system-x86
     need_tool cpio cpio
-    [ ! -f $kernel ] || return 0
-    folder=$(mktemp -d)
+    [ -f "$EMULATOR_KERNEL" ] || plan_change unpack_kernel "a kernel for QEMU, as $EMULATOR_KERNEL"
+}
+
+unpack_kernel() {
+    local folder=$TOOLS/kernel
+    rm -rf "$folder"
+    mkdir -p "$folder"
     env -C "$folder" apt-get -qq -o APT::Sandbox::User=root download \
         "$(apt-cache depends linux-image-cloud-amd64 | sed -n 's/.*Depends: //p')"
     dpkg-deb --extract "$folder"/*.deb "$folder"
-    as_root install -D "$folder"/boot/vmlinuz-* $kernel
+    as_root install -D "$folder"/boot/vmlinuz-* "$EMULATOR_KERNEL"
     rm -r "$folder"
 }
 
-# build_programs --bins OPTION…, or --bin NAME OPTION…. Also builds one test, so that cargo selects the same features as
-# for the tests and compiles the dependencies only once.
-build_programs() {
-    cargo build --workspace --test tidy --locked --quiet "$@"
-}
-
-# Tools for partitions, packet loss and clock jumps.
-need_nemeses() {
-    local package missing=
-    command -v iptables >/dev/null || missing=" iptables"
-    [ -n "$(find /usr/lib -name libfaketime.so.1 -print -quit)" ] || missing="$missing libfaketime"
-    [ -n "$missing" ] || return 0
-    echo "installing Debian's$missing"
-    as_root apt-get update -qq
-    for package in $missing; do
-        as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$package" >/dev/null
-    done
-}
-
-# The test runner. It is compiled once, unoptimised and without self-update, which takes a few minutes.
-need_nextest() {
-    cargo nextest --version >/dev/null 2>&1 && return
-    echo "installing cargo-nextest"
-    cargo install --locked --quiet --debug --no-default-features --features default-no-update cargo-nextest
-}
-
-# Components of the toolchain that a minimal one lacks.
+# Components that a minimal toolchain lacks.
 need_components() {
-    cargo fmt --version >/dev/null 2>&1 && cargo clippy --version >/dev/null 2>&1 && return
+    { cargo fmt --version && cargo clippy --version; } &>/dev/null || plan_change add_components "rustfmt and clippy, with rustup"
+}
+
+add_components() {
     rustup component add rustfmt clippy
 }
 
-# What scripts/bench starts.
-BENCH_PROGRAMS="rollcall rollcall-coordinator rollcall-node rollcall-bench rollcall-fill"
+need_linters() {
+    need_components
+    need_tool shellcheck shellcheck
+    has cargo-deny || plan_tool install_deny "cargo-deny"
+    if ! cmp -s scripts/needs.d/requirements.txt "$TOOLS/python/requirements.txt"; then
+        python3 -c 'import ensurepip' 2>/dev/null || want_package python3-venv
+        plan_tool install_python_linters "ruff and mypy"
+    fi
+}
+
+install_deny() {
+    { has micromamba && from_conda cargo-deny cargo-deny; } || from_cargo cargo-deny
+}
+
+install_python_linters() {
+    python3 -m venv "$TOOLS/python"
+    "$TOOLS/python/bin/pip" install --quiet --no-cache-dir --disable-pip-version-check -r scripts/needs.d/requirements.txt
+    cp scripts/needs.d/requirements.txt "$TOOLS/python"
+}
+
+need_fuzzer() {
+    need_tool c++ g++
+    has cargo-fuzz || plan_tool install_fuzzer "cargo-fuzz"
+}
+
+install_fuzzer() {
+    from_cargo cargo-fuzz
+}

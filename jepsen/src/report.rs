@@ -84,12 +84,6 @@ fn cluster_ms(moment: Option<&v1::Moment>) -> u64 {
     moment.map_or(0, |moment| moment.cluster_time_ms)
 }
 
-/// The median. For an even count, the upper of the two middle values.
-pub fn median(mut values: Vec<Duration>) -> Option<Duration> {
-    values.sort_unstable();
-    values.get(values.len() / 2).copied()
-}
-
 /// The table of steps. `note` gives a remark on a node, such as its role or a fault.
 pub fn steps_table(rows: &[StepRow], note: impl Fn(&str) -> String, terminal: bool) -> String {
     let mut table = new_table(terminal);
@@ -157,12 +151,6 @@ pub fn milliseconds(duration: Duration) -> String {
     format!("{} ms", duration.as_millis())
 }
 
-/// `12.3 MiB`.
-pub fn mebibytes(bytes: u64) -> String {
-    let tenths = bytes * 10 / (1024 * 1024);
-    format!("{}.{} MiB", tenths / 10, tenths % 10)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -199,7 +187,7 @@ mod tests {
         assert_eq!((rows[0].phases[0], rows[0].phases[1], rows[0].total), (ms(70), ms(900), ms(970)));
         assert_eq!((rows[0].handover, rows[1].handover), (ms(30), ms(7)));
         assert_eq!(rows[1].coordination(), Some(ms(17)));
-        assert_eq!(median(rows.iter().filter_map(StepRow::coordination).collect()), Some(ms(40)));
+        assert_eq!(rows[0].coordination(), Some(ms(40)));
     }
 
     #[test]

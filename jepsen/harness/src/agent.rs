@@ -19,7 +19,6 @@ pub struct Agent {
     config: PathBuf,
     log: PathBuf,
     process: Option<Process>,
-    peak_memory: u64,
 }
 
 /// The agent's config file.
@@ -69,7 +68,7 @@ impl Agent {
         let path = folder.join("agent.toml");
         config.write(&path)?;
         let log = folder.join("log");
-        Ok(Self { name: config.name, folder, program, config: path, log, process: None, peak_memory: 0 })
+        Ok(Self { name: config.name, folder, program, config: path, log, process: None })
     }
 
     /// Starts the agent's process.
@@ -91,7 +90,6 @@ impl Agent {
 
     /// Sends SIGKILL to the agent only. Its services keep running.
     pub fn kill(&mut self) -> Result<()> {
-        self.measure();
         let mut process = self.process.take().with_context(|| format!("the agent of {} doesn't run", self.name))?;
         process.kill()
     }
@@ -134,12 +132,5 @@ impl Agent {
             self.start()?;
         }
         Ok(has_ended)
-    }
-
-    /// Samples the agent's memory. Returns the peak across all restarts, in bytes.
-    pub fn measure(&mut self) -> u64 {
-        let now = self.process.as_ref().map_or(0, Process::peak_memory);
-        self.peak_memory = self.peak_memory.max(now);
-        self.peak_memory
     }
 }

@@ -78,7 +78,7 @@ impl Binaries {
 fn find(folder: &Path, name: &str) -> Result<PathBuf> {
     let path = folder.join(name);
     if !path.is_file() {
-        bail!("{} isn't built: cargo build --workspace --bins", path.display());
+        bail!("{} isn't built: run scripts/build", path.display());
     }
     Ok(path)
 }

@@ -20,7 +20,6 @@ pub struct Peer {
     config: PathBuf,
     log: PathBuf,
     process: Option<Process>,
-    peak_memory: u64,
 }
 
 /// The peer's config file.
@@ -51,7 +50,7 @@ impl Peer {
         let config = folder.join("coordinator.toml");
         PeerConfig { data_dir: &data_dir, grpc: &grpc, http: &http }.write(&config)?;
         let log = folder.join("log");
-        Ok(Self { name: name.to_owned(), grpc, http, program, config, log, process: None, peak_memory: 0 })
+        Ok(Self { name: name.to_owned(), grpc, http, program, config, log, process: None })
     }
 
     /// Starts its process.
@@ -78,7 +77,6 @@ impl Peer {
 
     /// Kills the peer with SIGKILL.
     pub fn kill(&mut self) -> Result<()> {
-        self.measure();
         let mut process = self.process.take().with_context(|| format!("{} doesn't run", self.name))?;
         process.kill()
     }
@@ -99,12 +97,5 @@ impl Peer {
             bail!("{} ended by itself ({how}); its log: {}", self.name, self.log.display());
         }
         Ok(())
-    }
-
-    /// Samples the peer's memory. Returns the peak across all restarts, in bytes.
-    pub fn measure(&mut self) -> u64 {
-        let now = self.process.as_ref().map_or(0, Process::peak_memory);
-        self.peak_memory = self.peak_memory.max(now);
-        self.peak_memory
     }
 }

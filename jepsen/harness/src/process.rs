@@ -7,8 +7,6 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result};
 
-use crate::procfs;
-
 /// A running process. Dropping it kills and reaps it.
 #[derive(Debug)]
 pub struct Process {
@@ -47,11 +45,6 @@ impl Process {
         self.child.kill()?;
         self.child.wait()?;
         Ok(())
-    }
-
-    /// The peak resident memory in bytes.
-    pub fn peak_memory(&self) -> u64 {
-        procfs::peak_memory(self.id()).unwrap_or(0)
     }
 }
 

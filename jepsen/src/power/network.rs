@@ -62,7 +62,7 @@ fn ip(arguments: &[&str]) -> Result<()> {
     let output = Command::new("ip")
         .args(arguments)
         .output()
-        .context("can't start ip: apt-get install iproute2 (scripts/test does it)")?;
+        .context("can't start ip: apt-get install iproute2 (scripts/test --system does it)")?;
     if !output.status.success() {
         bail!("ip {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr).trim());
     }

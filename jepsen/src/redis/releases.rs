@@ -50,7 +50,7 @@ fn redis_version() -> Result<String> {
     let output = std::process::Command::new("redis-server")
         .arg("--version")
         .output()
-        .context("can't start redis-server: apt-get install redis-server (scripts/demo does it)")?;
+        .context("can't start redis-server: put it on the PATH, or use scripts/demo")?;
     let text = String::from_utf8_lossy(&output.stdout);
     let version =
         text.split_whitespace().find_map(|word| word.strip_prefix("v=")).context("redis-server has no version")?;

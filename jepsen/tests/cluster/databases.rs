@@ -1,5 +1,5 @@
 //! Databases are updated and rolled back while clients write, and keep every acknowledged write. Needs Redis and
-//! PostgreSQL (`scripts/test` installs both).
+//! PostgreSQL (`scripts/test --system` installs both).
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -95,6 +95,7 @@ fn assert_kept(acknowledged: &BTreeSet<u64>, found: &str) {
 
 /// With the default save points, Redis writes this test's data only at shutdown.
 #[test]
+#[ignore = "needs root and database servers"]
 fn redis_with_a_20_s_snapshot_loses_no_write() {
     const KEYS: u32 = 200;
     // 1 GiB in all.
@@ -131,6 +132,7 @@ fn redis_with_a_20_s_snapshot_loses_no_write() {
 
 /// Uses the settings from `docs/hooks.md`, with one writing client and one idle client.
 #[test]
+#[ignore = "needs root and database servers"]
 fn postgresql_shuts_down_cleanly_with_clients_connected() {
     let programs = fs::read_dir("/usr/lib/postgresql").unwrap().next().unwrap().unwrap().path().join("bin");
     let port = free_port().unwrap();

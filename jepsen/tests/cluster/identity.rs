@@ -67,6 +67,7 @@ fn copied_disk_is_refused_while_the_original_is_connected() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn cloned_machines_stop_taking_the_session_from_each_other() {
     let mut site = Site::new();
     site.add_machine(&[], "");
@@ -92,6 +93,7 @@ fn cloned_machines_stop_taking_the_session_from_each_other() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn system_machine_id_is_hashed_and_an_explicit_one_is_kept() {
     const ID: &str = "0123456789abcdef0123456789abcdef";
     let mut site = Site::new();

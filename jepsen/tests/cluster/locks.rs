@@ -83,7 +83,7 @@ fn restart_agent(site: &mut Site, node: usize) {
 
 #[test]
 fn command_gets_the_callers_stdio_and_keeps_its_turn_until_the_services_are_healthy() {
-    let mut site = shared_machines();
+    let mut site = share_nodes(Site::new(), Site::add_node);
     let script = "$PROGRAM lock -- cat; touch sick-node-1; exit 7";
     let (mut holder, mut waiter) = holder_and_waiter(&mut site, &["--reason", "new libc"], script);
     assert_mentions(&site.cli("token list"), &["node-1 db.default,web.default lock running", "new libc", "waiting"]);
@@ -118,6 +118,7 @@ fn lock_outlasts_the_caller_the_agents_and_the_leader() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn lock_lasts_until_the_announced_reboot_is_over() {
     let mut site = shared_machines();
     let (mut holder, mut waiter) = holder_and_waiter(&mut site, &["--reboot"], "true");
@@ -134,7 +135,7 @@ fn lock_lasts_until_the_announced_reboot_is_over() {
 
 #[test]
 fn revoked_lock_frees_the_budget_and_undrains() {
-    let mut site = shared_machines();
+    let mut site = share_nodes(Site::new(), Site::add_node);
     let (mut holder, mut waiter) = holder_and_waiter(&mut site, &[], "cat");
     site.cli("token revoke node-1 --force");
     assert_eq!(waiter.exit_code(), Some(0));

@@ -1,5 +1,5 @@
 //! Tests the packs against the real servers. The scenarios are shell functions in `packs/`, because they consist of
-//! the servers' own commands. Needs root, and the tools that `scripts/test` installs.
+//! the servers' own commands. Needs root, and the tools that `scripts/test --system` installs.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -21,7 +21,8 @@ fn run(runner: &str, arguments: &[&str]) {
 macro_rules! scenarios {
     ($($file:ident: $($function:ident),+;)+) => {
         $(mod $file {
-            $(#[test] fn $function() { super::run("run", &[stringify!($file), stringify!($function)]); })+
+            $(#[test] #[ignore = "needs root and database servers"]
+            fn $function() { super::run("run", &[stringify!($file), stringify!($function)]); })+
         })+
     };
 }

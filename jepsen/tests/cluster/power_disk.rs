@@ -14,6 +14,8 @@ use rollcall_jepsen::power::disk::Durability;
 use rollcall_jepsen::power::mount::PoweredDisk;
 use rollcall_jepsen::procfs;
 
+use crate::support::own_process::passes_in_own_process;
+
 struct Mounted {
     disk: PoweredDisk,
     _folder: tempfile::TempDir,
@@ -46,7 +48,11 @@ fn sync(path: &Path) {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn data_of_a_failed_sync_is_lost_in_a_power_cut() {
+    if passes_in_own_process(data_of_a_failed_sync_is_lost_in_a_power_cut) {
+        return;
+    }
     let mut mounted = Mounted::new(Durability::Journaled);
     let file = File::create(mounted.at("a")).unwrap();
     file.write_all_at(b"kept", 0).unwrap();
@@ -75,7 +81,11 @@ fn data_of_a_failed_sync_is_lost_in_a_power_cut() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn ordinary_file_operations_work() {
+    if passes_in_own_process(ordinary_file_operations_work) {
+        return;
+    }
     let mounted = Mounted::new(Durability::Journaled);
     let (file, folder) = (mounted.at("a"), mounted.at("d"));
     fs::write(&file, "hello").unwrap();
@@ -108,7 +118,11 @@ fn ordinary_file_operations_work() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn programs_run_from_it_and_locks_exclude_each_other() {
+    if passes_in_own_process(programs_run_from_it_and_locks_exclude_each_other) {
+        return;
+    }
     let mounted = Mounted::new(Durability::Journaled);
     let program = mounted.at("true");
     fs::copy("/bin/true", &program).unwrap();
@@ -129,7 +143,11 @@ fn programs_run_from_it_and_locks_exclude_each_other() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn power_cut_loses_only_unsynced_data() {
+    if passes_in_own_process(power_cut_loses_only_unsynced_data) {
+        return;
+    }
     for durability in [Durability::Journaled, Durability::Strict] {
         let mut mounted = Mounted::new(durability);
         let path = mounted.at("a");
@@ -159,7 +177,11 @@ fn power_cut_loses_only_unsynced_data() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn stalled_disk_blocks_requests_until_unsynced_data_is_dropped() {
+    if passes_in_own_process(stalled_disk_blocks_requests_until_unsynced_data_is_dropped) {
+        return;
+    }
     let mut mounted = Mounted::new(Durability::Journaled);
     let path = mounted.at("a");
     let script = format!("echo begun; echo x >{0}; sync {0}; echo synced", path.display());

@@ -12,6 +12,8 @@ use rollcall_jepsen::power::network;
 use rollcall_jepsen::procfs;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
+use crate::support::own_process::passes_in_own_process;
+
 const LAUNCHER: &str = env!("CARGO_BIN_EXE_rollcall-powercut");
 
 /// Serialises tests that share a process. Holds whether the bridge exists.
@@ -62,7 +64,11 @@ impl Bench {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_power_cut_ends_every_process_and_loses_what_was_not_synced() {
+    if passes_in_own_process(a_power_cut_ends_every_process_and_loses_what_was_not_synced) {
+        return;
+    }
     let mut bench = Bench::new(
         1,
         "echo have $(ls); read -r boot </proc/sys/kernel/random/boot_id; echo boot $boot on $(cat /proc/sys/kernel/hostname)
@@ -90,7 +96,11 @@ async fn a_power_cut_ends_every_process_and_loses_what_was_not_synced() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_machine_reboots_itself() {
+    if passes_in_own_process(a_machine_reboots_itself) {
+        return;
+    }
     let mut bench = Bench::new(2, &format!("echo x >a; sync a; echo y >b; {LAUNCHER} reboot; sleep 1000"));
     bench.machine.switch_on().await.unwrap();
     assert_eq!(bench.ends.recv().await.unwrap(), End { number: 2, boot: 1, rebooted: true });
@@ -99,7 +109,11 @@ async fn a_machine_reboots_itself() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn power_cut_sends_nothing_on_open_connections() {
+    if passes_in_own_process(power_cut_sends_nothing_on_open_connections) {
+        return;
+    }
     use tokio::io::AsyncReadExt;
     let port = 7_000;
     let mut bench = Bench::new(3, &format!("exec 3<>/dev/tcp/{}/{port}; echo hello >&3; sleep 1000", network::HARNESS));

@@ -51,6 +51,7 @@ fn finish_rollout(site: &mut Site, id: &str) {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn announced_reboot_waits_for_the_other_group_before_anything_stops() {
     let mut site = shared_machines();
     site.release("web", 2, "reboots = true", &[("install", "exit 35")]);
@@ -60,6 +61,7 @@ fn announced_reboot_waits_for_the_other_group_before_anything_stops() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn refused_unannounced_reboot_restarts_the_old_release_and_queues_the_step() {
     let mut site = shared_machines();
     site.release("web", 2, "", &[("install", "exit 35")]);
@@ -70,6 +72,7 @@ fn refused_unannounced_reboot_restarts_the_old_release_and_queues_the_step() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn two_groups_with_rebooting_releases_do_not_deadlock() {
     let mut site = shared_machines();
     let ids = ["web", "db"].map(|service| {
@@ -82,6 +85,7 @@ fn two_groups_with_rebooting_releases_do_not_deadlock() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn announced_install_that_reboots_by_itself_finds_the_other_service_drained() {
     let mut site = shared_machines();
     let install = format!("[ $ROLLCALL_REBOOTS = 1 ] && exit 0; {REBOOT}");
@@ -91,6 +95,7 @@ fn announced_install_that_reboots_by_itself_finds_the_other_service_drained() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn old_release_runs_again_after_max_reboots() {
     let mut site = Site::new();
     site.group("web", "max_reboots = 1");

@@ -30,6 +30,7 @@ fn restart_replaces_each_process_in_turn_without_the_depot() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn reboot_waits_for_the_other_group_and_boots_each_machine_once() {
     let mut site = shared_machines();
     let boots = |site: &Site| [1, 2].map(|node| fs::read(site.path(&format!("node-{node}/boot_id"))).unwrap());

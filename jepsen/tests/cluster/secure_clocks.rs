@@ -13,8 +13,7 @@ use crate::support::{Peers, eventually};
 fn with_fake_clock(peers: &Peers) -> Binaries {
     let mut libraries =
         fs::read_dir("/usr/lib").unwrap().map(|entry| entry.unwrap().path().join("faketime/libfaketimeMT.so.1"));
-    let library =
-        libraries.find(|path| path.exists()).expect("libfaketime is missing: . scripts/needs.sh; need_nemeses");
+    let library = libraries.find(|path| path.exists()).expect("libfaketime is missing: apt-get install libfaketime");
     let (folder, clock) = (peers.path().join("fake-clock"), peers.path().join("clock"));
     fs::create_dir(&folder).unwrap();
     for name in ["rollcall", "rollcall-node", "rollcall-coordinator"] {
@@ -42,6 +41,7 @@ async fn handshake(address: &str, trust: Pinned) {
 }
 
 #[test]
+#[ignore = "needs libfaketime"]
 fn cluster_that_was_off_for_a_year_comes_back_and_renews_while_running() {
     let mut peers = Peers::secure(3);
     peers.programs = with_fake_clock(&peers);
@@ -65,6 +65,7 @@ fn cluster_that_was_off_for_a_year_comes_back_and_renews_while_running() {
 }
 
 #[test]
+#[ignore = "needs libfaketime"]
 fn peer_with_a_wrong_clock_is_admitted_and_presents_a_valid_certificate() {
     let mut peers = Peers::secure(3);
     let wrong = with_fake_clock(&peers);

@@ -86,6 +86,7 @@ fn write_certificate(certificate: &Path, key_file: &Path, age_in_days: u64) -> A
 }
 
 #[test]
+#[ignore = "needs curl or grpcurl"]
 fn http_port_presents_the_peers_certificate_or_reloads_the_operators() {
     let mut peers = Peers::secure(1);
     let cluster_ca = peers.await_authority(0);

@@ -63,6 +63,7 @@ fn last_line_of_a_waiting_hook_is_shown_until_the_hook_is_skipped() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn explain_names_a_disk_that_fills_up_during_a_step() {
     let mut site = Site::new();
     site.group("web", "");

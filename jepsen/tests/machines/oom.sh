@@ -1,6 +1,6 @@
 # Sets up a machine, and boots its files under emulation, because containers may lack the memory controller.
 kernel=/var/cache/rollcall-machines/vmlinuz
-[ -f $kernel ] || { echo "the kernel is missing: . scripts/needs.sh; need_emulator"; exit 1; }
+[ -f $kernel ] || { echo "the kernel is missing: scripts/test --full installs it"; exit 1; }
 
 boot_with_packages m1
 install_packages m1 1

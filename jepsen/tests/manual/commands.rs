@@ -13,7 +13,7 @@ use crate::shell::Shell;
 macro_rules! pages {
     ($($test:ident: $path:literal,)+) => {
         const PAGES: &[&str] = &[$($path),+];
-        $(#[test] fn $test() { run_page($path); })+
+        $(#[test] #[ignore = "needs root and the manual's tools"] fn $test() { run_page($path); })+
     };
 }
 

@@ -5,7 +5,7 @@ use crate::commands::run_page;
 
 macro_rules! scenarios {
     ($($test:ident: $file:literal,)+) => {
-        $(#[test] fn $test() { run_page(concat!("jepsen/tests/manual/credentials/", $file)); })+
+        $(#[test] #[ignore = "needs root and the manual's tools"] fn $test() { run_page(concat!("jepsen/tests/manual/credentials/", $file)); })+
     };
 }
 

@@ -1,7 +1,7 @@
 //! Tests the manual: runs its commands against the real programs, and compares its tables with the code.
 //!
-//! `docs/internals/testing.md` describes the markup. Needs root, and the tools that `need_grpcurl`, `need_manual`,
-//! `need_machines` and `need_redis` in `scripts/needs.sh` install.
+//! `docs/internals/testing.md` describes the markup. The ignored tests need root, and the tools that
+//! `scripts/test --system` installs.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

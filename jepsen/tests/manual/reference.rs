@@ -28,6 +28,7 @@ fn is_name_character(c: char) -> bool {
 }
 
 #[test]
+#[ignore = "needs root and the manual's tools"]
 fn policy_table_has_every_key_with_its_default_and_a_working_example() {
     let page = Page::load("docs/groups.md");
     let column = |index: usize| -> Table {
@@ -55,6 +56,7 @@ fn policy_table_has_every_key_with_its_default_and_a_working_example() {
 
 /// Each program lists the keys that it accepts when it rejects an unknown one.
 #[test]
+#[ignore = "needs root and the manual's tools"]
 fn key_tables_list_the_keys_that_the_programs_accept() {
     let mut shell = Shell::start();
     shell.output_of("mkdir probe && cd probe", 0);

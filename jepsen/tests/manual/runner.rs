@@ -9,13 +9,13 @@ use crate::page::{Action, Page};
 use crate::shell::Shell;
 
 /// The commands that can't run inside a test, each with the check that replaces it.
-pub const NOT_RUN: [(&str, &str); 3] = [
-    // Takes minutes. Cargo parses the options, and the programs under test stand in target/release.
-    ("cargo build --release --locked", concat!(env!("CARGO"), " build --release --locked --help")),
-    // Starts this test.
-    ("scripts/test", "test -x scripts/test && bash -n scripts/test"),
-    // Starts a release build. scripts/test runs the demo itself.
-    ("scripts/demo", "test -x scripts/demo && bash -n scripts/demo"),
+pub const NOT_RUN: [(&str, &str); 4] = [
+    // `scripts/test --system` runs these two as suites. The programs under test stand in target/debug.
+    ("scripts/build", "test -x scripts/build"),
+    ("scripts/demo", "scripts/demo --help"),
+    // These two start this test.
+    ("scripts/test", "scripts/test --help"),
+    ("scripts/test --system", "scripts/test --system --help"),
 ];
 
 /// BOUND: how long the cluster may take to reach the state that a page shows.
@@ -112,6 +112,7 @@ pub fn is_query(command: &str) -> bool {
 }
 
 #[test]
+#[ignore = "needs root and the manual's tools"]
 fn broken_example_fails_with_its_line() {
     let mut shell = Shell::start();
     let mut run_block = |block| run(&mut shell, &Page::parse("page.md", &format!("```console\n{block}\n```\n")));
@@ -130,6 +131,7 @@ fn broken_example_fails_with_its_line() {
 }
 
 #[test]
+#[ignore = "needs root and the manual's tools"]
 fn commands_outside_console_blocks_are_rejected() {
     let mut shell = Shell::start();
     for source in ["```sh\ntrue\n```", "```text\n$ true\n```", "```console\ntrue\n```", "    true"] {

@@ -6,10 +6,10 @@ set -eE -o pipefail
 export HOME=$1/memory/home USER=anna LANG=C.UTF-8
 # On a busy machine, unoptimized peers can need more than the default of 10 s.
 export ROLLCALL_TIMEOUT=60s
-PATH=$3:$PATH:$3/../grpcurl/bin:/usr/sbin
+PATH=$3:$PATH:$3/../tools/bin:/usr/sbin
 for tool in curl grpcurl ip jq pgrep redis-server; do
     command -v $tool >/dev/null || {
-        echo "$tool is missing: . scripts/needs.sh; need_grpcurl; need_manual; need_machines; need_redis" >&2
+        echo "$tool is missing: scripts/test --system installs it" >&2
         exit 1
     }
 done
@@ -27,6 +27,7 @@ done
 mkdir -p "$HOME/target"
 cd "$HOME"
 ln -s "$2/scripts" "$2/node" .
+ln -s "$3" target/debug
 ln -s "$3" target/release
 MANUAL=$2/jepsen/tests/manual
 . "$MANUAL/helpers.sh"

@@ -9,16 +9,11 @@ use rollcall_jepsen::check::{
 use rollcall_jepsen::redis::deployment::{BUDGET, NODE_COUNT, node_names};
 use rollcall_jepsen::redis::ledger::{Fate, Write, longest_gap};
 use rollcall_jepsen::redis::writer::SHARD_COUNT;
-use rollcall_jepsen::report::{StepRow, mebibytes, median, milliseconds, seconds};
+use rollcall_jepsen::report::seconds;
 use rollcall_proto::v1::Rollout;
 
 use crate::disturb::{CutMachine, Disturber};
 use crate::scene::Scene;
-
-/// The report shows these targets, but they do not affect the exit code.
-const COORDINATION_TARGET: Duration = Duration::from_millis(50);
-const PEER_MEMORY_TARGET: u64 = 64 * 1024 * 1024;
-const AGENT_MEMORY_TARGET: u64 = 24 * 1024 * 1024;
 
 /// The observations of one rollout.
 pub struct Evidence {
@@ -104,7 +99,7 @@ pub fn note(scene: &Scene, evidence: &Evidence, node: &str) -> String {
 }
 
 /// The rows of the table of measurements.
-pub fn facts(scene: &mut Scene, evidence: &Evidence, rows: &[StepRow]) -> Vec<(String, String)> {
+pub fn facts(scene: &Scene, evidence: &Evidence) -> Vec<(String, String)> {
     let (from, to) = (evidence.begun_at, evidence.ended_at);
     let acknowledged = evidence.writes.iter().filter(|write| write.fate == Fate::Acknowledged).count();
     let missing = evidence
@@ -115,33 +110,15 @@ pub fn facts(scene: &mut Scene, evidence: &Evidence, rows: &[StepRow]) -> Vec<(S
         .count();
     let gaps: Vec<String> =
         (0..SHARD_COUNT).map(|shard| seconds(longest_gap(&evidence.writes, from, to, Some(shard)))).collect();
-    let coordination: Vec<Duration> = rows.iter().filter_map(StepRow::coordination).collect();
     let outages = scene.redis.seen.ask(|seen| seen.outages_since(from));
-    let peers = scene.cluster.peers.iter_mut().map(|peer| peer.measure()).max().unwrap_or(0);
-    let agents = scene.cluster.agents.iter_mut().map(|agent| agent.measure()).max().unwrap_or(0);
     let row = |name: &str, value: String| (name.to_owned(), value);
     vec![
         row("whole rollout", seconds(to.saturating_sub(from))),
-        row("coordination per step", against(median(coordination.clone()), coordination.iter().max())),
         row("most members unhealthy at once", width::widest(&outages).0.to_string()),
         row("writes acknowledged / lost", format!("{acknowledged} / {missing}")),
         row("writes with unknown outcome", (evidence.writes.len() - acknowledged).to_string()),
         row("reads during the run", scene.redis.ledger.read_count().to_string()),
         row("longest gap between acknowledged writes", seconds(longest_gap(&evidence.writes, from, to, None))),
         row("longest gap per shard (while its replica is down)", gaps.join(", ")),
-        row("peak memory of a peer", limited(peers, PEER_MEMORY_TARGET)),
-        row("peak memory of an agent", limited(agents, AGENT_MEMORY_TARGET)),
     ]
-}
-
-fn against(median: Option<Duration>, most: Option<&Duration>) -> String {
-    let Some((median, most)) = median.zip(most) else { return "not reported by the nodes".into() };
-    let target = milliseconds(COORDINATION_TARGET);
-    let met = if median < COORDINATION_TARGET { "met" } else { "MISSED" };
-    format!("median {}, maximum {} (target: under {target}, {met})", milliseconds(median), milliseconds(*most))
-}
-
-fn limited(bytes: u64, target: u64) -> String {
-    let met = if bytes < target { "met" } else { "MISSED" };
-    format!("{} (target: under {}, {met})", mebibytes(bytes), mebibytes(target))
 }

@@ -76,13 +76,13 @@ async fn follow(args: &Args, scene: &mut Scene, rollout_id: &str, disturber: &mu
     }
 }
 
-fn show(scene: &mut Scene, evidence: &Evidence, verdicts: &[Verdict]) {
+fn show(scene: &Scene, evidence: &Evidence, verdicts: &[Verdict]) {
     let terminal = scene.screen.is_terminal();
     let rows = report::step_rows(&evidence.rollout);
     scene.screen.heading("Steps");
     scene.screen.raw(&report::steps_table(&rows, |node| judge::note(scene, evidence, node), terminal));
     scene.screen.heading("Measured");
-    let facts = judge::facts(scene, evidence, &rows);
+    let facts = judge::facts(scene, evidence);
     scene.screen.raw(&report::facts_table(&facts, terminal));
     conclude(scene, verdicts);
 }

@@ -8,6 +8,7 @@ use tokio::process::Command;
 use super::fixture::Fixture;
 
 #[tokio::test]
+#[ignore = "needs curl or grpcurl"]
 async fn secure_cluster_serves_probes_to_all_and_metrics_to_bearer_keys() {
     let site = Fixture::secure(1).await;
     let header =
@@ -42,6 +43,7 @@ async fn secure_cluster_serves_probes_to_all_and_metrics_to_bearer_keys() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl or grpcurl"]
 async fn open_cluster_says_so_and_refuses_other_websites() {
     let site = Fixture::open(1).await;
     assert!(site.curl(0, "http", "/", &[]).await.1.contains("This cluster is open."));
@@ -58,6 +60,7 @@ async fn open_cluster_says_so_and_refuses_other_websites() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl or grpcurl"]
 async fn grpcurl_and_curl_work_with_the_pem_files_before_and_after_a_rotation() {
     let site = Fixture::secure(1).await;
     let ann = site.login("ann", "ann --role viewer").await;

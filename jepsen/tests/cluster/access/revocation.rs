@@ -80,6 +80,7 @@ async fn expiry_ends_the_streams_of_people_and_bearer_keys() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl or grpcurl"]
 async fn peer_without_a_leader_stops_serving_people_after_lost_after() {
     let mut site = Fixture::secure(2).await;
     let policy = v1::Policy { stale_after_ms: Some(6_000), lost_after_ms: Some(7_000), ..Default::default() };

@@ -12,6 +12,7 @@ async fn without_key(site: &Fixture) -> Vec<String> {
 }
 
 #[tokio::test]
+#[ignore = "needs curl or grpcurl"]
 async fn finish_waits_for_every_caller_of_every_peer_and_then_refuses_plain_calls() {
     let site = Fixture::open(2).await;
     let plain = site.plain(1);

@@ -1,5 +1,6 @@
 //! Runs real peers on loopback, the CLI against them, and background writers.
 
+pub mod own_process;
 pub mod secured;
 pub mod writer;
 

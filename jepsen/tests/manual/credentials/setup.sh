@@ -1,7 +1,7 @@
 # Starts a secure cluster of one peer, a, with the admin anna.
 umask 077
 FAKETIME_LIBRARY=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
-[ -e "$FAKETIME_LIBRARY" ] || { echo "libfaketime is missing: . scripts/needs.sh; need_nemeses"; return 1; }
+[ -e "$FAKETIME_LIBRARY" ] || { echo "libfaketime is missing: apt-get install libfaketime"; return 1; }
 
 # at TIME COMMAND…: runs the command with another wall clock.
 at() { LD_PRELOAD=$FAKETIME_LIBRARY FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME=$1 "${@:2}"; }

@@ -21,6 +21,7 @@ const SYSTEMD_PAGE: &str = "docs/systemd.md";
 pub const PAGES: [&str; 3] = [INSTALL_PAGE, REDIS_PAGE, SYSTEMD_PAGE];
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
 fn install_page_makes_a_cluster_that_rolls_through_reboots_and_kills() {
     let site = Site::start();
     site.run("boot_with_packages $ALL");
@@ -34,6 +35,7 @@ fn install_page_makes_a_cluster_that_rolls_through_reboots_and_kills() {
 }
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
 fn redis_page_upgrades_debians_units_without_losing_a_write() {
     let site = Site::start();
     site.run("boot_with_packages $ALL; start_redis_cluster");
@@ -67,42 +69,55 @@ fn redis_page_upgrades_debians_units_without_losing_a_write() {
 }
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
 fn systemd_page_adds_a_unit() {
     reader::follow(&Site::start(), &Page::load(SYSTEMD_PAGE));
 }
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
 fn systemd_driver_rolls_units_and_names_bad_ones() {
     Site::start().run(". units.sh");
 }
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
 fn unit_is_restarted_rebooted_and_locked() {
     Site::start().run(". maintenance.sh");
 }
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
 fn supervised_services_live_in_scopes_until_the_shutdown() {
     Site::start().run(". scopes.sh");
 }
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
 fn debs_install_upgrade_and_purge_without_touching_services() {
     Site::start().run(". deb.sh");
 }
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
 fn debs_replace_installations_by_hand() {
     Site::start().run(". by-hand.sh");
 }
 
 #[test]
+#[ignore = "needs root and machines with systemd"]
+fn scripts_leave_the_servers_that_they_install_disabled() {
+    Site::start().run(". tools.sh");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn rpms_have_their_files_scripts_and_dependencies() {
     Site::start().run(". rpm.sh");
 }
 
 #[test]
-#[ignore = "emulates a machine; scripts/test --full runs it"]
+#[ignore = "needs QEMU, which only --full installs"]
 fn oom_kill_of_the_agent_leaves_services_running() {
     Site::start().run(". oom.sh");
 }

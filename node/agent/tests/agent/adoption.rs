@@ -105,7 +105,7 @@ async fn a_process_that_only_has_the_same_pid_is_left_alone() {
 async fn a_service_that_dies_is_critical_at_once_and_started_again() {
     let (machine, coordinator, _agent, pid) = running().await;
     let before = coordinator.said().reports.len();
-    Command::new("kill").args(["-9", &pid.to_string()]).status().unwrap();
+    crate::support::kill("KILL", pid);
     machine.until_started("run", 1, 2).await;
     let said = coordinator.until("it to be healthy again", |said| {
         said.is_healthy(1) && said.status().unwrap().instance.as_ref().unwrap().pid != pid

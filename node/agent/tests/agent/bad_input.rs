@@ -224,6 +224,7 @@ async fn failed_install_is_retried_as_configured() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn full_disk_blocks_the_step_without_damage() {
     let machine = Machine::with(&[Package::new(1)]).small_disk("1m");
     let coordinator = Coordinator::start().await;
@@ -291,7 +292,7 @@ fn a_data_folder_that_cannot_be_used_is_named() {
 
 #[test]
 fn help_and_version_are_printed() {
-    for (option, expected) in [("--help", "rollcall-node --config"), ("--version", env!("CARGO_PKG_VERSION"))] {
+    for (option, expected) in [("--help", "rollcall-node --config"), ("--version", rollcall_ident::version_text())] {
         let output = Command::new(env!("CARGO_BIN_EXE_rollcall-node")).arg(option).output().unwrap();
         assert!(output.status.success());
         assert!(String::from_utf8_lossy(&output.stdout).contains(expected));

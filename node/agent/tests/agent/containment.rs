@@ -22,10 +22,12 @@ enum Container {
 macro_rules! in_each_container {
     ($($test:ident),*) => {
         mod cgroup {
-            $(#[tokio::test] async fn $test() { super::$test(super::Container::Cgroup).await })*
+            $(#[tokio::test] #[ignore = "needs root and database servers"]
+            async fn $test() { super::$test(super::Container::Cgroup).await })*
         }
         mod subreaper {
-            $(#[tokio::test] async fn $test() { super::$test(super::Container::Subreaper).await })*
+            $(#[tokio::test] #[ignore = "needs root and database servers"]
+            async fn $test() { super::$test(super::Container::Subreaper).await })*
         }
     };
 }
@@ -144,6 +146,7 @@ async fn run_hook_that_cannot_be_executed_is_named(container: Container) {
 
 /// Version 0.1.0 left its services in the agent's own cgroup.
 #[tokio::test]
+#[ignore = "needs root and database servers"]
 async fn service_without_a_container_gets_one_when_it_is_adopted() {
     let (machine, coordinator, agent) = running(Container::Cgroup, redis(&format!("exec {REDIS}"))).await;
     coordinator.run_step(2, Some(1), 20).await;

@@ -229,6 +229,7 @@ async fn an_undrain_that_must_not_run_twice_fails_the_step() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn step_continues_after_a_requested_reboot() {
     let machine = Machine::with(&[Package::new(1), Package::new(2).hook("install", "exit 35")])
         .config("reboot_command = [\"/bin/sh\", \"-c\", \"echo begin reboot >> $WITNESS\"]\n")
@@ -250,6 +251,7 @@ async fn step_continues_after_a_requested_reboot() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn reboot_loop_fails_the_step() {
     let machine = Machine::with(&[Package::new(1), Package::new(2).gate("install")]).own_boot();
     let coordinator = Coordinator::start().await;
@@ -268,6 +270,7 @@ async fn reboot_loop_fails_the_step() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_power_cut_while_verifying_starts_the_new_release() {
     let machine = Machine::with(&[Package::new(1), Package::new(2)]).own_boot();
     let coordinator = Coordinator::start().await;

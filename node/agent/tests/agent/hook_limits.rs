@@ -35,6 +35,7 @@ fn starts(machine: &Machine, hook: &str) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn unkillable_health_check_gives_unknown_health_and_is_not_started_twice() {
     let (machine, coordinator, agent) = running(&[looking("health-check")]).await;
     let mount = DeadMount::new(&machine.path().join("mount"));
@@ -67,6 +68,7 @@ async fn unkillable_health_check_gives_unknown_health_and_is_not_started_twice()
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn unkillable_drain_times_out_and_is_not_started_twice() {
     let (machine, coordinator, _agent) = running(&[looking("drain"), Package::new(2)]).await;
     let mount = DeadMount::new(&machine.path().join("mount"));

@@ -146,6 +146,7 @@ async fn services_run_while_the_http_port_is_taken() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn full_disk_is_logged_with_advice() {
     let machine = Machine::with(&[Package::new(1)]).small_disk("1m");
     let coordinator = Coordinator::start().await;
@@ -195,6 +196,7 @@ fn zombies_of(parent: u32) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn agent_as_process_1_reaps_orphans_and_keeps_hook_exit_codes() {
     let orphan = "(setsid sh -c 'echo > $ROLLCALL_DATA_DIR/orphan' &)\nexec sleep 1000";
     let machine = Machine::with(&[Package::new(1).hook("run", orphan)]);
@@ -211,7 +213,7 @@ async fn agent_as_process_1_reaps_orphans_and_keeps_hook_exit_codes() {
     eventually("the orphan", || machine.service().join("data/orphan").exists().then_some(())).await;
     eventually("the orphan's end", || (zombies_of(first) == 0).then_some(())).await;
     // Process 1 forwards signals and exits with the agent's code.
-    assert!(Command::new("kill").arg(first.to_string()).status().unwrap().success());
+    crate::support::kill("TERM", first);
     let status = eventually("the container's end", || container.0.try_wait().unwrap()).await;
     assert!(status.success());
     assert!(machine.log().contains("the agent ends"));
@@ -235,6 +237,7 @@ fn xfs_script(machine: &Machine) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_renumbered_xfs_disk_is_the_same_node() {
     let machine = Machine::with(&[Package::new(1)]);
     fs::create_dir(machine.data()).unwrap();

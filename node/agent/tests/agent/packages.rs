@@ -129,6 +129,7 @@ async fn config_that_does_not_fit_the_environment_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_release_without_room_is_refused_before_anything_is_written() {
     let machine = Machine::with(&[Package::new(2)]).small_disk("1m");
     fs::write(release(&machine).join("seed.db"), vec![1; 2 << 20]).unwrap();
@@ -142,6 +143,7 @@ async fn a_release_without_room_is_refused_before_anything_is_written() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn noexec_disk_is_reported() {
     let machine = Machine::with(&[Package::new(2)]).small_disk("1m,noexec");
     let report = prefetch(&machine).await;
@@ -289,6 +291,20 @@ fn start_with_strict_umask(machine: &Machine, coordinator: &Coordinator) -> Runn
 }
 
 #[tokio::test]
+async fn release_for_a_user_that_cannot_reach_it_is_unfit() {
+    let is_root = rustix::process::geteuid().is_root();
+    let (user, cause) = if is_root { ("nobody", "it can't enter") } else { ("root", "run the agent as root") };
+    let machine = Machine::with(&[Package::new(2).manifest(&format!("[service]\nuser = \"{user}\"\n"))]);
+    fs::set_permissions(machine.path(), Permissions::from_mode(0o700)).unwrap();
+    let coordinator = Coordinator::start().await;
+    let _agent = machine.start(&coordinator);
+    let report = fetched(&coordinator).await;
+    assert_eq!(report.failure, "unfit");
+    assert!(report.detail.contains(cause), "{}", report.detail);
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
 async fn the_services_user_reaches_its_release_whatever_the_umask_is() {
     let machine = Machine::with(&[Package::new(2).manifest("[service]\nuser = \"nobody\"\n")]);
     // The agent does not change the mode of folders outside its own.
@@ -297,10 +313,6 @@ async fn the_services_user_reaches_its_release_whatever_the_umask_is() {
     let _agent = start_with_strict_umask(&machine, &coordinator);
     let report = fetched(&coordinator).await;
     assert_eq!(report.failure, "unfit");
-    if !rustix::process::geteuid().is_root() {
-        assert!(report.detail.contains("run the agent as root"), "{}", report.detail);
-        return;
-    }
     let closed = format!("it can't enter {}, ", machine.path().display());
     assert!(report.detail.contains(&closed), "{closed:?} isn't in: {}", report.detail);
 

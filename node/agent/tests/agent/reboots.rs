@@ -54,6 +54,7 @@ async fn failing_reboot_command_is_retried_then_fails_the_step() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn agent_restart_does_not_count_as_a_reboot() {
     let packages = [Package::new(1), Package::new(2).hook("install", "exit 35")];
     let config = "reboot_command = [\"/bin/sh\", \"-c\", \"echo begin reboot >> $WITNESS\"]\n";
@@ -79,6 +80,7 @@ async fn agent_restart_does_not_count_as_a_reboot() {
 
 /// `ROLLCALL_REBOOTS` tells the hook how often the machine has rebooted.
 #[tokio::test]
+#[ignore = "needs root"]
 async fn self_rebooting_hook_runs_again_with_the_reboot_count() {
     let install = "echo \"saw $ROLLCALL_ATTEMPT $ROLLCALL_REBOOTS\" >> $WITNESS; \
                    [ $ROLLCALL_REBOOTS -ge 2 ] || while :; do sleep 0.05; done";
@@ -107,6 +109,7 @@ async fn self_rebooting_hook_runs_again_with_the_reboot_count() {
 
 /// Unrequested reboots outside the install phase.
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_reboot_in_any_other_phase_loses_and_repeats_nothing() {
     for (hook, version, starts) in [
         ("ready-to-update", 1, 2),

@@ -162,7 +162,7 @@ async fn a_copied_data_folder_touches_nothing_of_the_original() {
     coordinator.refuse("identity_in_use", false);
     let copied = copy.start(&coordinator);
     until_logged(&copy, "identity_in_use").await;
-    assert!(Command::new("kill").args(["-9", &pid.to_string()]).status().unwrap().success());
+    crate::support::kill("KILL", pid);
     machine.until_started("run", 1, 2).await;
     until_logged(&copy, "the service has ended by itself").await;
     let again = eventually("the record", || machine.recorded_pid().filter(|again| *again != pid)).await;

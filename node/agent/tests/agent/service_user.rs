@@ -77,6 +77,7 @@ fn check_facts(said: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn service_and_hooks_get_the_groups_and_environment_of_their_user() {
     let run = format!("{FACTS}; echo to stderr > /dev/stderr; echo to stdout > /dev/stdout; exec sleep 1000");
     let machine = machine(Package::new(1).hook("run", &run).hook("init", FACTS));
@@ -95,6 +96,7 @@ async fn service_and_hooks_get_the_groups_and_environment_of_their_user() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn hook_output_to_dev_stderr_is_captured() {
     let machine =
         machine(Package::new(1).hook("health-check", "echo starting > /dev/stdout; echo lag > /dev/stderr; exit 2"));
@@ -108,6 +110,7 @@ async fn hook_output_to_dev_stderr_is_captured() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn release_may_be_reachable_only_through_a_supplementary_group() {
     let machine = machine(Package::new(1));
     chown(machine.path(), Some(0), Some(KEY_GROUP)).unwrap();

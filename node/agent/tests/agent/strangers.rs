@@ -24,7 +24,7 @@ fn is_alive(pid: u32) -> bool {
 }
 
 fn kill(pid: u32) {
-    assert!(Command::new("kill").args(["-9", &pid.to_string()]).status().unwrap().success());
+    crate::support::kill("KILL", pid);
 }
 
 /// An unrelated process that leads its own group, as a service does.
@@ -47,6 +47,7 @@ fn record(pid: u32, boot_id: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_process_that_has_pid_and_start_time_in_another_boot_is_left_alone() {
     let packages = [Package::new(1), Package::new(2)];
     let (machine, coordinator, agent) = running(Machine::with(&packages).own_boot()).await;
@@ -63,6 +64,7 @@ async fn a_process_that_has_pid_and_start_time_in_another_boot_is_left_alone() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn invalid_process_record_is_ignored() {
     let (machine, coordinator, mut agent) = running(Machine::with(&[Package::new(1)]).own_boot()).await;
     let boot_id = machine.boot_id();

@@ -160,6 +160,7 @@ fn check(machine: &Machine, coordinator: &Coordinator, what: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
 async fn the_agent_dies_at_every_write_and_sync_of_its_journal() {
     let stride = if std::env::var_os("ROLLCALL_FULL").is_some() { 1 } else { STRIDE };
     for (offset, cause) in CAUSES.into_iter().enumerate() {

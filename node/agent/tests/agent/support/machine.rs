@@ -157,18 +157,19 @@ impl Machine {
         command
     }
 
-    /// The agent itself, or the agent in a mount namespace.
+    /// The agent itself, or a shell that prepares its limits and mounts.
     fn program(&self) -> Command {
         let program = env!("CARGO_BIN_EXE_rollcall-node");
         if self.setup.is_empty() {
             return Command::new(program);
         }
-        let mut command = Command::new("unshare");
-        if !rustix::process::geteuid().is_root() {
-            command.arg("--map-root-user");
+        let mounts = self.setup.iter().any(|line| line.contains("mount "));
+        let mut command = Command::new(if mounts { "unshare" } else { "sh" });
+        if mounts {
+            command.args((!rustix::process::geteuid().is_root()).then_some("--map-root-user")).args(["--mount", "sh"]);
         }
         let script = format!("{} && exec \"$0\" \"$@\"", self.setup.join(" && "));
-        command.args(["--mount", "sh", "-c", &script]).arg(program);
+        command.args(["-c", &script]).arg(program);
         command
     }
 

@@ -36,3 +36,9 @@ pub async fn within<T>(what: &str, waiting: impl Future<Output = T>) -> T {
         Err(_) => panic!("{what} has not come within {DEADLINE:?}"),
     }
 }
+
+/// Sends a signal such as `KILL` with the shell's own command. A minimal system has no `kill` program.
+pub fn kill(signal: &str, pid: impl std::fmt::Display) {
+    let status = std::process::Command::new("sh").arg("-c").arg(format!("kill -{signal} {pid}")).status().unwrap();
+    assert!(status.success(), "process {pid} is gone");
+}

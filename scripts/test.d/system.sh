@@ -1,0 +1,85 @@
+# shellcheck shell=bash
+# The suites that `scripts/test --system` adds.
+
+need_system_tools() {
+    need_test_tools
+    need_fault_injection
+    need_systemd_machines
+    need_linters
+    need_fuzzer
+    # Only the benchmark's own run may have its etcd on the PATH.
+    PATH=$PATH need_etcd
+    [ -z "${ROLLCALL_FULL:-}" ] || need_emulator
+}
+
+print_left_out() {
+    echo "Left out; scripts/test --system runs these:"
+    ignored_tests | sort | uniq -c | sed -E 's/^ *([0-9]+) (.*)/- tests that need \2 (\1)/'
+    printf -- '- %s\n' "the three demos (Redis)" "power cuts and Jepsen (root, FUSE)" "the lints (clippy, shellcheck, ruff, mypy)" \
+        "200 seeds of the simulator, and the scripts that build releases or fuzz (further builds)"
+}
+
+# These compile in other folders than the tests, so they hold no lock that the tests need.
+building_suites() {
+    suite "scripts/lint" scripts/lint
+    suite "scripts/build" scripts/build
+    suite "scripts/fuzz" scripts/fuzz --dev 1 envelope
+}
+
+seed_suites() {
+    # The simulator's own tests run seeds 1 to 12.
+    local first=13 last=200 new=$((100000 + RANDOM * 32768 + RANDOM)) simulator=$TARGET/light/rollcall-sim
+    if [ -n "${ROLLCALL_FULL:-}" ]; then
+        last=10000 simulator=$TARGET/checked/rollcall-sim
+        suite "optimised simulator" build_programs checked rollcall-sim
+    fi
+    suite "seeds $first to $last" "$simulator" --seed $first --iterations $((last - first + 1))
+    suite "new seeds $new to $((new + 2))" "$simulator" --seed "$new" --iterations 3
+}
+
+system_suites() {
+    local plant plants=(stale-reads no-request-ids lost-writes silence_counts) jepsen=(--full) runner=()
+    # The crash test starts child_process itself.
+    local skipped=(--skip storage_crash::child_process)
+    if [ -z "${ROLLCALL_FULL:-}" ]; then
+        # The seed fixes the fault schedule. The processes' timing still differs from run to run.
+        jepsen=(--workload "watch,rollout" --nemesis all --time-limit 90 --seed 602)
+        plants=("${plants[RANDOM % ${#plants[@]}]}")
+        skipped+=(--skip machines::oom_kill)
+    fi
+    [ "$(id -u)" = 0 ] || runner=(--config "target.'cfg(all())'.runner=['sudo', '-E', 'env', '''PATH=$PATH''']")
+    suite "system tests" cargo_test "${runner[@]}" --lib --bins --tests -- --ignored "${skipped[@]}"
+    suite "demo with a failing release" "$TARGET/light/rollcall-demo" --failing-release
+    suite "demo with peers on the nodes' machines" "$TARGET/light/rollcall-demo" --on-peers
+    [ -z "${ROLLCALL_FULL:-}" ] || suite "packs with Debian's units" \
+        as_root env PATH="$TARGET/light:$PATH" jepsen/tests/cluster/packs/on-machines
+    suite "power cuts" as_root "$TARGET/light/rollcall-powercut" ${ROLLCALL_FULL:+--full}
+    suite "jepsen" scripts/jepsen run "${jepsen[@]}" --out "$TARGET/jepsen"
+    for plant in "${plants[@]}"; do
+        suite "jepsen detects $plant" detects "$plant"
+    done
+}
+
+# Passes if Jepsen reports a violation for the planted fault.
+detects() {
+    # Stale reads are reliably visible only on a partitioned peer.
+    local code=0 options=(--nemesis "kill,partition" --time-limit 15 --plant "$1")
+    [ "$1" != silence_counts ] || options=(--workload rollout --nemesis none --time-limit 1 --plant-in-peers "$1")
+    as_root "$TARGET/light/rollcall-jepsen" run "${options[@]}" --out "$TARGET/jepsen" || code=$?
+    [ "$code" = 1 ]
+}
+
+# Runs the other scripts with their real calls of cargo, in the profiles that are built already.
+script_suites() {
+    local -x ROLLCALL_PROFILE=dev
+    suite "scripts/demo" scripts/demo
+    suite "scripts/release" scripts/release rollcall rollcall-coordinator rollcall-node
+    suite "scripts/package" scripts/package --out "$LOGS/packages"
+    suite "scripts/bench" benchmark_measures
+    suite "scripts/check" env ROLLCALL_PROFILE=light scripts/check
+}
+
+# Unoptimised programs may miss a goal, which is exit code 1.
+benchmark_measures() {
+    { scripts/bench P3 --quick --out "$LOGS/bench" || [ $? = 1 ]; } && grep -q '"P3\.' "$LOGS/bench/report.json"
+}
