@@ -73,7 +73,7 @@ fn check_tokens(state: &State, found: &mut Findings) {
 }
 
 fn check_locks(state: &State, found: &mut Findings) {
-    let queues = &state.level_5().lock_queues;
+    let queues = &state.lock_queues;
     for (id, lock) in state.locks().iter() {
         found.require("I-30", state.nodes.contains_key(id), || format!("the lock of {id} has no node"));
         let Some(node) = state.nodes.get(id) else { continue };
@@ -113,12 +113,11 @@ fn check_rollouts(state: &State, found: &mut Findings) {
         for step in rollout.steps.values() {
             let is_proved = step.phase != Phase::Succeeded || step.is_soaked;
             found.require("I-05", is_proved, || format!("{id} {} succeeded without its soak", step.node));
-            let is_new = step.instance.as_ref().is_none_or(|it| state.proves_restart(rollout, step.node, it));
+            let is_new = step.instance.as_ref().is_none_or(|it| rollout.proves_restart(step, it));
             found.require("I-29", is_new || !step.is_soaked, || {
                 format!("{id} {} verified its old process or boot", step.node)
             });
-            let notes = state.added().steps.get(&(id, step.node));
-            let has_sample = !step.is_soaked || notes.is_none_or(|notes| notes.is_confirmed || !notes.confirms_health);
+            let has_sample = !step.is_soaked || step.is_confirmed || !step.confirms_health;
             found.require("I-05", has_sample, || format!("{id} {} rests on an old health check", step.node));
             let is_turned_where_it_can = match step.turn {
                 None => true,
@@ -145,8 +144,7 @@ fn check_rollouts(state: &State, found: &mut Findings) {
 }
 
 fn check_step_index(state: &State, rollout: &Rollout, found: &mut Findings) {
-    for set in StepSet::ALL {
-        let Some(indexed) = set.indexed(state, rollout.id) else { return };
+    for (set, indexed) in StepSet::ALL.into_iter().zip(rollout.step_index.iter().flatten()) {
         let actual = rollout.steps.keys().filter(|node| set.includes(state, rollout, **node));
         found.require("I-19", rollout.is_active() && indexed.keys().eq(actual), || {
             format!("the index {set:?} of {} is out of date", rollout.id)
@@ -236,19 +234,18 @@ fn check_sessions(state: &State, found: &mut Findings) {
 
 fn check_deadlines(state: &State, found: &mut Findings) {
     found.require("I-14", state.deadlines.is_consistent(), || "deadlines by time and by key differ".to_owned());
-    found.require("I-14", state.requests.is_consistent(), || "requests by id and by revision differ".to_owned());
-    found
-        .require("I-14", state.level_3().outcomes.is_consistent(), || "outcomes by id and by expiry differ".to_owned());
+    found.require("I-14", state.legacy.requests.is_consistent(), || "requests by id and by revision differ".to_owned());
+    found.require("I-14", state.outcomes.is_consistent(), || "outcomes by id and by expiry differ".to_owned());
     found.require("I-14", state.alarms.is_consistent(), || "alarms by time and by key differ".to_owned());
     for (at, key) in state.alarms.iter() {
         let is_active = |id: &RolloutId| state.rollouts.get(id).is_some_and(Rollout::is_active);
         let subject_exists = match key {
             AlarmKey::Openness(group) => {
-                let is_needed = || state.added().needs_machine.values().any(|needed| needed == group);
+                let is_needed = || state.blocked_reboots.values().any(|needed| needed == group);
                 state.active_rollout(group).is_some() || is_needed()
             }
             AlarmKey::ResumeRollout(id) | AlarmKey::PauseRollout(id) => is_active(id),
-            AlarmKey::WaitingLocks => !state.level_5().lock_queues.is_empty(),
+            AlarmKey::WaitingLocks => !state.lock_queues.is_empty(),
             AlarmKey::ReleaseNode(node) => state.nodes.get(node).is_some_and(|node| node.hold.is_some()),
         };
         found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));

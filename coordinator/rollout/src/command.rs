@@ -2,13 +2,13 @@
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
-    ChannelName, ClusterId, Digest, FreezeId, GroupName, Millis, NodeId, PeerId, ReleaseIdent, Revision, RolloutId,
-    SessionEpoch, WallTime, WindowId,
+    ChannelName, ClusterId, Digest, Feature, FreezeId, GroupName, Millis, NodeId, PeerId, ReleaseIdent, Revision,
+    RolloutId, SessionEpoch, WallTime, WindowId,
 };
 
 use crate::report::{Hello, NodeReport};
 use crate::state::{GroupPatch, PeerFacts, PeerStanding, RolloutKind};
-use crate::{KillAction, Window};
+use crate::{KeyTooNew, KillAction, Window, released};
 
 /// One decision. `apply` checks all of it, whoever proposed it.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -31,10 +31,10 @@ pub enum Command {
     /// Advances cluster time, so that due deadlines fire.
     AdvanceClock,
 
-    /// Declares a group or changes what the patch names.
+    /// [`Command::DeclareGroup`] as levels 1 to 5 store it.
     ApplyGroup {
-        /// The keys to set. Boxed, because it would make every command, and every future that holds one, much larger.
-        patch: Box<GroupPatch>,
+        /// The keys of level 1.
+        patch: Box<released::GroupPatch>,
     },
     /// Takes a group out of the registry.
     DeleteGroup {
@@ -238,10 +238,10 @@ pub enum Command {
         /// The current level plus one.
         level: u32,
     },
-    /// [`Command::ApplyGroup`] with keys that format 1 lacks. Since feature level 2.
+    /// [`Command::DeclareGroup`] with `kill_action`, as levels 2 to 5 store it.
     ApplyGroupWith {
-        /// The keys of format 1.
-        patch: Box<GroupPatch>,
+        /// The keys of level 1.
+        patch: Box<released::GroupPatch>,
         /// What a killed service does to a rollout.
         kill_action: KillAction,
     },
@@ -261,12 +261,29 @@ pub enum Command {
         /// The node.
         node: NodeId,
     },
+    /// Declares a group or changes what the patch names. Made by [`Command::declare_group`].
+    DeclareGroup {
+        /// The keys to set. Boxed, because it would make every command, and every future that holds one, much larger.
+        patch: Box<GroupPatch>,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::NewLevel),
 }
 
 impl Command {
+    /// The command that applies `patch`, in the form that all peers of a cluster at this feature level can read.
+    ///
+    /// # Errors
+    /// The patch sets a key that the level lacks.
+    pub fn declare_group(mut patch: GroupPatch, level: u32) -> Result<Self, KeyTooNew> {
+        patch.policy.limit_to(level)?;
+        if !Feature::TaggedRecords.is_in(level) {
+            return Ok(released::group_command(&patch));
+        }
+        Ok(Self::DeclareGroup { patch: Box::new(patch) })
+    }
+
     /// The node that this command removes from the registry.
     pub(crate) fn removed_node(&self) -> Option<NodeId> {
         match self {

@@ -166,7 +166,7 @@ pub(crate) fn holds_no_token(state: &State, node: &Node) -> Result<(), WaitingOn
 }
 
 fn agent_knows_step(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    if !candidate.rollout.kind.is_restart() || candidate.state.has_capable_agent(candidate.node) {
+    if !candidate.rollout.kind.is_restart() || candidate.node.has_capable_agent() {
         return Ok(());
     }
     Err(WaitingOn::AgentTooOld { node: candidate.node.name.clone() })
@@ -177,9 +177,8 @@ fn is_prefetched(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let is_missing = |other: &Candidate<'_>| other.node.session().is_some() && !other.is_fetched();
     let waits_for_all = !candidate.rollout.begun && candidate.step.way == Way::Forward;
     let mut lacking: Vec<_> = if waits_for_all {
-        let fetching = StepSet::Fetching.indexed(candidate.state, candidate.rollout.id);
-        let others = fetching.unwrap_or(&candidate.rollout.unfetched).keys();
-        let others = others.filter_map(|node| Candidate::new(candidate.state, candidate.rollout, *node));
+        let fetching = StepSet::Fetching.members(candidate.state, candidate.rollout);
+        let others = fetching.keys().filter_map(|node| Candidate::new(candidate.state, candidate.rollout, *node));
         others.filter(is_missing).take(NameList::MAX_NAMED).collect()
     } else {
         Some(*candidate).filter(is_missing).into_iter().collect()

@@ -4,13 +4,7 @@
 //! by one ([`next_level`]) once every peer knows the next. Versions can therefore be mixed during an upgrade. An older
 //! peer that starts after the raise stops at the first entry or snapshot that it doesn't know, and never skips one.
 //!
-//! | level | since | what it brings |
-//! | --- | --- | --- |
-//! | 1 | 0.1.0 | everything of that version |
-//! | 2 | 0.2.0 | `apply/level_2.rs`: a soak ends with a health check, killed services pause the rollout |
-//! | 3 | 0.2.0 | `apply/level_3.rs`: natural order, request ids kept by time, a deletion counts as a change |
-//! | 4 | 0.2.0 | `access`: keys, roles and invitations. An open cluster decides as at level 3 |
-//! | 5 | 0.2.0 | `apply/restart.rs`, `lock`: restarts, reboots and locks; later rollouts of a release inherit its digest |
+//! [`rollcall_ident::Feature`] lists what each level brings.
 
 use rollcall_ident::FEATURE_LEVEL;
 

@@ -29,6 +29,7 @@ mod explain;
 mod follow;
 mod gate;
 mod inner_wait;
+mod legacy;
 mod level;
 mod lock;
 mod log_entry;
@@ -43,7 +44,9 @@ mod planted;
 mod policy;
 mod queue;
 mod quorum;
+mod reason;
 mod rejection;
+pub mod released;
 mod report;
 #[cfg(test)]
 mod scale_test;
@@ -60,7 +63,7 @@ pub use audit::{ChainHead, ChainedRecord, canonical_bytes};
 pub use check::{Violation, check};
 pub use command::{Command, RolloutVerb};
 pub use doctor::{Finding, STATE_CHECKS, Severity, diagnose};
-pub use event::{Event, HistoryRecord};
+pub use event::{Event, EventCause, HistoryRecord};
 pub use explain::{Explanation, Subject, explain, turns};
 pub use follow::{PromotionEffect, StayReason, promotion_effects};
 pub use inner_wait::InnerWait;
@@ -79,18 +82,16 @@ pub use plan::{PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan
 pub use planted::{Planted, is_planted};
 #[cfg(debug_assertions)]
 pub use planted::{disable_linter, plant};
-pub use policy::{
-    Amount, FailureAction, KillAction, Mode, OfflinePolicy, OnDemote, Order, Policy, PolicyPatch, Ratio, TimeoutAction,
-    UpdateCondition, WarningPolicy,
-};
+pub use policy::*;
 pub use queue::Rank;
+pub use reason::{Cause, Reason, Time};
 pub use rejection::{Rejection, Reply};
 pub use report::{CheckedStatus, Hello, NodeReport, PrefetchReport, Report, ServiceStatus, StepEvent, StepReport};
 pub use schedule::{Closed, Day, Freeze, Openness, Window, openness};
 pub use state::{
-    Added, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, GoingBack, Group, GroupPatch,
-    Health, HealthOverride, Hold, Instance, Level3, Level5, Node, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding,
-    Phase, Prefetch, Presence, Quarantine, RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, Session,
-    SkipCause, Source, State, Step, StepFailure, StepNotes, StepTimings, Tally, Token, Turn, Way,
+    AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, GoingBack, Group, GroupPatch, Health,
+    HealthOverride, Hold, Instance, Node, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding, Phase, Prefetch,
+    Presence, Quarantine, RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, Session, SkipCause, Source,
+    State, Step, StepFailure, StepTimings, Tally, Token, Turn, Way,
 };
 pub use waiting_on::{NameList, Waiting, WaitingOn};

@@ -17,7 +17,7 @@ pub(crate) fn reboots(state: &State, rollout: &Rollout, step: &Step) -> bool {
     if rollout.kind.is_restart() {
         return rollout.kind == RolloutKind::Reboot;
     }
-    let known = &state.added().reboots;
+    let known = &state.rebooting_releases;
     !known.is_empty() && known.contains_key(&rollout.target_of(step).bare())
 }
 

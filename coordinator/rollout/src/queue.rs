@@ -5,10 +5,10 @@ use std::sync::Arc;
 use bincode::{Decode, Encode};
 use rollcall_ident::{NodeId, NodeName, natural_key};
 
-use crate::Order;
 use crate::gate::Candidate;
 use crate::quorum::hosts_leader;
 use crate::state::Way;
+use crate::{Order, legacy};
 
 /// A step's place in the queue. The lowest goes first, and the fields compare in their order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -37,7 +37,7 @@ impl Rank {
     /// The current rank of a step.
     pub(crate) fn of(candidate: &Candidate<'_>) -> Self {
         let (place, mut label) = place(candidate);
-        if candidate.state.has_natural_order(candidate.rollout.id) {
+        if !legacy::sorts_by_bytes(candidate.rollout) {
             // The plain value keeps "rack-01" and "rack-1" apart, which have the same key.
             label = [&natural_key(&label), label.as_str(), &natural_key(candidate.node.name.as_str())].join("\0");
         }

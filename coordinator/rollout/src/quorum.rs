@@ -5,18 +5,16 @@
 
 use std::net::IpAddr;
 
-use rollcall_ident::{NodeId, PeerId, is_same_machine};
+use rollcall_ident::{Feature, NodeId, PeerId, is_same_machine};
 
 use crate::state::{Node, Peer, PeerStanding};
-use crate::{State, WaitingOn};
+use crate::{State, WaitingOn, legacy};
 
 /// Whether `peer` runs on the machine of `node`.
 pub(crate) fn hosts(state: &State, node: &Node, peer: &Peer) -> bool {
     match &node.hosts_peer {
         Some(named) => *named == peer.address || *named == peer.id.0.to_string(),
-        None if state.feature_level < 2 => {
-            peer.facts.as_ref().is_some_and(|facts| !facts.machine_id.is_empty() && facts.machine_id == node.machine_id)
-        }
+        None if !state.has(Feature::HashedMachineIds) => legacy::hosts(node, peer),
         None => {
             is_same_machine(machine_of(peer), &node.machine_id)
                 && (clones_of(state, peer).next().is_none() || !are_apart(&node.address, &peer.address))

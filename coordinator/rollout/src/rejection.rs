@@ -7,7 +7,7 @@ use rollcall_ident::{
 };
 
 use crate::state::{PauseCause, Phase, RolloutStatus};
-use crate::{NameList, WaitingOn};
+use crate::{NameList, Reason, WaitingOn};
 
 /// The result of an accepted command.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -73,7 +73,7 @@ pub enum Rejection {
         /// The key in the group file.
         field: String,
         /// What is wrong with it and what would be right.
-        problem: String,
+        problem: Reason,
     },
     /// The group has an active rollout.
     #[error("group {group} is in rollout {rollout}; stop it first: `rollcall rollout stop {rollout}`")]
@@ -136,7 +136,7 @@ pub enum Rejection {
         /// The release.
         release: ReleaseIdent,
         /// The reason.
-        reason: String,
+        reason: Reason,
     },
     /// The release isn't in quarantine.
     #[error("{0} isn't in quarantine; `rollcall quarantine list` shows what is")]
@@ -147,7 +147,7 @@ pub enum Rejection {
         /// The group.
         group: GroupName,
         /// The unknown or missing names.
-        problem: String,
+        problem: Reason,
     },
     /// Members lack the label that the order goes by.
     #[error(
@@ -169,7 +169,7 @@ pub enum Rejection {
         /// The group.
         group: GroupName,
         /// What is missing.
-        problem: String,
+        problem: Reason,
     },
     /// The release forbids a rollback.
     #[error(
@@ -214,11 +214,11 @@ pub enum Rejection {
         /// The field.
         field: String,
         /// What is wrong with it.
-        problem: String,
+        problem: Reason,
     },
     /// The command would change nothing.
     #[error("already so: {0}")]
-    AlreadySo(String),
+    AlreadySo(Reason),
     /// The active rollout already has this target.
     #[error(
         "{group} is already going to {target} in {rollout} ({status}); see `rollcall rollout status {rollout}`, and `resume` or `retry` where it is paused"
@@ -254,7 +254,7 @@ pub enum Rejection {
         /// The command.
         verb: String,
         /// What to do instead.
-        instead: String,
+        instead: Reason,
     },
     /// A pause cause is unresolved.
     #[error("rollout {rollout} stays paused: {cause} still holds; {instead}")]
@@ -264,7 +264,7 @@ pub enum Rejection {
         /// The unresolved cause.
         cause: PauseCause,
         /// What would help.
-        instead: String,
+        instead: Reason,
     },
     /// No such node.
     #[error("there is no node {0}; `rollcall node list` lists them")]
@@ -358,7 +358,7 @@ pub enum Rejection {
     },
     /// The last rollout ended early, so a new configuration starts no rollout.
     #[error(
-        "{0} isn't where its last rollout went; the next one brings the new configuration: `rollcall rollout start {0}`"
+        "the last rollout of {0} did not finish; run `rollcall rollout start {0}` to roll out the new configuration"
     )]
     NotSettled(GroupName),
     /// A node can't take its own place.
@@ -458,6 +458,21 @@ pub enum Rejection {
 }
 
 impl Rejection {
+    pub(crate) fn reason_mut(&mut self) -> Option<&mut Reason> {
+        match self {
+            Self::AlreadySo(reason)
+            | Self::InvalidGroup { problem: reason, .. }
+            | Self::Quarantined { reason, .. }
+            | Self::InventoryMismatch { problem: reason, .. }
+            | Self::NothingToUndo { problem: reason, .. }
+            | Self::InvalidTime { problem: reason, .. }
+            | Self::NotInThisState { instead: reason, .. }
+            | Self::CauseHolds { instead: reason, .. }
+            | Self::Access(crate::AccessRejection::InvalidArgument { problem: reason, .. }) => Some(reason),
+            _ => None,
+        }
+    }
+
     /// The name of the reason, in snake_case: the contract of the API.
     #[must_use]
     pub fn name(&self) -> &'static str {

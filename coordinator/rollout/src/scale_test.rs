@@ -112,7 +112,7 @@ impl Fleet {
         let (package, channel) = (Some(release(1).package().clone()), Some("stable".parse().ok()));
         let patch =
             GroupPatch { name: group(), package, channel, update_condition: None, policy, config: None, windows: None };
-        self.run(Command::ApplyGroup { patch: patch.into() });
+        self.run(Command::DeclareGroup { patch: patch.into() });
     }
 
     fn connect(&mut self, node: NodeId, release: Option<ReleaseIdent>) {

@@ -15,7 +15,7 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan as _};
 use rollcall_ident::{FreezeId, GroupName, Millis, WallTime};
 
-use crate::{Actor, Map, Stamp};
+use crate::{Actor, Cause, Map, Reason, Stamp};
 
 const DAY: u64 = 24 * 60 * 60 * 1000;
 
@@ -78,20 +78,20 @@ impl Window {
     ///
     /// # Errors
     /// The first invalid key, and a description of the problem.
-    pub fn validate(&self) -> Result<(), (&'static str, String)> {
+    pub fn validate(&self) -> Result<(), (&'static str, Reason)> {
         if self.zone().is_none() {
-            let problem = format!("{:?} is no time zone that this version knows; one is Europe/Berlin", self.time_zone);
+            let problem = Cause::UnknownTimeZone { zone: self.time_zone.clone() }.into();
             return Err(("time_zone", problem));
         }
         if u64::from(self.start_minute) * 60_000 >= DAY {
-            return Err(("start_time", "must lie between 00:00 and 23:59".to_owned()));
+            return Err(("start_time", Cause::NotATimeOfDay.into()));
         }
         if self.length.0 == 0 {
-            return Err(("length", "must be longer than 0s".to_owned()));
+            return Err(("length", Cause::ZeroDuration.into()));
         }
         let gap = self.shortest_gap();
         if self.length > gap {
-            return Err(("length", format!("is {}, and the window comes again after {gap}", self.length)));
+            return Err(("length", Cause::WindowOverlaps { length: self.length, gap }.into()));
         }
         Ok(())
     }

@@ -5,9 +5,9 @@ use std::fmt;
 use bincode::{Decode, Encode};
 use rollcall_ident::{FreezeId, GroupName, NodeName, PeerId, ReleaseIdent, RolloutId, WallTime};
 
-use crate::Stamp;
 use crate::schedule::in_words;
 use crate::state::{PauseCause, Phase};
+use crate::{Reason, Stamp};
 
 /// What a rollout or a step is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, strum::VariantNames)]
@@ -155,7 +155,7 @@ pub enum WaitingOn {
         /// The node.
         node: NodeName,
         /// What the health check says.
-        detail: String,
+        detail: Reason,
     },
     /// Healthy, but not for long enough.
     Soak {
@@ -251,7 +251,7 @@ impl fmt::Display for WaitingOn {
             Self::Ended => f.write_str("nothing: it has ended"),
             Self::Approval => f.write_str("the approval of a second person"),
             Self::Promotion { batch } => write!(f, "the promotion of batch {batch}"),
-            Self::Next => f.write_str("a person's `next`: mode is manual"),
+            Self::Next => f.write_str("`rollout next`: mode is manual"),
             Self::Delay => f.write_str("the delay after a batch"),
             Self::BatchRuns { batch } => write!(f, "the end of batch {batch}"),
             Self::OutsideWindow { opens_at: Some(at) } => {

@@ -41,14 +41,14 @@ pub fn assert_mentions(text: &str, phrases: &[&str]) {
 }
 
 impl Site {
-    /// A cluster at feature level 5 or higher, without nodes.
+    /// A cluster at feature level 6 or higher, without nodes.
     pub fn new() -> Self {
         Self::with_peers(1)
     }
 
     pub fn with_peers(count: usize) -> Self {
         let site = Self { agents: Vec::new(), peers: Peers::of(count) };
-        eventually("feature level 5", || (site.peers.status()["feature_level"].as_u64()? >= 5).then_some(()));
+        eventually("feature level 6", || (site.peers.status()["feature_level"].as_u64()? >= 6).then_some(()));
         // Hooks may run as another user.
         set_mode(site.peers.path(), 0o755);
         site.touch("trace");

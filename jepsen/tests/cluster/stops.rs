@@ -21,6 +21,9 @@ fn killed_service_is_reported_and_pauses_the_rollout_after_its_step() {
     assert_eq!(steps(&status, "phase"), ["succeeded", "queued"]);
     assert_eq!(steps(&status, "service_killed"), [true, false]);
     assert_eq!(site.events("service_killed").len(), 1);
+    let event = |command, kind: &str| site.items(command).into_iter().find(|event| event["kind"] == kind).unwrap();
+    assert_eq!(event("events --node node-1", "service_killed")["rollout_id"], id);
+    assert_eq!(event("events", "rollout_paused")["causes"], json!([{ "code": "service_killed", "values": {} }]));
     assert_mentions(&site.explain(&id), &["service_killed", "node-1", "resume"]);
     assert_mentions(&site.explain("node-1"), &["killed"]);
     assert_mentions(&site.cli("node get node-1"), &["killed"]);

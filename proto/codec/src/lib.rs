@@ -8,18 +8,20 @@
 //!   with `::bincode`, so crates with persisted types depend on this crate under that name:
 //!   `bincode = { package = "rollcall-codec", … }`.
 //! - The configuration (little endian, variable integers, [`MAX_BODY_BYTES`]) is frozen: it is part of the format.
-//! - A released struct is never edited; a changed format is a new [`Kind`] version with golden bytes beside the old.
+//! - A released struct with derived encoding is never edited. A [`record!`] can gain optional fields.
 //!
 //! # Deliberately absent
 //! Serde, borrowed decoding of whole files, and compression. Code that must be correct after a power cut is kept small.
 
 mod envelope;
+mod record;
 
 pub use bincode::*;
 pub use envelope::{
     Envelope, HEADER_BYTES, Kind, MAX_BODY_BYTES, decode_envelope, encode_envelope, open, open_beginning, open_next,
     seal, sealed_len,
 };
+pub use record::{decode_optional, encode_optional, tags_ascend};
 
 /// Why bytes cannot be decoded.
 #[derive(Debug, thiserror::Error, PartialEq, Eq, Clone)]

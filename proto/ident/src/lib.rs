@@ -11,13 +11,15 @@
 mod access;
 mod endpoint;
 mod escape;
+mod feature;
 mod id;
 mod log_filter;
 mod machine;
 mod name;
 mod order;
-mod policy_fields;
+mod policy_keys;
 mod release;
+mod released;
 mod text;
 mod time;
 mod version;
@@ -26,6 +28,7 @@ mod written;
 pub use access::{KeyId, Pattern, SecretHash, UserName};
 pub use endpoint::{Endpoint, EndpointError};
 pub use escape::escape_controls;
+pub use feature::{FEATURE_LEVEL, Feature};
 pub use id::{
     BootId, ClusterId, ConfigId, Digest, Fence, FreezeId, NodeId, PeerId, Revision, RolloutId, SessionEpoch, WindowId,
 };
@@ -35,7 +38,7 @@ pub use name::{ChannelName, GroupName, NodeName, RequestId};
 pub use order::natural_key;
 pub use release::{PackageName, ReleaseIdent};
 pub use time::{ClusterTime, Millis, WallTime};
-pub use version::{FEATURE_LEVEL, version_text};
+pub use version::version_text;
 pub use written::refuse_shell_words;
 
 /// Why a text isn't a well-formed name, ident, id or duration.

@@ -30,7 +30,7 @@ impl MachineId {
     #[must_use]
     pub fn told_at(&self, feature_level: u32) -> String {
         let public = match self {
-            Self::System(secret) if feature_level >= 2 => public_machine_id(secret),
+            Self::System(secret) if crate::Feature::HashedMachineIds.is_in(feature_level) => public_machine_id(secret),
             Self::System(_) | Self::Given(_) => None,
         };
         public.unwrap_or_else(|| self.as_str().to_owned())

@@ -1,7 +1,6 @@
 //! What the programs report about their own release.
 
-/// The highest feature level of this release.
-pub const FEATURE_LEVEL: u32 = 5;
+use crate::FEATURE_LEVEL;
 
 /// The text of `--version`, after the program's name.
 #[must_use]

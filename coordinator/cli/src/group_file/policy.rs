@@ -1,4 +1,4 @@
-//! The `[policy]` table. Its keys come from [`rollcall_ident::policy_fields`].
+//! The `[policy]` table. Its keys come from [`rollcall_ident::policy_keys`].
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
@@ -21,7 +21,10 @@ type PositiveDuration = FromText<Span>;
 type Problem = (Range<usize>, String);
 
 macro_rules! policy_table {
-    ($($(---)? $(#[$doc:meta])+ $key:ident $(: $type:ty = $default:expr)?, file $file:ty, api $api:ident: $json:ty;)+) => {
+    ($(
+        $(#[$doc:meta])+ $tag:literal $key:ident: $type:ty = $default:expr, $(since $feature:ident else $earlier:expr,)?
+            file $file:ty, api $api:ident: $json:ty;
+    )+) => {
         /// Every key is optional: a missing key keeps its value.
         #[derive(Debug, Default, Deserialize)]
         #[serde(deny_unknown_fields, default)]
@@ -38,7 +41,7 @@ macro_rules! policy_table {
     };
 }
 
-rollcall_ident::policy_fields!(policy_table);
+rollcall_ident::policy_keys!(policy_table);
 
 /// Converts a value of the file to its type in the API.
 trait IntoWire<T> {
@@ -70,7 +73,7 @@ into_wire! {
 }
 
 macro_rules! choices {
-    ($($name:ident { $($variant:ident = $text:literal),+ $(,)? })+) => {
+    ($($(#[$doc:meta])+ $name:ident { $($(#[$about:meta])+ $variant:ident = $text:literal,)+ })+) => {
         $(#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
         enum $name {
             $(#[serde(rename = $text)] $variant),+
@@ -84,16 +87,7 @@ macro_rules! choices {
     };
 }
 
-choices! {
-    Mode { Auto = "auto", Manual = "manual" }
-    OnWarning { Fail = "fail", Pass = "pass" }
-    TimeoutAction { Fail = "fail", Force = "force" }
-    OfflinePolicy { Pause = "pause", Wait = "wait", Skip = "skip" }
-    FailureAction { Pause = "pause", Rollback = "rollback", Continue = "continue" }
-    OnDemote { Stop = "stop", Rollback = "rollback" }
-    CatchUp { Auto = "auto", Manual = "manual" }
-    KillAction { Pause = "pause", Continue = "continue" }
-}
+rollcall_ident::policy_choices!(choices);
 
 impl PolicyTable {
     /// Rejects keys of this file that contradict each other.

@@ -1,5 +1,7 @@
 //! Events.
 
+use std::collections::BTreeMap;
+
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -23,6 +25,21 @@ pub struct EventView {
     pub message: String,
     /// The last output of the hook that failed the step.
     pub output: Option<String>,
+    /// Why it happened, the most general cause first.
+    pub causes: Vec<CauseView>,
+}
+
+/// A reason code with its values.
+#[derive(Debug, Clone, Serialize)]
+pub struct CauseView {
+    pub code: String,
+    pub values: BTreeMap<String, String>,
+}
+
+impl From<v1::Cause> for CauseView {
+    fn from(cause: v1::Cause) -> Self {
+        Self { code: cause.code, values: cause.values.into_iter().collect() }
+    }
 }
 
 impl From<v1::Event> for EventView {
@@ -40,6 +57,7 @@ impl From<v1::Event> for EventView {
             reason: empty_as_none(event.reason),
             message: event.message,
             output: empty_as_none(event.output),
+            causes: event.causes.into_iter().map(CauseView::from).collect(),
         }
     }
 }

@@ -32,7 +32,10 @@ pub struct GroupView {
 }
 
 macro_rules! policy_view {
-    ($($(---)? $(#[$doc:meta])+ $key:ident $(: $type:ty = $default:expr)?, file $file:ty, api $api:ident: $json:ty;)+) => {
+    ($(
+        $(#[$doc:meta])+ $tag:literal $key:ident: $type:ty = $default:expr, $(since $feature:ident else $earlier:expr,)?
+            file $file:ty, api $api:ident: $json:ty;
+    )+) => {
         /// A policy with every field, under its name in the API.
         #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
         pub struct PolicyView {
@@ -47,7 +50,7 @@ macro_rules! policy_view {
     };
 }
 
-rollcall_ident::policy_fields!(policy_view);
+rollcall_ident::policy_keys!(policy_view);
 
 /// Converts a policy value from the API to its JSON type. Only lists differ.
 trait IntoJson<T> {

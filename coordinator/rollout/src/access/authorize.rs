@@ -91,7 +91,10 @@ impl Rules<'_> {
             | Command::RemoveNode { .. }
             | Command::ReplaceNode { .. } => self.identity.require(Role::Admin),
 
-            Command::ApplyGroup { patch } | Command::ApplyGroupWith { patch, .. } => self.may_apply(patch),
+            Command::DeclareGroup { patch } => self.may_apply(patch),
+            Command::ApplyGroup { patch } | Command::ApplyGroupWith { patch, .. } => {
+                self.may_apply(&crate::released::group_patch(patch, None))
+            }
             // A group could otherwise be deleted and declared again without approval.
             Command::DeleteGroup { group } => self.may_operate([group]).and_then(|()| self.may_drop_approval(group)),
             Command::StartRollout { group, .. } | Command::UndoRollout { group, .. } => self.may_start(group),

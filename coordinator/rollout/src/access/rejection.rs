@@ -130,7 +130,7 @@ pub enum AccessRejection {
     #[error("the id is too short to be unique; give all 16 digits")]
     AmbiguousId,
     #[error("{field}: {problem}")]
-    InvalidArgument { field: String, problem: String },
+    InvalidArgument { field: String, problem: crate::Reason },
     #[error("the limit of {limit} {what} is reached; remove some with `{command}`")]
     LimitReached { what: String, limit: u64, command: String },
 }

@@ -8,7 +8,6 @@ use rollcall_ident::{
 };
 
 use super::{AccessRejection, Expiry, Grant, Invitation, Patterns};
-use crate::state::StoredApart;
 use crate::{Actor, Map, Rejection, State};
 
 /// Keys, people and invitations. Empty in an open cluster.
@@ -218,15 +217,15 @@ fn only<'a, T: Copy + 'a>(
 }
 
 impl State {
-    /// What feature level 4 adds. A snapshot stores it apart from the rest.
+    /// Keys, people, invitations and the CA.
     #[must_use]
     pub fn access(&self) -> &Access {
-        &self.access.0
+        &self.access
     }
 
-    /// Restores the section of level 4.
+    /// This state with other keys and people.
     #[must_use]
-    pub fn with_access(self, section: Access) -> Self {
-        Self { access: StoredApart(section), ..self }
+    pub fn with_access(self, access: Access) -> Self {
+        Self { access, ..self }
     }
 }

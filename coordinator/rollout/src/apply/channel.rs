@@ -6,12 +6,12 @@ use super::Transition;
 use crate::follow::{followers, release_to_follow};
 use crate::policy::OnDemote;
 use crate::state::{Channel, ChannelRelease, Deletable, RolloutKind, RolloutStatus, Source};
-use crate::{Event, Rejection, Reply};
+use crate::{Cause, Event, Reason, Rejection, Reply};
 
 impl Transition<'_> {
     pub(super) fn create_channel(&mut self, channel: &ChannelName) -> Result<Reply, Rejection> {
         if self.state.channels.contains_key(channel) {
-            return Err(Rejection::AlreadySo(format!("channel {channel} exists")));
+            return Err(Rejection::AlreadySo(Cause::ChannelExists { channel: channel.clone() }.into()));
         }
         self.expect_not_deleted(&Deletable::Channel(channel.clone()))?;
         self.ensure_channel(channel);
@@ -32,7 +32,7 @@ impl Transition<'_> {
         }
         self.expect_channel(channel)?;
         self.state.channels.remove(channel);
-        self.state.access.0.promoters.remove(channel);
+        self.state.access.promoters.remove(channel);
         self.note_deleted(Deletable::Channel(channel.clone()));
         self.emit(Event::ChannelDeleted { channel: channel.clone() });
         Ok(Reply::Done)
@@ -57,7 +57,9 @@ impl Transition<'_> {
             let Some(found) = self.state.channels.get_mut(channel) else { continue };
             found.modified_revision = revision;
             if found.releases.contains_key(release) {
-                return Err(Rejection::AlreadySo(format!("{release} is in channel {channel}")));
+                return Err(Rejection::AlreadySo(
+                    Cause::InChannel { release: release.clone(), channel: channel.clone() }.into(),
+                ));
             }
             found.releases.insert(release.clone(), ChannelRelease { digest, promoted_at });
             self.note_promoter(channel, release);
@@ -87,7 +89,7 @@ impl Transition<'_> {
             match self.state.active_update(&group) {
                 Some(rollout) if releases.contains(&rollout.target.bare()) && rollout.going_back.is_none() => {
                     let (id, target) = (rollout.id, rollout.target.clone());
-                    self.apply_on_demote(id, format!("{target} was demoted out of {channel}"));
+                    self.apply_on_demote(id, Cause::Demoted { release: target, channel: channel.clone() }.into());
                     ended.push(id);
                 }
                 Some(_) => {}
@@ -100,7 +102,7 @@ impl Transition<'_> {
     }
 
     /// Applies the policy's `on_demote`.
-    fn apply_on_demote(&mut self, id: RolloutId, why: String) {
+    fn apply_on_demote(&mut self, id: RolloutId, why: Reason) {
         let has_begun = self.state.rollouts.get(&id).is_some_and(|it| it.status != RolloutStatus::AwaitingApproval);
         match self.policy_of(id).on_demote {
             OnDemote::Rollback if has_begun => {
@@ -135,7 +137,6 @@ impl Transition<'_> {
 
     /// Emits the event for an automatic start that was rejected.
     pub(super) fn emit_not_started(&mut self, group: &GroupName, target: ReleaseIdent, refusal: &Rejection) {
-        let (reason, detail) = (refusal.name().to_owned(), refusal.to_string());
-        self.emit(Event::RolloutNotStarted { group: group.clone(), target, reason, detail });
+        self.emit(Event::StartRefused { group: group.clone(), target, refusal: Box::new(refusal.clone()) });
     }
 }

@@ -5,7 +5,7 @@ use rollcall_ident::{ChannelName, ClusterId, PeerId};
 use super::Transition;
 use crate::level::first_peer_below;
 use crate::state::{Channel, Peer};
-use crate::{Event, Rejection, Reply};
+use crate::{Cause, Event, Rejection, Reply, legacy};
 
 /// The channel that every new cluster has.
 const FIRST_CHANNEL: &str = "stable";
@@ -27,21 +27,15 @@ impl Transition<'_> {
     pub(super) fn raise_feature_level(&mut self, level: u32) -> Result<Reply, Rejection> {
         let current = self.state.feature_level;
         if level != current + 1 {
-            return Err(Rejection::AlreadySo(format!(
-                "the cluster is at feature level {current}; it rises one by one"
-            )));
+            return Err(Rejection::AlreadySo(Cause::AtLevel { current }.into()));
         }
         if let Some((peer, known)) = first_peer_below(self.state, level) {
             return Err(Rejection::PeerLacksLevel { peer, known: known.unwrap_or_default(), level });
         }
         self.state.feature_level = level;
         self.emit(Event::FeatureLevelRaised { level });
-        if level == 2 {
-            // Level 2 compares machine ids differently.
+        if legacy::migrate(self.state) {
             self.find_hosts();
-        }
-        if level == 3 {
-            self.enter_level_3();
         }
         Ok(Reply::Done)
     }
@@ -50,7 +44,7 @@ impl Transition<'_> {
     pub(super) fn try_level(&mut self, level: crate::NewLevel) -> Result<Reply, Rejection> {
         let current = self.state.feature_level;
         if current != level.0 {
-            return Err(Rejection::AlreadySo(format!("the cluster is at feature level {current}")));
+            return Err(Rejection::AlreadySo(Cause::AtLevel { current }.into()));
         }
         self.emit(Event::LevelTried { level });
         Ok(Reply::Done)
@@ -75,7 +69,7 @@ impl Transition<'_> {
         }
         let Some(peer) = self.state.peers.get_mut(&id) else { return Err(Rejection::UnknownPeer(id)) };
         if peer.address == address {
-            return Err(Rejection::AlreadySo(format!("peer {id} is at {address}")));
+            return Err(Rejection::AlreadySo(Cause::PeerAt { peer: id, address: address.to_owned() }.into()));
         }
         peer.address = address.to_owned();
         self.emit(Event::PeerMoved { peer: id, address: address.to_owned() });

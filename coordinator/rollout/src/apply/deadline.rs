@@ -4,10 +4,10 @@
 use rollcall_ident::{NodeId, RolloutId};
 
 use super::Transition;
-use crate::Event;
 use crate::planted::{Planted, is_planted};
 use crate::policy::{Policy, TimeoutAction};
 use crate::state::{AlarmKey, DeadlineKey, PauseCause, Phase, Presence, SkipCause, StepFailure, Turn};
+use crate::{Cause, Event, Reason};
 
 impl Transition<'_> {
     pub(super) fn fire_deadlines(&mut self) {
@@ -55,11 +55,11 @@ impl Transition<'_> {
                 self.force(rollout, node, key, Phase::Stopping);
             }
             DeadlineKey::ReadyTimeout(rollout, node) => {
-                let detail = "the service said for too long that it isn't ready; it was not disturbed".to_owned();
+                let detail = Cause::NotReadyInTime.into();
                 self.fail_by_deadline(rollout, node, key, detail);
             }
             DeadlineKey::DrainTimeout(rollout, node) => {
-                let detail = "the drain took too long; it was not stopped".to_owned();
+                let detail = Cause::NotDrainedInTime.into();
                 self.turn(rollout, node, Turn::Fail { reason: key.name().to_owned(), detail });
             }
             DeadlineKey::RebootTimeout(rollout, _) => self.add_pause_cause(rollout, PauseCause::NodeAway),
@@ -89,23 +89,28 @@ impl Transition<'_> {
         }
         let Some(group) = self.state.rollouts.get(&id).map(|rollout| rollout.group.clone()) else { return };
         let name = self.state.name_of(node);
-        self.emit(Event::StepForced { rollout: id, group, node, name, timeout: key.name().to_owned() });
+        self.emit(Event::StepForced {
+            rollout: id,
+            group,
+            node,
+            name,
+            timeout: Cause::TimedOut { key: key.name().to_owned() }.into(),
+        });
         self.pass_commit_point(id, node, next);
     }
 
-    fn fail_by_deadline(&mut self, rollout: RolloutId, node: NodeId, key: DeadlineKey, detail: String) {
+    fn fail_by_deadline(&mut self, rollout: RolloutId, node: NodeId, key: DeadlineKey, detail: Reason) {
         let phase = self.step(rollout, node).phase;
         let failure = StepFailure { phase, reason: key.name().to_owned(), detail, output: String::new() };
         self.fail_step(rollout, node, failure);
     }
 
-    pub(super) fn health_detail(&self, rollout: RolloutId, node: NodeId) -> String {
+    pub(super) fn health_detail(&self, rollout: RolloutId, node: NodeId) -> Reason {
         let group = self.state.rollouts.get(&rollout).map(|rollout| &rollout.group);
         let service = group.and_then(|group| self.state.nodes.get(&node).and_then(|node| node.services.get(group)));
         match service {
-            Some(service) if service.health_detail.is_empty() => format!("its health is {}", service.health),
-            Some(service) => format!("its health is {}: {}", service.health, service.health_detail),
-            None => "it is no member any more".to_owned(),
+            Some(service) => Cause::Health { health: service.health }.because(service.health_detail.causes()),
+            None => Cause::NotAMember.into(),
         }
     }
 

@@ -6,7 +6,7 @@ use rollcall_ident::{ConfigId, GroupName};
 
 use super::Transition;
 use crate::state::{Deletable, Group, GroupPatch, RolloutKind, Source};
-use crate::{Event, KillAction, Map, Rejection, Reply, UpdateCondition};
+use crate::{Cause, Event, Map, Policy, Reason, Rejection, Reply, UpdateCondition};
 
 /// BOUND: configurations kept for each group. A node that rolls back to an older one has it on disk.
 const MAX_CONFIGS: usize = 32;
@@ -22,24 +22,17 @@ fn set_config(group: &mut Group, text: Option<String>, id: ConfigId) {
 }
 
 impl Transition<'_> {
-    pub(super) fn apply_group(
-        &mut self,
-        patch: &GroupPatch,
-        kill_action: Option<KillAction>,
-    ) -> Result<Reply, Rejection> {
-        let invalid = |field: &str, problem: String| Rejection::InvalidGroup {
+    pub(super) fn apply_group(&mut self, patch: &GroupPatch) -> Result<Reply, Rejection> {
+        let invalid = |field: &str, problem: Reason| Rejection::InvalidGroup {
             group: patch.name.clone(),
             field: field.to_owned(),
             problem,
         };
-        // Groups created below feature level 2 keep `kill_action = "continue"`.
-        let is_new = self.has_level_2() && !self.state.groups.contains_key(&patch.name);
-        let kill_action = kill_action.or(is_new.then_some(KillAction::Pause));
         let mut group = match self.state.groups.get(&patch.name) {
             Some(group) => {
                 self.expect_unchanged_since(group.modified_revision)?;
                 if patch.package.as_ref().is_some_and(|package| *package != group.package) {
-                    return Err(invalid("package", format!("is {} for good; declare another group", group.package)));
+                    return Err(invalid("package", Cause::PackageFixed { package: group.package.clone() }.into()));
                 }
                 group.clone()
             }
@@ -69,9 +62,6 @@ impl Transition<'_> {
         }
         self.note_group_change(&group, is_new_config)?;
         self.state.groups.insert(patch.name.clone(), group);
-        if let Some(kill_action) = kill_action {
-            self.state.added.0.kill_actions.put(patch.name.clone(), Some(kill_action));
-        }
         self.emit(Event::GroupApplied { group: patch.name.clone() });
         if let Some(windows) = &patch.windows {
             self.replace_windows(&patch.name, windows)?;
@@ -111,7 +101,7 @@ impl Transition<'_> {
         let package = patch.package.clone().ok_or_else(|| Rejection::InvalidGroup {
             group: patch.name.clone(),
             field: "package".to_owned(),
-            problem: "a new group needs one: origin/name".to_owned(),
+            problem: Cause::PackageMissing.into(),
         })?;
         let members = self
             .state
@@ -125,7 +115,7 @@ impl Transition<'_> {
             package,
             channel: None,
             update_condition: UpdateCondition::Latest,
-            policy: Arc::default(),
+            policy: Arc::new(Policy::default_at(self.state.feature_level)),
             places: Map::default(),
             windows: Map::default(),
             windows_made: 0,
@@ -158,8 +148,7 @@ impl Transition<'_> {
             return Err(Rejection::GroupHasMembers { group: name.clone(), count: group.members.len() as u64 });
         }
         self.state.groups.remove(name);
-        self.state.added.0.kill_actions.remove(name);
-        self.state.access.0.groups.remove(name);
+        self.state.access.groups.remove(name);
         self.note_deleted(Deletable::Group(name.clone()));
         self.forget_rollouts(name, 0);
         self.emit(Event::GroupDeleted { group: name.clone() });

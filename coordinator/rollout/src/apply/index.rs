@@ -8,7 +8,7 @@ use crate::gate::Candidate;
 use crate::machine::goes_down_for_another;
 use crate::planted::{Planted, is_planted};
 use crate::queue::Rank;
-use crate::state::{Group, Health, Phase};
+use crate::state::{Group, Health, Phase, Rollout, StepSet};
 use crate::{Map, State};
 
 /// Which of a group's index sets contain a member.
@@ -121,6 +121,19 @@ impl Transition<'_> {
         rollout.unfetched.put(node, is_unfetched.then_some(()));
         if is_moved {
             rollout.change_step(node, |step| step.rank = rank);
+        }
+    }
+
+    /// Updates the step index after a change to one step or its node.
+    pub(super) fn index_step(&mut self, id: RolloutId, node: NodeId) {
+        for set in StepSet::ALL {
+            let Some(rollout @ Rollout { step_index: Some(index), .. }) = self.state.rollouts.get(&id) else { return };
+            let belongs = set.includes(self.state, rollout, node);
+            if belongs != index[set as usize].contains_key(&node)
+                && let Some(index) = &mut self.rollout_mut(id).step_index
+            {
+                index[set as usize].put(node, belongs.then_some(()));
+            }
         }
     }
 }

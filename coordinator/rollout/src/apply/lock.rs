@@ -1,6 +1,6 @@
 //! The transitions of a lock. [`crate::lock`] has the diagram, and `lock_soak.rs` the verification.
 
-use rollcall_ident::{Fence, GroupName, NodeId, SessionEpoch};
+use rollcall_ident::{Feature, Fence, GroupName, NodeId, SessionEpoch};
 
 use super::Transition;
 use crate::lock::{QueuePlace, Soak, first_in_queues, groups_of, may_go_down, may_lock};
@@ -18,8 +18,8 @@ impl Transition<'_> {
         epoch: SessionEpoch,
         claim: Option<&LockClaim>,
     ) -> Result<(), Rejection> {
-        self.expect_level_5()?;
-        self.state.level_5.0.capable_sessions.put(id, Some(epoch));
+        self.expect_feature(Feature::Locks)?;
+        self.node_mut(id)?.capable_session = Some(epoch);
         // A restart may wait for this agent.
         self.touched.extend(self.state.nodes[&id].services.keys().cloned());
         if self.state.locks().get(&id).is_some_and(|lock| claim.is_none_or(|claim| claim.id != lock.claim.id)) {
@@ -47,7 +47,7 @@ impl Transition<'_> {
             soak: Soak::NotBegun,
             place: None,
         };
-        self.state.level_5.0.locks.insert(id, lock);
+        self.state.locks.insert(id, lock);
         self.emit_lock(id, LockChange::Requested);
     }
 
@@ -150,7 +150,6 @@ impl Transition<'_> {
         if self.state.locks().contains_key(&id) {
             self.release_lock(id);
         }
-        self.state.level_5.0.capable_sessions.remove(&id);
         Ok(())
     }
 
@@ -179,9 +178,8 @@ impl Transition<'_> {
 
     pub(super) fn release_lock(&mut self, id: NodeId) {
         self.emit_lock(id, LockChange::Released);
-        let section = &mut self.state.level_5.0;
-        if let Some(place) = section.locks.remove(&id).and_then(|lock| lock.place) {
-            section.lock_queues.remove(&place);
+        if let Some(place) = self.state.locks.remove(&id).and_then(|lock| lock.place) {
+            self.state.lock_queues.remove(&place);
         }
         self.state.deadlines.clear(&DeadlineKey::LockTimeout(id));
         self.state.deadlines.clear(&DeadlineKey::LockSoak(id));
@@ -194,9 +192,9 @@ impl Transition<'_> {
         let (place, phase) = (QueuePlace::of(self.state, &self.state.nodes[&id], lock), lock.phase);
         if place != lock.place {
             if let Some(before) = std::mem::replace(&mut self.lock_mut(id).place, place.clone()) {
-                self.state.level_5.0.lock_queues.remove(&before);
+                self.state.lock_queues.remove(&before);
             }
-            place.into_iter().for_each(|place| self.state.level_5.0.lock_queues.insert(place, ()));
+            place.into_iter().for_each(|place| self.state.lock_queues.insert(place, ()));
         }
         if matches!(phase, LockPhase::Verifying | LockPhase::Finishing) {
             self.verify_lock(id);
@@ -222,6 +220,6 @@ impl Transition<'_> {
     }
 
     pub(super) fn lock_mut(&mut self, id: NodeId) -> &mut Lock {
-        self.state.level_5.0.locks.get_mut(&id).expect("the caller looked the lock up")
+        self.state.locks.get_mut(&id).expect("the caller looked the lock up")
     }
 }

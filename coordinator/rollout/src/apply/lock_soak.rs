@@ -10,7 +10,7 @@ impl Transition<'_> {
     /// INVARIANT I-31: a bad sample or a new session restarts the verification, and only its end releases the lock.
     pub(super) fn verify_lock(&mut self, id: NodeId) {
         let (node, lock) = (&self.state.nodes[&id], &self.state.locks()[&id]);
-        let is_healthy = self.state.has_capable_agent(node) && unhealthy_service(self.state, node).is_none();
+        let is_healthy = node.has_capable_agent() && unhealthy_service(self.state, node).is_none();
         if lock.phase == LockPhase::Finishing {
             if !is_healthy {
                 self.enter_lock_phase(id, LockPhase::Verifying);

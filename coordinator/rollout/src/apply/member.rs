@@ -5,7 +5,7 @@ use rollcall_ident::{GroupName, NodeId};
 use super::Transition;
 use crate::report::ServiceStatus;
 use crate::state::{Health, Service};
-use crate::{Event, Rejection};
+use crate::{Cause, Event, Rejection};
 
 impl Transition<'_> {
     /// Makes the node a member of the group, whether or not the group is declared yet.
@@ -59,7 +59,7 @@ impl Transition<'_> {
         service.release.clone_from(&status.release);
         service.instance.clone_from(&status.instance);
         service.health = health;
-        service.health_detail.clone_from(&status.health_detail);
+        service.health_detail = status.health_detail.as_str().into();
         service.primary = status.primary;
         service.priority = status.priority;
         let group = || status.group.clone();
@@ -68,7 +68,7 @@ impl Transition<'_> {
             self.emit(Event::ReleaseChanged { node: id, name: name.clone(), group: group(), from, to });
         }
         if before.health != health {
-            let (from, detail) = (before.health, status.health_detail.clone());
+            let (from, detail) = (before.health, status.health_detail.as_str().into());
             self.emit(Event::HealthChanged { node: id, name: name.clone(), group: group(), from, to: health, detail });
         }
         if before.primary != status.primary {
@@ -84,6 +84,7 @@ impl Transition<'_> {
         let Some(node) = self.state.nodes.get(&id) else { return };
         let groups: Vec<GroupName> = node.services.keys().cloned().collect();
         for group in groups {
+            let detail = self.stored(Cause::NoHeartbeat.into());
             let Some(node) = self.state.nodes.get_mut(&id) else { return };
             let name = node.name.clone();
             let Some(service) = node.services.get_mut(&group) else { continue };
@@ -91,7 +92,6 @@ impl Transition<'_> {
             if matches!(from, Health::Unknown | Health::Unprovisioned) {
                 continue;
             }
-            let detail = "no heartbeat".to_owned();
             service.health = Health::Unknown;
             service.health_since = now;
             service.health_detail.clone_from(&detail);

@@ -6,7 +6,7 @@
 //! # Invariants
 //! - A rejected command changes nothing. Its entry still advances the clock, fires deadlines and records the request's
 //!   outcome. The one exception is the alarm for a second key (`access/migration.rs`).
-//! - Strings that go into the state, an event or an outcome are stored bytes. Rewording one needs a feature level.
+//! - The state, events and outcomes hold a [`Reason`], never text that `apply` has rendered.
 //! - After every entry the state passes the linter ([`crate::check()`]); debug builds assert it.
 //!
 //! # Deliberately absent
@@ -19,8 +19,6 @@ mod cluster;
 mod deadline;
 mod group;
 mod index;
-mod level_2;
-mod level_3;
 mod lock;
 mod lock_soak;
 mod machine;
@@ -40,6 +38,7 @@ mod session;
 mod start_checks;
 mod step;
 mod step_report;
+mod stopping;
 mod verification;
 mod window;
 
@@ -52,7 +51,10 @@ use std::collections::BTreeSet;
 use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, GroupName, NodeId, Revision};
 
-use crate::{AccessCommand, Actor, Command, Event, HistoryRecord, LogEntry, Proof, Rejection, Reply, Stamp, State};
+use crate::{
+    AccessCommand, Actor, Command, Event, HistoryRecord, LogEntry, Proof, Reason, Rejection, Reply, Stamp, State,
+    legacy, released,
+};
 
 /// The result of applying an entry.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -162,7 +164,7 @@ impl Transition<'_> {
     fn run_or_undo(&mut self, command: &Command) -> Result<Reply, Rejection> {
         let (before, event_count) = (self.state.clone(), self.events.len());
         let (touched, touched_members) = (self.touched.clone(), self.touched_members.clone());
-        let outcome = self.run(command);
+        let outcome = self.run(command).map_err(|rejection| legacy::stored_rejection(self.state, rejection));
         if let Err(rejection) = &outcome {
             *self.state = before;
             self.events.truncate(event_count);
@@ -185,8 +187,11 @@ impl Transition<'_> {
             Command::RemovePeer { peer } => self.remove_peer(*peer),
             Command::MovePeer { peer, address } => self.move_peer(*peer, address),
             Command::AdvanceClock => Ok(Reply::Done),
-            Command::ApplyGroup { patch } => self.apply_group(patch, None),
-            Command::ApplyGroupWith { patch, kill_action } => self.apply_group(patch, Some(*kill_action)),
+            Command::DeclareGroup { patch } => self.apply_group(patch),
+            Command::ApplyGroup { patch } => self.apply_group(&released::group_patch(patch, None)),
+            Command::ApplyGroupWith { patch, kill_action } => {
+                self.apply_group(&released::group_patch(patch, Some(*kill_action)))
+            }
             Command::DeleteGroup { group } => self.delete_group(group),
             Command::CreateChannel { channel } => self.create_channel(channel),
             Command::DeleteChannel { channel } => self.delete_channel(channel),
@@ -227,7 +232,12 @@ impl Transition<'_> {
     }
 
     fn emit(&mut self, event: Event) {
-        self.events.push(event);
+        self.events.push(legacy::stored_event(self.state, event));
+    }
+
+    /// Prepares a reason for a field of the state.
+    fn stored(&self, reason: Reason) -> Reason {
+        legacy::stored_reason(self.state, reason)
     }
 
     fn touch(&mut self, group: &GroupName) {

@@ -1,6 +1,6 @@
 //! Operator commands for nodes, tokens and quarantine.
 
-use rollcall_ident::{NodeId, ReleaseIdent, RolloutId, WallTime};
+use rollcall_ident::{Feature, NodeId, ReleaseIdent, RolloutId, WallTime};
 
 use super::Transition;
 use super::step::REVOKED;
@@ -8,7 +8,7 @@ use crate::state::{
     AlarmKey, Deletable, HealthOverride, Hold, Node, PauseCause, PausedBy, Phase, Quarantine, Rollout, RolloutStatus,
     StepFailure, Turn,
 };
-use crate::{Actor, Event, Rejection, Reply};
+use crate::{Actor, Cause, Event, Reason, Rejection, Reply};
 
 impl Transition<'_> {
     /// Blocks new steps on a node. A step in flight continues.
@@ -18,7 +18,7 @@ impl Transition<'_> {
         let hold = Hold { by: self.actor.clone(), at: self.now, reason: self.reason.map(str::to_owned), until };
         let node = self.node_mut(id)?;
         if node.hold.as_ref().is_some_and(|known| known.until == until) {
-            return Err(Rejection::AlreadySo(format!("node {} is held", node.name)));
+            return Err(Rejection::AlreadySo(Cause::NodeHeld { node: node.name.clone() }.into()));
         }
         node.hold = Some(hold);
         let name = node.name.clone();
@@ -32,7 +32,7 @@ impl Transition<'_> {
         self.expect_node_unchanged(id)?;
         let node = self.node_mut(id)?;
         if node.hold.is_none() {
-            return Err(Rejection::AlreadySo(format!("nobody holds node {}", node.name)));
+            return Err(Rejection::AlreadySo(Cause::NodeNotHeld { node: node.name.clone() }.into()));
         }
         self.end_hold(id);
         Ok(Reply::Done)
@@ -52,12 +52,13 @@ impl Transition<'_> {
         let (by, at, reason) = (self.actor.clone(), self.now, self.reason.map(str::to_owned));
         let node = self.node_mut(id)?;
         if node.health_override.as_ref().map(|word| word.is_healthy) == is_healthy {
-            let what = match is_healthy {
-                Some(true) => "counts as healthy",
-                Some(false) => "counts as unhealthy",
-                None => "is what its checks say",
+            let node = node.name.clone();
+            let cause = match is_healthy {
+                Some(true) => Cause::SetHealthy { node },
+                Some(false) => Cause::SetUnhealthy { node },
+                None => Cause::NoOverride { node },
             };
-            return Err(Rejection::AlreadySo(format!("node {} {what}", node.name)));
+            return Err(Rejection::AlreadySo(cause.into()));
         }
         node.health_override = is_healthy.map(|is_healthy| HealthOverride { is_healthy, by, at, reason });
         let name = node.name.clone();
@@ -85,7 +86,7 @@ impl Transition<'_> {
         }
     }
 
-    fn node_mut(&mut self, id: NodeId) -> Result<&mut Node, Rejection> {
+    pub(super) fn node_mut(&mut self, id: NodeId) -> Result<&mut Node, Rejection> {
         self.state.nodes.get_mut(&id).ok_or_else(|| Rejection::UnknownNode(id.to_string()))
     }
 
@@ -103,7 +104,7 @@ impl Transition<'_> {
             return Err(Rejection::RevokeNeedsForce { node: name, phase, fence });
         }
         self.emit(Event::TokenRevoked { rollout, group, node: id, name, fence });
-        let detail = self.reason.map_or_else(|| "an operator took its token".to_owned(), str::to_owned);
+        let detail = self.reason.map_or_else(|| Cause::TokenRevoked.into(), Reason::from);
         let is_away = self.state.nodes.get(&id).is_none_or(|node| node.session().is_none());
         match phase {
             Phase::Granted | Phase::Preparing => {
@@ -124,7 +125,7 @@ impl Transition<'_> {
                 }
             }
         }
-        if self.has_level_3()
+        if self.state.has(Feature::RecordedOperators)
             && let Some(paused) = self.state.rollouts.get_mut(&rollout)
             && paused.pause_causes.contains(&PauseCause::Operator)
         {
@@ -136,10 +137,10 @@ impl Transition<'_> {
 
     pub(super) fn add_quarantine(&mut self, release: &ReleaseIdent) -> Result<Reply, Rejection> {
         if self.state.quarantine.contains_key(release) {
-            return Err(Rejection::AlreadySo(format!("{release} is in quarantine")));
+            return Err(Rejection::AlreadySo(Cause::InQuarantine { release: release.clone() }.into()));
         }
         self.expect_not_deleted(&Deletable::Quarantine(release.clone()))?;
-        let why = self.reason.map_or_else(|| format!("{} said so", self.actor.0), str::to_owned);
+        let why = self.reason.map_or_else(|| Cause::OrderedBy { actor: self.actor.0.clone() }.into(), Reason::from);
         let by = self.actor.clone();
         self.put_in_quarantine(release, why, by);
         Ok(Reply::Done)
@@ -156,14 +157,15 @@ impl Transition<'_> {
     }
 
     /// Quarantines a failed release, so that no rollout to it starts.
-    pub(super) fn quarantine(&mut self, release: &ReleaseIdent, why: String) {
+    pub(super) fn quarantine(&mut self, release: &ReleaseIdent, why: Reason) {
         if !self.state.quarantine.contains_key(release) {
             self.put_in_quarantine(release, why, Actor::coordinator());
         }
     }
 
-    fn put_in_quarantine(&mut self, release: &ReleaseIdent, why: String, by: Actor) {
-        let quarantine = Quarantine { at: self.now, by, reason: why.clone(), modified_revision: self.revision };
+    fn put_in_quarantine(&mut self, release: &ReleaseIdent, why: Reason, by: Actor) {
+        let quarantine =
+            Quarantine { at: self.now, by, reason: self.stored(why.clone()), modified_revision: self.revision };
         self.state.quarantine.insert(release.clone(), quarantine);
         self.emit(Event::ReleaseQuarantined { release: release.clone(), why });
         for rollout in self.touch_groups_going_to(release) {

@@ -1,13 +1,13 @@
 //! Reconciliation, the last stage of every entry. For each touched group it matches steps to members, advances batches,
 //! ends a complete rollout, and updates the waiting reason and the progress deadline.
 
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::explain::waiting_on;
 use crate::policy::OfflinePolicy;
 use crate::state::{DeadlineKey, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way};
-use crate::{Event, Waiting, WaitingOn};
+use crate::{Cause, Event, Waiting, WaitingOn, legacy};
 
 impl Transition<'_> {
     pub(super) fn reconcile(&mut self) {
@@ -78,9 +78,11 @@ impl Transition<'_> {
                     && !self.state.tokens.contains_key(&node) =>
             {
                 let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
-                rollout.take_step(node);
                 rollout.unfetched.remove(&node);
                 rollout.unchanged.insert(node, ());
+                if let Some(step) = rollout.take_step(node) {
+                    legacy::keep_removed_step(self.state, id, &step);
+                }
                 self.index_step(id, node);
             }
             _ => {}
@@ -105,10 +107,14 @@ impl Transition<'_> {
         self.put_queued(id, step);
     }
 
-    /// Adds a queued step to the rollout.
-    pub(super) fn put_queued(&mut self, id: RolloutId, step: Step) {
+    /// Adds a queued step to the rollout. It inherits `--skip-drain` and the record of a kill from the one that it replaces.
+    pub(super) fn put_queued(&mut self, id: RolloutId, mut step: Step) {
         let (now, node) = (self.now, step.node);
+        legacy::restore_step(self.state, id, &mut step);
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
+        if let Some(earlier) = rollout.steps.get(&node) {
+            (step.skips_hooks, step.was_killed) = (earlier.skips_hooks, earlier.was_killed);
+        }
         rollout.put_step(step);
         rollout.unchanged.remove(&node);
         rollout.progress_at = now;
@@ -128,7 +134,11 @@ impl Transition<'_> {
             let Some((_, &node)) = rollout.queue.first().filter(|(rank, _)| rank.is_departed) else { return };
             match self.policy_of(id).offline_policy {
                 // Let the steps in flight finish first. A pause would turn them back.
-                OfflinePolicy::Pause if self.has_level_2() && !rollout.in_flight.is_empty() => return,
+                OfflinePolicy::Pause
+                    if self.state.has(Feature::StepsBeforeDeparted) && !rollout.in_flight.is_empty() =>
+                {
+                    return;
+                }
                 OfflinePolicy::Pause => return self.add_pause_cause(id, PauseCause::NodeAway),
                 OfflinePolicy::Wait => return,
                 OfflinePolicy::Skip => self.skip_step(id, node, SkipCause::Offline),
@@ -141,8 +151,8 @@ impl Transition<'_> {
         let failed = rollout.tally.of(Phase::Failed);
         if rollout.is_complete() {
             let (status, why) = match &rollout.going_back {
-                Some(back) => (RolloutStatus::RolledBack, format!("every updated member is back: {}", back.why)),
-                None => (RolloutStatus::Succeeded, succeeded(rollout)),
+                Some(back) => (RolloutStatus::RolledBack, Cause::AllRolledBack.because(back.why.causes())),
+                None => (RolloutStatus::Succeeded, succeeded(rollout).into()),
             };
             self.end_rollout(id, status, why);
         } else if failed > 0 && rollout.queue.is_empty() && rollout.in_flight.is_empty() {
@@ -243,15 +253,11 @@ impl Transition<'_> {
     }
 }
 
-fn succeeded(rollout: &Rollout) -> String {
-    let result = match rollout.kind {
-        RolloutKind::Update | RolloutKind::Rollback | RolloutKind::CatchUp => "runs the target",
-        RolloutKind::Restart => "has restarted",
-        RolloutKind::Reboot => "has rebooted",
-    };
-    match rollout.tally.of(Phase::Skipped) {
-        0 => format!("every member {result}"),
-        1 => format!("every member {result}, but one that was left out"),
-        n => format!("every member {result}, but {n} that were left out"),
+fn succeeded(rollout: &Rollout) -> Cause {
+    let skipped = rollout.tally.of(Phase::Skipped) as u64;
+    match rollout.kind {
+        RolloutKind::Update | RolloutKind::Rollback | RolloutKind::CatchUp => Cause::AllUpdated { skipped },
+        RolloutKind::Restart => Cause::AllRestarted { skipped },
+        RolloutKind::Reboot => Cause::AllRebooted { skipped },
     }
 }

@@ -1,9 +1,9 @@
 //! Request ids and expected revisions: the two conditions that a client can put on any write.
 
-use rollcall_ident::{RequestId, Revision};
+use rollcall_ident::{Feature, RequestId, Revision};
 
 use super::Transition;
-use crate::state::{Deletable, StoredRequest};
+use crate::state::Deletable;
 use crate::{Actor, Command, Proposal, Rejection, Reply};
 
 /// An outcome and the revision of the entry that produced it.
@@ -13,36 +13,31 @@ impl Transition<'_> {
     /// Runs the proposal's command. A retry gets the first outcome instead.
     pub(super) fn run_once(&mut self, proposal: &Proposal) -> Decided {
         let (command, revision, now) = (proposal.command.without_proof(), self.revision, self.now);
-        self.state.level_3.0.outcomes.remove_expired(now.cluster_time);
+        self.state.outcomes.remove_expired(now.cluster_time);
         self.forget_clear_writer(proposal);
         let owner = self.is_proved().then_some(self.actor);
         let Some(id) = &proposal.request_id else { return (revision, self.run_or_undo(command)) };
         if let Some(first) = self.first_outcome(owner, id, command) {
             return first;
         }
-        if self.has_level_3()
-            && let Err(rejection) = self.state.level_3().outcomes.admit(id, now)
+        if self.state.has(Feature::TimedOutcomes)
+            && let Err(rejection) = self.state.outcomes.admit(id, now)
         {
             return (revision, Err(rejection));
         }
         let outcome = self.run_or_undo(command);
-        if self.has_level_3() {
-            self.state.level_3.0.outcomes.insert(owner, id, command, &outcome, revision, now);
+        if self.state.has(Feature::TimedOutcomes) {
+            self.state.outcomes.insert(owner, id, command, &outcome, revision, now);
         } else {
-            let answered = StoredRequest { revision, command: command.clone(), outcome: outcome.clone() };
-            self.state.requests.remember(id.clone(), answered);
+            self.state.legacy.requests.insert(id.clone(), command, &outcome, revision);
         }
         (revision, outcome)
     }
 
     fn first_outcome(&self, owner: Option<&Actor>, id: &RequestId, command: &Command) -> Option<Decided> {
-        let (revision, outcome) = if self.has_level_3() {
-            let first = self.state.level_3().outcomes.get(owner, id, self.clock())?;
-            (first.revision, first.result_of(command))
-        } else {
-            let first = self.state.requests.get(id)?;
-            (first.revision, (first.command == *command).then(|| first.outcome.clone()))
-        };
+        let first =
+            self.state.outcomes.get(owner, id, self.clock()).map(|first| (first.revision, first.result_of(command)));
+        let (revision, outcome) = first.or_else(|| self.state.legacy.requests.first_result(id, command))?;
         Some((revision, outcome.unwrap_or_else(|| Err(Rejection::RequestIdReused(id.to_string())))))
     }
 
@@ -54,21 +49,21 @@ impl Transition<'_> {
         }
     }
 
-    /// Rejects the creation of `object` if it was deleted after the expected revision. Accepts everything below level 3.
+    /// Rejects the creation of `object` if it was deleted after the expected revision.
     pub(super) fn expect_not_deleted(&self, object: &Deletable) -> Result<(), Rejection> {
-        self.expect_unchanged_since(self.state.level_3().deletions.latest(object))
+        self.expect_unchanged_since(self.state.deletions.latest(object))
     }
 
     pub(super) fn note_deleted(&mut self, object: Deletable) {
-        if self.has_level_3() {
-            self.state.level_3.0.deletions.insert(object, self.revision);
+        if self.state.has(Feature::ExactRevisions) {
+            self.state.deletions.insert(object, self.revision);
         }
     }
 
     /// Drops the expected revision once the write's own object has passed the check. It must not also apply to the rollouts that
     /// the write starts.
     pub(super) fn drop_expected_revision(&mut self) {
-        if self.has_level_3() {
+        if self.state.has(Feature::ExactRevisions) {
             self.expected_revision = None;
         }
     }

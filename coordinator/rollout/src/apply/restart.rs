@@ -2,18 +2,18 @@
 //!
 //! They leave the group's target and its skipped members alone, have no rollback, and never quarantine a release.
 
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::state::Replaced;
 use crate::{
-    Event, Group, Instance, MaintenanceRejection, NameList, Phase, Rejection, Reply, RolloutKind, SkipCause, Source,
-    Step, StepFailure,
+    Cause, Event, Group, Instance, MaintenanceRejection, NameList, Phase, Rejection, Reply, RolloutKind, SkipCause,
+    Source, Step, StepFailure,
 };
 
 impl Transition<'_> {
-    pub(super) fn expect_level_5(&self) -> Result<(), Rejection> {
-        if self.state.feature_level >= 5 { Ok(()) } else { Err(MaintenanceRejection::LevelTooLow.into()) }
+    pub(super) fn expect_feature(&self, feature: Feature) -> Result<(), Rejection> {
+        if self.state.has(feature) { Ok(()) } else { Err(MaintenanceRejection::LevelTooLow.into()) }
     }
 
     pub(super) fn is_restart(&self, id: RolloutId) -> bool {
@@ -21,7 +21,7 @@ impl Transition<'_> {
     }
 
     pub(super) fn start_restart(&mut self, name: &GroupName, reboots: bool) -> Result<Reply, Rejection> {
-        self.expect_level_5()?;
+        self.expect_feature(Feature::Restarts)?;
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         self.expect_group_unchanged(group)?;
         self.check_restart(group, reboots)?;
@@ -53,7 +53,7 @@ impl Transition<'_> {
         // A gate catches the agents that are away now, or are downgraded later.
         let connected =
             self.state.members(group).filter(|(node, service)| node.session().is_some() && service.release.is_some());
-        let old = connected.filter(|(node, _)| !self.state.level_5().capable_sessions.contains_key(&node.id));
+        let old = connected.filter(|(node, _)| node.capable_session.is_none());
         let mut names: Vec<_> = old.map(|(node, _)| &node.name).collect();
         if !names.is_empty() {
             names.sort();
@@ -77,19 +77,18 @@ impl Transition<'_> {
     pub(super) fn note_replaced(&mut self, id: RolloutId, node: NodeId) {
         if self.is_restart(id) {
             let (member, group) = (&self.state.nodes[&node], &self.state.rollouts[&id].group);
-            let mut steps = self.state.level_5().replaced.get(&id).cloned().unwrap_or_default();
-            steps.insert(node, Replaced { instance: member.services[group].instance.clone(), boot_id: member.boot_id });
-            self.state.level_5.0.replaced.insert(id, steps);
+            let replaced = Replaced { instance: member.services[group].instance.clone(), boot_id: member.boot_id };
+            self.step_mut(id, node).replaced = Some(Box::new(replaced));
         }
     }
 
     /// The failure of a step whose process does not prove the restart or the reboot.
     pub(super) fn missing_proof(&self, id: RolloutId, node: NodeId, instance: &Instance) -> Option<StepFailure> {
-        let rollout = self.state.rollouts.get(&id).filter(|it| !self.state.proves_restart(it, node, instance))?;
+        let rollout = self.state.rollouts.get(&id).filter(|it| !it.proves_restart(self.step(id, node), instance))?;
         let (reason, detail) = if rollout.kind == RolloutKind::Reboot {
-            ("not_rebooted", "the machine has the same boot id as before the stop")
+            ("not_rebooted", Cause::SameBoot)
         } else {
-            ("not_restarted", "the service has the same process as before the stop")
+            ("not_restarted", Cause::SameProcess)
         };
         Some(StepFailure {
             phase: Phase::Starting,

@@ -1,21 +1,23 @@
 //! Failure handling and rollback. Updated members return to their earlier release in reverse order, through the same
 //! gates.
 
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::machine::goes_down_for_another;
 use crate::policy::FailureAction;
-use crate::state::{DeadlineKey, GoingBack, PauseCause, Phase, RolloutStatus, SkipCause, Step, StepSet, Turn, Way};
-use crate::{Event, Map, Rejection};
+use crate::state::{
+    DeadlineKey, GoingBack, PauseCause, Phase, RolloutStatus, SkipCause, Step, StepFailure, StepSet, Turn, Way,
+};
+use crate::{Cause, Event, Map, Reason, Rejection};
 
 impl Transition<'_> {
     /// Starts the rollback of a rollout. It never moves forward again.
     ///
     /// # Errors
     /// The release forbids a rollback, and a node has passed commit point B.
-    pub(super) fn begin_rollback(&mut self, id: RolloutId, why: String) -> Result<(), Rejection> {
-        let (now, revision) = (self.now, self.revision);
+    pub(super) fn begin_rollback(&mut self, id: RolloutId, why: Reason) -> Result<(), Rejection> {
+        let (now, revision, why) = (self.now, self.revision, self.stored(why));
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return Err(Rejection::UnknownRollout(id)) };
         assert!(rollout.is_active() && rollout.going_back.is_none(), "{id} is {} and can't go back", rollout.status);
         if rollout.is_one_way && rollout.steps.values().any(|step| step.is_disturbed) {
@@ -105,11 +107,11 @@ impl Transition<'_> {
     pub(super) fn end_obsolete_step(&mut self, id: RolloutId, node: NodeId) {
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
         let (reason, detail) = if rollout.going_back.is_some() {
-            ("turned_back", "its rollout goes back; this node first")
+            ("turned_back", Cause::CancelledByRollback.into())
         } else {
-            ("superseded", "another rollout took its place; this node is planned there anew")
+            ("superseded", Cause::CancelledByNewRollout.into())
         };
-        let (reason, detail) = (reason.to_owned(), detail.to_owned());
+        let reason = reason.to_owned();
         let step = self.step(id, node);
         match step.phase {
             Phase::Stopping | Phase::Installing | Phase::Rebooting => {
@@ -135,7 +137,7 @@ impl Transition<'_> {
     }
 
     /// Applies the policy's `failure_action`.
-    pub(super) fn apply_failure_action(&mut self, id: RolloutId, cause: PauseCause, why: String) {
+    pub(super) fn apply_failure_action(&mut self, id: RolloutId, cause: PauseCause, why: Reason) {
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.is_active()) else { return };
         if rollout.going_back.is_some() {
             return self.add_pause_cause(id, PauseCause::RollbackFailed);
@@ -147,10 +149,7 @@ impl Transition<'_> {
             FailureAction::Rollback => {
                 let target = rollout.target.clone();
                 // If a rollback is impossible, the rollout pauses for an operator.
-                let all_have_origin = match StepSet::WithoutOrigin.indexed(self.state, id) {
-                    Some(nodes) => nodes.is_empty(),
-                    None => rollout.steps.values().all(|step| !step.is_disturbed || step.origin.is_some()),
-                };
+                let all_have_origin = StepSet::WithoutOrigin.members(self.state, rollout).is_empty();
                 // The rollback queues the failed steps again, so their failures are read from a copy.
                 let (failed, steps) = (rollout.failed.clone(), rollout.steps.clone());
                 if all_have_origin && self.begin_rollback(id, why.clone()).is_ok() {
@@ -201,12 +200,18 @@ impl Transition<'_> {
         }
         let detail = self.health_detail(id, node);
         let name = self.state.name_of(node);
-        let why = format!("{name}, which was updated, went bad: {detail}");
+        let why = Cause::MemberUnhealthy { node: name.clone() }.because(detail.causes());
         self.emit(Event::MemberWentBad { rollout: id, group, node, name, detail });
         if status == RolloutStatus::Paused {
             self.add_pause_cause(id, PauseCause::MemberUnhealthy);
         } else {
             self.apply_failure_action(id, PauseCause::MemberUnhealthy, why);
         }
+    }
+
+    /// Whether a failure counts against the release: it was started and did not become healthy.
+    pub(super) fn blames_release(&self, failure: Option<&StepFailure>) -> bool {
+        let was_started = |failure: &StepFailure| matches!(failure.phase, Phase::Starting | Phase::Verifying);
+        failure.is_some_and(|failure| !self.state.has(Feature::QuarantineOnlyStarted) || was_started(failure))
     }
 }

@@ -1,14 +1,15 @@
 //! Starts and ends rollouts. Operator commands for an active rollout are in `rollout_commands.rs`.
 
-use rollcall_ident::{Digest, GroupName, NodeId, ReleaseIdent, RolloutId};
+use rollcall_ident::{Digest, Feature, GroupName, NodeId, ReleaseIdent, RolloutId};
 
 use super::Transition;
 use crate::follow::channel_head;
 use crate::gate::member_count;
 use crate::state::{
-    AlarmKey, Batch, DeadlineKey, EndedBy, Phase, Rollout, RolloutKind, RolloutStatus, Source, Step, Tally, Turn,
+    AlarmKey, Batch, DeadlineKey, EndedBy, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Source, Step,
+    StepIndex, Tally, Turn,
 };
-use crate::{Event, Group, Map, Rejection, Reply};
+use crate::{Cause, Event, Group, Map, Reason, Rejection, Reply, legacy};
 
 impl Transition<'_> {
     pub(super) fn start_rollout_by_request(
@@ -84,7 +85,7 @@ impl Transition<'_> {
         }
         self.note_starters(name, target);
         if let Some(active) = self.state.active_rollout(name).map(|active| active.id) {
-            self.end_rollout(active, RolloutStatus::Superseded, format!("superseded by a rollout to {target}"));
+            self.end_rollout(active, RolloutStatus::Superseded, Cause::Superseded { target: target.clone() }.into());
         }
         let (steps, unchanged) = self.steps_towards(name, target);
         let rollout = self.new_rollout(&self.state.groups[name], target, kind, source);
@@ -99,14 +100,34 @@ impl Transition<'_> {
         group.config = target.config();
         let left_out = std::mem::take(&mut group.left_out);
         group.settled = false;
-        self.keep_left_out(id, &left_out);
+        if self.state.has(Feature::LastingSkips) {
+            self.rollout_mut(id).left_out_before = left_out.keys().copied().collect();
+        }
         self.emit(Event::RolloutStarted { rollout: id, group: name.clone(), target: target.clone(), kind });
         self.touch_all_members(name);
         if kind == RolloutKind::CatchUp {
-            self.skip_left_out(id, &left_out);
+            self.skip_left_out(id);
         }
         self.update_openness(name);
         Ok(id)
+    }
+
+    /// Skips the members that an operator has left out. A catch-up for another member must not move them.
+    fn skip_left_out(&mut self, id: RolloutId) {
+        for node in self.state.rollouts[&id].left_out_before.clone() {
+            if self.state.rollouts[&id].steps.contains_key(&node) {
+                self.skip_step(id, node, SkipCause::Operator);
+            }
+        }
+    }
+
+    /// Restores the skipped members after a rollout was rolled back or denied.
+    fn restore_left_out(&mut self, id: RolloutId, name: &GroupName) {
+        let nodes = std::mem::take(&mut self.rollout_mut(id).left_out_before);
+        let Some(group) = self.state.groups.get_mut(name) else { return };
+        for node in nodes.into_iter().filter(|node| group.members.contains_key(node)) {
+            group.left_out.insert(node, ());
+        }
     }
 
     pub(super) fn expect_group_unchanged(&self, group: &Group) -> Result<(), Rejection> {
@@ -141,6 +162,7 @@ impl Transition<'_> {
             reason: self.reason.map(str::to_owned),
             previous: group.target.clone(),
             was_settled: group.settled,
+            left_out_before: Vec::new(),
             approved_by: None,
             status,
             going_back: None,
@@ -152,6 +174,7 @@ impl Transition<'_> {
             failed: Map::default(),
             tally: Tally::default(),
             unfetched: Map::default(),
+            step_index: self.state.has(Feature::StepIndexes).then(StepIndex::default),
             batch,
             permits: 0,
             is_one_way: false,
@@ -159,6 +182,7 @@ impl Transition<'_> {
             begun: false,
             started_at: self.now,
             ended: None,
+            end_request: None,
             progress_at: self.now,
             waiting: None,
             modified_revision: self.revision,
@@ -172,7 +196,6 @@ impl Transition<'_> {
         let group = self.state.groups.get_mut(&rollout.group).expect("the caller looked it up");
         (group.active_rollout, group.latest_rollout) = (Some(id), Some(id));
         self.state.rollouts.insert(id, rollout);
-        self.create_step_index(id);
         id
     }
 
@@ -204,15 +227,12 @@ impl Transition<'_> {
     /// Starts a rollout to an earlier target of the group.
     pub(super) fn undo_rollout(&mut self, name: &GroupName, to: Option<RolloutId>) -> Result<Reply, Rejection> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
-        let nothing = |problem: String| Rejection::NothingToUndo { group: name.clone(), problem };
+        let nothing = |problem: Reason| Rejection::NothingToUndo { group: name.clone(), problem };
         let target = match to {
-            Some(id) if self.is_restart(id) => return Err(nothing(format!("{id} changed no release"))),
+            Some(id) if self.is_restart(id) => return Err(nothing(Cause::ChangedNoRelease { rollout: id }.into())),
             Some(id) => {
                 let of_group = self.state.rollouts.get(&id).filter(|rollout| rollout.group == *name);
-                of_group
-                    .ok_or_else(|| nothing(format!("{id} is none of its rollouts, or not kept any more")))?
-                    .target
-                    .clone()
+                of_group.ok_or_else(|| nothing(Cause::NotOfGroup { rollout: id }.into()))?.target.clone()
             }
             None => {
                 let earlier = self.state.rollouts.values().rev().find(|rollout| {
@@ -221,11 +241,11 @@ impl Transition<'_> {
                         && rollout.status == RolloutStatus::Succeeded
                         && group.target.as_ref() != Some(&rollout.target)
                 });
-                earlier.ok_or_else(|| nothing("no other target was ever reached".to_owned()))?.target.clone()
+                earlier.ok_or_else(|| nothing(Cause::NoEarlierTarget.into()))?.target.clone()
             }
         };
         if group.target.as_ref() == Some(&target) && group.settled {
-            return Err(Rejection::AlreadySo(format!("{name} is at {target}")));
+            return Err(Rejection::AlreadySo(Cause::GroupAt { group: name.clone(), target }.into()));
         }
         let undone = group.target.clone();
         let id = self.start_rollout(name, &target, None, RolloutKind::Rollback, Source::Operator)?;
@@ -237,8 +257,8 @@ impl Transition<'_> {
     }
 
     /// Ends a rollout. Steps before commit point B turn back. Later ones keep their token until they end.
-    pub(super) fn end_rollout(&mut self, id: RolloutId, status: RolloutStatus, why: String) {
-        let (now, revision) = (self.now, self.revision);
+    pub(super) fn end_rollout(&mut self, id: RolloutId, status: RolloutStatus, why: Reason) {
+        let (now, revision, why) = (self.now, self.revision, self.stored(why));
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         assert!(rollout.is_active() && !status.is_active(), "{id} is {} and can't become {status}", rollout.status);
         rollout.status = status;
@@ -250,7 +270,7 @@ impl Transition<'_> {
         rollout.waiting = None;
         rollout.modified_revision = revision;
         let name = rollout.group.clone();
-        self.state.level_3.0.step_indexes.remove(&id);
+        rollout.step_index = None;
         self.clear_rollout_timers(id);
         self.note_needed_machine(id, None);
         self.state.alarms.clear(&AlarmKey::Openness(name.clone()));
@@ -321,9 +341,8 @@ impl Transition<'_> {
         for id in [restarts, updates].iter().flat_map(|ended| ended.iter().rev().skip(kept)) {
             let target = self.state.rollouts.get(id).map(|rollout| rollout.target.clone());
             self.state.rollouts.remove(id);
-            self.forget_notes(*id);
-            self.state.level_3.0.end_requests.remove(id);
-            self.state.level_5.0.replaced.remove(id);
+            self.state.blocked_reboots.remove(id);
+            legacy::forget_removed_steps(self.state, *id);
             target.iter().for_each(|target| self.forget_reboots(target));
         }
     }

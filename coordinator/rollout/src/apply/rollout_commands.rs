@@ -4,32 +4,28 @@
 //! `pause_by_operator` calls `add_pause_cause`, as every automatic pause does. `remove_pause_causes` resumes the
 //! rollout when it removes the last cause.
 
-use rollcall_ident::{NodeId, RolloutId, WallTime};
+use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
 
 use super::Transition;
 use crate::policy::Mode;
-use crate::schedule::in_words;
 use crate::state::{
-    AlarmKey, DeadlineKey, Node, PauseCause, PausedBy, Phase, Rollout, RolloutStatus, SkipCause, Step, Turn,
+    AlarmKey, DeadlineKey, EndRequest, Node, PauseCause, PausedBy, Phase, Rollout, RolloutStatus, SkipCause, Step, Turn,
 };
-use crate::{Event, Rejection, Reply, RolloutVerb};
+use crate::{Cause, Event, Reason, Rejection, Reply, RolloutVerb, Time};
 
 /// Describes the rollout's state if the command would not change it.
-fn already_done(verb: &RolloutVerb, rollout: &Rollout) -> Option<&'static str> {
+fn already_done(verb: &RolloutVerb, rollout: &Rollout) -> Option<Cause> {
     use RolloutStatus::{AwaitingPromotion, Denied, RolledBack, RollingBack, Running, Stopped};
-    let (status, is_active) = (rollout.status, rollout.is_active());
-    let (is_so, words) = match verb {
-        RolloutVerb::Approve => (is_active && rollout.approved_by.is_some(), "approved"),
-        RolloutVerb::Deny => (status == Denied, "denied"),
-        RolloutVerb::Resume { until: None } => (
-            matches!(status, Running | AwaitingPromotion | RollingBack),
-            "not paused; `rollcall explain` says what it waits on",
-        ),
-        RolloutVerb::Stop => (status == Stopped, "stopped"),
-        RolloutVerb::Abort if is_active => {
-            (rollout.going_back.is_some(), "going back; `rollcall rollout stop` leaves nodes as they are")
+    let (id, status, is_active) = (rollout.id, rollout.status, rollout.is_active());
+    let (is_so, cause) = match verb {
+        RolloutVerb::Approve => (is_active && rollout.approved_by.is_some(), Cause::Approved { rollout: id }),
+        RolloutVerb::Deny => (status == Denied, Cause::RolloutIs { rollout: id, status }),
+        RolloutVerb::Resume { until: None } => {
+            (matches!(status, Running | AwaitingPromotion | RollingBack), Cause::NotPaused { rollout: id })
         }
-        RolloutVerb::Abort => (status == RolledBack, "back where it came from"),
+        RolloutVerb::Stop => (status == Stopped, Cause::RolloutIs { rollout: id, status }),
+        RolloutVerb::Abort if is_active => (rollout.going_back.is_some(), Cause::RollingBack { rollout: id }),
+        RolloutVerb::Abort => (status == RolledBack, Cause::RolledBack { rollout: id }),
         // These commands detect a no-op themselves.
         RolloutVerb::Pause { .. }
         | RolloutVerb::Resume { until: Some(_) }
@@ -37,13 +33,13 @@ fn already_done(verb: &RolloutVerb, rollout: &Rollout) -> Option<&'static str> {
         | RolloutVerb::Next
         | RolloutVerb::Retry { .. }
         | RolloutVerb::Skip { .. }
-        | RolloutVerb::RetryPast { .. } => (false, ""),
+        | RolloutVerb::RetryPast { .. } => return None,
     };
-    is_so.then_some(words)
+    is_so.then_some(cause)
 }
 
 /// Checks that the rollout's status allows the command. The error says what to do instead.
-fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), String> {
+fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), Reason> {
     use RolloutStatus::{AwaitingApproval, AwaitingPromotion, Paused, RollingBack, Running};
     let id = rollout.id;
     let is_allowed = match verb {
@@ -61,16 +57,12 @@ fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), String> {
         return Ok(());
     }
     Err(match (verb, rollout.status) {
-        (RolloutVerb::Approve | RolloutVerb::Deny, _) => format!("it waits for no approval; `rollcall explain {id}`"),
-        (_, AwaitingApproval) => format!("`rollcall rollout approve {id}` or `deny` first"),
-        (RolloutVerb::Promote { full: false }, Running) => {
-            "no batch waits; `promote --full` lets all later ones begin".to_owned()
-        }
-        (_, Paused) => format!("`rollcall rollout resume {id}` first"),
-        (RolloutVerb::Resume { .. }, _) => {
-            format!("nothing pauses it; see `rollcall explain {id}` for what it waits on")
-        }
-        _ => format!("see `rollcall explain {id}`"),
+        (RolloutVerb::Approve | RolloutVerb::Deny, _) => Cause::NoApprovalNeeded { rollout: id }.into(),
+        (_, AwaitingApproval) => Cause::ApproveFirst { rollout: id }.into(),
+        (RolloutVerb::Promote { full: false }, Running) => Cause::NoBatchWaits.into(),
+        (_, Paused) => Cause::ResumeFirst { rollout: id }.into(),
+        (RolloutVerb::Resume { .. }, _) => Cause::NothingToResume { rollout: id }.into(),
+        _ => Cause::SeeExplain { rollout: id }.into(),
     })
 }
 
@@ -79,17 +71,22 @@ impl Transition<'_> {
         let rollout = self.state.rollouts.get(&id).ok_or(Rejection::UnknownRollout(id))?;
         self.expect_unchanged_since(rollout.modified_revision)?;
         let status = rollout.status;
-        if let Some(what) = already_done(verb, rollout) {
-            return Err(Rejection::AlreadySo(format!("rollout {id} is {what}")));
+        if let Some(cause) = already_done(verb, rollout) {
+            return Err(Rejection::AlreadySo(cause.into()));
         }
         if !rollout.is_active() {
             return Err(Rejection::RolloutEnded { rollout: id, status });
         }
         check_allowed(verb, rollout).map_err(|instead| self.not_in_this_state(id, verb, instead))?;
-        self.note_end_request(id, verb);
+        if matches!(verb, RolloutVerb::Deny | RolloutVerb::Stop | RolloutVerb::Abort)
+            && self.state.has(Feature::RecordedOperators)
+        {
+            let (by, reason) = (self.actor.clone(), self.reason.map(str::to_owned));
+            self.rollout_mut(id).end_request = Some(EndRequest { verb: verb.clone(), by, at: self.now, reason });
+        }
         match verb {
             RolloutVerb::Approve => self.approve(id)?,
-            RolloutVerb::Deny => self.end_rollout(id, RolloutStatus::Denied, self.with_reason("denied")),
+            RolloutVerb::Deny => self.end_rollout(id, RolloutStatus::Denied, self.with_reason(Cause::Denied)),
             RolloutVerb::Pause { until } => self.pause_by_operator(id, *until)?,
             RolloutVerb::Resume { until } => self.resume(id, *until)?,
             RolloutVerb::Promote { full } => self.promote_batch(id, *full),
@@ -97,12 +94,12 @@ impl Transition<'_> {
             RolloutVerb::Retry { node } => self.retry_steps(id, *node)?,
             RolloutVerb::Skip { node } => self.skip_by_operator(id, *node)?,
             RolloutVerb::RetryPast { node, skips_hooks, kills } => self.retry_past(id, *node, *skips_hooks, *kills)?,
-            RolloutVerb::Stop => self.end_rollout(id, RolloutStatus::Stopped, self.with_reason("stopped")),
+            RolloutVerb::Stop => self.end_rollout(id, RolloutStatus::Stopped, self.with_reason(Cause::Stopped)),
             RolloutVerb::Abort if status == RolloutStatus::AwaitingApproval => {
-                self.end_rollout(id, RolloutStatus::Denied, self.with_reason("aborted"));
+                self.end_rollout(id, RolloutStatus::Denied, self.with_reason(Cause::Aborted));
             }
             RolloutVerb::Abort if self.is_restart(id) => {
-                self.end_rollout(id, RolloutStatus::Stopped, self.with_reason("aborted"));
+                self.end_rollout(id, RolloutStatus::Stopped, self.with_reason(Cause::Aborted));
             }
             RolloutVerb::Abort => self.abort(id)?,
         }
@@ -117,12 +114,12 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    /// Appends the operator's reason to `what`.
-    fn with_reason(&self, what: &str) -> String {
-        self.reason.map_or_else(|| what.to_owned(), |reason| format!("{what}: {reason}"))
+    /// Appends the operator's reason to `cause`.
+    fn with_reason(&self, cause: Cause) -> Reason {
+        cause.because(self.reason.map(|text| Cause::Text { text: text.to_owned() }).as_slice())
     }
 
-    fn not_in_this_state(&self, id: RolloutId, verb: &RolloutVerb, instead: String) -> Rejection {
+    fn not_in_this_state(&self, id: RolloutId, verb: &RolloutVerb, instead: Reason) -> Rejection {
         let status = self.state.rollouts.get(&id).map_or(RolloutStatus::Stopped, |rollout| rollout.status);
         Rejection::NotInThisState { rollout: id, status, verb: verb.name().to_owned(), instead }
     }
@@ -147,7 +144,7 @@ impl Transition<'_> {
         let key = AlarmKey::ResumeRollout(id);
         let is_paused = self.state.rollouts.get(&id).is_some_and(|it| it.pause_causes.contains(&PauseCause::Operator));
         if is_paused && self.state.alarms.get(&key) == until {
-            return Err(Rejection::AlreadySo(format!("rollout {id} is paused")));
+            return Err(Rejection::AlreadySo(Cause::RolloutIs { rollout: id, status: RolloutStatus::Paused }.into()));
         }
         self.state.alarms.put(key, until);
         self.state.alarms.clear(&AlarmKey::PauseRollout(id));
@@ -164,8 +161,8 @@ impl Transition<'_> {
     pub(super) fn expect_future(&self, field: &str, at: Option<WallTime>) -> Result<(), Rejection> {
         match at.filter(|at| *at <= self.now.wall_time) {
             Some(at) => {
-                let (at, now) = (in_words(at), in_words(self.now.wall_time));
-                let problem = format!("{at} is over; by the leader's clock it is {now}");
+                let (at, now) = (Time(at), Time(self.now.wall_time));
+                let problem = Cause::InThePast { at, now }.into();
                 Err(Rejection::InvalidTime { field: field.to_owned(), problem })
             }
             None => Ok(()),
@@ -210,25 +207,22 @@ impl Transition<'_> {
     }
 
     /// Returns advice if the pause cause is unresolved, and `None` if it is resolved.
-    fn unresolved_pause_cause(&self, rollout: &Rollout, cause: PauseCause) -> Option<String> {
+    fn unresolved_pause_cause(&self, rollout: &Rollout, cause: PauseCause) -> Option<Reason> {
         let id = rollout.id;
         match cause {
             PauseCause::Operator | PauseCause::ProgressDeadline | PauseCause::ServiceKilled => None,
-            PauseCause::StepFailed | PauseCause::RollbackFailed => (rollout.tally.of(Phase::Failed) > 0)
-                .then(|| format!("`rollcall rollout retry {id}` or `skip`, or start a rollout to another release")),
+            PauseCause::StepFailed | PauseCause::RollbackFailed => {
+                (rollout.tally.of(Phase::Failed) > 0).then(|| Cause::RetryOrSkip { rollout: id }.into())
+            }
             PauseCause::MemberUnhealthy => {
                 let bad = self.bad_members(id);
                 let name = bad.first().map(|(node, ())| self.state.name_of(*node))?;
-                Some(format!(
-                    "mend {name}, or start a rollout to another release, or `rollcall node set-health {name} healthy`"
-                ))
+                Some(Cause::RepairMember { node: name }.into())
             }
             PauseCause::FailureRatio => {
                 let all = rollout.steps.len() + rollout.unchanged.len();
                 let ratio = self.policy_of(id).max_failure_ratio;
-                ratio
-                    .is_exceeded_by(self.count_bad(id), all)
-                    .then(|| format!("`rollcall rollout retry {id}` or `skip`, or start a rollout to another release"))
+                ratio.is_exceeded_by(self.count_bad(id), all).then(|| Cause::RetryOrSkip { rollout: id }.into())
             }
             PauseCause::NodeAway => {
                 let first = crate::gate::Candidate::first(self.state, rollout).map(|first| first.node);
@@ -240,9 +234,7 @@ impl Transition<'_> {
                 let mut in_flight = rollout.in_flight.values().filter_map(|node| self.state.nodes.get(node));
                 let away = in_flight.find(is_overdue).or(first.filter(|first| first.is_departed()))?;
                 let name = &away.name;
-                Some(format!(
-                    "bring {name} back, or `rollcall rollout skip {id} --node {name}`, or `rollcall node remove {name} --force`"
-                ))
+                Some(Cause::BringNodeBack { rollout: id, node: name.clone() }.into())
             }
         }
     }
@@ -298,7 +290,7 @@ impl Transition<'_> {
             return Err(Rejection::NotManual { group: rollout.group.clone() });
         }
         if rollout.permits > 0 {
-            return Err(Rejection::AlreadySo(format!("rollout {id} may take its next step")));
+            return Err(Rejection::AlreadySo(Cause::NextAllowed { rollout: id }.into()));
         }
         rollout.permits = 1;
         let awaits_promotion = rollout.batch.awaits_promotion;
@@ -323,7 +315,7 @@ impl Transition<'_> {
             let would_resume = !causes.is_empty() && !causes.contains(&PauseCause::Operator);
             let is_over = |node| rollout.steps.get(&node).is_some_and(|step| step.phase.is_settled());
             if !would_resume || node.is_some_and(is_over) {
-                let instead = "there is no failed step to try again; `resume` goes on".to_owned();
+                let instead = Cause::NoFailedStep.into();
                 return Err(self.not_in_this_state(id, &RolloutVerb::Retry { node }, instead));
             }
             self.expect_pause_causes_resolved(id)?;
@@ -358,7 +350,7 @@ impl Transition<'_> {
         match (has_failed, killed + held_up.len()) {
             (true, _) => self.retry_steps(id, node),
             (false, 0) => {
-                let instead = "no step waits for a hook or for the end of a process".to_owned();
+                let instead = Cause::NoBlockedStep.into();
                 Err(self.not_in_this_state(id, &RolloutVerb::RetryPast { node, skips_hooks, kills }, instead))
             }
             (false, _) => Ok(()),
@@ -372,10 +364,10 @@ impl Transition<'_> {
         let is_away = self.state.nodes.get(&node).is_none_or(|node| node.session().is_none());
         match phase {
             Phase::Succeeded | Phase::Skipped => {
-                return Err(Rejection::AlreadySo(format!("the step of {name} has {phase}")));
+                return Err(Rejection::AlreadySo(Cause::StepEnded { node: name, phase }.into()));
             }
             Phase::Draining if !is_away => match step.turn {
-                Some(Turn::Skip) => return Err(Rejection::AlreadySo(format!("{name} is being left out"))),
+                Some(Turn::Skip) => return Err(Rejection::AlreadySo(Cause::BeingSkipped { node: name }.into())),
                 Some(Turn::Fail { .. }) => return Err(Rejection::StepNotSkippable { node: name, phase }),
                 Some(Turn::GiveBack) | None => self.turn(id, node, Turn::Skip),
             },
@@ -390,10 +382,10 @@ impl Transition<'_> {
         let Some(rollout) = self.state.rollouts.get(&id) else { return Err(Rejection::UnknownRollout(id)) };
         let (target, has_failed) =
             (rollout.target.clone(), rollout.steps.values().any(|step| self.blames_release(step.failure.as_ref())));
-        self.begin_rollback(id, self.with_reason("aborted"))?;
+        self.begin_rollback(id, self.with_reason(Cause::Aborted))?;
         self.remove_pause_causes(id, |_| true);
         if has_failed {
-            self.quarantine(&target, format!("a step of {id} failed, and it was aborted"));
+            self.quarantine(&target, Cause::AbortedAfterFailure { rollout: id }.into());
         }
         Ok(())
     }

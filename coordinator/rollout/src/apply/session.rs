@@ -2,16 +2,19 @@
 //!
 //! Only transitions enter the log. Heartbeats stay in the memory of the peer that hosts the session.
 
-use rollcall_ident::{GroupName, Millis, NodeId, PeerId, SessionEpoch};
+use rollcall_ident::{Feature, GroupName, Millis, NodeId, PeerId, SessionEpoch};
 
 use super::Transition;
 use crate::planted::{Planted, is_planted};
 use crate::report::Hello;
 use crate::state::{AlarmKey, DeadlineKey, Node, Phase, Presence, Session, SkipCause, StepFailure};
-use crate::{Event, Policy, Rejection, Reply};
+use crate::{Cause, Event, Policy, Rejection, Reply};
 
 /// BOUND: how many ids of removed nodes are kept.
 const MAX_REMOVED_NODES: usize = 10_000;
+
+/// BOUND: earlier boot ids kept for each node. It takes that many to recognise as many clones that connect in turn.
+const MAX_FORMER_BOOTS: usize = 32;
 
 impl Transition<'_> {
     /// INVARIANT I-22: a session's epoch is the revision of its entry, so it is unique.
@@ -41,7 +44,10 @@ impl Transition<'_> {
             machine_id: hello.machine_id.clone(),
             hosts_peer: hello.hosts_peer.clone(),
             boot_id: hello.boot_id,
+            former_boots: before.as_ref().map(|before| before.former_boots.clone()).unwrap_or_default(),
             agent_version: hello.agent_version.clone(),
+            is_soak_unconfirmed: before.as_ref().is_some_and(|before| before.is_soak_unconfirmed),
+            capable_session: before.as_ref().and_then(|before| before.capable_session),
             address: hello.address.clone(),
             labels: hello.labels.clone(),
             presence: Presence::Present(session),
@@ -52,6 +58,8 @@ impl Transition<'_> {
             hold: before.as_ref().and_then(|before| before.hold.clone()),
             health_override: before.as_ref().and_then(|before| before.health_override.clone()),
             services: before.as_ref().map(|before| before.services.clone()).unwrap_or_default(),
+            // The agent reports these services again if they still exist.
+            left_behind: Vec::new(),
         };
         self.state.nodes.insert(id, node);
         self.note_session_proof(hello);
@@ -67,11 +75,13 @@ impl Transition<'_> {
         self.emit(Event::SessionOpened { node: id, name: name.clone(), epoch, host });
         if let Some(former) = before.as_ref().map(|before| before.boot_id).filter(|former| *former != hello.boot_id) {
             self.emit(Event::NodeRebooted { node: id, name });
-            self.note_former_boot(id, former);
+            if self.state.has(Feature::CloneDetection) {
+                let boots = &mut self.node_mut(id)?.former_boots;
+                boots.insert(0, former);
+                boots.truncate(MAX_FORMER_BOOTS);
+            }
             self.note_reboot_in_step(id);
         }
-        // The agent reports these services again if they still exist.
-        self.state.added.0.left_behind.remove(&id);
         self.update_memberships(hello, before.as_ref())?;
         self.restart_step_deadlines(id);
         self.refresh_lock(id);
@@ -91,12 +101,10 @@ impl Transition<'_> {
             node.session().is_some() || self.state.deadlines.get(&DeadlineKey::StaleAfter(node.id)).is_some()
         };
         // Cloned disks have the same locus, but each machine has its own boot id.
-        let is_clone =
-            self.state.added().former_boots.get(&hello.node).is_some_and(|boots| boots.contains(&hello.boot_id))
-                && self.state.nodes.get(&hello.node).is_some_and(|node| node.boot_id != hello.boot_id);
+        let is_clone = |node: &Node| node.boot_id != hello.boot_id && node.former_boots.contains(&hello.boot_id);
         match self.state.nodes.get(&hello.node) {
             // A hello from the same disk is accepted: the disk's lock admits one agent, so the older session is dead.
-            Some(node) if is_there(node) && (node.identity_locus != hello.identity_locus || is_clone) => {
+            Some(node) if is_there(node) && (node.identity_locus != hello.identity_locus || is_clone(node)) => {
                 Err(Rejection::IdentityInUse {
                     node: node.id,
                     name: node.name.clone(),
@@ -128,7 +136,7 @@ impl Transition<'_> {
             self.update_service(id, status)?;
         }
         // The hello may not name this group, but the group's indexes must still see that the node is back.
-        if let Some(group) = token_group.filter(|_| self.has_level_3()) {
+        if let Some(group) = token_group.filter(|_| self.state.has(Feature::StepIndexes)) {
             self.touch_member(&group, id);
         }
         Ok(())
@@ -148,12 +156,13 @@ impl Transition<'_> {
         let name = self.state.name_of(id);
         self.emit(Event::StepRebooted { rollout, group, node: id, name, reboots });
         // In these phases the agent fails the step itself and restarts the earlier release.
-        let is_left_to_agent = self.has_level_2() && matches!(phase, Phase::Installing | Phase::Rebooting);
+        let is_left_to_agent =
+            self.state.has(Feature::AgentEndsRebootLoop) && matches!(phase, Phase::Installing | Phase::Rebooting);
         if reboots > max_reboots && !is_left_to_agent {
             let failure = StepFailure {
                 phase,
                 reason: "max_reboots".to_owned(),
-                detail: format!("the machine rebooted {reboots} times in this step; max_reboots is {max_reboots}"),
+                detail: Cause::TooManyReboots { reboots, max_reboots }.into(),
                 output: String::new(),
             };
             self.fail_step(rollout, id, failure);
@@ -269,7 +278,6 @@ impl Transition<'_> {
             self.remove_member(id, &group);
         }
         self.state.nodes.remove(&id);
-        self.forget_node(id);
         self.revoke_node(id);
         self.find_hosted(id);
         self.state.node_names.remove(&name);
@@ -277,8 +285,8 @@ impl Transition<'_> {
         self.state.deadlines.clear(&DeadlineKey::LostAfter(id));
         self.state.alarms.clear(&AlarmKey::ReleaseNode(id));
         self.state.removed_nodes.insert(id, self.now);
-        // Trimming reads the whole map, so level 3 trims in batches.
-        let slack = if self.has_level_3() { MAX_REMOVED_NODES / 10 } else { 0 };
+        // Trimming reads the whole map, so it happens in batches.
+        let slack = if self.state.has(Feature::BatchedTrimming) { MAX_REMOVED_NODES / 10 } else { 0 };
         if self.state.removed_nodes.len() > MAX_REMOVED_NODES + slack {
             self.forget_oldest_removed_nodes();
         }

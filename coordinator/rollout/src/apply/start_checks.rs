@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{Digest, ReleaseIdent};
 
-use crate::{Group, NameList, Order, Rejection, State};
+use crate::{Cause, Group, NameList, Order, Rejection, State};
 
 impl State {
     /// Checks that `group` may move to `target`, and returns the digest that the target must have.
@@ -45,9 +45,9 @@ impl State {
                 let names: BTreeSet<&str> = members().map(|node| node.name.as_str()).collect();
                 let unknown = group.policy.inventory.iter().find(|name| !names.contains(name.as_str()));
                 let problem = match (unknown, missing.is_empty()) {
-                    (Some(name), _) => format!("{name} is no member"),
+                    (Some(name), _) => Cause::UnknownMember { name: name.clone() }.into(),
                     (None, false) => {
-                        format!("it doesn't name {}", NameList::of(missing.iter().copied(), missing.len()))
+                        Cause::MembersMissing { nodes: NameList::of(missing.iter().copied(), missing.len()) }.into()
                     }
                     (None, true) => return Ok(()),
                 };

@@ -7,8 +7,8 @@ use rollcall_ident::{Fence, GroupName, Millis, NodeId, RolloutId};
 use super::Transition;
 use crate::gate::{self, Candidate};
 use crate::planted::{Planted, is_planted};
-use crate::state::{DeadlineKey, Instance, PauseCause, Phase, Step, StepFailure, Token, Turn, Way};
-use crate::{Event, Policy, Rejection, Reply, Stamp};
+use crate::state::{DeadlineKey, Instance, PauseCause, Phase, Rollout, Step, StepFailure, Token, Turn, Way};
+use crate::{Cause, Event, Policy, Rejection, Reply, Stamp};
 
 /// The failure reason of a step whose token was revoked.
 pub(super) const REVOKED: &str = "revoked";
@@ -38,21 +38,12 @@ impl Transition<'_> {
         self.touch_other_hosts(node);
         self.take_batch_slot(id, is_new);
         let step = self.step_mut(id, node);
-        step.attempt += 1;
-        step.fence = Some(fence);
+        step.begin_attempt(fence);
         if !step.is_disturbed {
             step.origin.clone_from(&from);
         }
         step.from = from;
         step.batch = step.batch.or(batch);
-        step.turn = None;
-        step.instance = None;
-        step.healthy_since = None;
-        step.is_soaked = false;
-        step.is_finishing = false;
-        step.reboots = 0;
-        step.timings = None;
-        self.forget_attempt(id, node);
         self.touch_machine(node);
         let name = self.state.name_of(node);
         self.emit(Event::TokenGranted { rollout: id, group: group.clone(), node, name, fence });
@@ -158,7 +149,10 @@ impl Transition<'_> {
     }
 
     /// Orders a step to turn back. The agent undoes its work and reports that.
-    pub(super) fn turn(&mut self, id: RolloutId, node: NodeId, turn: Turn) {
+    pub(super) fn turn(&mut self, id: RolloutId, node: NodeId, mut turn: Turn) {
+        if let Turn::Fail { detail, .. } = &mut turn {
+            *detail = self.stored(detail.clone());
+        }
         let step = self.step_mut(id, node);
         // A skip or a failure overrides a give-back. Nothing else replaces an earlier turn.
         if step.turn.as_ref().is_some_and(|earlier| *earlier != Turn::GiveBack || turn == Turn::GiveBack) {
@@ -173,11 +167,12 @@ impl Transition<'_> {
     }
 
     /// Fails the current attempt. Queues the step again if attempts remain, and otherwise applies `failure_action`.
-    pub(super) fn fail_step(&mut self, id: RolloutId, node: NodeId, failure: StepFailure) {
+    pub(super) fn fail_step(&mut self, id: RolloutId, node: NodeId, mut failure: StepFailure) {
+        failure.detail = self.stored(failure.detail);
         let max_attempts = self.policy_of(id).max_attempts;
         let is_obsolete = self.is_obsolete(id, node);
         let is_revoked = failure.reason == REVOKED;
-        let why = format!("the step of {} failed: {}", self.state.name_of(node), failure.reason);
+        let why = Cause::StepFailed { node: self.state.name_of(node), failure: failure.reason.clone() }.into();
         let step = self.step_mut(id, node);
         step.failures += 1;
         let may_try_again = step.failures < max_attempts && !is_obsolete && !is_revoked;
@@ -255,8 +250,13 @@ impl Transition<'_> {
     /// # Panics
     /// If the step does not exist.
     pub(super) fn step_mut(&mut self, id: RolloutId, node: NodeId) -> &mut Step {
-        let rollout = self.state.rollouts.get_mut(&id).expect("the caller looked the rollout up");
-        rollout.steps.get_mut(&node).expect("the caller looked the step up")
+        self.rollout_mut(id).steps.get_mut(&node).expect("the caller looked the step up")
+    }
+
+    /// # Panics
+    /// If the rollout does not exist.
+    pub(super) fn rollout_mut(&mut self, id: RolloutId) -> &mut Rollout {
+        self.state.rollouts.get_mut(&id).expect("the caller looked the rollout up")
     }
 
     /// The policy of the rollout's group, or the default if the group does not exist.

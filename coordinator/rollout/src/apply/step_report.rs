@@ -40,7 +40,7 @@ impl Transition<'_> {
             }
             Report::Machine(claim) => self.apply_claim(report.node, report.epoch, claim.as_ref()),
             Report::LeftBehind(groups) => {
-                self.state.added.0.left_behind.insert(report.node, groups.clone());
+                self.node_mut(report.node)?.left_behind.clone_from(groups);
                 Ok(())
             }
         }
@@ -203,7 +203,7 @@ impl Transition<'_> {
             StepEvent::TurnedBack => self.note_turned_back(id, node, phase, turn).ok_or_else(refused),
             StepEvent::Failed { reason, .. } if self.requeue_refused_reboot(id, node, reason) => Ok(()),
             StepEvent::Failed { phase, reason, detail, output } => {
-                let (reason, detail, output) = (reason.clone(), detail.clone(), output.clone());
+                let (reason, detail, output) = (reason.clone(), detail.as_str().into(), output.clone());
                 self.fail_step(id, node, StepFailure { phase: *phase, reason, detail, output });
                 Ok(())
             }

@@ -1,13 +1,13 @@
 //! Verification of a step. The new process must run the target, stay healthy for `min_healthy_time` (the soak), and
 //! still be healthy when the agent's last hook ends.
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{Feature, NodeId, RolloutId};
 
 use super::Transition;
 use crate::gate::Candidate;
 use crate::planted::{Planted, is_planted};
 use crate::state::{DeadlineKey, Phase, StepFailure};
-use crate::{Event, Stamp};
+use crate::{Cause, CheckedStatus, Event, Reason, Rejection, Stamp};
 
 /// The condition of the process under verification.
 struct ProcessCondition {
@@ -40,11 +40,10 @@ impl Transition<'_> {
                 self.state.deadlines.set(key, soaked_at);
             }
             (false, Some(_)) if !is_planted(Planted::SoakGoesOn) => {
-                self.step_mut(id, node).healthy_since = None;
-                self.forget_confirmation(id, node);
+                self.step_mut(id, node).reset_soak();
                 self.state.deadlines.clear(&key);
                 let detail =
-                    if self.is_connected(node) { self.health_detail(id, node) } else { "it is away".to_owned() };
+                    if self.is_connected(node) { self.health_detail(id, node) } else { Cause::NodeAway.into() };
                 self.lose_soak(id, node, detail);
             }
             (true, Some(_)) | (false, _) => {}
@@ -58,9 +57,8 @@ impl Transition<'_> {
         if step.phase != Phase::Verifying {
             return None;
         }
-        let runs_the_target =
-            service.instance.as_ref().is_some_and(|it| self.state.proves_restart(rollout, node.id, it))
-                && service.release.as_ref() == Some(rollout.target_of(step));
+        let runs_the_target = service.instance.as_ref().is_some_and(|it| rollout.proves_restart(step, it))
+            && service.release.as_ref() == Some(rollout.target_of(step));
         let is_same_process = service.instance == step.instance;
         let is_healthy = node.health_of(service).is_good(group.policy.on_warning) && node.session().is_some();
         Some(ProcessCondition {
@@ -78,15 +76,15 @@ impl Transition<'_> {
         let instance = service.and_then(|service| service.instance.clone());
         let step = self.step_mut(id, node);
         step.instance = instance;
-        if !is_planted(Planted::SoakGoesOn) && step.healthy_since.take().is_some() {
+        if !is_planted(Planted::SoakGoesOn) && step.healthy_since.is_some() {
+            step.reset_soak();
             self.state.deadlines.clear(&DeadlineKey::MinHealthyTime(id, node));
-            self.forget_confirmation(id, node);
-            self.lose_soak(id, node, "another process of the release runs".to_owned());
+            self.lose_soak(id, node, Cause::ProcessReplaced.into());
         }
     }
 
     /// Revokes a completed soak. The step gets a new `healthy_deadline` to complete another.
-    fn lose_soak(&mut self, id: RolloutId, node: NodeId, detail: String) {
+    fn lose_soak(&mut self, id: RolloutId, node: NodeId, detail: Reason) {
         let step = self.step_mut(id, node);
         if !std::mem::replace(&mut step.is_soaked, false) {
             return;
@@ -104,6 +102,45 @@ impl Transition<'_> {
                 self.end_obsolete_step(id, node);
             }
         }
+    }
+
+    /// Handles the end of `min_healthy_time`. The last good sample may be old, so the agent is asked for another health
+    /// check if it supports that. A good result completes the soak.
+    pub(super) fn end_soak(&mut self, id: RolloutId, node: NodeId) {
+        let confirms = self.step(id, node).confirms_health;
+        let is_unconfirmed = !confirms && self.state.has(Feature::ConfirmedSoak);
+        if self.state.nodes[&node].is_soak_unconfirmed != is_unconfirmed
+            && let Ok(node) = self.node_mut(node)
+        {
+            node.is_soak_unconfirmed = is_unconfirmed;
+        }
+        let has_soak = self.policy_of(id).min_healthy_time.0 > 0;
+        if confirms && !has_soak {
+            // The sample that began the soak has just ended.
+            self.step_mut(id, node).is_confirmed = true;
+        }
+        if !confirms || !has_soak || is_planted(Planted::SilenceCounts) {
+            return self.note_soaked(id, node);
+        }
+        self.step_mut(id, node).confirmation_asked = Some(self.revision);
+        self.touched.insert(self.state.rollouts[&id].group.clone());
+    }
+
+    pub(super) fn apply_checked_status(&mut self, node: NodeId, report: &CheckedStatus) -> Result<(), Rejection> {
+        self.update_service(node, &report.status)?;
+        self.note_lock_check(node, report);
+        let token = self.state.tokens.get(&node).filter(|token| token.group == report.status.group);
+        let Some(id) = token.map(|token| token.rollout) else { return Ok(()) };
+        let step = self.step_mut(id, node);
+        step.hook_says.clone_from(&report.hook_says);
+        if !step.is_soaked {
+            step.confirms_health = report.confirmed.is_some();
+        }
+        if step.confirmation_asked.take_if(|asked| Some(*asked) == report.confirmed).is_some() {
+            step.is_confirmed = true;
+            self.note_soaked(id, node);
+        }
+        Ok(())
     }
 
     /// Marks the soak as complete, which orders the agent to finish.
@@ -138,7 +175,7 @@ impl Transition<'_> {
     }
 
     /// Fails a verification whose result is no longer needed.
-    pub(super) fn fail_verification(&mut self, id: RolloutId, node: NodeId, reason: String, detail: String) {
+    pub(super) fn fail_verification(&mut self, id: RolloutId, node: NodeId, reason: String, detail: Reason) {
         self.fail_step(id, node, StepFailure { phase: Phase::Verifying, reason, detail, output: String::new() });
     }
 }

@@ -3,9 +3,9 @@
 use rollcall_ident::{FreezeId, GroupName, Revision, WallTime, WindowId};
 
 use super::Transition;
-use crate::schedule::{Closed, Freeze, Window, covering, in_words, openness};
+use crate::schedule::{Closed, Freeze, Window, covering, openness};
 use crate::state::AlarmKey;
-use crate::{Event, Rejection, Reply};
+use crate::{Cause, Event, Reason, Rejection, Reply, Time};
 
 impl Transition<'_> {
     pub(super) fn add_window(&mut self, name: &GroupName, window: &Window) -> Result<Reply, Rejection> {
@@ -13,7 +13,9 @@ impl Transition<'_> {
         self.expect_unchanged_since(group.modified_revision)?;
         window.validate().map_err(|(field, problem)| invalid(name, field, problem))?;
         if let Some((id, _)) = group.windows.iter().find(|(_, known)| *known == window) {
-            return Err(Rejection::AlreadySo(format!("window {id} of {name} is {window}")));
+            return Err(Rejection::AlreadySo(
+                Cause::WindowExists { id: *id, group: name.clone(), window: window.clone() }.into(),
+            ));
         }
         let id = self.put_window(name, window.clone());
         self.update_openness(name);
@@ -38,7 +40,7 @@ impl Transition<'_> {
         for (i, window) in windows.iter().enumerate() {
             window.validate().map_err(|(field, problem)| invalid(name, field, problem))?;
             if windows.iter().take(i).any(|earlier| earlier == window) {
-                return Err(invalid(name, "days", format!("{window} stands there twice")));
+                return Err(invalid(name, "days", Cause::WindowTwice { window: window.clone() }.into()));
             }
         }
         let Some(group) = self.state.groups.get(name) else { return Ok(()) };
@@ -82,7 +84,7 @@ impl Transition<'_> {
         }
         let from = from.unwrap_or(self.now.wall_time);
         if let Some(until) = until.filter(|until| *until <= from) {
-            let problem = format!("{} isn't after its beginning, {}", in_words(until), in_words(from));
+            let problem = Cause::EndsBeforeStart { until: Time(until), from: Time(from) }.into();
             return Err(Rejection::InvalidTime { field: "until".to_owned(), problem });
         }
         self.expect_future("until", until)?;
@@ -144,8 +146,8 @@ impl Transition<'_> {
         match found.closed {
             Some(closed) if was_open => {
                 let why = match closed {
-                    Closed::OutsideWindow { .. } => "no window is open".to_owned(),
-                    Closed::Frozen { freeze, .. } => format!("freeze {freeze}"),
+                    Closed::OutsideWindow { .. } => Cause::OutsideWindow.into(),
+                    Closed::Frozen { freeze, .. } => Cause::Frozen { freeze }.into(),
                 };
                 self.emit(Event::GroupClosed { group: name.clone(), why });
                 self.turn_back_uncommitted(rollout);
@@ -161,6 +163,6 @@ impl Transition<'_> {
     }
 }
 
-fn invalid(group: &GroupName, field: &str, problem: String) -> Rejection {
+fn invalid(group: &GroupName, field: &str, problem: Reason) -> Rejection {
     Rejection::InvalidGroup { group: group.clone(), field: format!("window.{field}"), problem }
 }

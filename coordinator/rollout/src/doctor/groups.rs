@@ -44,11 +44,11 @@ pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
             }
             let Some(service) = node.services.get(&group.name) else { continue };
             let (name, health, lasts) = (&node.name, node.health_of(service), context.lasts(service.health_since));
-            let detail = because(Some(service.health_detail.as_str()).filter(|detail| !detail.is_empty()));
+            let detail = because(Some(service.health_detail.to_string().as_str()).filter(|detail| !detail.is_empty()));
             let hinders = waits.map_or_else(String::new, |rollout| format!("; {} waits for it", rollout.id));
             let text = format!("{} is {health} for {lasts}{detail}{hinders}", group.name);
             let advice = match node.health_override {
-                Some(_) => format!("`rollcall node set-health {name} auto` lets its checks count again"),
+                Some(_) => format!("run `rollcall node set-health {name} auto` to use its health checks again"),
                 None => format!(
                     "repair it on its machine; if its check is wrong: `rollcall node set-health {name} healthy --reason WHY`"
                 ),
@@ -63,7 +63,7 @@ pub(super) fn every_member_held(context: &Context<'_>, found: &mut Findings) {
         let mut members = context.state.members(group).map(|(node, _)| node).peekable();
         let Some(first) = members.peek().map(|node| node.name.clone()) else { continue };
         if members.all(|node| node.hold.is_some()) {
-            let advice = format!("`rollcall node release {first}`, and the others");
+            let advice = format!("run `rollcall node release {first}`, and release the others too");
             found.add(error_if_blocking(rollout), of_group(group), "every member of it is held".to_owned(), advice);
         }
     }
@@ -94,9 +94,9 @@ fn misfit_of_inventory(inventory: &[String], members: &[&Node]) -> Option<String
     match (missing, unknown) {
         (None, None) => None,
         (Some(missing), None) => Some(format!("the inventory doesn't name {missing}")),
-        (None, Some(unknown)) => Some(format!("the inventory names {unknown} in vain")),
+        (None, Some(unknown)) => Some(format!("the inventory names nodes that are not members: {unknown}")),
         (Some(missing), Some(unknown)) => {
-            Some(format!("the inventory doesn't name {missing}, and names {unknown} in vain"))
+            Some(format!("the inventory doesn't name {missing}, and names nodes that are not members: {unknown}"))
         }
     }
 }
@@ -110,8 +110,10 @@ pub(super) fn window_never_opens(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups().filter(|(group, _)| !group.windows.is_empty()) {
         let by_windows = openness(group.windows.values(), [], context.now.wall_time);
         if by_windows.closed == Some(Closed::OutsideWindow { opens_at: None }) {
-            let advice =
-                format!("`rollcall window list {0}`, and `rollcall window remove {0} ID` what is wrong", group.name);
+            let advice = format!(
+                "run `rollcall window list {0}`, and remove wrong windows with `rollcall window remove {0} ID`",
+                group.name
+            );
             let text = "none of its windows opens within the next week".to_owned();
             found.add(error_if_blocking(rollout), of_group(group), text, advice);
         }
@@ -126,7 +128,7 @@ pub(super) fn endless_freeze(context: &Context<'_>, found: &mut Findings) {
         let groups: Vec<String> = freeze.groups.iter().map(ToString::to_string).collect();
         let whom = if groups.is_empty() { "every group".to_owned() } else { groups.join(", ") };
         let text = format!("{} froze {whom} without an end{}", freeze.by.0, because(freeze.reason.as_deref()));
-        let advice = format!("`rollcall freeze lift {}` once it has served its purpose", freeze.id);
+        let advice = format!("run `rollcall freeze lift {}` when changes are allowed again", freeze.id);
         found.add(Severity::Warning, format!("freeze {}", freeze.id), text, advice);
     }
 }

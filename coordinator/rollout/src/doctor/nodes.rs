@@ -27,7 +27,7 @@ pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
 pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values() {
         let Presence::Departed { since } = node.presence else { continue };
-        let text = format!("departed: not heard of for {}", context.lasts(since));
+        let text = format!("departed: no contact for {}", context.lasts(since));
         let advice = format!("start its agent, or {} if the machine is gone for good", removal(context.state, node));
         found.add(Severity::Warning, of_node(node), text, advice);
     }
@@ -38,7 +38,8 @@ pub(super) fn node_held(context: &Context<'_>, found: &mut Findings) {
         let Some(hold) = node.hold.as_ref().filter(|hold| hold.until.is_none()) else { continue };
         let (by, lasts) = (&hold.by.0, context.lasts(hold.at));
         let text = format!("{by} has held it for {lasts}, without an end{}", because(hold.reason.as_deref()));
-        let advice = format!("`rollcall node release {}`; until then it isn't updated and uses the budget", node.name);
+        let advice =
+            format!("run `rollcall node release {}`; until then it isn't updated and uses the budget", node.name);
         found.add(Severity::Warning, of_node(node), text, advice);
     }
 }
@@ -48,8 +49,8 @@ pub(super) fn health_overridden(context: &Context<'_>, found: &mut Findings) {
         let Some(word) = &node.health_override else { continue };
         let what = if word.is_healthy { "healthy" } else { "unhealthy" };
         let (by, lasts) = (&word.by.0, context.lasts(word.at));
-        let text = format!("counts as {what} by the word of {by} for {lasts}{}", because(word.reason.as_deref()));
-        let advice = format!("`rollcall node set-health {} auto` lets its checks count again", node.name);
+        let text = format!("{by} set it to {what} {lasts} ago{}", because(word.reason.as_deref()));
+        let advice = format!("run `rollcall node set-health {} auto` to use its health checks again", node.name);
         found.add(Severity::Warning, of_node(node), text, advice);
     }
 }
@@ -69,7 +70,7 @@ pub(super) fn agent_versions(context: &Context<'_>, found: &mut Findings) {
 
 /// Agents of version 0.1.0.
 pub(super) fn health_not_confirmed(context: &Context<'_>, found: &mut Findings) {
-    let nodes = context.state.added().unconfirmed.keys().filter_map(|node| context.state.nodes.get(node));
+    let nodes = context.state.nodes.values().filter(|node| node.is_soak_unconfirmed);
     if let Some(names) = few(nodes.map(|node| node.name.as_str())) {
         let text = format!(
             "the agents of {names} don't check a service once more at the end of min_healthy_time: a step there succeeds by the \
@@ -80,9 +81,8 @@ pub(super) fn health_not_confirmed(context: &Context<'_>, found: &mut Findings) 
 }
 
 pub(super) fn service_left_behind(context: &Context<'_>, found: &mut Findings) {
-    for (node, groups) in context.state.added().left_behind.iter() {
-        let Some(node) = context.state.nodes.get(node).filter(|node| node.session().is_some()) else { continue };
-        for group in groups {
+    for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
+        for group in &node.left_behind {
             let text = format!(
                 "{group} was taken out of its agent's config: what still runs of it isn't started again, checked or updated"
             );

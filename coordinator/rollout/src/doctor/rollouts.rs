@@ -72,7 +72,9 @@ pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
         let Some(quarantine) = context.state.quarantined(target) else { continue };
         let text = format!("its target {target} is in quarantine: {}; no step to it begins", quarantine.reason);
         let advice = match rollout {
-            Some(rollout) => format!("`rollcall rollout abort {}`, or start a rollout to a good release", rollout.id),
+            Some(rollout) => {
+                format!("run `rollcall rollout abort {}`, or start a rollout to a good release", rollout.id)
+            }
             None => format!("start a rollout to a good release, or `rollcall quarantine remove {target}`"),
         };
         found.add(error_if_blocking(rollout), of_group(group), text, advice);
@@ -86,7 +88,7 @@ pub(super) fn release_not_fetched(context: &Context<'_>, found: &mut Findings) {
             continue;
         }
         let text = format!("{}, for {}", waiting.on, context.lasts(waiting.since));
-        let advice = "put the release, whole and with its digest, into the source of these nodes; they try again by \
+        let advice = "put an intact copy of the release into the source of these nodes; they try again by \
                       themselves";
         found.add(Severity::Error, format!("rollout {}", rollout.id), text, advice.to_owned());
     }
@@ -113,10 +115,12 @@ pub(super) fn stopped_half_way(context: &Context<'_>, findings: &mut Findings) {
     for (group, target) in half_way.filter_map(|(group, _)| Some((group, group.target.as_ref()?))) {
         let (astray, all) = (group.astray.len(), group.members.len());
         let text = format!(
-            "its last rollout, to {target}, ended before {astray} of {all} members ran it; nothing moves by itself"
+            "its last rollout, to {target}, ended before {astray} of {all} members ran it; no rollout starts automatically"
         );
-        let advice =
-            format!("`rollcall rollout undo {name}`, or `rollcall rollout start {name} --to IDENT`", name = group.name);
+        let advice = format!(
+            "run `rollcall rollout undo {name}`, or `rollcall rollout start {name} --to IDENT`",
+            name = group.name
+        );
         findings.add(Severity::Warning, of_group(group), text, advice);
     }
 }

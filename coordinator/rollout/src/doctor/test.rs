@@ -34,7 +34,7 @@ fn window_in_an_unknown_zone_never_opens() {
         config: None,
         windows: None,
     };
-    let command = Command::ApplyGroup { patch: patch.into() };
+    let command = Command::DeclareGroup { patch: patch.into() };
     let actor = Actor::coordinator();
     let proposal = Proposal { actor, reason: None, request_id: None, expected_revision: None, command };
     assert!(state.apply(Revision(1), &LogEntry::new(Stamp::default(), proposal)).outcome.is_ok());

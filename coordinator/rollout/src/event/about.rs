@@ -16,6 +16,7 @@ impl Event {
             | Self::RolloutResumed { group, .. }
             | Self::RolloutEnded { group, .. }
             | Self::RolloutNotStarted { group, .. }
+            | Self::StartRefused { group, .. }
             | Self::RolloutApproved { group, .. }
             | Self::RollbackBegun { group, .. }
             | Self::BatchDone { group, .. }
@@ -102,6 +103,7 @@ impl Event {
             | Self::StepTurned { rollout, .. }
             | Self::StepSoaked { rollout, .. }
             | Self::StepSoakLost { rollout, .. }
+            | Self::ServiceKilled { rollout, .. }
             | Self::StepFailed { rollout, .. }
             | Self::StepRebooted { rollout, .. }
             | Self::TokenGranted { rollout, .. }
@@ -127,6 +129,7 @@ impl Event {
             | Self::StepTurned { node, name, .. }
             | Self::StepSoaked { node, name, .. }
             | Self::StepSoakLost { node, name, .. }
+            | Self::ServiceKilled { node, name, .. }
             | Self::StepFailed { node, name, .. }
             | Self::StepRebooted { node, name, .. }
             | Self::TokenGranted { node, name, .. }

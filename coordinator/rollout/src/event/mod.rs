@@ -1,7 +1,10 @@
 //! Events, which form the history and the audit trail.
 
 mod about;
+mod causes;
 mod words;
+
+pub use causes::EventCause;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
@@ -10,7 +13,7 @@ use rollcall_ident::{
 };
 
 use crate::state::{Health, PauseCause, PeerStanding, Phase, RolloutKind, RolloutStatus, SkipCause, Turn};
-use crate::{Actor, Stamp};
+use crate::{Actor, Reason, Stamp};
 
 /// The events of one entry, with its time, actor and reason.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -83,6 +86,7 @@ pub enum Event {
         group: GroupName,
         status: RolloutStatus,
     },
+    /// [`Event::StartRefused`] as levels 1 to 5 store it.
     RolloutNotStarted {
         group: GroupName,
         target: ReleaseIdent,
@@ -96,7 +100,7 @@ pub enum Event {
     RollbackBegun {
         rollout: RolloutId,
         group: GroupName,
-        why: String,
+        why: Reason,
     },
     BatchDone {
         rollout: RolloutId,
@@ -118,14 +122,14 @@ pub enum Event {
         group: GroupName,
         node: NodeId,
         name: NodeName,
-        detail: String,
+        detail: Reason,
     },
     GroupOpened {
         group: GroupName,
     },
     GroupClosed {
         group: GroupName,
-        why: String,
+        why: Reason,
     },
     WindowAdded {
         group: GroupName,
@@ -143,7 +147,7 @@ pub enum Event {
     },
     ReleaseQuarantined {
         release: ReleaseIdent,
-        why: String,
+        why: Reason,
     },
     QuarantineLifted {
         release: ReleaseIdent,
@@ -186,7 +190,7 @@ pub enum Event {
         group: GroupName,
         node: NodeId,
         name: NodeName,
-        timeout: String,
+        timeout: Reason,
     },
     StepFailed {
         rollout: RolloutId,
@@ -195,7 +199,7 @@ pub enum Event {
         name: NodeName,
         phase: Phase,
         reason: String,
-        detail: String,
+        detail: Reason,
         output: String,
     },
     StepRebooted {
@@ -282,7 +286,7 @@ pub enum Event {
         group: GroupName,
         from: Health,
         to: Health,
-        detail: String,
+        detail: Reason,
     },
     RoleChanged {
         node: NodeId,
@@ -346,7 +350,7 @@ pub enum Event {
         group: GroupName,
         node: NodeId,
         name: NodeName,
-        detail: String,
+        detail: Reason,
     },
     FeatureLevelRaised {
         level: u32,
@@ -366,6 +370,13 @@ pub enum Event {
         name: NodeName,
         purpose: String,
         change: crate::LockChange,
+    },
+    /// An automatic start was refused.
+    #[strum(serialize = "rollout_not_started")]
+    StartRefused {
+        group: GroupName,
+        target: ReleaseIdent,
+        refusal: Box<crate::Rejection>,
     },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]

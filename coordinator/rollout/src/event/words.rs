@@ -7,7 +7,7 @@ use crate::PeerStanding;
 
 fn in_words(standing: PeerStanding) -> &'static str {
     match standing {
-        PeerStanding::Learner => "no voter",
+        PeerStanding::Learner => "a learner",
         PeerStanding::CaughtUp => "caught up",
         PeerStanding::Lagging => "far behind",
         PeerStanding::Silent => "silent",
@@ -19,11 +19,11 @@ impl fmt::Display for Event {
         match self {
             Self::ClusterInitialized { cluster_id } => write!(f, "cluster {cluster_id} initialised"),
             Self::ClusterRecovered { cluster_id, former_cluster_id: Some(former), former_revision, peer } => {
-                let kept = format!("all of {former} up to revision {former_revision}");
-                write!(f, "cluster {cluster_id} made of {kept}, with peer {peer} alone")
+                let kept = format!("{former} up to revision {former_revision}");
+                write!(f, "cluster {cluster_id} recovered from {kept}, with peer {peer} alone")
             }
             Self::ClusterRecovered { cluster_id, former_cluster_id: None, peer, .. } => {
-                write!(f, "cluster {cluster_id} made of an empty one, with peer {peer} alone")
+                write!(f, "cluster {cluster_id} recovered from an empty one, with peer {peer} alone")
             }
             Self::Access(event) => event.fmt(f),
             Self::PeerAdded { peer, address } => write!(f, "peer {peer} at {address} added"),
@@ -54,11 +54,12 @@ impl fmt::Display for Event {
                 write!(f, "{rollout} started: {kind} of {group} to {target}")
             }
             Self::RolloutPaused { rollout, cause, .. } => write!(f, "{rollout} paused: {cause}"),
-            Self::RolloutResumed { rollout, .. } => write!(f, "{rollout} goes on"),
+            Self::RolloutResumed { rollout, .. } => write!(f, "{rollout} resumed"),
             Self::RolloutEnded { rollout, status, .. } => write!(f, "{rollout} ended: {status}"),
             Self::RolloutNotStarted { target, detail, .. } => write!(f, "no rollout to {target}: {detail}"),
+            Self::StartRefused { target, refusal, .. } => write!(f, "no rollout to {target}: {refusal}"),
             Self::RolloutApproved { rollout, .. } => write!(f, "{rollout} approved"),
-            Self::RollbackBegun { rollout, why, .. } => write!(f, "{rollout} goes back: {why}"),
+            Self::RollbackBegun { rollout, why, .. } => write!(f, "{rollout} rolls back: {why}"),
             Self::BatchDone { rollout, batch, awaits_promotion: true, .. } => {
                 write!(f, "{rollout} batch {batch} done; the next one awaits its promotion")
             }
@@ -66,12 +67,12 @@ impl fmt::Display for Event {
             Self::BatchPromoted { rollout, batch, .. } => write!(f, "{rollout} batch {batch} promoted"),
             Self::NextAllowed { rollout, .. } => write!(f, "{rollout} may take its next step"),
             Self::MemberWentBad { rollout, name, detail, .. } => {
-                write!(f, "{name}, updated in {rollout}, went bad: {detail}")
+                write!(f, "{name} became unhealthy after its update in {rollout}: {detail}")
             }
             Self::GroupOpened { group } => write!(f, "{group} may be updated from now on"),
             Self::GroupClosed { group, why } => write!(f, "{group} may not be updated now: {why}"),
             Self::WindowAdded { group, window } => write!(f, "{group} has window {window}"),
-            Self::WindowRemoved { group, window } => write!(f, "{group} has no window {window} any more"),
+            Self::WindowRemoved { group, window } => write!(f, "window {window} of {group} removed"),
             Self::FreezeCreated { freeze } => write!(f, "freeze {freeze} created"),
             Self::FreezeLifted { freeze } => write!(f, "freeze {freeze} lifted"),
             Self::ReleaseQuarantined { release, why } => write!(f, "{release} quarantined: {why}"),
@@ -84,13 +85,13 @@ impl fmt::Display for Event {
             Self::NodeHeld { name, .. } => write!(f, "{name} held"),
             Self::NodeReleased { name, .. } => write!(f, "{name} released"),
             Self::HealthOverridden { name, is_healthy, .. } => match is_healthy {
-                Some(true) => write!(f, "{name} counts as healthy by an operator's word"),
-                Some(false) => write!(f, "{name} counts as unhealthy by an operator's word"),
-                None => write!(f, "the health of {name} is what its checks say"),
+                Some(true) => write!(f, "an operator set {name} to healthy"),
+                Some(false) => write!(f, "an operator set {name} to unhealthy"),
+                None => write!(f, "the health override of {name} was removed"),
             },
             Self::StepQueued { rollout, name, .. } => write!(f, "{name} queued in {rollout}"),
             Self::StepEntered { name, phase, .. } => write!(f, "{name} {phase}"),
-            Self::StepTurned { name, turn, .. } => write!(f, "{name} turned: {turn}"),
+            Self::StepTurned { name, turn, .. } => write!(f, "{name} turns back: {turn}"),
             Self::StepSoaked { name, .. } => write!(f, "{name} stayed healthy for min_healthy_time"),
             Self::FeatureLevelRaised { level } => write!(f, "the cluster uses feature level {level} from now on"),
             #[cfg(debug_assertions)]
@@ -118,13 +119,13 @@ impl fmt::Display for Event {
             Self::NodeDeparted { name, .. } => write!(f, "{name} departed"),
             Self::NodeRebooted { name, .. } => write!(f, "{name} rebooted"),
             Self::MemberJoined { name, group, .. } => write!(f, "{name} is a member of {group}"),
-            Self::MemberLeft { name, group, .. } => write!(f, "{name} is no member of {group} any more"),
+            Self::MemberLeft { name, group, .. } => write!(f, "{name} left {group}"),
             Self::HealthChanged { name, from, to, detail, .. } if detail.is_empty() => {
                 write!(f, "{name} {from} → {to}")
             }
             Self::HealthChanged { name, from, to, detail, .. } => write!(f, "{name} {from} → {to}: {detail}"),
             Self::RoleChanged { name, primary: true, .. } => write!(f, "{name} became primary"),
-            Self::RoleChanged { name, primary: false, .. } => write!(f, "{name} is no primary any more"),
+            Self::RoleChanged { name, primary: false, .. } => write!(f, "{name} stopped being primary"),
             Self::ReleaseChanged { name, to: Some(to), .. } => write!(f, "{name} runs {to}"),
             Self::ReleaseChanged { name, to: None, .. } => write!(f, "{name} runs no release any more"),
             Self::ReleasePrefetched { name, release, .. } => write!(f, "{name} has {release}"),

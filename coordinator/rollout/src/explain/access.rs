@@ -10,7 +10,7 @@ const MAX_APPROVERS: usize = 5;
 /// Says who may approve a rollout.
 pub(super) fn approval_advice(state: &State, rollout: &Rollout) -> String {
     let starters = Vec::from_iter(state.starters_of(rollout));
-    let advice = format!("`rollcall rollout approve {}` by someone other than {}", rollout.id, starters.join(", "));
+    let advice = format!("run `rollcall rollout approve {}` as someone other than {}", rollout.id, starters.join(", "));
     if state.access().mode != SecurityMode::Secure {
         return advice;
     }
@@ -21,7 +21,7 @@ pub(super) fn approval_advice(state: &State, rollout: &Rollout) -> String {
     });
     let names: Vec<&str> = approvers.take(MAX_APPROVERS).map(|(name, _)| name.as_str()).collect();
     if names.is_empty() {
-        format!("{advice}; nobody else may approve it: `rollcall invite user NAME --role approver`")
+        format!("{advice}; nobody else may approve it, so run `rollcall invite user NAME --role approver`")
     } else {
         format!("{advice}, such as {}", names.join(", "))
     }
@@ -32,7 +32,7 @@ impl Chain<'_> {
     pub(super) fn admin_only(&mut self, group: &Group) {
         if self.state.is_admin_only(&group.name) {
             let text = "it runs on a peer's machine, so only admins may change it or start its rollouts".to_owned();
-            let by = "an admin, or `rollcall group apply -f FILE --allow-operators`".to_owned();
+            let by = "ask an admin to do it, or to run `rollcall group apply -f FILE --allow-operators`".to_owned();
             self.link(1, format!("group {}", group.name), "group_hosts_peer", text, self.state.now, by);
         }
     }

@@ -7,6 +7,8 @@ use super::bad_members;
 use crate::gate::Candidate;
 use crate::{Node, PauseCause, Phase, Rollout, State, Step, WaitingOn};
 
+pub(super) const NO_ACTION: &str = "no action needed";
+
 /// The command that removes a lost node. It needs `--force` past commit point B.
 pub(crate) fn removal(state: &State, node: &Node) -> String {
     let token = state.tokens.get(&node.id);
@@ -32,97 +34,104 @@ fn skip_drain_hint(rollout: &Rollout) -> &'static str {
         step.failure.as_ref().is_some_and(|failure| matches!(failure.phase, Phase::Preparing | Phase::Draining))
     };
     let has_failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node)).any(is_at_hook);
-    if has_failed { " (with `--skip-drain` past a hook that always fails)" } else { "" }
+    if has_failed { " (add `--skip-drain` if the hook always fails)" } else { "" }
 }
 
-/// What ends the wait for `on`.
+/// What to do about a pause.
+fn advice_on_pause(state: &State, cause: PauseCause, rollout: &Rollout) -> String {
+    let (id, past) = (rollout.id, skip_drain_hint(rollout));
+    let resume = format!("run `rollcall rollout resume {id}`");
+    let can_roll_back = !rollout.is_one_way && !rollout.kind.is_restart() && rollout.going_back.is_none();
+    let abort = if can_roll_back { format!(" roll back with `rollcall rollout abort {id}`,") } else { String::new() };
+    match cause {
+        PauseCause::StepFailed | PauseCause::FailureRatio | PauseCause::RollbackFailed => format!(
+            "run `rollcall rollout retry {id}`{past},{abort} roll out a good release, or run `rollcall rollout stop {id}`"
+        ),
+        PauseCause::MemberUnhealthy if bad_members(state, id).is_empty() => {
+            format!("{resume}: its members are healthy again")
+        }
+        PauseCause::MemberUnhealthy => format!("repair these members and {resume},{abort} or roll out a good release"),
+        PauseCause::NodeAway => match away_members(state, rollout).first().and_then(|node| state.nodes.get(node)) {
+            Some(node) => format!(
+                "bring {0} back and {resume}; if it is permanently lost, run `rollcall rollout skip {id} --node {0}`, or {1} \
+                 and then resume; offline_policy = \"skip\" or \"wait\" avoids this pause for queued nodes",
+                node.name,
+                removal(state, node)
+            ),
+            None => format!("{resume}: all nodes are back"),
+        },
+        PauseCause::ServiceKilled => {
+            format!("{resume}; raise stop_timeout in the release's rollcall.toml to avoid the next kill")
+        }
+        PauseCause::Operator | PauseCause::ProgressDeadline => resume,
+    }
+}
+
+/// What to do about the wait for `on`, as an instruction.
 pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> String {
     let id = rollout.id;
-    // `abort` is not offered if the release forbids a rollback.
-    let past = skip_drain_hint(rollout);
-    let abort = if rollout.is_one_way || rollout.kind.is_restart() {
-        String::new()
-    } else {
-        format!(" or `rollcall rollout abort {id}`,")
+    let skip = |node| format!("`rollcall rollout skip {id} --node {node}`");
+    let hook = |name: &str, timeout: &str| {
+        format!(
+            "wait for its `{name}` hook or for {timeout}, or skip the hook with `rollcall rollout retry {id} --skip-drain`"
+        )
     };
     match on {
-        WaitingOn::Paused { causes } => causes.first().map_or_else(
-            || format!("`rollcall rollout resume {id}`"),
-            |cause| match cause {
-                PauseCause::StepFailed | PauseCause::FailureRatio => format!(
-                    "`rollcall rollout retry {id}`{past},{abort} or a rollout to a good release, or `rollcall rollout stop {id}`"
-                ),
-                PauseCause::RollbackFailed => {
-                    format!("`rollcall rollout retry {id}`, or a rollout to a good release, or `rollcall rollout stop {id}`")
-                }
-                PauseCause::MemberUnhealthy if bad_members(state, id).is_empty() => {
-                    format!("`rollcall rollout resume {id}`: its members are healthy again")
-                }
-                PauseCause::MemberUnhealthy => format!(
-                    "these members' health and `rollcall rollout resume {id}`,{abort} or a rollout to a good release"
-                ),
-                PauseCause::NodeAway => match away_members(state, rollout).first().and_then(|node| state.nodes.get(node)) {
-                    Some(node) => format!(
-                        "the return of {0} and `rollcall rollout resume {id}`; if it is permanently lost: `rollcall rollout skip {id} --node {0}`, or {1} and the resume; offline_policy = \"skip\" or \"wait\" avoids this pause for queued nodes",
-                        node.name,
-                        removal(state, node)
-                    ),
-                    None => format!("`rollcall rollout resume {id}`: nobody is away any more"),
-                },
-                PauseCause::ServiceKilled => format!(
-                    "`rollcall rollout resume {id}`; a longer stop_timeout in the release's rollcall.toml lets the service end"
-                ),
-                PauseCause::Operator | PauseCause::ProgressDeadline => format!("`rollcall rollout resume {id}`"),
-            },
-        ),
-        WaitingOn::Approval => approval_advice(state, rollout),
-        WaitingOn::Promotion { .. } => format!("`rollcall rollout promote {id}`, or `rollcall rollout abort {id}`"),
-        WaitingOn::Next => format!("`rollcall rollout next {id}`"),
-        WaitingOn::Delay => "the end of the delay".to_owned(),
-        WaitingOn::BatchRuns { .. } => "the success of all its steps".to_owned(),
-        WaitingOn::OutsideWindow { .. } => "its opening; `rollcall window list` shows the windows".to_owned(),
-        WaitingOn::Frozen { freeze, until: None, .. } => format!("`rollcall freeze lift {freeze}`"),
-        WaitingOn::Frozen { freeze, .. } => format!("its end, or `rollcall freeze lift {freeze}`"),
-        WaitingOn::Quarantined { release } => format!("`rollcall quarantine remove {release}`, or `rollcall rollout abort {id}`"),
-        WaitingOn::NodeHeld { node, .. } => format!("`rollcall node release {node}`, or `rollcall rollout skip {id} --node {node}`"),
-        WaitingOn::Ended => "a new rollout".to_owned(),
-        WaitingOn::Prefetching { .. } => "the end of the download".to_owned(),
-        WaitingOn::PrefetchFailed { .. } => {
-            "the release in the nodes' source, whole and with its digest; they try again by themselves".to_owned()
+        WaitingOn::Paused { causes } => {
+            advice_on_pause(state, causes.first().copied().unwrap_or(PauseCause::Operator), rollout)
         }
-        WaitingOn::BudgetExhausted { .. } => "these members' recovery; the rollout then continues automatically".to_owned(),
-        WaitingOn::StepRuns { phase: Phase::Preparing, .. } => format!(
-            "its `ready-to-update` hook's success; ready_timeout ends the wait, `rollcall rollout retry {id} --skip-drain` goes on without it"
-        ),
-        WaitingOn::StepRuns { phase: Phase::Draining, .. } => format!(
-            "the end of its `drain` hook; drain_timeout ends the wait, `rollcall rollout retry {id} --skip-drain` goes on without it"
-        ),
+        WaitingOn::Approval => approval_advice(state, rollout),
+        WaitingOn::Promotion { .. } => format!("run `rollcall rollout promote {id}` or `rollcall rollout abort {id}`"),
+        WaitingOn::Next => format!("run `rollcall rollout next {id}`"),
+        WaitingOn::Delay => "wait for the end of the delay".to_owned(),
+        WaitingOn::BatchRuns { .. } => "wait for the steps of this batch".to_owned(),
+        WaitingOn::OutsideWindow { .. } => "wait for the window; `rollcall window list` shows the windows".to_owned(),
+        WaitingOn::Frozen { freeze, until: None, .. } => format!("run `rollcall freeze lift {freeze}`"),
+        WaitingOn::Frozen { freeze, .. } => format!("wait for its end, or run `rollcall freeze lift {freeze}`"),
+        WaitingOn::Quarantined { release } => {
+            format!("run `rollcall quarantine remove {release}` or `rollcall rollout abort {id}`")
+        }
+        WaitingOn::NodeHeld { node, .. } => format!("run `rollcall node release {node}` or {}", skip(node)),
+        WaitingOn::Ended | WaitingOn::Nothing => NO_ACTION.to_owned(),
+        WaitingOn::Prefetching { .. } => "wait for the download".to_owned(),
+        WaitingOn::PrefetchFailed { .. } => {
+            "put an intact copy of the release into the nodes' source; they retry automatically".to_owned()
+        }
+        WaitingOn::BudgetExhausted { .. } => "repair these members, or wait until they recover".to_owned(),
+        WaitingOn::StepRuns { phase: Phase::Preparing, .. } => hook("ready-to-update", "ready_timeout"),
+        WaitingOn::StepRuns { phase: Phase::Draining, .. } => hook("drain", "drain_timeout"),
         WaitingOn::StepRuns { phase: Phase::Stopping, .. } => format!(
-            "the end of the service's process; `rollcall rollout retry {id} --kill` kills it, and what it hasn't saved is lost"
+            "wait for the service to stop, or kill it with `rollcall rollout retry {id} --kill`, which loses unsaved data"
         ),
         WaitingOn::StepsInFlight { .. } | WaitingOn::StepRuns { .. } | WaitingOn::TurningBack { .. } => {
-            "the step's next phase".to_owned()
+            "wait for the step's next phase".to_owned()
         }
-        WaitingOn::OrderTurn { .. } | WaitingOn::PrimaryLast { .. } => "their success".to_owned(),
-        WaitingOn::QuorumGuard { voters: 0, .. } => "a leader; `rollcall cluster status` shows whether there is one".to_owned(),
+        WaitingOn::OrderTurn { .. } | WaitingOn::PrimaryLast { .. } => "wait for the earlier steps".to_owned(),
+        WaitingOn::QuorumGuard { voters: 0, .. } => {
+            "wait for a leader; `rollcall cluster status` shows whether there is one".to_owned()
+        }
         WaitingOn::QuorumGuard { missing, .. } if missing.is_empty() => {
-            "peers on more machines; `rollcall cluster status` shows them".to_owned()
+            "add peers on other machines; `rollcall cluster status` shows them".to_owned()
         }
-        WaitingOn::QuorumGuard { .. } => "these peers' return; `rollcall cluster status` shows them".to_owned(),
-        WaitingOn::LeaderMoves { .. } => "the automatic leadership transfer; `rollcall cluster transfer-leader` does it too".to_owned(),
+        WaitingOn::QuorumGuard { .. } => "bring these peers back; `rollcall cluster status` shows them".to_owned(),
+        WaitingOn::LeaderMoves { .. } => {
+            "wait for the leadership transfer, or run `rollcall cluster transfer-leader`".to_owned()
+        }
         WaitingOn::NodeAway { node, .. } => {
-            let remove = state.node_named(node).map_or_else(String::new, |node| format!(", or {}", removal(state, node)));
-            format!("its agent's return; if it is permanently lost: `rollcall rollout skip {id} --node {node}`{remove}")
+            let remove =
+                state.node_named(node).map_or_else(String::new, |node| format!(" or {}", removal(state, node)));
+            format!("start its agent; if it is permanently lost, run {}{remove}", skip(node))
         }
-        WaitingOn::TokenElsewhere { rollout, .. } => format!("the end of its step in {rollout}"),
-        WaitingOn::HealthNotGood { .. } => "its health check's success; healthy_deadline fails the step".to_owned(),
-        WaitingOn::Soak { .. } => "min_healthy_time without one bad sample".to_owned(),
+        WaitingOn::TokenElsewhere { rollout, .. } => format!("wait for the end of its step in {rollout}"),
+        WaitingOn::HealthNotGood { .. } => {
+            "wait for a passing health check; the step fails at healthy_deadline".to_owned()
+        }
+        WaitingOn::Soak { .. } => "wait for min_healthy_time; a bad health check restarts it".to_owned(),
         WaitingOn::StepFailed { .. } => {
-            format!("`rollcall rollout retry {id}`{}, or a rollout to a good release", skip_drain_hint(rollout))
+            format!("run `rollcall rollout retry {id}`{}, or roll out a good release", skip_drain_hint(rollout))
         }
-        WaitingOn::Nothing => "the planner, immediately".to_owned(),
-        WaitingOn::NodeLocked { node } => format!("the end of its lock, or `rollcall token revoke {node} --force`"),
-        WaitingOn::AgentTooOld { node } => format!("an upgrade of its agent, or `rollcall rollout skip {id} --node {node}`"),
+        WaitingOn::NodeLocked { node } => format!("wait for its lock, or run `rollcall token revoke {node} --force`"),
+        WaitingOn::AgentTooOld { node } => format!("upgrade its agent, or run {}", skip(node)),
         WaitingOn::MachineNeeded { on, .. } => released_by(state, on, rollout),
     }
 }

@@ -13,11 +13,12 @@ impl Chain<'_> {
         let subject = format!("node {name}");
         if lock.phase.is_held() {
             let text = format!("it holds a lock for {purpose:?}, and waits for {on}");
-            let by = format!("healthy services after the command, or `rollcall token revoke {name} --force`");
+            let by =
+                format!("wait for the command and for healthy services, or run `rollcall token revoke {name} --force`");
             return self.link(depth, subject, "locked", text, lock.phase_since, by);
         }
         let text = format!("it wants a lock for {purpose:?}, and waits for {on}");
-        let by = format!("its turn; `rollcall token revoke {name}` cancels the request");
+        let by = format!("wait for its turn, or cancel the request with `rollcall token revoke {name}`");
         self.link(depth, subject, "lock_waiting", text, lock.requested_at, by);
         if let Err(WaitingOn::MachineNeeded { group, .. }) = may_lock(state, node) {
             self.locks_in(&state.groups[&group], depth + 1);

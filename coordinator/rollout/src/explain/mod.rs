@@ -6,7 +6,7 @@ mod advice;
 mod lock;
 
 pub(crate) use advice::removal;
-use advice::{away_members, released_by};
+use advice::{NO_ACTION, away_members, released_by};
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use crate::gate::{self, Candidate};
@@ -39,7 +39,7 @@ pub struct Explanation {
     pub text: String,
     /// When this state began.
     pub since: Stamp,
-    /// What ends the wait, with a command if there is one.
+    /// What to do, with a command if there is one.
     pub released_by: String,
     /// How deep in the chain; 0 is the subject asked for.
     pub depth: u32,
@@ -114,16 +114,7 @@ pub fn turns<'a>(state: &'a State, rollout: &'a Rollout) -> Vec<(&'a Step, Waiti
 /// Members that were updated by a rollout, and aren't healthy any more.
 #[must_use]
 pub(crate) fn bad_members(state: &State, id: RolloutId) -> Map<NodeId, ()> {
-    if let Some(indexed) = StepSet::WentBad.indexed(state, id) {
-        return indexed.clone();
-    }
-    let Some(rollout) = state.rollouts.get(&id) else { return Map::default() };
-    let unavailable = state.groups.get(&rollout.group).into_iter().flat_map(|group| group.unavailable.keys());
-    unavailable.filter(|node| StepSet::WentBad.includes(state, rollout, **node)).map(|node| (*node, ())).collect()
-}
-
-fn was_killed(state: &State, rollout: &Rollout, step: &Step) -> bool {
-    state.added().steps.get(&(rollout.id, step.node)).is_some_and(|notes| notes.was_killed)
+    state.rollouts.get(&id).map(|rollout| StepSet::WentBad.members(state, rollout)).unwrap_or_default()
 }
 
 /// Builds the chain.
@@ -142,19 +133,19 @@ impl Chain<'_> {
         let now = self.state.now;
         if let Some(active) = self.state.active_rollout(&group.name) {
             let (text, since) = (format!("{} is {}", active.id, active.status), active.started_at);
-            self.link(0, subject, "in_rollout", text, since, "its end".to_owned());
+            self.link(0, subject, "in_rollout", text, since, "see the rollout below".to_owned());
             return self.rollout(active, 1);
         }
-        let start = format!("`rollcall rollout start {} --to IDENT`", group.name);
+        let start = format!("run `rollcall rollout start {} --to IDENT`", group.name);
         match (&group.target, group.settled) {
             (Some(target), _) if group.members.is_empty() => {
-                let text = format!("it goes to {target}, and has no members");
-                let by = format!("a node whose agent's config names {}", group.name);
+                let text = format!("its target is {target}, and it has no members");
+                let by = format!("add {} to the config of an agent", group.name);
                 self.link(0, subject, "no_members", text, now, by);
             }
             (None, _) => {
                 let by = match &group.channel {
-                    Some(channel) => format!("`rollcall package promote IDENT {channel}`, or {start}"),
+                    Some(channel) => format!("run `rollcall package promote IDENT {channel}`, or {start}"),
                     None => start,
                 };
                 self.link(0, subject, "no_target", "it has never had a rollout".to_owned(), now, by);
@@ -162,22 +153,20 @@ impl Chain<'_> {
             (Some(target), true) => {
                 let left_out: Vec<&NodeId> = group.left_out.keys().collect();
                 let text = match self.names(&left_out) {
-                    None => format!("it is where it should be: {target}"),
+                    None => format!("it runs its target, {target}"),
                     Some(names) => {
-                        format!("it is where it should be: {target}, except for the members left out: {names}")
+                        format!("it runs its target, {target}, except for the members left out: {names}")
                     }
                 };
                 let since = self.last_end(&group.name).unwrap_or(now);
-                self.link(0, subject, "settled", text, since, "a new release".to_owned());
+                self.link(0, subject, "settled", text, since, NO_ACTION.to_owned());
             }
             (Some(target), false) => {
                 let last = self.state.latest_rollout(&group.name).filter(|last| !last.kind.is_restart());
                 let last = last.and_then(|last| Some((last, last.ended.as_ref()?)));
-                let how = last.map_or_else(
-                    || "didn't reach its end".to_owned(),
-                    |(_, ended)| format!("has ended: {}", ended.why),
-                );
-                let text = format!("its last rollout, to {target}, {how}; nothing moves by itself");
+                let how =
+                    last.map_or_else(|| "did not finish".to_owned(), |(_, ended)| format!("has ended: {}", ended.why));
+                let text = format!("its last rollout, to {target}, {how}; no rollout starts automatically");
                 let since = last.map_or(now, |(_, ended)| ended.at);
                 let by = if self.has_reached_another(group) {
                     format!("{start}, or `rollcall rollout undo {}`", group.name)
@@ -219,7 +208,7 @@ impl Chain<'_> {
         let subject = format!("rollout {}", rollout.id);
         if let Some(ended) = &rollout.ended {
             let text = format!("it has ended, {}: {}", rollout.status, ended.why);
-            self.link(depth, subject, "ended", text, ended.at, "a new rollout".to_owned());
+            self.link(depth, subject, "ended", text, ended.at, "start a new rollout to change the group".to_owned());
         } else {
             let on = waiting_on(self.state, rollout);
             let since = rollout.waiting.as_ref().map_or(rollout.started_at, |waiting| waiting.since);
@@ -229,14 +218,14 @@ impl Chain<'_> {
             };
             self.link(depth, subject.clone(), on.name(), text, since, released_by(self.state, &on, rollout));
             if let Some(back) = &rollout.going_back {
-                let text = format!("it goes back: {}", back.why);
+                let text = format!("it is rolling back: {}", back.why);
                 self.link(
                     depth + 1,
                     subject,
                     "going_back",
                     text,
                     back.at,
-                    "the return of every updated member".to_owned(),
+                    "wait until every updated member is rolled back".to_owned(),
                 );
             }
             self.paused_by(rollout, depth + 1);
@@ -248,7 +237,7 @@ impl Chain<'_> {
         for step in open {
             self.step(rollout, step, depth + 1);
         }
-        let killed = rollout.steps.values().filter(|step| was_killed(self.state, rollout, step));
+        let killed = rollout.steps.values().filter(|step| step.was_killed);
         for step in killed.take(MAX_STEPS).collect::<Vec<_>>() {
             self.kill(rollout, step, depth + 1);
         }
@@ -259,7 +248,7 @@ impl Chain<'_> {
         let subject = format!("node {}", self.state.name_of(step.node));
         let text =
             format!("its service did not stop in time in {} and was killed; unsaved data may be lost", rollout.id);
-        let by = "a check of its data; a longer stop_timeout in rollcall.toml avoids the next kill".to_owned();
+        let by = "check its data; raise stop_timeout in rollcall.toml to avoid the next kill".to_owned();
         self.link(depth, subject, "service_killed", text, step.phase_since, by);
     }
 
@@ -272,8 +261,8 @@ impl Chain<'_> {
             text.push_str(reason);
         }
         let by = match self.state.alarm(&AlarmKey::ResumeRollout(rollout.id)) {
-            Some(until) => format!("{}, or `rollcall rollout resume {}`", in_words(until), rollout.id),
-            None => format!("`rollcall rollout resume {}`", rollout.id),
+            Some(until) => format!("wait until {}, or run `rollcall rollout resume {}`", in_words(until), rollout.id),
+            None => format!("run `rollcall rollout resume {}`", rollout.id),
         };
         self.link(depth, format!("rollout {}", rollout.id), "operator", text, paused.at, by);
     }
@@ -313,9 +302,8 @@ impl Chain<'_> {
             (WaitingOn::StepRuns { .. }, phase) => format!("its step to {} is {phase}", rollout.target_of(step)),
             (_, phase) => format!("its step to {} is {phase} and waits on {on}", rollout.target_of(step)),
         };
-        let notes = self.state.added().steps.get(&(rollout.id, step.node));
-        if let Some(notes) = notes.filter(|notes| step.phase.holds_token() && !notes.hook_says.is_empty()) {
-            text.push_str(&format!("; the node reports: {}", notes.hook_says));
+        if step.phase.holds_token() && !step.hook_says.is_empty() {
+            text.push_str(&format!("; the node reports: {}", step.hook_says));
         }
         self.link(depth, subject, on.name(), text, step.phase_since, released_by(self.state, &on, rollout));
     }
@@ -325,11 +313,11 @@ impl Chain<'_> {
         match &node.presence {
             Presence::Present(session) => {
                 let text = format!("it is connected to peer {}", session.host);
-                self.link(depth, subject, "present", text, session.opened_at, "no action needed".to_owned());
+                self.link(depth, subject, "present", text, session.opened_at, NO_ACTION.to_owned());
             }
             Presence::Away { since } | Presence::Departed { since } => {
                 let reason = if node.is_departed() { "departed" } else { "away" };
-                let by = format!("its agent's return; {} if it is permanently lost", removal(self.state, node));
+                let by = format!("start its agent; if it is permanently lost, run {}", removal(self.state, node));
                 self.link(depth, subject, reason, "its agent isn't connected".to_owned(), *since, by);
                 self.missing_key(node, *since, depth + 1);
             }
@@ -344,19 +332,26 @@ impl Chain<'_> {
                     self.step(rollout, step, depth + 1);
                     if step.phase == Phase::Queued || step.phase == Phase::Failed {
                         self.rollout(rollout, depth + 2);
-                    } else if was_killed(self.state, rollout, step) {
+                    } else if step.was_killed {
                         self.kill(rollout, step, depth + 1);
                     }
                 }
                 None if rollout.unchanged.contains_key(&node.id) => {
                     let text = format!("it runs {} already, so it has no step in {}", rollout.target, rollout.id);
                     let subject = format!("node {}", node.name);
-                    self.link(depth + 1, subject, "unchanged", text, rollout.started_at, "a new release".to_owned());
+                    self.link(depth + 1, subject, "unchanged", text, rollout.started_at, NO_ACTION.to_owned());
                 }
                 None => {
                     let text = format!("it has no step in {}, the group's latest rollout", rollout.id);
                     let subject = format!("node {}", node.name);
-                    self.link(depth + 1, subject, "no_step", text, rollout.started_at, "a new rollout".to_owned());
+                    self.link(
+                        depth + 1,
+                        subject,
+                        "no_step",
+                        text,
+                        rollout.started_at,
+                        "start a new rollout to include it".to_owned(),
+                    );
                     self.rollout(rollout, depth + 2);
                 }
             }
@@ -371,8 +366,8 @@ impl Chain<'_> {
             text.push_str(reason);
         }
         let by = match hold.until {
-            Some(until) => format!("{}, or `rollcall node release {}`", in_words(until), node.name),
-            None => format!("`rollcall node release {}`", node.name),
+            Some(until) => format!("wait until {}, or run `rollcall node release {}`", in_words(until), node.name),
+            None => format!("run `rollcall node release {}`", node.name),
         };
         self.link(depth, format!("node {}", node.name), "held", text, hold.at, by);
     }
@@ -387,7 +382,7 @@ impl Chain<'_> {
                 Presence::Away { since } | Presence::Departed { since } => since,
                 Presence::Present(session) => session.opened_at,
             };
-            let by = format!("its agent's return; {} if it is permanently lost", removal(self.state, node));
+            let by = format!("start its agent; if it is permanently lost, run {}", removal(self.state, node));
             self.link(depth, format!("node {}", node.name), "away", text, since, by);
             return self.missing_key(node, since, depth + 1);
         }
@@ -395,19 +390,21 @@ impl Chain<'_> {
         let mut text = format!("{group} is {health}");
         if !service.health_detail.is_empty() {
             text.push_str(": ");
-            text.push_str(&service.health_detail);
+            text.push_str(&service.health_detail.to_string());
         }
         if let Some(word) = &node.health_override {
-            text.push_str(&format!("; {} said so, the checks say {}", word.by.0, service.health));
+            text.push_str(&format!("; {} set this, and the checks report {}", word.by.0, service.health));
         }
         let by = match health {
             crate::Health::Healthy | crate::Health::Critical if node.health_override.is_some() => {
-                format!("`rollcall node set-health {} auto`", node.name)
+                format!("run `rollcall node set-health {} auto`", node.name)
             }
-            crate::Health::Healthy => "no action needed".to_owned(),
-            crate::Health::Unprovisioned => "its first rollout".to_owned(),
-            crate::Health::Warning | crate::Health::Critical => "its health check's success".to_owned(),
-            crate::Health::Unknown => "a report from its agent".to_owned(),
+            crate::Health::Healthy => NO_ACTION.to_owned(),
+            crate::Health::Unprovisioned => "start a rollout to install it".to_owned(),
+            crate::Health::Warning | crate::Health::Critical => {
+                "repair the service, or wait until its health check passes".to_owned()
+            }
+            crate::Health::Unknown => "wait for a report from its agent".to_owned(),
         };
         let reason: &'static str = match health {
             crate::Health::Healthy => "healthy",

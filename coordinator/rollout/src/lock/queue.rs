@@ -31,7 +31,7 @@ pub(crate) struct QueuePlace {
 impl QueuePlace {
     /// The place that a lock should have now, if it can be granted at all.
     pub fn of(state: &State, node: &Node, lock: &Lock) -> Option<Self> {
-        if lock.phase != LockPhase::Waiting || !state.has_capable_agent(node) {
+        if lock.phase != LockPhase::Waiting || !node.has_capable_agent() {
             return None;
         }
         let groups = groups_of(state, node).map(|(group, service)| {
@@ -46,13 +46,13 @@ impl QueuePlace {
     }
 
     pub fn is_first(&self, state: &State) -> bool {
-        state.level_5().lock_queues.range(..self).next_back().is_none_or(|(before, ())| before.queue != self.queue)
+        state.lock_queues.range(..self).next_back().is_none_or(|(before, ())| before.queue != self.queue)
     }
 }
 
 /// The first node of each queue, oldest request first.
 pub(crate) fn first_in_queues(state: &State) -> impl Iterator<Item = &Node> {
-    let queues = &state.level_5().lock_queues;
+    let queues = &state.lock_queues;
     let next_queue = |place: &&QueuePlace| {
         let end = QueuePlace { requested_at: ClusterTime(u64::MAX), ..(*place).clone() };
         queues.range((Bound::Excluded(end), Bound::Unbounded)).next().map(|(place, ())| place)

@@ -60,7 +60,9 @@ pub fn lock_waits_for(state: &State, node: &Node, lock: &Lock) -> String {
         LockPhase::Draining => with("the services to drain", &lock.claim.detail),
         LockPhase::Running => with("the command", &lock.claim.detail),
         LockPhase::Verifying => match unhealthy_service(state, node) {
-            Some((group, service)) => with(&format!("{} to become healthy", group.name), &service.health_detail),
+            Some((group, service)) => {
+                with(&format!("{} to become healthy", group.name), &service.health_detail.to_string())
+            }
             None => "the services to stay healthy for min_healthy_time".to_owned(),
         },
         LockPhase::Finishing | LockPhase::TurningBack | LockPhase::Revoked => {

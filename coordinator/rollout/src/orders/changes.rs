@@ -26,7 +26,6 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
             _ => nodes.extend(was.into_iter().chain(is).flat_map(|rollout| rollout.steps.keys())),
         }
     }
-    nodes.extend(before.added().steps.changes(&after.added().steps).map(|((_, node), ..)| *node));
     nodes.extend(before.locks().changes(after.locks()).map(|(node, ..)| *node));
     // The first of a queue is told what it waits for, which can depend on anything.
     nodes.extend(first_in_queues(before).chain(first_in_queues(after)).map(|node| node.id));

@@ -6,7 +6,7 @@ mod changes;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use rollcall_ident::{Digest, Fence, GroupName, NodeId, PackageName, ReleaseIdent, Revision, RolloutId};
+use rollcall_ident::{Digest, Feature, Fence, GroupName, NodeId, PackageName, ReleaseIdent, Revision, RolloutId};
 
 use crate::state::{Phase, RebootAnswer, Rollout, RolloutKind, Step, Turn, Way};
 use crate::{LockOrder, State, WarningPolicy, lock};
@@ -134,8 +134,7 @@ pub enum Go {
 pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
     let node = state.nodes.get(&node)?;
     let groups = node.services.keys().map(|group| group_orders(state, node.id, group)).collect();
-    let machine =
-        (state.feature_level >= 5).then(|| MachineOrders { lock: lock::order_for(state, node).map(Box::new) });
+    let machine = state.has(Feature::Locks).then(|| MachineOrders { lock: lock::order_for(state, node).map(Box::new) });
     Some(Orders { revision: state.revision, groups, machine, highest_fence: node.highest_fence })
 }
 
@@ -200,7 +199,6 @@ fn step_order(state: &State, rollout: &Rollout, step: &Step, max_reboots: u32) -
         phase if phase.is_past_b() => Go::Replace,
         _ => Go::Prepare,
     };
-    let notes = state.added().steps.get(&(rollout.id, step.node));
     StepOrder {
         rollout: rollout.id,
         kind: kind_of(rollout, step),
@@ -215,13 +213,13 @@ fn step_order(state: &State, rollout: &Rollout, step: &Step, max_reboots: u32) -
         phase: step.phase,
         max_reboots,
         reboots: step.reboots,
-        confirm: notes.and_then(|notes| notes.confirmation_asked),
-        kill: notes.is_some_and(|notes| notes.kill_asked),
-        skip_hooks: notes.is_some_and(|notes| notes.skips_hooks),
-        reboot: match notes.and_then(|notes| notes.reboot) {
+        confirm: step.confirmation_asked,
+        kill: step.kill_asked,
+        skip_hooks: step.skips_hooks,
+        reboot: match step.reboot {
             Some(RebootAnswer::Granted) => RebootLeave::Granted,
             Some(RebootAnswer::Refused) => RebootLeave::Refused,
-            None if state.feature_level < 2 || step.phase == Phase::Rebooting => RebootLeave::NotNeeded,
+            None if !state.has(Feature::SharedReboots) || step.phase == Phase::Rebooting => RebootLeave::NotNeeded,
             None => RebootLeave::ToBeAsked,
         },
     }

@@ -55,76 +55,14 @@ pub enum UpdateCondition {
     TrackChannel,
 }
 
-/// Whether WARNING counts as healthy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
-#[strum(serialize_all = "kebab-case")]
-pub enum WarningPolicy {
-    /// A warning counts as unhealthy.
-    Fail,
-    /// A warning counts as healthy.
-    Pass,
+macro_rules! choices {
+    ($($(#[$doc:meta])+ $name:ident { $($(#[$about:meta])+ $variant:ident = $text:literal,)+ })+) => {
+        $($(#[$doc])+
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
+        pub enum $name {
+            $($(#[$about])+ #[strum(serialize = $text)] $variant,)+
+        })+
+    };
 }
 
-/// Who starts the next step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
-#[strum(serialize_all = "kebab-case")]
-pub enum Mode {
-    /// The planner, as soon as all gates are open.
-    Auto,
-    /// A person, with `rollout next`.
-    Manual,
-}
-
-/// What happens if a service is not ready or drained in time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
-#[strum(serialize_all = "kebab-case")]
-pub enum TimeoutAction {
-    /// The step fails, and the service keeps running.
-    Fail,
-    /// The step continues without waiting for the hook.
-    Force,
-}
-
-/// What a rollout does when its next member has departed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
-#[strum(serialize_all = "kebab-case")]
-pub enum OfflinePolicy {
-    /// It pauses.
-    Pause,
-    /// It waits for the node.
-    Wait,
-    /// It skips the node, which is caught up when it returns.
-    Skip,
-}
-
-/// What a failed step does to its rollout.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
-#[strum(serialize_all = "kebab-case")]
-pub enum FailureAction {
-    /// It pauses.
-    Pause,
-    /// It rolls back, or pauses if the release forbids that.
-    Rollback,
-    /// It continues within `max_failure_ratio`.
-    Continue,
-}
-
-/// What the demotion of its target does to a rollout.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
-#[strum(serialize_all = "kebab-case")]
-pub enum OnDemote {
-    /// It ends; nodes stay as they are.
-    Stop,
-    /// It rolls back.
-    Rollback,
-}
-
-/// What a rollout does after a service exceeded its `stop_timeout` and was killed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumString)]
-#[strum(serialize_all = "kebab-case")]
-pub enum KillAction {
-    /// It pauses after that step, because the next node could lose data too.
-    Pause,
-    /// It continues.
-    Continue,
-}
+rollcall_ident::policy_choices!(choices);

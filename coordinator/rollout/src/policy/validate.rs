@@ -3,13 +3,14 @@
 use rollcall_ident::Millis;
 
 use super::{Amount, FailureAction, Order, Policy, Ratio};
+use crate::{Cause, Reason};
 
 impl Policy {
     /// Checks the policy.
     ///
     /// # Errors
     /// The first invalid field, and a description of the problem.
-    pub fn validate(&self) -> Result<(), (&'static str, String)> {
+    pub fn validate(&self) -> Result<(), (&'static str, Reason)> {
         let positive = [
             ("success_threshold", self.success_threshold),
             ("failure_threshold", self.failure_threshold),
@@ -17,28 +18,22 @@ impl Policy {
             ("revision_history_limit", self.revision_history_limit),
         ];
         if let Some((field, _)) = positive.into_iter().find(|(_, value)| *value == 0) {
-            return Err((field, "must be at least 1".to_owned()));
+            return Err((field, Cause::BelowOne.into()));
         }
-        for (field, amount) in [("max_parallel", self.max_parallel), ("max_unavailable", self.max_unavailable)] {
-            amount.to_string().parse::<Amount>().map_err(|problem| (field, problem))?;
-        }
-        if let Some(problem) = self.batches.iter().find_map(|amount| amount.to_string().parse::<Amount>().err()) {
-            return Err(("batches", problem));
+        let limits = [("max_parallel", self.max_parallel), ("max_unavailable", self.max_unavailable)];
+        for (field, amount) in limits.into_iter().chain(self.batches.iter().map(|amount| ("batches", *amount))) {
+            amount.to_string().parse::<Amount>().map_err(|_| (field, Cause::InvalidAmount { amount }.into()))?;
         }
         if self.order == Order::Inventory && self.inventory.is_empty() {
-            return Err(("inventory", "order = \"inventory\" needs the names of the members here".to_owned()));
+            return Err(("inventory", Cause::InventoryEmpty.into()));
         }
         let mut names: Vec<&String> = self.inventory.iter().collect();
         names.sort();
         if let Some(pair) = names.windows(2).find(|pair| pair[0] == pair[1]) {
-            return Err(("inventory", format!("names {:?} twice", pair[0])));
+            return Err(("inventory", Cause::NamedTwice { name: pair[0].clone() }.into()));
         }
         if self.max_failure_ratio > Ratio::NONE && self.failure_action != FailureAction::Continue {
-            let problem = format!(
-                "has a meaning with failure_action = \"continue\" only, not {:?}",
-                self.failure_action.to_string()
-            );
-            return Err(("max_failure_ratio", problem));
+            return Err(("max_failure_ratio", Cause::RatioUnused { action: self.failure_action }.into()));
         }
         let ascending = [
             ("min_healthy_time", self.min_healthy_time),
@@ -54,18 +49,18 @@ impl Policy {
             ("stale_after", self.stale_after),
         ];
         match timeouts.into_iter().find(|(_, timeout)| timeout.0 == 0) {
-            Some((field, _)) => Err((field, "must be longer than 0s".to_owned())),
+            Some((field, _)) => Err((field, Cause::ZeroDuration.into())),
             None => Ok(()),
         }
     }
 }
 
 /// Each duration must be shorter than the next.
-fn ascends(durations: &[(&'static str, Millis)]) -> Result<(), (&'static str, String)> {
+fn ascends(durations: &[(&'static str, Millis)]) -> Result<(), (&'static str, Reason)> {
     match durations.windows(2).find(|pair| pair[0].1 >= pair[1].1) {
         Some(pair) => {
             let ((shorter, short), (longer, long)) = (pair[0], pair[1]);
-            Err((longer, format!("is {long}, and must be longer than {shorter}, which is {short}")))
+            Err((longer, Cause::NotLonger { value: long, other_key: shorter.to_owned(), other: short }.into()))
         }
         None => Ok(()),
     }
@@ -81,6 +76,6 @@ mod tests {
         let policy = Policy { healthy_deadline: Millis::from_secs(5), ..Policy::default() };
         let (field, problem) = policy.validate().unwrap_err();
         assert_eq!(field, "healthy_deadline");
-        assert_eq!(problem, "is 5s, and must be longer than min_healthy_time, which is 10s");
+        assert_eq!(problem.to_string(), "is 5s, and must be longer than min_healthy_time, which is 10s");
     }
 }

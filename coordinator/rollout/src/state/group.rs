@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bincode::{Decode, Encode};
 use rollcall_ident::{
     ChannelName, ConfigId, GroupName, Millis, NodeId, PackageName, ReleaseIdent, Revision, RolloutId, WindowId,
 };
@@ -10,7 +9,7 @@ use rollcall_ident::{
 use crate::{Closed, Map, Policy, PolicyPatch, UpdateCondition, Window};
 
 /// The nodes that run one package under one policy.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
     /// `service.group`
     pub name: GroupName,
@@ -71,7 +70,7 @@ impl Group {
 }
 
 /// The keys that a group file sets. Other keys keep their value or get their default.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupPatch {
     /// The group.
     pub name: GroupName,

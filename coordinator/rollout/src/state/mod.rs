@@ -1,55 +1,52 @@
 //! The replicated state: what every peer holds in memory, and every snapshot on disk.
 
-mod added;
 mod agenda;
 mod channel;
 mod deadline;
 mod deletions;
 mod group;
-mod level_3;
-mod level_5;
 mod node;
 mod outcomes;
 mod peer;
 mod phase;
 mod quarantine;
-mod request;
+mod records;
 mod rollout;
 mod step;
+mod step_set;
 mod tally;
 
-pub use added::{Added, RebootAnswer, StepNotes, StoredApart};
 pub(crate) use agenda::Agenda;
 pub use channel::{Channel, ChannelRelease};
 pub use deadline::{AlarmKey, DeadlineKey};
 pub(crate) use deletions::{Deletable, Deletions};
 pub use group::{Group, GroupPatch};
-pub use level_3::{EndRequest, Level3};
-pub(crate) use level_3::{StepIndex, StepSet};
-pub use level_5::Level5;
-pub(crate) use level_5::Replaced;
 pub use node::{Health, HealthOverride, Hold, Instance, Node, Prefetch, Presence, Service, Session};
 pub(crate) use outcomes::Outcomes;
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
 pub use quarantine::Quarantine;
-pub(crate) use request::{Requests, StoredRequest};
-pub use rollout::{Batch, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source};
-pub use step::{SkipCause, Step, StepFailure, StepTimings, Token, Turn, Way};
+pub use rollout::{
+    Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
+};
+pub(crate) use step::Replaced;
+pub use step::{RebootAnswer, SkipCause, Step, StepFailure, StepTimings, Token, Turn, Way};
+pub(crate) use step_set::{StepIndex, StepSet};
 pub use tally::Tally;
 
+use std::cmp::Ordering;
 use std::ops::Bound;
 
-use bincode::{Decode, Encode};
 use rollcall_ident::{
-    ChannelName, ClusterId, ClusterTime, Digest, FreezeId, GroupName, NodeId, NodeName, PeerId, ReleaseIdent,
+    ChannelName, ClusterId, ClusterTime, Digest, Feature, FreezeId, GroupName, NodeId, NodeName, PeerId, ReleaseIdent,
     RequestId, Revision, RolloutId, SessionEpoch, WallTime,
 };
 
-use crate::{Access, Actor, ChainHead, Freeze, KillAction, Map, Proof, Stamp};
+use crate::lock::QueuePlace;
+use crate::{Access, Actor, ChainHead, Freeze, Lock, Map, Proof, Stamp, legacy};
 
 /// The replicated state. A clone is cheap because it shares all maps.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct State {
     pub(crate) revision: Revision,
     pub(crate) now: Stamp,
@@ -69,22 +66,24 @@ pub struct State {
     pub(crate) channels: Map<ChannelName, Channel>,
     pub(crate) rollouts: Map<RolloutId, Rollout>,
     pub(crate) tokens: Map<NodeId, Token>,
+    pub(crate) locks: Map<NodeId, Lock>,
+    /// The waiting locks of connected nodes.
+    pub(crate) lock_queues: Map<QueuePlace, ()>,
+    /// Releases, without configuration, that announce a reboot or have asked for one.
+    pub(crate) rebooting_releases: Map<ReleaseIdent, ()>,
+    /// Rollouts whose next reboot is blocked, and the group that blocks it.
+    pub(crate) blocked_reboots: Map<RolloutId, GroupName>,
     pub(crate) sessions: Map<(PeerId, SessionEpoch), NodeId>,
     pub(crate) quarantine: Map<ReleaseIdent, Quarantine>,
     pub(crate) freezes: Map<FreezeId, Freeze>,
     pub(crate) deadlines: Agenda<ClusterTime, DeadlineKey>,
     pub(crate) alarms: Agenda<WallTime, AlarmKey>,
-    pub(crate) requests: Requests,
+    pub(crate) outcomes: Outcomes,
+    pub(crate) deletions: Deletions,
+    pub(crate) access: Access,
     /// The clusters that this one was recovered from, oldest first.
     pub(crate) former_clusters: Vec<ClusterId>,
-    /// What feature level 2 adds.
-    pub(crate) added: StoredApart<Added>,
-    /// What feature level 3 adds.
-    pub(crate) level_3: StoredApart<Level3>,
-    /// What feature level 4 adds.
-    pub(crate) access: StoredApart<Access>,
-    /// What feature level 5 adds.
-    pub(crate) level_5: StoredApart<Level5>,
+    pub(crate) legacy: legacy::Tables,
 }
 
 impl State {
@@ -112,22 +111,10 @@ impl State {
         self.feature_level
     }
 
-    /// What feature level 2 adds. A snapshot stores it apart from the rest.
+    /// Whether the cluster's level has this feature.
     #[must_use]
-    pub fn added(&self) -> &Added {
-        &self.added.0
-    }
-
-    /// Restores the section of level 2.
-    #[must_use]
-    pub fn with_added(self, added: Added) -> Self {
-        Self { added: StoredApart(added), ..self }
-    }
-
-    /// The group's `kill_action`. It defaults to `continue` for groups created below feature level 2.
-    #[must_use]
-    pub fn kill_action(&self, group: &GroupName) -> KillAction {
-        self.added().kill_actions.get(group).copied().unwrap_or(KillAction::Continue)
+    pub fn has(&self, feature: Feature) -> bool {
+        feature.is_in(self.feature_level)
     }
 
     /// Sets the feature level directly, for tests. Peers raise it through the log.
@@ -209,6 +196,16 @@ impl State {
         &self.tokens
     }
 
+    /// The lock that each node holds or waits for.
+    #[must_use]
+    pub fn locks(&self) -> &Map<NodeId, Lock> {
+        &self.locks
+    }
+
+    pub(crate) fn held_lock(&self, node: NodeId) -> Option<&Lock> {
+        self.locks().get(&node).filter(|lock| lock.phase.is_held())
+    }
+
     /// The sessions hosted by `peer`, oldest first.
     pub fn sessions_of(&self, peer: PeerId) -> impl Iterator<Item = (SessionEpoch, NodeId)> {
         self.sessions
@@ -237,10 +234,8 @@ impl State {
     #[must_use]
     pub fn node_removed_for(&self, proof: Proof, claimed: &Actor, id: &RequestId) -> Option<NodeId> {
         let owner = self.identify(proof, self.now).ok()?.actor(claimed);
-        match self.requests.get(id) {
-            Some(answered) => answered.command.removed_node(),
-            None => self.level_3().outcomes.get(owner.as_ref(), id, self.clock())?.removed_node,
-        }
+        let outcome = self.outcomes.get(owner.as_ref(), id, self.clock());
+        outcome.map_or_else(|| self.legacy.requests.removed_node(id), |outcome| outcome.removed_node)
     }
 
     /// The cluster time of the next deadline.
@@ -290,6 +285,11 @@ impl State {
         self.groups.get(group).and_then(|group| group.active_rollout).and_then(|id| self.rollouts.get(&id))
     }
 
+    /// The group's active rollout, unless it is a restart.
+    pub(crate) fn active_update(&self, group: &GroupName) -> Option<&Rollout> {
+        self.active_rollout(group).filter(|rollout| !rollout.kind.is_restart())
+    }
+
     /// The group's active rollout, or else its latest.
     #[must_use]
     pub fn latest_rollout(&self, group: &GroupName) -> Option<&Rollout> {
@@ -315,6 +315,22 @@ impl State {
     pub fn recorded_digest(&self, release: &ReleaseIdent) -> Option<Digest> {
         let release = release.bare();
         self.channels.values().find_map(|channel| channel.releases.get(&release).and_then(|found| found.digest))
+    }
+
+    /// The digest with which the group last reached a release. A node that downloads it later needs that digest.
+    pub(crate) fn reached_digest(&self, group: &GroupName, release: &ReleaseIdent) -> Option<Digest> {
+        if !self.has(Feature::InheritedDigests) {
+            return None;
+        }
+        let of_group = self.rollouts.values().rev().filter(|it| it.group == *group && !it.kind.is_restart());
+        let mut reached = of_group.filter(|it| it.is_active() || it.status == RolloutStatus::Succeeded);
+        reached.find(|it| it.target.bare() == release.bare())?.digest
+    }
+
+    /// Compares releases as this cluster does to choose the newer one.
+    #[must_use]
+    pub fn compare_releases(&self, a: &ReleaseIdent, b: &ReleaseIdent) -> Ordering {
+        if self.has(Feature::NaturalOrder) { a.cmp_by_version(b) } else { a.cmp(b) }
     }
 
     /// A node's name, or its id if it has been removed.

@@ -7,10 +7,10 @@ use rollcall_ident::{
     BootId, Fence, GroupName, NodeId, NodeName, PeerId, ReleaseIdent, Revision, SessionEpoch, WallTime,
 };
 
-use crate::{Actor, Map, Stamp, WarningPolicy};
+use crate::{Actor, Map, Reason, Stamp, WarningPolicy};
 
 /// A registered machine. It leaves the registry only by `node remove`.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
     /// The identity on its disk.
     pub id: NodeId,
@@ -24,8 +24,14 @@ pub struct Node {
     pub hosts_peer: Option<String>,
     /// Its current or last boot.
     pub boot_id: BootId,
+    /// Its earlier boots, newest first. Only a cloned machine can connect with one of them.
+    pub former_boots: Vec<BootId>,
     /// Version of its agent.
     pub agent_version: String,
+    /// Its last soak ended without a health check, because its agent is too old for that.
+    pub is_soak_unconfirmed: bool,
+    /// The latest session in which its agent has shown that it knows restarts and locks.
+    pub capable_session: Option<SessionEpoch>,
     /// Where it connected from.
     pub address: String,
     /// Free labels.
@@ -42,6 +48,8 @@ pub struct Node {
     pub health_override: Option<HealthOverride>,
     /// Its services by group.
     pub services: Map<GroupName, Service>,
+    /// Services that were taken out of its agent's config, but not retired.
+    pub left_behind: Vec<GroupName>,
 }
 
 /// An operator's order not to update a node.
@@ -108,6 +116,11 @@ impl Node {
         }
     }
 
+    /// Whether it is connected through an agent that knows restarts and locks.
+    pub(crate) fn has_capable_agent(&self) -> bool {
+        self.session().is_some_and(|session| self.capable_session == Some(session.epoch))
+    }
+
     /// The effective health: the override if there is one, or else the reported health.
     #[must_use]
     pub fn health_of(&self, service: &Service) -> Health {
@@ -155,7 +168,7 @@ impl Node {
 }
 
 /// The status of one service on a node.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Service {
     /// The current release. `None` means that the service never ran and does not count against the budget.
     pub release: Option<ReleaseIdent>,
@@ -164,7 +177,7 @@ pub struct Service {
     /// Its health.
     pub health: Health,
     /// The health check's message.
-    pub health_detail: String,
+    pub health_detail: Reason,
     /// When the health last changed.
     pub health_since: Stamp,
     /// Whether it calls itself primary.
@@ -193,7 +206,7 @@ impl Service {
             release: None,
             instance: None,
             health: Health::Unprovisioned,
-            health_detail: String::new(),
+            health_detail: Reason::default(),
             health_since: at,
             primary: false,
             priority: None,

@@ -1,4 +1,4 @@
-//! The outcomes of requests that carried an id, so that a retry gets the first outcome. Used from feature level 3 on.
+//! The outcomes of requests that carried an id, so that a retry gets the first outcome.
 //!
 //! An outcome is kept for [`RequestId::RETENTION`] of cluster time and never dropped early: a full table refuses new ids. An id that
 //! carries its time is kept until it counts as too old, so it is never applied twice.
@@ -9,6 +9,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, Millis, NodeId, RequestId, Revision};
 
 use crate::planted::{Planted, is_planted};
+use crate::released::oldest_form;
 use crate::{Actor, Command, Map, Rejection, Reply, Stamp};
 
 /// BOUND: outcomes in the table. That allows over 750 requests with an id per second, sustained.
@@ -74,7 +75,7 @@ impl Outcome {
     /// The first result, or `None` if the id was used for another command.
     pub fn result_of(&self, command: &Command) -> Option<Result<Reply, Rejection>> {
         let decode = || bincode::decode_from_slice(&self.result, bincode::config::standard());
-        (self.command == fingerprint(command)).then(|| decode().expect("`insert` encoded it").0)
+        (self.command == fingerprint(&*oldest_form(command))).then(|| decode().expect("`insert` encoded it").0)
     }
 }
 
@@ -116,7 +117,10 @@ impl Outcomes {
         let (removed_node, result) = (command.removed_node(), encode(result).into_boxed_slice());
         self.result_bytes += result.len() as u64;
         self.by_expiry.insert((kept_until, key), ());
-        self.by_id.insert(key, Outcome { revision, removed_node, kept_until, command: fingerprint(command), result });
+        self.by_id.insert(
+            key,
+            Outcome { revision, removed_node, kept_until, command: fingerprint(&*oldest_form(command)), result },
+        );
     }
 
     /// Removes some of the expired outcomes. Expiry sets no deadline, so an idle cluster still writes nothing.
@@ -173,6 +177,6 @@ mod tests {
 
     #[test]
     fn large_outcomes_fill_the_table_sooner() {
-        assert_eq!(capacity(&Err(Rejection::AlreadySo("x".repeat(1 << 19)))), 128);
+        assert_eq!(capacity(&Err(Rejection::AlreadySo("x".repeat(1 << 19).as_str().into()))), 128);
     }
 }

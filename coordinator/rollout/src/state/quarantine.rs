@@ -3,7 +3,7 @@
 use bincode::{Decode, Encode};
 use rollcall_ident::Revision;
 
-use crate::{Actor, Stamp};
+use crate::{Actor, Reason, Stamp};
 
 /// Why a release is quarantined.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -13,7 +13,7 @@ pub struct Quarantine {
     /// The operator, or the coordinator if the release failed.
     pub by: Actor,
     /// The reason.
-    pub reason: String,
+    pub reason: Reason,
     /// The revision that put it there.
     pub modified_revision: Revision,
 }

@@ -6,11 +6,11 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ChannelName, Digest, Fence, GroupName, NodeId, ReleaseIdent, Revision, RolloutId};
 
 use crate::queue::Rank;
-use crate::state::{Phase, Step, Tally, Way};
-use crate::{Actor, Map, Stamp, Waiting};
+use crate::state::{Instance, Phase, Step, StepIndex, Tally, Way};
+use crate::{Actor, Map, Reason, RolloutVerb, Stamp, Waiting};
 
 /// Moves a group to one release. Its target and id never change, and an ended rollout never restarts.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rollout {
     /// The revision that started it.
     pub id: RolloutId,
@@ -32,6 +32,8 @@ pub struct Rollout {
     pub previous: Option<ReleaseIdent>,
     /// Whether the group had reached that target.
     pub was_settled: bool,
+    /// The members that an operator had skipped for that target. A rollback restores them.
+    pub left_out_before: Vec<NodeId>,
     /// Who approved it.
     pub approved_by: Option<Actor>,
     /// The status.
@@ -54,6 +56,8 @@ pub struct Rollout {
     pub tally: Tally,
     /// Nodes of queued steps that have not fetched their release yet.
     pub unfetched: Map<NodeId, ()>,
+    /// Further sets of its steps, while it is active.
+    pub(crate) step_index: Option<StepIndex>,
     /// The current batch.
     pub batch: Batch,
     /// With `mode = "manual"`: how many steps `rollout next` has permitted.
@@ -68,6 +72,8 @@ pub struct Rollout {
     pub started_at: Stamp,
     /// When it ended.
     pub ended: Option<EndedBy>,
+    /// Who denied, stopped or aborted it, and why.
+    pub end_request: Option<EndRequest>,
     /// When it made progress last.
     pub progress_at: Stamp,
     /// What it is waiting for.
@@ -81,8 +87,21 @@ pub struct Rollout {
 pub struct EndedBy {
     /// When it happened.
     pub at: Stamp,
-    /// The reason, as text.
-    pub why: String,
+    /// The reason.
+    pub why: Reason,
+}
+
+/// An operator's command to end a rollout.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct EndRequest {
+    /// `deny`, `stop` or `abort`.
+    pub verb: RolloutVerb,
+    /// The operator.
+    pub by: Actor,
+    /// The time of the command.
+    pub at: Stamp,
+    /// The operator's reason.
+    pub reason: Option<String>,
 }
 
 impl Rollout {
@@ -104,6 +123,16 @@ impl Rollout {
             _ if self.kind.is_restart() => step.from.as_ref().unwrap_or(&self.target),
             (Way::Back, Some(origin)) => origin,
             _ => &self.target,
+        }
+    }
+
+    /// INVARIANT I-29: a restart needs a new process, and a reboot needs a new boot.
+    pub(crate) fn proves_restart(&self, step: &Step, instance: &Instance) -> bool {
+        let replaced = step.replaced.as_ref();
+        match self.kind {
+            RolloutKind::Restart => replaced.is_some_and(|old| old.instance.as_ref() != Some(instance)),
+            RolloutKind::Reboot => replaced.is_some_and(|old| old.boot_id != instance.boot_id),
+            RolloutKind::Update | RolloutKind::Rollback | RolloutKind::CatchUp => true,
         }
     }
 
@@ -210,8 +239,8 @@ impl Indexed {
 pub struct GoingBack {
     /// When it happened.
     pub at: Stamp,
-    /// The reason, as text.
-    pub why: String,
+    /// The reason.
+    pub why: Reason,
 }
 
 /// The current batch of a rollout. The canary comes before the policy's batches.

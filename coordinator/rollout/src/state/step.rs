@@ -1,14 +1,14 @@
 //! Steps and tokens.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Fence, GroupName, NodeId, ReleaseIdent, RolloutId};
+use rollcall_ident::{BootId, Fence, GroupName, NodeId, ReleaseIdent, Revision, RolloutId};
 
-use crate::Stamp;
 use crate::queue::Rank;
 use crate::state::{Instance, Phase};
+use crate::{Reason, Stamp};
 
 /// One node's part of a rollout.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
     /// The node.
     pub node: NodeId,
@@ -36,15 +36,33 @@ pub struct Step {
     pub skipped: Option<SkipCause>,
     /// Set while the agent is ordered to turn back: to undo its work and report that.
     pub turn: Option<Turn>,
+    /// An operator ordered this and later attempts to skip `ready-to-update` and `drain`.
+    pub skips_hooks: bool,
+    /// The last line of a hook that asked to be called again.
+    pub hook_says: String,
+    /// An operator ordered the agent to kill the stopping process.
+    pub kill_asked: bool,
+    /// The service didn't end within its `stop_timeout` and was killed.
+    pub was_killed: bool,
+    /// In a restart: what ran at commit point B.
+    pub(crate) replaced: Option<Box<Replaced>>,
     /// The new process.
     pub instance: Option<Instance>,
     /// Since when the new process has been healthy without one bad sample.
     pub healthy_since: Option<Stamp>,
+    /// The agent supports a health check on request.
+    pub confirms_health: bool,
+    /// The revision at which `min_healthy_time` ended. A good health check that ends later completes the soak.
+    pub confirmation_asked: Option<Revision>,
+    /// That health check has arrived.
+    pub is_confirmed: bool,
     /// The soak is complete, and the process is still healthy.
     pub is_soaked: bool,
     /// The soak has completed once in this attempt, so the agent was told to finish. Later restarts of the process show
     /// only in status reports.
     pub is_finishing: bool,
+    /// The decision on the attempt's request to reboot.
+    pub reboot: Option<RebootAnswer>,
     /// How often the machine came back with another boot id in this attempt.
     pub reboots: u32,
     /// Why it failed last.
@@ -74,10 +92,19 @@ impl Step {
             batch: None,
             skipped: None,
             turn: None,
+            skips_hooks: false,
+            hook_says: String::new(),
+            kill_asked: false,
+            was_killed: false,
+            replaced: None,
             instance: None,
             healthy_since: None,
+            confirms_health: false,
+            confirmation_asked: None,
+            is_confirmed: false,
             is_soaked: false,
             is_finishing: false,
+            reboot: None,
             reboots: 0,
             failure: None,
             history: vec![(Phase::Queued, 0, at)],
@@ -85,6 +112,40 @@ impl Step {
             rank: None,
         }
     }
+
+    /// Forgets what the previous attempt observed and was ordered to do.
+    pub(crate) fn begin_attempt(&mut self, fence: Fence) {
+        self.attempt += 1;
+        self.fence = Some(fence);
+        self.turn = None;
+        self.hook_says.clear();
+        (self.kill_asked, self.was_killed) = (false, false);
+        (self.reboot, self.reboots) = (None, 0);
+        (self.instance, self.timings) = (None, None);
+        (self.confirms_health, self.is_soaked, self.is_finishing) = (false, false, false);
+        self.reset_soak();
+    }
+
+    /// Makes the soak begin again with the next good sample.
+    pub(crate) fn reset_soak(&mut self) {
+        (self.healthy_since, self.confirmation_asked, self.is_confirmed) = (None, None, false);
+    }
+}
+
+/// The decision on a request to reboot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub enum RebootAnswer {
+    /// Every group on the machine allows the reboot.
+    Granted,
+    /// A group forbids it. The agent restarts the earlier release, and the step is queued again.
+    Refused,
+}
+
+/// The process and the boot that a step of a restart found.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Replaced {
+    pub instance: Option<Instance>,
+    pub boot_id: BootId,
 }
 
 /// The direction of a step.
@@ -126,7 +187,7 @@ pub enum Turn {
         /// The reason's name.
         reason: String,
         /// A description for operators.
-        detail: String,
+        detail: Reason,
     },
 }
 
@@ -138,7 +199,7 @@ pub struct StepFailure {
     /// The reason's name.
     pub reason: String,
     /// A description for operators.
-    pub detail: String,
+    pub detail: Reason,
     /// The end of the hook's output.
     pub output: String,
 }

@@ -6,8 +6,8 @@ use std::hash::{Hash, Hasher};
 
 use rollcall_ident::{Millis, NodeId, PeerId, SessionEpoch};
 use rollcall_rollout::{
-    Command, GroupPatch, Health, Node, PauseCause, Phase, PolicyPatch, RolloutStatus, RolloutVerb, State, StepEvent,
-    Subject, check, explain,
+    Command, Go, GroupPatch, Health, Node, PauseCause, Phase, PolicyPatch, RolloutStatus, RolloutVerb, State,
+    StepEvent, Subject, check, explain,
 };
 use stateright::{Model, Property};
 
@@ -117,7 +117,7 @@ impl Cluster {
             config: None,
             windows: None,
         };
-        world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
+        world.declare(patch).outcome.unwrap();
         for name in &NAMES[..bounds.nodes] {
             world.connect(name).outcome.unwrap();
         }
@@ -249,9 +249,7 @@ fn perform(world: &mut World, action: Action) -> Option<()> {
             let at = world.state.next_deadline()?;
             world.advance(at.since(world.clock));
         }
-        Action::Act(node) => {
-            world.act(NAMES[node], true).then_some(())?;
-        }
+        Action::Act(node) => act(world, NAMES[node])?,
         Action::StaleReport(node) => send_stale_report(world, NAMES[node])?,
         Action::Connect(node) => {
             let is_refused = world.connect(NAMES[node]).outcome.is_err();
@@ -289,6 +287,19 @@ fn perform(world: &mut World, action: Action) -> Option<()> {
     Some(())
 }
 
+/// The agent's next action. After a reboot during the verification, it starts the service before it checks its health.
+fn act(world: &mut World, name: &str) -> Option<()> {
+    match world.orders(name).and_then(|orders| orders.step) {
+        Some(order)
+            if (order.phase, order.go) == (Phase::Verifying, Go::Replace) && world.service(name).instance.is_none() =>
+        {
+            let instance = world.start_process(name, &order.to);
+            world.report_step(name, StepEvent::Started { instance }).ok()
+        }
+        _ => world.act(name, true).then_some(()),
+    }
+}
+
 /// Reports `Drained` with a stale fence. Returns `None` if the report is rejected, as it must be.
 fn send_stale_report(world: &mut World, name: &str) -> Option<()> {
     let order = world.orders(name)?.step?;
@@ -319,7 +330,15 @@ fn run_command(world: &mut World, command: OperatorCommand) -> Option<()> {
         OperatorCommand::Revoke(n) => world.propose(Command::RevokeToken { node: node(world, n), force: true }),
         OperatorCommand::Quarantine => world.propose(Command::AddQuarantine { release: target }),
     };
-    applied.outcome.is_ok().then_some(())
+    applied.outcome.ok()?;
+    // KNOWN LIMIT: once a command has ended a verification, only the member's regular health checks protect it. The model
+    // assumes that one runs before the next step.
+    for name in &NAMES[..world.machines.len()] {
+        if world.machines[*name].connected && phase(&world.state, world.id(name)) != Some(Phase::Verifying) {
+            world.report_status(name).ok()?;
+        }
+    }
+    Some(())
 }
 
 /// Returns the violation, if any, in the transition from `before` to `after`.

@@ -22,7 +22,7 @@ fn declare(world: &mut World, policy: PolicyPatch) {
         config: None,
         windows: None,
     };
-    world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
+    world.declare(patch).outcome.unwrap();
 }
 
 /// Creates healthy members on release 1.
@@ -212,7 +212,7 @@ fn health_override_is_reported_while_it_applies() {
     let node = world.id("a");
     world.propose(Command::SetHealth { node, is_healthy: Some(true) }).outcome.unwrap();
     let finding = the_one(&world, MINUTE, "health_overridden");
-    assert!(finding.text.contains("by the word of tester for 1m"), "{}", finding.text);
+    assert!(finding.text.contains("tester set it to healthy 1m ago"), "{}", finding.text);
     world.propose(Command::SetHealth { node, is_healthy: None }).outcome.unwrap();
     assert_eq!(names(&world, MINUTE), Vec::<&str>::new());
 }
@@ -226,7 +226,7 @@ fn order_mismatch_names_the_missing_nodes_or_labels() {
     };
     let mut world = world(&["a", "b"], inventory(&["a", "x"]));
     let finding = the_one(&world, Millis(0), "order_does_not_fit");
-    assert!(finding.text.contains("doesn't name b") && finding.text.contains("names x in vain"), "{}", finding.text);
+    assert!(finding.text.contains("doesn't name b") && finding.text.contains("not members: x"), "{}", finding.text);
     declare(&mut world, inventory(&["b", "a"]));
     assert_eq!(names(&world, Millis(0)), Vec::<&str>::new());
     declare(&mut world, PolicyPatch { order: Some(Order::Label("zone".to_owned())), ..PolicyPatch::default() });

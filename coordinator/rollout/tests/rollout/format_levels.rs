@@ -1,14 +1,15 @@
 //! Replays recorded logs of feature level 2 and later, and compares every outcome, event and stored byte.
 //!
-//! `RECORD_LEVEL=N` writes `tests/levels/N.bin`. The file of a released level is never written again.
+//! `RECORD_LEVEL=N` writes `tests/levels/N.bin` for the highest level. The file of a released level is never written again.
 
 #![allow(clippy::disallowed_methods, reason = "the test may read files, the crate may not")]
 
-use std::path::Path;
+use std::fmt::Debug;
+use std::path::{Path, PathBuf};
 
 use bincode::{Decode, Encode, Kind};
 use rollcall_ident::{Millis, RequestId, Revision, WallTime};
-use rollcall_rollout::{Added, Command, KillAction, Level3, LogEntry, Proposal, Rejection, Report, State, known_level};
+use rollcall_rollout::{Command, KillAction, LogEntry, Proposal, Rejection, Report, State, known_level, released};
 
 use crate::support::{World, group, shared_machines};
 use crate::{format, golden, script};
@@ -17,16 +18,45 @@ type Log = Vec<(Revision, LogEntry)>;
 
 /// A log and its results.
 #[derive(Encode, Decode)]
-struct Recorded {
+struct Recorded<S> {
     log: Log,
     /// For each entry, the start of a hash over its outcome, its events and the whole state after it.
     hashes: Vec<[u8; 4]>,
-    /// The sections of the final snapshot, up to level 3. The hashes also cover later sections.
-    sections: (State, Added, Level3),
+    last_state: S,
 }
 
-fn replay(level: u32, log: Log) -> Recorded {
-    let sections = |state: &State| (state.clone(), state.added().clone(), state.level_3().clone());
+/// The form in which a level's recording holds the state.
+trait Stored: Encode + Decode<()> + PartialEq + Debug {
+    /// Returns it with any further bytes that the hashes cover. Asserts that a snapshot loses nothing.
+    fn of(state: &State, level: u32) -> (Self, Vec<u8>);
+}
+
+type SectionsUpTo3 = (released::State, released::Level2, released::Level3);
+
+impl Stored for SectionsUpTo3 {
+    fn of(state: &State, level: u32) -> (Self, Vec<u8>) {
+        let sections = released::Sections::from(state);
+        assert_eq!(State::from(sections.clone()), *state);
+        let mut later = Vec::new();
+        if level >= 4 {
+            later.extend(bincode::seal(Kind::SNAPSHOT, &sections.level_4.unwrap_or_default()));
+        }
+        if level >= 5 {
+            later.extend(bincode::seal(Kind::SNAPSHOT, &sections.level_5.unwrap_or_default()));
+        }
+        ((sections.level_1, sections.level_2.unwrap_or_default(), sections.level_3.unwrap_or_default()), later)
+    }
+}
+
+impl Stored for State {
+    fn of(state: &State, _: u32) -> (Self, Vec<u8>) {
+        let restored: Self = bincode::open(Kind::SNAPSHOT, &bincode::seal(Kind::SNAPSHOT, state)).unwrap();
+        assert_eq!(restored, *state);
+        (restored, Vec::new())
+    }
+}
+
+fn replay<S: Stored>(level: u32, log: Log) -> Recorded<S> {
     let (mut state, mut hashes) = (State::default(), Vec::new());
     for (revision, entry) in &log {
         let applied = state.apply(*revision, entry);
@@ -35,42 +65,43 @@ fn replay(level: u32, log: Log) -> Recorded {
             let raises = log.iter().any(|(_, entry)| entry.proposal.command == Command::RaiseFeatureLevel { level });
             state = state.at_level(level - u32::from(raises));
         }
-        let mut bytes = bincode::seal(Kind::SNAPSHOT, &(applied, sections(&state)));
-        if level >= 4 {
-            bytes.extend(bincode::seal(Kind::SNAPSHOT, state.access()));
-        }
-        if level >= 5 {
-            bytes.extend(bincode::seal(Kind::SNAPSHOT, state.level_5()));
-        }
-        let hash = blake3::hash(&bytes);
+        let (stored, later) = S::of(&state, level);
+        let hash = blake3::hash(&[bincode::seal(Kind::SNAPSHOT, &(applied, stored)), later].concat());
         hashes.push(*hash.as_bytes().first_chunk().unwrap());
     }
-    Recorded { log, hashes, sections: sections(&state) }
+    Recorded { log, hashes, last_state: S::of(&state, level).0 }
+}
+
+fn file_of(level: u32) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/levels/{level}.bin"))
+}
+
+fn assert_same_results<S: Stored>(level: u32) {
+    let bytes = std::fs::read(file_of(level)).unwrap();
+    let all: Vec<Recorded<S>> = bincode::open(Kind::SNAPSHOT, &bytes).unwrap();
+    assert!(bincode::seal(Kind::SNAPSHOT, &all) == bytes, "level {level} is encoded differently");
+    for (number, recorded) in all.into_iter().enumerate() {
+        let replayed = replay::<S>(level, recorded.log);
+        for (at, entry) in replayed.log.iter().enumerate() {
+            assert_eq!(replayed.hashes[at], recorded.hashes[at], "level {level}, log {number}: {entry:?}");
+        }
+        assert_eq!(replayed.last_state, recorded.last_state);
+    }
 }
 
 #[test]
-fn recorded_logs_give_the_same_results() {
-    for level in 2..=known_level() {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/levels/{level}.bin"));
-        if std::env::var("RECORD_LEVEL").is_ok_and(|wanted| wanted == level.to_string()) {
-            let recorded: Vec<_> = logs(level).into_iter().map(|log| replay(level, log)).collect();
-            std::fs::write(&file, bincode::seal(Kind::SNAPSHOT, &recorded)).unwrap();
-        }
-        let bytes = std::fs::read(&file).unwrap();
-        let all: Vec<Recorded> = bincode::open(Kind::SNAPSHOT, &bytes).unwrap();
-        assert!(bincode::seal(Kind::SNAPSHOT, &all) == bytes, "level {level} is encoded differently");
-        for (number, recorded) in all.into_iter().enumerate() {
-            let replayed = replay(level, recorded.log);
-            for (at, entry) in replayed.log.iter().enumerate() {
-                assert_eq!(replayed.hashes[at], recorded.hashes[at], "level {level}, log {number}: {entry:?}");
-            }
-            let (state, added, level_3) = recorded.sections;
-            assert_eq!(
-                replayed.sections.0.with_access(Default::default()).with_level_5(Default::default()),
-                state.with_added(added).with_level_3(level_3)
-            );
-        }
+fn logs_of_levels_2_to_5_give_the_same_results() {
+    (2..=5).for_each(assert_same_results::<SectionsUpTo3>);
+}
+
+#[test]
+fn logs_of_later_levels_give_the_same_results() {
+    let level = known_level();
+    if std::env::var("RECORD_LEVEL").is_ok_and(|wanted| wanted == level.to_string()) {
+        let recorded: Vec<_> = logs(level).into_iter().map(|log| replay::<State>(level, log)).collect();
+        std::fs::write(file_of(level), bincode::seal(Kind::SNAPSHOT, &recorded)).unwrap();
     }
+    (6..=level).for_each(assert_same_results::<State>);
 }
 
 /// No recorded log fills the table of outcomes.
@@ -80,18 +111,17 @@ fn busy_keeps_its_bytes() {
     assert_eq!(bytes[bincode::HEADER_BYTES..], [51, 7]);
 }
 
-/// The logs to record: random histories, the scripts that are newer than level 1, reboots and requests.
+/// The logs to record: a random history, the scripts that are newer than level 1, locks, access, reboots and requests.
 fn logs(level: u32) -> Vec<Log> {
-    if level == 5 {
-        return crate::maintenance::logs().into_iter().chain([requests(level)]).collect();
-    }
-    if level == 4 {
-        // This level changes nothing in an open cluster.
-        return crate::access::logs().into_iter().chain([requests(level)]).collect();
-    }
     let scripts = golden::scripts().into_iter().filter(|(file, _)| file.file_name().unwrap() >= "53");
     let scripts = scripts.map(|(_, script)| golden::replay(&script).1.log);
-    format::histories().take(2).chain(scripts).chain([reboots(false), reboots(true), requests(level)]).collect()
+    format::histories()
+        .take(1)
+        .chain(scripts)
+        .chain(crate::maintenance::logs())
+        .chain(crate::access::logs())
+        .chain([reboots(false), reboots(true), requests(level)])
+        .collect()
 }
 
 /// A rollout whose reboots wait for another group's freeze.
@@ -125,12 +155,13 @@ fn requests(level: u32) -> Log {
     world.raise_level();
     let create = "create-channel edge; quarantine 9; group channel=stable";
     run(&mut world, create);
-    let Command::ApplyGroup { patch } = world.log.last().unwrap().1.proposal.command.clone() else { panic!() };
+    let Command::DeclareGroup { mut patch } = world.log.last().unwrap().1.proposal.command.clone() else { panic!() };
     world.expected_revision = Some(world.state.revision());
     run(&mut world, "delete-channel edge; unquarantine 9; delete-group");
     run(&mut world, create);
     world.expected_revision = None;
-    world.propose(Command::ApplyGroupWith { patch, kill_action: KillAction::Continue });
+    patch.policy.kill_action = Some(KillAction::Continue);
+    world.declare(*patch);
     for name in ["n-10", "n-2"] {
         world.connect(name);
         world.report(name, Report::LeftBehind(vec![group()])).unwrap();

@@ -168,7 +168,7 @@ pub fn perform(world: &mut World, action: &Action) {
                 config: None,
                 windows: None,
             };
-            world.propose(Command::ApplyGroup { patch: patch.into() });
+            world.declare(patch);
         }
         _ => {}
     }
@@ -268,7 +268,7 @@ pub fn world_with_group(max_parallel: u32, max_unavailable: u32) -> World {
         config: None,
         windows: None,
     };
-    world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
+    world.declare(patch).outcome.unwrap();
     world
 }
 

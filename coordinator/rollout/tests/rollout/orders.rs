@@ -66,7 +66,7 @@ fn agent_policy_change_updates_the_members_orders() {
     let policy = PolicyPatch { success_threshold: Some(7), ..PolicyPatch::default() };
     let (name, update_condition, config, windows) = (support::group(), None, None, None);
     let patch = GroupPatch { name, package: None, channel: None, update_condition, policy, config, windows };
-    world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
+    world.declare(patch).outcome.unwrap();
     assert_eq!(world.orders("a").unwrap().success_threshold, 7);
     assert!(orders_changed(&before, &world.state).contains(&world.id("a")));
 }

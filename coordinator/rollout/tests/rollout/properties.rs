@@ -116,10 +116,6 @@ proptest! {
         }
         let bytes = bincode::seal(bincode::Kind::SNAPSHOT, &world.state);
         let restored: State = bincode::open(bincode::Kind::SNAPSHOT, &bytes).unwrap();
-        let added = bincode::open(bincode::Kind::SNAPSHOT, &bincode::seal(bincode::Kind::SNAPSHOT, world.state.added()));
-        let restored = restored.with_added(added.unwrap());
-        let level_3 = bincode::seal(bincode::Kind::SNAPSHOT, world.state.level_3());
-        let restored = restored.with_level_3(bincode::open(bincode::Kind::SNAPSHOT, &level_3).unwrap());
         prop_assert_eq!(&restored, &world.state);
         prop_assert_eq!(bincode::seal(bincode::Kind::SNAPSHOT, &restored), bytes);
     }
@@ -262,7 +258,7 @@ proptest! {
             ..PolicyPatch::default()
         };
         let patch = GroupPatch { name: group(), package: None, channel: None, update_condition: None, policy, config: None, windows: None };
-        world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
+        world.declare(patch).outcome.unwrap();
         let preview = preview(&world.state, &group(), &release("2")).unwrap();
         prop_assert_eq!(preview.blockers, Vec::new());
         let planned: Vec<(u32, String)> = preview.rounds.into_iter()

@@ -90,7 +90,7 @@ fn two_groups_do_not_take_down_two_peers() {
         config: None,
         windows: None,
     };
-    world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
+    world.declare(patch).outcome.unwrap();
     world.disconnect("c", Millis(0)).outcome.unwrap();
     world.configure("c", &other, true);
     world.connect("c").outcome.unwrap();

@@ -79,9 +79,9 @@ fn state_names_who_ended_a_rollout_and_why() {
         let rollout = world.state.latest_rollout(&world.group).unwrap().id;
         let steer = Proposal::internal(Command::Steer { rollout, verb: verb.clone() });
         world.propose_as(Proposal { actor: Actor("ada".to_owned()), reason: Some("Friday".to_owned()), ..steer });
-        let ended = world.state.ended_by(rollout).unwrap();
+        let ended = world.state.rollouts()[&rollout].end_request.as_ref().unwrap();
         assert_eq!((&ended.verb, &*ended.by.0, ended.reason.as_deref()), (&verb, "ada", Some("Friday")));
         script::run(&mut world, "delete-group");
-        assert_eq!(world.state.ended_by(rollout), None);
+        assert_eq!(world.state.rollouts().get(&rollout), None);
     }
 }

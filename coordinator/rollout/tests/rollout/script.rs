@@ -18,7 +18,9 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     }
     let group = world.group.clone();
     Some(world.propose(match *words {
-        ["group", ref settings @ ..] => Command::ApplyGroup { patch: patch(&group, settings).into() },
+        ["group", ref settings @ ..] => {
+            Command::declare_group(patch(&group, settings), world.state.feature_level()).unwrap()
+        }
         ["promote", ref versions @ ..] => Command::Promote {
             releases: versions.iter().map(|version| (release(version), None)).collect(),
             channel: "stable".parse().unwrap(),

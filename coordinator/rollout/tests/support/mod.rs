@@ -16,9 +16,9 @@ use rollcall_ident::{
     SessionEpoch, WallTime,
 };
 use rollcall_rollout::{
-    Actor, Applied, CheckedStatus, Command, Go, GroupOrders, Health, Hello, Instance, LogEntry, NodeReport, PeerFacts,
-    PrefetchReport, Proof, Proposal, Rejection, Reply, Report, RolloutKind, RolloutVerb, ServiceStatus, Stamp, State,
-    StepEvent, StepReport, known_level, next_leaders, orders_for, plan,
+    Actor, Applied, CheckedStatus, Command, Go, GroupOrders, GroupPatch, Health, Hello, Instance, LogEntry, NodeReport,
+    PeerFacts, PrefetchReport, Proof, Proposal, Rejection, Reply, Report, RolloutKind, RolloutVerb, ServiceStatus,
+    Stamp, State, StepEvent, StepReport, known_level, next_leaders, orders_for, plan,
 };
 
 use self::machine::{Machine, Service};
@@ -100,6 +100,10 @@ impl World {
             expected_revision: self.expected_revision,
             command: command.proved(self.proof),
         })
+    }
+
+    pub fn declare(&mut self, patch: GroupPatch) -> Applied {
+        self.propose(Command::declare_group(patch, self.state.feature_level()).unwrap())
     }
 
     pub fn propose_as(&mut self, proposal: Proposal) -> Applied {

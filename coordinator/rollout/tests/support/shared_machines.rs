@@ -1,9 +1,7 @@
 //! Four machines that two groups share, and agents that reboot them.
 
 use rollcall_ident::{Digest, GroupName, Millis};
-use rollcall_rollout::{
-    Command, GroupPatch, Health, Phase, PolicyPatch, PrefetchReport, RebootLeave, Report, StepEvent,
-};
+use rollcall_rollout::{GroupPatch, Health, Phase, PolicyPatch, PrefetchReport, RebootLeave, Report, StepEvent};
 
 use super::{World, group, release};
 
@@ -30,7 +28,7 @@ pub fn world(policies: [PolicyPatch; 2]) -> World {
             config: None,
             windows: None,
         };
-        world.propose(Command::ApplyGroup { patch: patch.into() }).outcome.unwrap();
+        world.declare(patch).outcome.unwrap();
     }
     for name in NAMES {
         world.connect(name);

@@ -1,6 +1,6 @@
 //! Converts the messages of agent sessions.
 
-use rollcall_ident::{ClusterId, Digest, GroupName, NodeId, Revision, SessionEpoch};
+use rollcall_ident::{ClusterId, Digest, Feature, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     CheckedStatus, Go, GroupOrders, Health, Hello, Instance, NodeReport, Orders, Phase, PrefetchReport, RebootLeave,
@@ -94,18 +94,18 @@ pub fn node_report(
     feature_level: u32,
 ) -> Result<NodeReport, FieldError> {
     let report = match kind.ok_or_else(|| missing("kind"))? {
-        v1::report::Kind::Status(status) if feature_level >= 2 => {
+        v1::report::Kind::Status(status) if Feature::ConfirmedSoak.is_in(feature_level) => {
             let confirmed = status.confirmed.map(Revision);
             let hook_says = clipped(status.hook_says.clone(), MAX_DETAIL_BYTES, Keep::Begin);
             Report::Checked(CheckedStatus { status: service_status(status)?, confirmed, hook_says })
         }
         v1::report::Kind::Status(status) => Report::Status(service_status(status)?),
         v1::report::Kind::Step(step) => Report::Step(step_report(step, feature_level)?),
-        v1::report::Kind::Prefetch(prefetch) if feature_level >= 2 && prefetch.reboots => {
+        v1::report::Kind::Prefetch(prefetch) if Feature::SharedReboots.is_in(feature_level) && prefetch.reboots => {
             Report::FetchedToReboot(prefetch_report(prefetch)?)
         }
         v1::report::Kind::Prefetch(prefetch) => Report::Prefetch(prefetch_report(prefetch)?),
-        v1::report::Kind::Machine(machine) if feature_level >= 5 => {
+        v1::report::Kind::Machine(machine) if Feature::Locks.is_in(feature_level) => {
             Report::Machine(machine.lock.map(lock_claim).transpose()?)
         }
         v1::report::Kind::Machine(_) => return Err(FieldError::new("machine", "needs feature level 5")),
@@ -195,7 +195,7 @@ fn step_event(event: v1::step_report::Event, feature_level: u32) -> Result<StepE
         Event::Installed(v1::Installed { hook_ran }) => StepEvent::Installed { hook_ran },
         Event::RebootBegun(v1::RebootBegun { boot_id, asked_for: _, waits }) => {
             let boot_id = required("boot_id", &boot_id)?;
-            let is_answered = waits && feature_level >= 2;
+            let is_answered = waits && Feature::SharedReboots.is_in(feature_level);
             if is_answered { StepEvent::RebootWanted { boot_id } } else { StepEvent::RebootBegun { boot_id } }
         }
         Event::Started(v1::Started { instance: process }) => {

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{GroupName, escape_controls};
 use rollcall_proto::v1;
-use rollcall_rollout::{ChainHead, ChainedRecord, Event, HistoryRecord, Phase, canonical_bytes};
+use rollcall_rollout::{ChainHead, ChainedRecord, Event, EventCause, HistoryRecord, Phase, canonical_bytes};
 
 use super::moment;
 
@@ -24,9 +24,14 @@ pub fn events(record: &HistoryRecord, group: Option<&GroupName>) -> Vec<v1::Even
             reason: record.reason.clone().unwrap_or_default(),
             message: escape_controls(&event.to_string()).into_owned(),
             output: event.output().to_owned(),
+            causes: event.clone().into_causes().into_iter().map(cause).collect(),
         }
     };
     wanted.map(one).collect()
+}
+
+fn cause(EventCause { code, values }: EventCause) -> v1::Cause {
+    v1::Cause { code, values: values.into_iter().map(|(name, value)| (name.to_owned(), value)).collect() }
 }
 
 /// A step's success has its own event kind, because programs wait for it.

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use rollcall_proto::v1;
-use rollcall_rollout::{Group, GroupPatch, KillAction, Policy, PolicyPatch, State, UpdateCondition};
+use rollcall_rollout::{Group, GroupPatch, Policy, PolicyPatch, State, UpdateCondition};
 
 use super::policy::{one_of, policy, policy_patch};
 use super::window::{window, windows};
@@ -51,7 +51,7 @@ pub fn group(state: &State, group: &Group) -> v1::Group {
     let active = state.active_rollout(&group.name);
     let name_of = |id| state.nodes().get(id).map(|node| node.name.to_string());
     v1::Group {
-        spec: Some(group_spec(state, group)),
+        spec: Some(group_spec(group)),
         target: group.target.as_ref().map(ToString::to_string).unwrap_or_default(),
         active_rollout_id: group.active_rollout.map(|id| id.to_string()).unwrap_or_default(),
         members: state.members(group).map(|(node, service)| member(node, service)).collect(),
@@ -63,26 +63,26 @@ pub fn group(state: &State, group: &Group) -> v1::Group {
 }
 
 /// Converts the declaration of a group. Every field is set.
-pub fn group_spec(state: &State, group: &Group) -> v1::GroupSpec {
+pub fn group_spec(group: &Group) -> v1::GroupSpec {
     v1::GroupSpec {
         name: group.name.to_string(),
         package: Some(group.package.to_string()),
         channel: Some(group.channel.as_ref().map(ToString::to_string).unwrap_or_default()),
         update_condition: Some(group.update_condition.to_string()),
-        policy: Some(policy(&group.policy, state.kill_action(&group.name))),
+        policy: Some(policy(&group.policy)),
         windows: Some(v1::WindowList { values: windows(group) }),
         config: Some(group.config_text().cloned().unwrap_or_default()),
     }
 }
 
-/// Sets every absent field except `package` to its default. The default of `kill_action` depends on the feature level.
-pub fn with_defaults(spec: &v1::GroupSpec, kill_action: KillAction) -> v1::GroupSpec {
+/// Sets every absent field except `package` to its default at this feature level.
+pub fn with_defaults(spec: &v1::GroupSpec, level: u32) -> v1::GroupSpec {
     let mut complete = v1::GroupSpec {
         name: String::new(),
         package: None,
         channel: Some(String::new()),
         update_condition: Some(UpdateCondition::Latest.to_string()),
-        policy: Some(policy(&Policy::default(), kill_action)),
+        policy: Some(policy(&Policy::default_at(level))),
         windows: Some(v1::WindowList::default()),
         config: Some(String::new()),
     };

@@ -40,7 +40,6 @@ pub use moment::{moment, timestamp, wall_time};
 pub use node::{member, node};
 pub use package::group_releases;
 pub use page::{page, page_size, page_token};
-pub use policy::kill_action;
 pub use preview::preview;
 pub use quarantine::quarantined;
 pub use rollout::{rollout, waiting_on};

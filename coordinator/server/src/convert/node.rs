@@ -36,14 +36,13 @@ pub fn node(state: &State, node: &Node) -> v1::Node {
 fn service_state(state: &State, node: &Node, group: &GroupName, service: &Service) -> v1::NodeServiceState {
     let group_unknown = !state.groups().contains_key(group);
     let rollouts = state.rollouts().values().filter(|rollout| rollout.group == *group);
-    let latest_grant = rollouts.filter_map(|rollout| Some((rollout.steps.get(&node.id)?.fence?, rollout.id))).max();
-    let notes = latest_grant.and_then(|(_, rollout)| state.added().steps.get(&(rollout, node.id)));
+    let latest_grant = rollouts.filter_map(|rollout| rollout.steps.get(&node.id)).max_by_key(|step| step.fence);
     v1::NodeServiceState {
         group: group.to_string(),
         member: Some(member(node, service)),
         group_unknown,
         similar_group: group_unknown.then(|| similar_group(state, group)).flatten().unwrap_or_default(),
-        service_killed: notes.is_some_and(|notes| notes.was_killed),
+        service_killed: latest_grant.is_some_and(|step| step.was_killed),
     }
 }
 
@@ -94,9 +93,9 @@ fn health_detail(node: &Node, service: &Service) -> String {
     match &node.health_override {
         Some(word) if node.health_of(service) != service.health => {
             let colon = if detail.is_empty() { "" } else { ": " };
-            format!("{} said so; its checks say {}{colon}{detail}", word.by.0, service.health)
+            format!("{} set this; its checks report {}{colon}{detail}", word.by.0, service.health)
         }
-        _ => detail.clone(),
+        _ => detail.to_string(),
     }
 }
 

@@ -1,45 +1,34 @@
-//! Converts a group's policy to and from the API. The fields come from [`rollcall_ident::policy_fields`].
+//! Converts a group's policy to and from the API. The fields come from [`rollcall_ident::policy_keys`].
 
 use std::str::FromStr;
 
 use rollcall_ident::Millis;
 use rollcall_proto::v1;
-use rollcall_rollout::{
-    Amount, FailureAction, KillAction, Mode, OfflinePolicy, OnDemote, Order, Policy, PolicyPatch, Ratio, TimeoutAction,
-    WarningPolicy,
-};
+use rollcall_rollout::{Amount, Mode, Order, Policy, PolicyPatch, Ratio};
 
 use super::FieldError;
 
 macro_rules! conversions {
-    (
-        $($(#[$doc:meta])* $key:ident: $type:ty = $default:expr, file $file:ty, api $api:ident: $json:ty;)+
-        --- $($stored_elsewhere:tt)*
-    ) => {
-        /// The fields of format 1 that a request sets.
+    ($(
+        $(#[$doc:meta])+ $tag:literal $key:ident: $type:ty = $default:expr, $(since $feature:ident else $earlier:expr,)?
+            file $file:ty, api $api:ident: $json:ty;
+    )+) => {
+        /// The keys that a request sets.
         ///
         /// # Errors
-        /// The first invalid field, in the order of the group file.
+        /// The first invalid key, in the order of the group file.
         pub fn policy_patch(policy: v1::Policy) -> Result<PolicyPatch, FieldError> {
             Ok(PolicyPatch { $($key: field(stringify!($key), policy.$api)?,)+ })
         }
 
         /// A policy with every field set.
-        pub fn policy(policy: &Policy, kill_action: KillAction) -> v1::Policy {
-            v1::Policy { $($api: Some(policy.$key.to_api()),)+ kill_action: Some(kill_action.to_api()) }
+        pub fn policy(policy: &Policy) -> v1::Policy {
+            v1::Policy { $($api: Some(policy.$key.to_api()),)+ }
         }
     };
 }
 
-rollcall_ident::policy_fields!(conversions);
-
-/// The `kill_action` that a request sets.
-///
-/// # Errors
-/// The value is unknown.
-pub fn kill_action(policy: Option<&v1::Policy>) -> Result<Option<KillAction>, FieldError> {
-    field("kill_action", policy.and_then(|policy| policy.kill_action.clone()))
-}
+rollcall_ident::policy_keys!(conversions);
 
 fn field<A, T: ApiValue<A>>(key: &str, value: Option<A>) -> Result<Option<T>, FieldError> {
     value.map(T::from_api).transpose().map_err(|problem| FieldError::new(key, problem))
@@ -74,13 +63,6 @@ api_values! {
     Ratio as u32: |ratio| ratio.permille(), |permille| ratio(permille);
     Amount as String: |amount| amount.to_string(), |text| text.parse();
     Order as String: |order| order.to_string(), |text| text.parse();
-    Mode as String: |mode| mode.to_string(), |text| choice(&text, "auto, manual");
-    WarningPolicy as String: |policy| policy.to_string(), |text| choice(&text, "fail, pass");
-    TimeoutAction as String: |action| action.to_string(), |text| choice(&text, "fail, force");
-    OfflinePolicy as String: |policy| policy.to_string(), |text| choice(&text, "pause, wait, skip");
-    FailureAction as String: |action| action.to_string(), |text| choice(&text, "pause, rollback, continue");
-    OnDemote as String: |action| action.to_string(), |text| choice(&text, "stop, rollback");
-    KillAction as String: |action| action.to_string(), |text| choice(&text, "pause, continue");
     // `catch_up` is stored as a flag.
     bool as String:
         |is_auto| if *is_auto { Mode::Auto } else { Mode::Manual }.to_api(),
@@ -90,6 +72,16 @@ api_values! {
         |amounts| v1::StringList { values: amounts.iter().map(Amount::to_api).collect() },
         |list| list.values.into_iter().map(Amount::from_api).collect();
 }
+
+macro_rules! choices {
+    ($($(#[$doc:meta])+ $name:ident { $($(#[$about:meta])+ $variant:ident = $text:literal,)+ })+) => {
+        api_values! {
+            $(rollcall_rollout::$name as String: |value| value.to_string(), |text| choice(&text, &[$($text),+].join(", "));)+
+        }
+    };
+}
+
+rollcall_ident::policy_choices!(choices);
 
 fn ratio(permille: u32) -> Result<Ratio, String> {
     Ratio::from_permille(permille).ok_or_else(|| format!("{permille} thousandths are more than the maximum of 1000"))
@@ -106,6 +98,8 @@ pub(super) fn one_of<T: FromStr>(field: &str, text: Option<String>, names: &str)
 
 #[cfg(test)]
 mod tests {
+    use rollcall_rollout::{FailureAction, OfflinePolicy, OnDemote, TimeoutAction, WarningPolicy};
+
     use super::*;
 
     /// A policy that differs from the default in every field that has another value.
@@ -144,13 +138,14 @@ mod tests {
             catch_up: false,
             max_attempts: 5,
             revision_history_limit: 6,
+            ..Policy::default_at(1)
         }
     }
 
     #[test]
     fn policy_survives_a_round_trip() {
         for whole in [Policy::default(), unusual()] {
-            let back = policy_patch(policy(&whole, KillAction::Pause)).unwrap();
+            let back = policy_patch(policy(&whole)).unwrap();
             assert_eq!(unusual().patched(&back), whole);
             assert_eq!(Policy::default().patched(&back), whole);
         }

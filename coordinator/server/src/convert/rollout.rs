@@ -36,7 +36,7 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
         waiting_on: rollout.waiting.as_ref().map(waiting_on),
         modified_revision: rollout.modified_revision.0,
         approved_by: rollout.approved_by.as_ref().map(|actor| actor.0.clone()).unwrap_or_default(),
-        going_back_why: back.map(|back| back.why.clone()).unwrap_or_default(),
+        going_back_why: back.map(|back| back.why.to_string()).unwrap_or_default(),
         going_back_since: back.map(|back| moment(back.at)),
         batch: rollout.batch.number,
         one_way: rollout.is_one_way,
@@ -45,8 +45,8 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
         paused_by: pause.map(|pause| pause.by.0.clone()).unwrap_or_default(),
         pause_reason: pause.and_then(|pause| pause.reason.clone()).unwrap_or_default(),
         paused_at: pause.map(|pause| moment(pause.at)),
-        ended_why: rollout.ended.as_ref().map(|ended| ended.why.clone()).unwrap_or_default(),
-        ended_by: state.ended_by(rollout.id).map(|request| request.by.0.clone()).unwrap_or_default(),
+        ended_why: rollout.ended.as_ref().map(|ended| ended.why.to_string()).unwrap_or_default(),
+        ended_by: rollout.end_request.as_ref().map(|request| request.by.0.clone()).unwrap_or_default(),
     }
 }
 
@@ -69,7 +69,6 @@ fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: Clust
     let node = state.nodes().get(&step.node);
     let service = node.and_then(|node| Some((node, node.services.get(&rollout.group)?)));
     let (soaked_ms, soak_needed_ms) = soak(state, rollout, step, now);
-    let notes = state.added().steps.get(&(rollout.id, step.node));
     let history = step.history.iter().map(|(entered, attempt, at)| v1::PhaseTime {
         phase: phase(*entered).into(),
         attempt: *attempt,
@@ -97,8 +96,8 @@ fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: Clust
         way: step.way.to_string(),
         skipped: step.skipped.as_ref().map(ToString::to_string).unwrap_or_default(),
         batch: step.batch,
-        service_killed: notes.is_some_and(|notes| notes.was_killed),
-        hook_says: notes.map(|notes| notes.hook_says.clone()).unwrap_or_default(),
+        service_killed: step.was_killed,
+        hook_says: step.hook_says.clone(),
     }
 }
 
@@ -118,7 +117,7 @@ fn failure(failure: &StepFailure) -> v1::StepFailure {
     v1::StepFailure {
         phase: phase(failure.phase).into(),
         reason: failure.reason.clone(),
-        detail: failure.detail.clone(),
+        detail: failure.detail.to_string(),
         output: failure.output.clone(),
     }
 }

@@ -125,7 +125,7 @@ pub fn refused(rejection: &Rejection) -> Status {
     | Rejection::InvalidTime { field, problem }
     | Rejection::Access(AccessRejection::InvalidArgument { field, problem }) = rejection
     {
-        details.add_bad_request_violation(field, problem);
+        details.add_bad_request_violation(field, problem.to_string());
     }
     Status::with_error_details(code, rejection.to_string(), details)
 }

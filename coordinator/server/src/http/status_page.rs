@@ -102,7 +102,7 @@ fn restrictions(html: &mut String, state: &State) {
         Some((format!("node {} held", node.name), hold.by.0.clone(), hold.reason.clone()))
     });
     let aside = state.quarantine().iter().map(|(release, quarantine)| {
-        (format!("{release} in quarantine"), quarantine.by.0.clone(), Some(quarantine.reason.clone()))
+        (format!("{release} in quarantine"), quarantine.by.0.clone(), Some(quarantine.reason.to_string()))
     });
     let mut rows = freezes.chain(held).chain(aside).take(MAX_ROWS).peekable();
     if rows.peek().is_none() {
@@ -142,7 +142,7 @@ fn group_row(html: &mut String, state: &State, group: &Group) {
         push(html, format_args!(", batch {}", rollout.batch.number));
     }
     if let Some(back) = rollout.going_back.as_ref().filter(|_| rollout.is_active()) {
-        push(html, format_args!("<br><small>rolling back: {}</small>", escaped(&back.why)));
+        push(html, format_args!("<br><small>rolling back: {}</small>", escaped(&back.why.to_string())));
     }
     let waits = rollout.waiting.as_ref().filter(|_| rollout.is_active());
     let waits = waits.map_or("–".to_owned(), |waiting| escaped(&waiting.on.to_string()));

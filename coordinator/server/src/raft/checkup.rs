@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use rollcall_ident::{Millis, PeerId, WallTime};
+use rollcall_ident::{Feature, Millis, PeerId, WallTime};
 
 use super::api::{Capacity, Checkup, KeyReport, MemberStatus};
 use super::consensus::Consensus;
@@ -103,7 +103,7 @@ impl Consensus {
             return Some(self.capacity());
         }
         // Version 0.1.0 rejects this message, and the rejection would be logged as an unreachable peer.
-        self.feature_level_of(peer).filter(|level| *level > 1)?;
+        self.feature_level_of(peer).filter(|level| Feature::PeerCapacity.is_in(*level))?;
         match self.inner.directory.client(peer).ok()?.call(Lane::Control, BodyV1::Capacity, QUERY_TIMEOUT).await {
             Ok(ReplyV1::Capacity(capacity)) => Some(capacity),
             _ => None,

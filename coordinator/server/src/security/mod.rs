@@ -27,7 +27,7 @@ pub use roster::Roster;
 pub use stream::Connection;
 
 /// The feature level from which a cluster can have a CA.
-pub(crate) const SECURITY_LEVEL: u32 = 4;
+pub(crate) const SECURITY_LEVEL: u32 = rollcall_ident::Feature::Access.level();
 
 /// Converts a key id to the state's type.
 pub(crate) fn to_state(key: KeyId) -> rollcall_ident::KeyId {

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rollcall_ident::{NodeId, NodeName, RequestId, Revision};
+use rollcall_ident::{Feature, NodeId, NodeName, RequestId, Revision};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     AccessRejection, Actor, Command, LogEntry, Node, Proof, Proposal, Reply, SecurityMode, Stamp, State,
@@ -225,28 +225,21 @@ impl Api {
         applied.await.map_err(|error| Status::internal(format!("the dry run failed: {error}")))?
     }
 
-    /// Whether the cluster has reached this feature level.
+    /// The cluster's feature level.
     ///
     /// # Errors
     /// `not_initialized`, if the peer has no cluster.
-    pub fn has_level(&self, level: u32) -> Result<bool, Status> {
-        Ok(self.consensus()?.state().state.feature_level() >= level)
+    pub fn feature_level(&self) -> Result<u32, Status> {
+        Ok(self.consensus()?.state().state.feature_level())
     }
 
     /// Refuses a field that needs a higher feature level, because older peers could not read it.
     ///
     /// # Errors
     /// Names the field and what has to be done first.
-    pub fn expect_level(&self, needed: u32, field: &str) -> Result<(), Status> {
-        if self.has_level(needed)? {
-            return Ok(());
-        }
-        let level = self.consensus()?.state().state.feature_level();
-        let problem = format!(
-            "needs feature level {needed}, and the cluster is at {level}; it rises by itself once every peer runs a release \
-             that knows it, see `rollcall cluster status`"
-        );
-        Err(convert::FieldError::new(field, problem).into())
+    pub fn expect_feature(&self, feature: Feature, field: &str) -> Result<(), Status> {
+        let level = self.feature_level()?;
+        if feature.is_in(level) { Ok(()) } else { Err(level_too_low(field, feature, level)) }
     }
 
     /// Estimates the current cluster time, for displaying durations.
@@ -341,6 +334,16 @@ pub fn find_node_id(state: &State, subject: &str) -> Result<NodeId, Status> {
         let by_name = subject.parse().ok().and_then(|name| state.access().node_names.get(&name).copied());
         by_name.or_else(|| subject.parse().ok().filter(|id| state.access().nodes.contains_key(id))).ok_or(unknown)
     })
+}
+
+/// The refusal of a field that needs `feature`, in a cluster at `level`.
+pub fn level_too_low(field: &str, feature: Feature, level: u32) -> Status {
+    let problem = format!(
+        "needs feature level {}, and the cluster is at {level}; it rises by itself once every peer runs a release that \
+         knows it, see `rollcall cluster status`",
+        feature.level()
+    );
+    convert::FieldError::new(field, problem).into()
 }
 
 #[cfg(test)]

@@ -3,10 +3,10 @@
 use rollcall_ident::{GroupName, Revision, RolloutId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::group_service_server::GroupService;
-use rollcall_rollout::{Command, KillAction, Rejection, State};
+use rollcall_rollout::{Command, Rejection, State};
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Caller};
+use super::api::{Api, Caller, level_too_low};
 use crate::convert;
 
 /// BOUND: default and maximum page size. A group with 1,000 members takes a few hundred kilobytes.
@@ -57,7 +57,7 @@ impl GroupService for Groups {
         let started = started_at(&after, &name, after.revision());
         Ok(Response::new(v1::PreviewGroupResponse {
             revision: view.revision.0,
-            current: view.state.groups().get(&name).map(|group| convert::group_spec(&view.state, group)),
+            current: view.state.groups().get(&name).map(convert::group_spec),
             group: Some(find(&after, &name)?),
             started: started.map(|started| v1::StartedRollout { rollout_id: String::new(), ..started }),
         }))
@@ -100,26 +100,16 @@ impl GroupService for Groups {
 impl Groups {
     /// Builds the command that applies `spec`.
     fn command(&self, spec: Option<v1::GroupSpec>) -> Result<(GroupName, Command), Status> {
-        let kill_action = convert::kill_action(spec.as_ref().and_then(|spec| spec.policy.as_ref()))?;
-        let patch = Box::new(convert::group_patch(spec)?);
-        let name = patch.name.clone();
-        // Below level 2 every group continues after a kill, so asking for that changes nothing.
-        let is_implied = kill_action == Some(KillAction::Continue) && !self.0.has_level(2)?;
-        let command = match kill_action.filter(|_| !is_implied) {
-            None => Command::ApplyGroup { patch },
-            Some(kill_action) => {
-                self.0.expect_level(2, "kill_action")?;
-                Command::ApplyGroupWith { patch, kill_action }
-            }
-        };
+        let patch = convert::group_patch(spec)?;
+        let (name, level) = (patch.name.clone(), self.0.feature_level()?);
+        let command = Command::declare_group(patch, level).map_err(|new| level_too_low(new.key, new.feature, level))?;
         Ok((name, command))
     }
 }
 
 /// Gives absent fields the values that a new group would get.
 fn fill_defaults(state: &State, spec: &mut Option<v1::GroupSpec>) {
-    let kill_action = if state.feature_level() >= 2 { KillAction::Pause } else { KillAction::Continue };
-    *spec = spec.as_ref().map(|spec| convert::with_defaults(spec, kill_action));
+    *spec = spec.as_ref().map(|spec| convert::with_defaults(spec, state.feature_level()));
 }
 
 /// Finds the group's rollout that the entry at `revision` started. Its id is that revision.

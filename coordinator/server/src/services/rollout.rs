@@ -1,6 +1,6 @@
 //! `RolloutService`.
 
-use rollcall_ident::{GroupName, NodeId, RolloutId, WallTime};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::rollout_service_server::RolloutService;
 use rollcall_rollout::{Command, Rejection, Reply, Rollout, RolloutKind, RolloutVerb, State, Subject, explain};
@@ -57,7 +57,7 @@ impl RolloutService for Rollouts {
     async fn restart(&self, request: Request<v1::RestartRolloutRequest>) -> Started {
         let caller = Caller::of(&request);
         let v1::RestartRolloutRequest { group, reboot, options } = request.into_inner();
-        self.0.expect_level(5, if reboot { "reboot" } else { "restart" })?;
+        self.0.expect_feature(Feature::Restarts, if reboot { "reboot" } else { "restart" })?;
         let command = Command::StartRestart { group: convert::required("group", &group)?, reboots: reboot };
         self.start_with(&caller, options, command).await
     }
@@ -211,7 +211,7 @@ impl Rollouts {
         let caller = Caller::of(&request);
         let v1::RolloutVerbRequest { rollout_id, options, node, until, full, skip_drain, kill } = request.into_inner();
         if skip_drain || kill {
-            self.0.expect_level(2, if kill { "kill" } else { "skip_drain" })?;
+            self.0.expect_feature(Feature::RetryPastHooks, if kill { "kill" } else { "skip_drain" })?;
         }
         let rollout = convert::required("rollout_id", &rollout_id)?;
         let node = if node.is_empty() {

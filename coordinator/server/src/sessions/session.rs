@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rollcall_ident::{ClusterId, GroupName, NodeId, Revision, SessionEpoch};
+use rollcall_ident::{ClusterId, Feature, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
 use rollcall_proto::v1::{agent_message, peer_message};
 use rollcall_rollout::{Command, Hello, NodeReport, Proof, Proposal, Rejection, Reply, Report};
@@ -173,7 +173,7 @@ async fn open_in_log(hub: &Hub, proof: Proof, hello: Hello, last: SessionEpoch) 
 /// Reports services that were removed from the agent's config. Only `doctor` uses this, so a failure does not end the
 /// session.
 async fn report_left_behind(hub: &Hub, node: NodeId, epoch: SessionEpoch, groups: Vec<GroupName>) {
-    if hub.consensus.state().state.feature_level() < 2 {
+    if !hub.consensus.state().state.has(Feature::LeftBehindServices) {
         return;
     }
     let reports = vec![NodeReport { node, epoch, report: Report::LeftBehind(groups) }];

@@ -1,6 +1,6 @@
 //! Reads and writes snapshot files.
 //!
-//! A file is a sequence of envelopes: a head, the state, one section for each later feature level, the history in
+//! A file is a sequence of envelopes: a head, the sections of the state, the history in
 //! pages, and an end with the page count. Paging keeps the history out of memory, and the end reveals a truncated file.
 //! Large sections are compressed because the log shares the disk.
 
@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use bincode::{CodecError, Decode, Encode, HEADER_BYTES, Kind};
 use bytes::Bytes;
-use rollcall_ident::Revision;
-use rollcall_rollout::{Access, Added, ChainHead, ChainedRecord, Level3, Level5, State, check_level};
+use rollcall_ident::{Feature, Revision};
+use rollcall_rollout::{Access, ChainHead, ChainedRecord, State, check_level, released};
 
 use super::disk::{LogIdV1, StoredMembershipV1};
 use super::error::{IoContext as _, StorageError};
@@ -34,7 +34,7 @@ pub(super) struct HeadV1 {
 #[expect(clippy::large_enum_variant, reason = "one at a time is on the stack")]
 enum SectionV1 {
     Head(HeadV1),
-    State(State),
+    Level1(released::State),
     History(Vec<ChainedRecord>),
     /// The last section. It holds the floor because the history may be trimmed while the pages are written.
     End {
@@ -45,14 +45,12 @@ enum SectionV1 {
     },
     /// The envelope of another section, compressed by zstd.
     Packed(Vec<u8>),
-    /// What feature level 2 adds to the state. Written from that level on.
-    Added(Added),
-    /// What feature level 3 adds to the state. Written from that level on.
-    Level3(Level3),
-    /// What feature level 4 adds to the state. Written from that level on.
-    Access(Access),
-    /// What feature level 5 adds to the state. Written from that level on.
-    Level5(Level5),
+    Level2(released::Level2),
+    Level3(released::Level3),
+    Level4(Access),
+    Level5(released::Level5),
+    /// The whole state in tagged records. The `Level1` section before it then holds only the feature level.
+    State(State),
 }
 
 /// The zstd level. It is low because the peer keeps serving during a snapshot.
@@ -132,36 +130,15 @@ impl SnapshotFile {
         let damaged = |what: &str| StorageError::damaged(&self.path, what);
         let mut next = || sections.next(&self.path);
         let SectionV1::Head(head) = next()? else { return Err(damaged("it doesn't begin with a head")) };
-        let SectionV1::State(mut state) = next()? else { return Err(damaged("no state follows its head")) };
-        check_level(state.feature_level())?;
+        let (state, mut section) = read_state(&self.path, &mut next)?;
         let mut found = 0;
-        let (pages, history_floor, anchor) = loop {
-            match next()? {
-                SectionV1::History(records) => page(records)?,
-                SectionV1::Added(added) if found == 0 => {
-                    state = state.with_added(added);
-                    continue;
-                }
-                SectionV1::Level3(section) if found == 0 => {
-                    state = state.with_level_3(section);
-                    continue;
-                }
-                SectionV1::Access(section) if found == 0 => {
-                    state = state.with_access(section);
-                    continue;
-                }
-                SectionV1::Level5(section) if found == 0 => {
-                    state = state.with_level_5(section);
-                    continue;
-                }
-                SectionV1::Added(_) | SectionV1::Level3(_) | SectionV1::Access(_) | SectionV1::Level5(_) => {
-                    return Err(damaged("a part of the state stands behind its history"));
-                }
-                SectionV1::End { pages, history_floor, anchor } => break (pages, history_floor, anchor),
-                SectionV1::Head(_) | SectionV1::State(_) => return Err(damaged("a second head or state")),
-                SectionV1::Packed(_) => return Err(damaged("a section is packed twice")),
-            }
+        while let SectionV1::History(records) = section {
+            page(records)?;
             found += 1;
+            section = next()?;
+        }
+        let SectionV1::End { pages, history_floor, anchor } = section else {
+            return Err(damaged("a section is out of place"));
         };
         if pages != found {
             return Err(damaged("pages of its history are missing"));
@@ -170,6 +147,45 @@ impl SnapshotFile {
             return Err(damaged("something is behind its end"));
         }
         Ok(Loaded { head, state, history_floor, anchor })
+    }
+}
+
+/// The sections that every peer of the state's cluster can read.
+fn state_sections(state: State) -> Vec<SectionV1> {
+    if state.has(Feature::TaggedRecords) {
+        return vec![SectionV1::Level1(released::State::empty_at(state.feature_level())), SectionV1::State(state)];
+    }
+    let released::Sections { level_1, level_2, level_3, level_4, level_5 } = (&state).into();
+    let later = [
+        level_2.map(SectionV1::Level2),
+        level_3.map(SectionV1::Level3),
+        level_4.map(SectionV1::Level4),
+        level_5.map(SectionV1::Level5),
+    ];
+    [SectionV1::Level1(level_1)].into_iter().chain(later.into_iter().flatten()).collect()
+}
+
+/// Reads the sections of the state. Returns it with the section that follows them.
+fn read_state(
+    path: &Path,
+    mut next: impl FnMut() -> Result<SectionV1, StorageError>,
+) -> Result<(State, SectionV1), StorageError> {
+    let missing = || StorageError::damaged(path, "no state follows its head");
+    let SectionV1::Level1(level_1) = next()? else { return Err(missing()) };
+    check_level(level_1.feature_level())?;
+    if Feature::TaggedRecords.is_in(level_1.feature_level()) {
+        let SectionV1::State(state) = next()? else { return Err(missing()) };
+        return Ok((state, next()?));
+    }
+    let mut sections = released::Sections { level_1, ..released::Sections::default() };
+    loop {
+        match next()? {
+            SectionV1::Level2(section) => sections.level_2 = Some(section),
+            SectionV1::Level3(section) => sections.level_3 = Some(section),
+            SectionV1::Level4(section) => sections.level_4 = Some(section),
+            SectionV1::Level5(section) => sections.level_5 = Some(section),
+            other => return Ok((sections.into(), other)),
+        }
     }
 }
 
@@ -291,12 +307,8 @@ impl SnapshotWriter {
         let to = BufWriter::new(SyncedFile::create(path)?);
         let mut writer = Self { to, path: path.to_owned(), pages: 0 };
         writer.section(&SectionV1::Head(head))?;
-        let level_2 = (state.feature_level() >= 2).then(|| SectionV1::Added(state.added().clone()));
-        let level_3 = (state.feature_level() >= 3).then(|| SectionV1::Level3(state.level_3().clone()));
-        let level_4 = (state.feature_level() >= 4).then(|| SectionV1::Access(state.access().clone()));
-        let level_5 = (state.feature_level() >= 5).then(|| SectionV1::Level5(state.level_5().clone()));
-        for section in [Some(SectionV1::State(state)), level_2, level_3, level_4, level_5].iter().flatten() {
-            writer.packed(section)?;
+        for section in state_sections(state) {
+            writer.packed(&section)?;
         }
         Ok(writer)
     }
@@ -361,28 +373,31 @@ mod tests {
     }
 
     #[test]
-    fn sections_of_later_levels_are_restored() {
+    fn state_of_each_level_is_restored() {
         let mut state = State::default();
         for level in 1..=rollcall_rollout::known_level() {
             let raise = Proposal::internal(Command::RaiseFeatureLevel { level });
             let proposal = Proposal { request_id: level.to_string().parse().ok(), ..raise };
             state.apply(Revision(level.into()), &LogEntry::new(state.now(), proposal)).outcome.unwrap();
+            let mut access = Access::default();
+            access.is_ca_exported = state.has(Feature::Access);
+            state = state.with_access(access);
+            let file = tempfile::NamedTempFile::new().unwrap();
+            let membership = MembershipV1 { configs: Vec::new(), nodes: BTreeMap::new() };
+            let head = HeadV1 { last_log_id: None, membership: StoredMembershipV1 { log_id: None, membership } };
+            let writer = SnapshotWriter::create(file.path(), head, state.clone()).unwrap();
+            writer.finish(Revision(0), ChainHead::default()).unwrap();
+            assert_eq!(SnapshotFile::open(file.path()).unwrap().load(|_| Ok(())).unwrap().state, state);
         }
-        assert_ne!(*state.level_3(), Level3::default());
-        let mut access = Access::default();
-        access.is_ca_exported = true;
-        let state = state.with_access(access);
-        let file = tempfile::NamedTempFile::new().unwrap();
-        let membership = MembershipV1 { configs: Vec::new(), nodes: BTreeMap::new() };
-        let head = HeadV1 { last_log_id: None, membership: StoredMembershipV1 { log_id: None, membership } };
-        let writer = SnapshotWriter::create(file.path(), head, state.clone()).unwrap();
-        writer.finish(Revision(0), ChainHead::default()).unwrap();
-        assert_eq!(SnapshotFile::open(file.path()).unwrap().load(|_| Ok(())).unwrap().state, state);
         // The tags of the sections are stored bytes.
         let tag = |section| bincode::seal(Kind::SNAPSHOT, &section)[HEADER_BYTES];
-        assert_eq!([SectionV1::Added(Added::default()), SectionV1::Level3(Level3::default())].map(tag), [5, 6]);
-        assert_eq!(tag(SectionV1::Access(Access::default())), 7);
-        assert_eq!(tag(SectionV1::Level5(Level5::default())), 8);
+        assert_eq!(
+            [SectionV1::Level2(released::Level2::default()), SectionV1::Level3(released::Level3::default())].map(tag),
+            [5, 6]
+        );
+        assert_eq!(tag(SectionV1::Level4(Access::default())), 7);
+        assert_eq!(tag(SectionV1::Level5(released::Level5::default())), 8);
+        assert_eq!(tag(SectionV1::State(state)), 9);
     }
 
     #[test]
@@ -396,7 +411,8 @@ mod tests {
         writer.finish(Revision(7), ChainHead::default()).unwrap();
         // The same sections without compression.
         let end = SectionV1::End { pages: 1, history_floor: Revision(7), anchor: ChainHead::default() };
-        let sections = [SectionV1::Head(head), SectionV1::State(State::default()), SectionV1::History(Vec::new()), end];
+        let sections =
+            [SectionV1::Head(head), SectionV1::Level1(released::State::default()), SectionV1::History(Vec::new()), end];
         fs::write(&plain, sections.map(|section| bincode::seal(Kind::SNAPSHOT, &section)).concat()).unwrap();
         for path in [packed, plain] {
             let mut pages = 0;

@@ -53,7 +53,7 @@ pub async fn secure_cluster(mut running: watch::Receiver<Option<Consensus>>, sec
         return None;
     }
     let mut applied = consensus.applied();
-    while applied.current().state.feature_level() < 4 {
+    while !applied.current().state.has(rollcall_ident::Feature::Access) {
         applied.changed().await?;
     }
     for command in enrolments(&consensus.state().state) {

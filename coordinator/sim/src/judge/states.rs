@@ -19,7 +19,7 @@ pub struct States {
 impl States {
     /// Checks a state that a peer has applied. Returns its hash and any violations.
     pub fn applied(&mut self, peer: &str, state: &State) -> (String, Vec<Violation>) {
-        let hash = blake3::hash(&seal(Kind::SNAPSHOT, &(state, state.access()))).to_hex()[..12].to_owned();
+        let hash = blake3::hash(&seal(Kind::SNAPSHOT, state)).to_hex()[..12].to_owned();
         let findings = if uses_linter() { check(state) } else { Vec::new() };
         let mut found: Vec<_> = findings
             .into_iter()

@@ -116,8 +116,8 @@ fn closed(node: &str, epoch: u64) -> Event {
 }
 
 fn health(node: &str, to: Health) -> Event {
-    let (id, name, detail) = (NodeId([0; 16]), node.parse().unwrap(), String::new());
-    Event::HealthChanged { node: id, name, group: group(), from: Health::Unknown, to, detail }
+    let (id, name) = (NodeId([0; 16]), node.parse().unwrap());
+    Event::HealthChanged { node: id, name, group: group(), from: Health::Unknown, to, detail: "".into() }
 }
 
 fn entered(node: &str, phase: Phase) -> Event {
@@ -142,7 +142,7 @@ fn failed(node: &str) -> Event {
         name: node.parse().unwrap(),
         phase: Phase::Installing,
         reason: "hook_failed".to_owned(),
-        detail: String::new(),
+        detail: "".into(),
         output: String::new(),
     }
 }
@@ -263,7 +263,7 @@ fn failure_must_halt_the_rollout() {
 
 #[test]
 fn rollback_visits_updated_nodes_in_reverse() {
-    let back = || Event::RollbackBegun { rollout: ROLLOUT, group: group(), why: String::new() };
+    let back = || Event::RollbackBegun { rollout: ROLLOUT, group: group(), why: "".into() };
     let queued = |node: &str| {
         let (id, name) = (NodeId([0; 16]), node.parse().unwrap());
         Event::StepQueued { rollout: ROLLOUT, group: group(), node: id, name }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_ident::{Fence, GroupName, MachineId, Revision};
+use rollcall_ident::{Feature, Fence, GroupName, MachineId, Revision};
 use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
@@ -231,7 +231,7 @@ impl Session {
     /// Reads the cluster's feature level. The hello carries the raw machine id below level 2, and its hash from then
     /// on.
     async fn read_feature_level(&mut self, channel: &Channel) -> Result<(), SessionEnd> {
-        if self.feature_level >= 2 || matches!(self.node.machine_id, MachineId::Given(_)) {
+        if Feature::HashedMachineIds.is_in(self.feature_level) || matches!(self.node.machine_id, MachineId::Given(_)) {
             return Ok(());
         }
         let options = Some(ReadOptions { stale: true });

@@ -4,7 +4,7 @@ use rollcall_ident::{KeyId, PeerId};
 
 use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, CaCertificates, KeyHolder, Rejection};
+use crate::{AccessEvent, AccessRejection, CaCertificates, Cause, KeyHolder, Rejection};
 
 impl Transition<'_> {
     pub(super) fn set_ca(&mut self, ca: &CaCertificates) {
@@ -45,7 +45,7 @@ impl Transition<'_> {
             return Err(Rejection::UnknownPeer(peer));
         }
         match self.access().peer_keys.get(&peer).copied() {
-            Some(known) if known == key => return Err(Rejection::AlreadySo(format!("peer {peer} has this key"))),
+            Some(known) if known == key => return Err(Rejection::AlreadySo(Cause::PeerHasKey { peer }.into())),
             Some(former) => self.revoke_key(former),
             None => {}
         }

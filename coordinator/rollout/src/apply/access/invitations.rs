@@ -5,7 +5,7 @@ use rollcall_ident::{Millis, SecretHash};
 use super::limits::{INVITATIONS, check_groups, check_patterns, check_ttl, expect_valid};
 use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, Expiry, Invitation, Invitee, Rejection};
+use crate::{AccessEvent, AccessRejection, Cause, Expiry, Invitation, Invitee, Rejection};
 
 impl Transition<'_> {
     pub(super) fn invite(
@@ -16,13 +16,13 @@ impl Transition<'_> {
         ttl: Millis,
     ) -> Result<(), Rejection> {
         check_ttl(ttl)?;
-        expect_valid("uses", uses > 0, "must be at least 1")?;
+        expect_valid("uses", uses > 0, Cause::BelowOne)?;
         refuse_unless(!self.access().invitations.contains_key(&secret), || AccessRejection::KeyInUse)?;
         match invitee {
             Invitee::Node { names, groups } => check_patterns("names", names).and_then(|()| check_groups(groups))?,
             Invitee::Replacement { node, groups } => {
                 check_groups(groups)?;
-                expect_valid("uses", uses == 1, "an invitation that replaces a node has one use")?;
+                expect_valid("uses", uses == 1, Cause::ReplacementHasOneUse)?;
                 self.name_of_known_node(*node).ok_or_else(|| Rejection::UnknownNode(node.to_string()))?;
             }
             Invitee::User { name, grant } => self.ensure_user(name, grant.as_ref())?,

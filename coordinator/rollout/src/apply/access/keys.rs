@@ -7,7 +7,7 @@ use rollcall_ident::{KeyId, Millis, NodeId, SecretHash, UserName};
 use super::limits::{BEARER_KEYS, MAX_REVOKED, check_grant, check_ttl, expect_valid};
 use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, Expiry, Grant, Key, KeyHolder, Rejection, Role};
+use crate::{AccessEvent, AccessRejection, Cause, Expiry, Grant, Key, KeyHolder, Rejection, Role};
 
 impl Transition<'_> {
     /// Registers a key for a holder that exists.
@@ -63,7 +63,7 @@ impl Transition<'_> {
     pub(super) fn revoke_key(&mut self, id: KeyId) {
         let Some(holder) = self.drop_key(id) else { return };
         self.emit_access(AccessEvent::KeyRevoked { id: id.to_string(), holder: self.describe(&holder) });
-        let revoked = &mut self.state.access.0.revoked;
+        let revoked = &mut self.state.access.revoked;
         revoked.insert(id, self.revision);
         // Trimming reads the whole map, so it runs in batches.
         if revoked.len() > MAX_REVOKED + MAX_REVOKED / 10 {
@@ -76,7 +76,7 @@ impl Transition<'_> {
 
     pub(super) fn revoke_key_by_request(&mut self, id: KeyId) -> Result<(), Rejection> {
         if self.access().revoked.contains_key(&id) {
-            return Err(Rejection::AlreadySo(format!("key {id} is revoked")));
+            return Err(Rejection::AlreadySo(Cause::KeyRevoked { key: id.to_string() }.into()));
         }
         match self.access().keys.get(&id).ok_or(AccessRejection::NoSuchKey)?.holder.clone() {
             KeyHolder::Peer(peer) => return Err(AccessRejection::KeyOfPeer(peer).into()),
@@ -118,7 +118,7 @@ impl Transition<'_> {
         grant: &Grant,
         ttl: Option<Millis>,
     ) -> Result<(), Rejection> {
-        expect_valid("role", !grant.has(Role::Approver), "a bearer key is a viewer or an operator")?;
+        expect_valid("role", !grant.has(Role::Approver), Cause::RoleNotForBearer)?;
         check_grant(grant)?;
         ttl.map_or(Ok(()), check_ttl)?;
         if let Some(former) = self.access().bearer_keys.get(name).copied() {

@@ -3,7 +3,7 @@
 use rollcall_ident::Millis;
 
 use crate::access::refuse_unless;
-use crate::{AccessRejection, Grant, Patterns, Rejection, Role};
+use crate::{AccessRejection, Cause, Grant, Patterns, Rejection, Role};
 
 /// The most rows of one table, and the command that removes a row.
 pub(super) struct Limit {
@@ -34,32 +34,28 @@ impl Limit {
     }
 }
 
-pub(super) fn expect_valid(field: &str, holds: bool, problem: &str) -> Result<(), Rejection> {
-    refuse_unless(holds, || AccessRejection::InvalidArgument { field: field.to_owned(), problem: problem.to_owned() })
+pub(super) fn expect_valid(field: &str, holds: bool, problem: Cause) -> Result<(), Rejection> {
+    refuse_unless(holds, || AccessRejection::InvalidArgument { field: field.to_owned(), problem: problem.into() })
 }
 
 pub(super) fn check_ttl(ttl: Millis) -> Result<(), Rejection> {
-    expect_valid("ttl", (Millis(1)..=MAX_TTL).contains(&ttl), &format!("must be between 1ms and {MAX_TTL}"))
+    expect_valid("ttl", (Millis(1)..=MAX_TTL).contains(&ttl), Cause::TtlOutOfRange { max: MAX_TTL })
 }
 
 pub(super) fn check_patterns(field: &str, patterns: &Patterns) -> Result<(), Rejection> {
-    expect_valid(
-        field,
-        patterns.0.len() <= MAX_PATTERNS,
-        &format!("at most {MAX_PATTERNS} patterns; use '*' to match more"),
-    )
+    expect_valid(field, patterns.0.len() <= MAX_PATTERNS, Cause::TooManyPatterns { max: MAX_PATTERNS as u64 })
 }
 
 pub(super) fn check_groups(groups: &Patterns) -> Result<(), Rejection> {
     check_patterns("groups", groups)?;
     let can_match = groups.0.iter().all(|pattern| pattern.to_string().contains(['.', '*']));
-    expect_valid("groups", can_match, "a group's name has two parts; write it like redis.default or 'redis.*'")
+    expect_valid("groups", can_match, Cause::PatternMatchesNoGroup)
 }
 
 pub(super) fn check_grant(grant: &Grant) -> Result<(), Rejection> {
     check_groups(&grant.groups)?;
-    expect_valid("role", !grant.roles.is_empty(), "give one of viewer, operator, approver and admin")?;
+    expect_valid("role", !grant.roles.is_empty(), Cause::RoleMissing)?;
     let can_be_limited = !grant.has(Role::Admin) && (grant.has(Role::Operator) || grant.has(Role::Approver));
-    let problem = "only operators and approvers can be limited to groups; leave out `--groups`";
+    let problem = Cause::RoleNotLimitable;
     expect_valid("groups", can_be_limited || grant.groups.allow_all(), problem)
 }

@@ -1,13 +1,13 @@
 //! The move from an open cluster to a secure one.
 
-use rollcall_ident::{KeyId, Millis, NodeId, PeerId};
+use rollcall_ident::{Feature, KeyId, Millis, NodeId, PeerId};
 
 use super::limits::MAX_CLEAR_WRITERS;
 use crate::access::refuse_unless;
 use crate::apply::Transition;
 use crate::{
-    AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Command, Enrolment, Expiry, Hello, Map,
-    Proof, Proposal, Rejection, SecurityMode,
+    AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Cause, Command, Enrolment, Expiry, Hello,
+    Map, Proof, Proposal, Rejection, SecurityMode,
 };
 
 /// How long an unauthenticated write keeps `cluster secure --finish` from succeeding.
@@ -21,9 +21,9 @@ impl Transition<'_> {
         key: KeyId,
         at_once: bool,
     ) -> Result<(), Rejection> {
-        refuse_unless(self.state.feature_level >= 4, || AccessRejection::LevelTooLow)?;
+        refuse_unless(self.state.has(Feature::Access), || AccessRejection::LevelTooLow)?;
         if self.has_ca() {
-            return Err(Rejection::AlreadySo(format!("the cluster is {}", self.access().mode)));
+            return Err(Rejection::AlreadySo(Cause::ClusterIs { mode: self.access().mode }.into()));
         }
         self.access_mut().mode = SecurityMode::Securing;
         self.access_mut().migrating_nodes = self.state.nodes.keys().map(|node| (*node, ())).collect();
@@ -36,7 +36,7 @@ impl Transition<'_> {
     /// INVARIANT I-27: in a secure cluster, every session was opened with its node's current key.
     pub(super) fn finish_securing(&mut self, force: bool) -> Result<(), Rejection> {
         if self.access().mode == SecurityMode::Secure {
-            return Err(Rejection::AlreadySo("the cluster is secure".to_owned()));
+            return Err(Rejection::AlreadySo(Cause::ClusterIs { mode: SecurityMode::Secure }.into()));
         }
         // `force` does not cover peers. Cutting them off could lose the quorum, and then no entry could mend it.
         if let Some(peer) = self.state.peers.keys().find(|peer| !self.access().peer_keys.contains_key(peer)) {
@@ -65,7 +65,8 @@ impl Transition<'_> {
         refuse_unless(self.access().mode == SecurityMode::Securing, || AccessRejection::ClusterSecure)?;
         let name = self.name_of_known_node(node).ok_or_else(|| Rejection::UnknownNode(node.to_string()))?;
         let enrolled = self.access_mut().nodes.get_mut(&node).filter(|enrolled| !enrolled.allows_clear);
-        enrolled.ok_or_else(|| Rejection::AlreadySo(format!("{name} may connect without TLS")))?.allows_clear = true;
+        enrolled.ok_or_else(|| Rejection::AlreadySo(Cause::ClearAllowed { node: name.clone() }.into()))?.allows_clear =
+            true;
         self.emit_access(AccessEvent::ClearAllowed { node, name });
         Ok(())
     }
@@ -95,7 +96,7 @@ impl Transition<'_> {
         if self.proof != Some(Proof::Claimed) || !self.has_ca() || self.actor.is_coordinator() {
             return;
         }
-        let writers = &mut self.state.access.0.clear_writers;
+        let writers = &mut self.state.access.clear_writers;
         writers.insert(self.actor.0.clone(), Expiry::after(self.now, CLEAR_WRITER_ACTIVE));
         if writers.len() > MAX_CLEAR_WRITERS
             && let Some(oldest) = writers.iter().min_by_key(|(_, active)| active.0).map(|(name, _)| name.clone())

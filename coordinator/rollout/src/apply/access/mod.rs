@@ -65,7 +65,7 @@ impl Transition<'_> {
     }
 
     fn access_mut(&mut self) -> &mut Access {
-        &mut self.state.access.0
+        &mut self.state.access
     }
 
     fn emit_access(&mut self, event: AccessEvent) {

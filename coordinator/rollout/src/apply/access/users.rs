@@ -5,7 +5,7 @@ use rollcall_ident::{GroupName, UserName};
 use super::limits::{USERS, check_grant};
 use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, Grant, Invitee, Proof, Rejection, Role, User};
+use crate::{AccessEvent, AccessRejection, Cause, Grant, Invitee, Proof, Rejection, Role, User};
 
 impl Transition<'_> {
     pub(super) fn user_mut(&mut self, name: &UserName) -> Result<&mut User, Rejection> {
@@ -39,7 +39,7 @@ impl Transition<'_> {
         check_grant(grant)?;
         let before = std::mem::replace(&mut self.user_mut(name)?.grant, grant.clone());
         if before == *grant {
-            return Err(Rejection::AlreadySo(format!("{name} is {grant}")));
+            return Err(Rejection::AlreadySo(Cause::UserIs { user: name.clone(), grant: grant.clone() }.into()));
         }
         self.emit_access(AccessEvent::RolesSet { user: name.clone(), grant: grant.clone() });
         if before.has(Role::Admin) && !grant.has(Role::Admin) {
@@ -70,7 +70,7 @@ impl Transition<'_> {
 
     pub(super) fn confirm_user(&mut self, name: &UserName) -> Result<(), Rejection> {
         if !std::mem::take(&mut self.user_mut(name)?.is_suspended) {
-            return Err(Rejection::AlreadySo(format!("{name} is not suspended")));
+            return Err(Rejection::AlreadySo(Cause::NotSuspended { user: name.clone() }.into()));
         }
         self.emit_access(AccessEvent::UserConfirmed { user: name.clone() });
         Ok(())

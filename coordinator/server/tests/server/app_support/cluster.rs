@@ -212,7 +212,7 @@ impl Cluster {
                 events.iter().filter(|event| event.kind == kind && event.message.ends_with(end)).count()
             };
             let said = (count("peer_described", ""), count("peer_standing_changed", "is caught up"));
-            let is_level_raised = count("feature_level_raised", "") > 0;
+            let is_level_raised = count("feature_level_raised", "") + 1 == rollcall_ident::FEATURE_LEVEL as usize;
             (said.0 >= self.peers.len() && said.1 >= self.peers.len() && is_level_raised).then_some(())
         })
         .await;

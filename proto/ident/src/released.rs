@@ -1,4 +1,4 @@
-//! The table of policy fields. The stored policy, the API conversion, the group file and the JSON output derive from it.
+//! The policy of versions 0.1.0 and 0.2.0. This table never changes; `policy_keys.rs` has the current one.
 
 /// Calls the macro `$derive` with one row for each field of a group's policy:
 ///
@@ -8,8 +8,7 @@
 ///
 /// Each caller uses only some columns, and must have their types in scope.
 ///
-/// INVARIANT: the rows above `---` are format 1, in this order. A new field goes to the end, has no stored type, and is
-/// stored in the section of its feature level: see `docs/internals/formats.md`.
+/// The rows above `---` are format 1, in this order. The row below has no stored type.
 #[macro_export]
 macro_rules! policy_fields {
     ($derive:ident) => {

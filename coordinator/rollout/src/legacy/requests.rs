@@ -1,12 +1,13 @@
-//! The outcomes of requests with an id, below feature level 3. `outcomes.rs` replaces this table from that level on.
+//! The outcomes of requests with an id, below feature level 3. `state/outcomes.rs` replaces this table from that level on.
 
 use bincode::enc::Encoder;
 use bincode::error::EncodeError;
 use bincode::{Decode, Encode};
-use rollcall_ident::{RequestId, Revision};
+use rollcall_ident::{NodeId, RequestId, Revision};
 
 use crate::planted::{Planted, is_planted};
-use crate::{Command, Map, Rejection, Reply};
+use crate::state::Outcomes;
+use crate::{Command, Map, Rejection, Reply, Stamp};
 
 /// BOUND: outcomes kept. The number is part of the behaviour of levels 1 and 2.
 const MAX_REQUESTS: usize = 10_000;
@@ -30,7 +31,7 @@ impl Encode for Requests {
 
 /// A request and its outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub(crate) struct StoredRequest {
+struct StoredRequest {
     /// The entry that applied it.
     pub revision: Revision,
     /// The command.
@@ -40,18 +41,30 @@ pub(crate) struct StoredRequest {
 }
 
 impl Requests {
-    /// Looks up a request.
-    pub fn get(&self, id: &RequestId) -> Option<&StoredRequest> {
-        self.by_id.get(id)
+    /// The revision and the result of an earlier request. The result is `None` if the id was used for another command.
+    pub fn first_result(
+        &self,
+        id: &RequestId,
+        command: &Command,
+    ) -> Option<(Revision, Option<Result<Reply, Rejection>>)> {
+        self.by_id.get(id).map(|first| (first.revision, (first.command == *command).then(|| first.outcome.clone())))
     }
 
-    /// All requests, by id.
-    pub fn iter(&self) -> impl Iterator<Item = (&RequestId, &StoredRequest)> {
-        self.by_id.iter()
+    /// See [`crate::State::node_removed_by`].
+    pub fn removed_node(&self, id: &RequestId) -> Option<NodeId> {
+        self.by_id.get(id)?.command.removed_node()
+    }
+
+    /// Lets retries work across the raise of the level.
+    pub(super) fn move_into(self, outcomes: &mut Outcomes, now: Stamp) {
+        for (id, first) in self.by_id.iter() {
+            outcomes.insert(None, id, &first.command, &first.outcome, first.revision, now);
+        }
     }
 
     /// Stores an outcome, and drops the oldest if the table is full.
-    pub fn remember(&mut self, id: RequestId, answered: StoredRequest) {
+    pub fn insert(&mut self, id: RequestId, command: &Command, outcome: &Result<Reply, Rejection>, revision: Revision) {
+        let answered = StoredRequest { revision, command: command.clone(), outcome: outcome.clone() };
         self.by_revision.insert(answered.revision, id.clone());
         self.by_id.insert(id, answered);
         while self.by_id.len() > MAX_REQUESTS {

@@ -1,0 +1,70 @@
+//! Services that don't drain or stop: an operator's ways past them, and what a kill does to the rollout.
+
+use rollcall_ident::{Feature, NodeId, RolloutId};
+
+use super::Transition;
+use crate::{Cause, Event, KillAction, PauseCause, Phase};
+
+impl Transition<'_> {
+    /// Records that the service was killed, which may have lost data.
+    pub(super) fn note_killed(&mut self, id: RolloutId, node: NodeId) {
+        if !self.state.has(Feature::KillAction) || self.step(id, node).was_killed {
+            return;
+        }
+        self.step_mut(id, node).was_killed = true;
+        let Some(group) = self.state.rollouts.get(&id).map(|rollout| rollout.group.clone()) else { return };
+        let name = self.state.name_of(node);
+        self.emit(Event::ServiceKilled { rollout: id, group, node, name });
+    }
+
+    /// Applies `kill_action` after a step. The next node would probably be killed too.
+    pub(super) fn apply_kill_action(&mut self, id: RolloutId, node: NodeId) {
+        let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else { return };
+        let pauses = self.policy_of(id).kill_action == KillAction::Pause;
+        if pauses && !rollout.queue.is_empty() && self.step(id, node).was_killed {
+            self.add_pause_cause(id, PauseCause::ServiceKilled);
+        }
+    }
+
+    /// Makes a step skip `ready-to-update` and `drain`, in this and later attempts.
+    pub(super) fn skip_hooks_of(&mut self, id: RolloutId, node: NodeId) {
+        self.step_mut(id, node).skips_hooks = true;
+        self.go_past_hooks(id, node);
+    }
+
+    /// Advances a step past the hooks that it skips. The checks of the commit points still apply.
+    pub(super) fn go_past_hooks(&mut self, id: RolloutId, node: NodeId) {
+        if !self.step(id, node).skips_hooks {
+            return;
+        }
+        for (phase, next, hook) in
+            [(Phase::Preparing, Phase::Draining, "ready-to-update"), (Phase::Draining, Phase::Stopping, "drain")]
+        {
+            let step = self.step(id, node);
+            if step.phase != phase || step.turn.is_some() {
+                continue;
+            }
+            let Some(group) = self.state.rollouts.get(&id).map(|rollout| rollout.group.clone()) else { return };
+            let (name, timeout) = (self.state.name_of(node), Cause::HookSkipped { hook: hook.to_owned() }.into());
+            self.emit(Event::StepForced { rollout: id, group, node, name, timeout });
+            self.pass_commit_point(id, node, next);
+        }
+    }
+
+    /// Orders the agents of stopping steps to kill the service. Returns the number of steps.
+    pub(super) fn ask_for_kill(&mut self, id: RolloutId, node: Option<NodeId>) -> usize {
+        let waiting: Vec<NodeId> = self
+            .in_flight(id)
+            .into_iter()
+            .filter(|other| node.is_none_or(|node| node == *other))
+            .filter(|other| self.step(id, *other).phase == Phase::Stopping && !self.step(id, *other).kill_asked)
+            .collect();
+        for node in &waiting {
+            self.step_mut(id, *node).kill_asked = true;
+            let Some(group) = self.state.rollouts.get(&id).map(|rollout| rollout.group.clone()) else { continue };
+            let (name, timeout) = (self.state.name_of(*node), Cause::KillOrdered.into());
+            self.emit(Event::StepForced { rollout: id, group, node: *node, name, timeout });
+        }
+        waiting.len()
+    }
+}

@@ -1,0 +1,46 @@
+//! What exists only to apply feature levels 1 to 5 as the released versions do.
+//!
+//! In a cluster that began at today's level, a call into this module has no effect or is never reached.
+
+mod requests;
+mod steps;
+mod wording;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{Feature, NodeId, RolloutId};
+
+pub(crate) use requests::Requests;
+pub(crate) use steps::{forget_removed_steps, keep_removed_step, restore_step, scan_steps, sorts_by_bytes};
+pub(crate) use wording::{stored_event, stored_reason, stored_rejection};
+
+use crate::released::StepNotes;
+use crate::state::Deletions;
+use crate::{Map, Node, Peer, State};
+
+/// State that only earlier levels fill.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+pub(crate) struct Tables {
+    pub requests: Requests,
+    /// What remains of steps that their rollouts have dropped.
+    pub removed_steps: Map<(RolloutId, NodeId), StepNotes>,
+}
+
+/// Converts the state for the level that it has just reached. Returns whether the peers' machines must be found again.
+pub(crate) fn migrate(state: &mut State) -> bool {
+    let begins = |feature: Feature| feature.level() == state.feature_level;
+    if begins(Feature::ExactRevisions) {
+        state.deletions = Deletions::after(state.revision);
+    }
+    if begins(Feature::TimedOutcomes) {
+        std::mem::take(&mut state.legacy.requests).move_into(&mut state.outcomes, state.now);
+    }
+    if begins(Feature::TaggedRecords) {
+        state.legacy.removed_steps = Map::default();
+    }
+    begins(Feature::HashedMachineIds)
+}
+
+/// Level 1 compares machine ids as they are.
+pub(crate) fn hosts(node: &Node, peer: &Peer) -> bool {
+    peer.facts.as_ref().is_some_and(|facts| !facts.machine_id.is_empty() && facts.machine_id == node.machine_id)
+}

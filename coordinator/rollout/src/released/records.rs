@@ -1,0 +1,249 @@
+//! The state as level 1 stored it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{
+    BootId, ChannelName, ClusterId, ClusterTime, ConfigId, Digest, Fence, FreezeId, GroupName, Millis, NodeId,
+    NodeName, PackageName, PeerId, ReleaseIdent, Revision, RolloutId, SessionEpoch, WallTime, WindowId,
+};
+
+use super::convert::{Released, released};
+use super::policy::Policy;
+use crate::legacy::{Requests, Tables};
+use crate::state::Agenda;
+use crate::{
+    Actor, AlarmKey, Batch, ChainHead, Channel, Closed, DeadlineKey, EndedBy, Freeze, GoingBack, Health,
+    HealthOverride, Hold, Instance, Map, PauseCause, PausedBy, Peer, Phase, Prefetch, Presence, Quarantine, Rank,
+    Reason, RolloutKind, RolloutStatus, SkipCause, Source, Stamp, StepFailure, StepTimings, Tally, Token, Turn,
+    UpdateCondition, Waiting, Way, Window,
+};
+
+/// The first section of the state in a snapshot.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+pub struct State {
+    revision: Revision,
+    now: Stamp,
+    feature_level: u32,
+    cluster_id: Option<ClusterId>,
+    audit: ChainHead,
+    peers: Map<PeerId, Peer>,
+    leader: Option<PeerId>,
+    hosts: Map<(PeerId, NodeId), ()>,
+    nodes: Map<NodeId, Node>,
+    node_names: Map<NodeName, NodeId>,
+    removed_nodes: Map<NodeId, Stamp>,
+    groups: Map<GroupName, Group>,
+    channels: Map<ChannelName, Channel>,
+    rollouts: Map<RolloutId, Rollout>,
+    tokens: Map<NodeId, Token>,
+    sessions: Map<(PeerId, SessionEpoch), NodeId>,
+    quarantine: Map<ReleaseIdent, Quarantine>,
+    freezes: Map<FreezeId, Freeze>,
+    deadlines: Agenda<ClusterTime, DeadlineKey>,
+    alarms: Agenda<WallTime, AlarmKey>,
+    requests: Requests,
+    former_clusters: Vec<ClusterId>,
+}
+
+impl State {
+    /// An empty state of this level. From it, a program of any version can tell that it is too old for a snapshot.
+    #[must_use]
+    pub fn empty_at(feature_level: u32) -> Self {
+        Self { feature_level, ..Self::default() }
+    }
+
+    /// The feature level of the cluster.
+    #[must_use]
+    pub fn feature_level(&self) -> u32 {
+        self.feature_level
+    }
+}
+
+impl Released<crate::State> for State {
+    fn from_current(state: &crate::State) -> Self {
+        Self {
+            revision: state.revision,
+            now: state.now,
+            feature_level: state.feature_level,
+            cluster_id: state.cluster_id,
+            audit: state.audit,
+            peers: state.peers.clone(),
+            leader: state.leader,
+            hosts: state.hosts.clone(),
+            nodes: Map::from_current(&state.nodes),
+            node_names: state.node_names.clone(),
+            removed_nodes: state.removed_nodes.clone(),
+            groups: Map::from_current(&state.groups),
+            channels: state.channels.clone(),
+            rollouts: Map::from_current(&state.rollouts),
+            tokens: state.tokens.clone(),
+            sessions: state.sessions.clone(),
+            quarantine: state.quarantine.clone(),
+            freezes: state.freezes.clone(),
+            deadlines: state.deadlines.clone(),
+            alarms: state.alarms.clone(),
+            requests: state.legacy.requests.clone(),
+            former_clusters: state.former_clusters.clone(),
+        }
+    }
+
+    fn to_current(&self) -> crate::State {
+        crate::State {
+            revision: self.revision,
+            now: self.now,
+            feature_level: self.feature_level,
+            cluster_id: self.cluster_id,
+            audit: self.audit,
+            peers: self.peers.clone(),
+            leader: self.leader,
+            hosts: self.hosts.clone(),
+            nodes: self.nodes.to_current(),
+            node_names: self.node_names.clone(),
+            removed_nodes: self.removed_nodes.clone(),
+            groups: self.groups.to_current(),
+            channels: self.channels.clone(),
+            rollouts: self.rollouts.to_current(),
+            tokens: self.tokens.clone(),
+            sessions: self.sessions.clone(),
+            quarantine: self.quarantine.clone(),
+            freezes: self.freezes.clone(),
+            deadlines: self.deadlines.clone(),
+            alarms: self.alarms.clone(),
+            former_clusters: self.former_clusters.clone(),
+            legacy: Tables { requests: self.requests.clone(), ..Tables::default() },
+            ..crate::State::default()
+        }
+    }
+}
+
+released! {
+    Group {
+        name: GroupName,
+        package: PackageName,
+        channel: Option<ChannelName>,
+        update_condition: UpdateCondition,
+        policy [converted]: Arc<Policy>,
+        places: Map<String, u64>,
+        windows: Map<WindowId, Window>,
+        windows_made: u64,
+        closed: Option<Closed>,
+        config: Option<ConfigId>,
+        configs: Map<ConfigId, String>,
+        members: Map<NodeId, ()>,
+        unavailable: Map<NodeId, ()>,
+        updaters: Map<NodeId, ()>,
+        disrupted: Map<NodeId, ()>,
+        astray: Map<NodeId, ()>,
+        left_out: Map<NodeId, ()>,
+        target: Option<ReleaseIdent>,
+        declined: Option<ReleaseIdent>,
+        settled: bool,
+        active_rollout: Option<RolloutId>,
+        latest_rollout: Option<RolloutId>,
+        typical_step: Option<Millis>,
+        modified_revision: Revision,
+    }
+    lacks []
+}
+
+released! {
+    Node {
+        id: NodeId,
+        name: NodeName,
+        identity_locus: String,
+        machine_id: String,
+        hosts_peer: Option<String>,
+        boot_id: BootId,
+        agent_version: String,
+        address: String,
+        labels: BTreeMap<String, String>,
+        presence: Presence,
+        highest_fence: Fence,
+        modified_revision: Revision,
+        hold: Option<Hold>,
+        health_override: Option<HealthOverride>,
+        services [converted]: Map<GroupName, Service>,
+    }
+    lacks [former_boots, is_soak_unconfirmed, capable_session, left_behind]
+}
+
+released! {
+    Service {
+        release: Option<ReleaseIdent>,
+        instance: Option<Instance>,
+        health: Health,
+        health_detail: Reason,
+        health_since: Stamp,
+        primary: bool,
+        priority: Option<u64>,
+        prefetch: Option<Prefetch>,
+    }
+    lacks []
+}
+
+released! {
+    Rollout {
+        id: RolloutId,
+        group: GroupName,
+        target: ReleaseIdent,
+        digest: Option<Digest>,
+        kind: RolloutKind,
+        source: Source,
+        started_by: Actor,
+        reason: Option<String>,
+        previous: Option<ReleaseIdent>,
+        was_settled: bool,
+        approved_by: Option<Actor>,
+        status: RolloutStatus,
+        going_back: Option<GoingBack>,
+        pause_causes: BTreeSet<PauseCause>,
+        paused_by: Option<PausedBy>,
+        steps [converted]: Map<NodeId, Step>,
+        queue: Map<Rank, NodeId>,
+        in_flight: Map<Fence, NodeId>,
+        failed: Map<NodeId, ()>,
+        tally: Tally,
+        unfetched: Map<NodeId, ()>,
+        batch: Batch,
+        permits: u32,
+        is_one_way: bool,
+        unchanged: Map<NodeId, ()>,
+        begun: bool,
+        started_at: Stamp,
+        ended: Option<EndedBy>,
+        progress_at: Stamp,
+        waiting: Option<Waiting>,
+        modified_revision: Revision,
+    }
+    lacks [left_out_before, step_index, end_request]
+}
+
+released! {
+    Step {
+        node: NodeId,
+        phase: Phase,
+        phase_since: Stamp,
+        attempt: u32,
+        failures: u32,
+        fence: Option<Fence>,
+        from: Option<ReleaseIdent>,
+        way: Way,
+        origin: Option<ReleaseIdent>,
+        is_disturbed: bool,
+        batch: Option<u32>,
+        skipped: Option<SkipCause>,
+        turn: Option<Turn>,
+        instance: Option<Instance>,
+        healthy_since: Option<Stamp>,
+        is_soaked: bool,
+        is_finishing: bool,
+        reboots: u32,
+        failure: Option<StepFailure>,
+        history: Vec<(Phase, u32, Stamp)>,
+        timings: Option<StepTimings>,
+        rank: Option<Rank>,
+    }
+    lacks [skips_hooks, hook_says, kill_asked, was_killed, replaced, confirms_health, confirmation_asked, is_confirmed, reboot]
+}

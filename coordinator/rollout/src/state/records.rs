@@ -1,0 +1,65 @@
+//! How the state's records are stored. To give one a field, add it to the struct and to the end of `optional` here.
+
+use bincode::record;
+
+use super::{Group, GroupPatch, Node, Rollout, Service, State, Step};
+
+record! { State {
+    required: [revision, now, audit],
+    optional: [
+        1 feature_level, 2 cluster_id, 3 peers, 4 leader, 5 hosts, 6 nodes, 7 node_names, 8 removed_nodes, 9 groups,
+        10 channels, 11 rollouts, 12 tokens, 13 locks, 14 lock_queues, 15 rebooting_releases, 16 blocked_reboots,
+        17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
+        25 former_clusters, 26 legacy,
+    ],
+}}
+
+record! { Group {
+    required: [name, package, update_condition, policy, modified_revision],
+    optional: [
+        1 channel, 2 places, 3 windows, 4 windows_made, 5 closed, 6 config, 7 configs, 8 members, 9 unavailable,
+        10 updaters, 11 disrupted, 12 astray, 13 left_out, 14 target, 15 declined, 16 settled, 17 active_rollout,
+        18 latest_rollout, 19 typical_step,
+    ],
+}}
+
+record! { GroupPatch {
+    required: [name, policy],
+    optional: [
+        1 package, 2 channel, 3 update_condition, 4 config, 5 windows,
+    ],
+}}
+
+record! { Node {
+    required: [id, name, boot_id, presence, highest_fence, modified_revision],
+    optional: [
+        1 identity_locus, 2 machine_id, 3 hosts_peer, 4 former_boots, 5 agent_version, 6 is_soak_unconfirmed,
+        7 capable_session, 8 address, 9 labels, 10 hold, 11 health_override, 12 services, 13 left_behind,
+    ],
+}}
+
+record! { Service {
+    required: [health, health_since],
+    optional: [
+        1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch,
+    ],
+}}
+
+record! { Rollout {
+    required: [id, group, target, kind, source, started_by, status, tally, batch, started_at, progress_at, modified_revision],
+    optional: [
+        1 digest, 2 reason, 3 previous, 4 was_settled, 5 left_out_before, 6 approved_by, 7 going_back,
+        8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
+        16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting,
+    ],
+}}
+
+record! { Step {
+    required: [node, phase, phase_since, way],
+    optional: [
+        1 attempt, 2 failures, 3 fence, 4 from, 5 origin, 6 is_disturbed, 7 batch, 8 skipped, 9 turn,
+        10 skips_hooks, 11 hook_says, 12 kill_asked, 13 was_killed, 14 replaced, 15 instance, 16 healthy_since,
+        17 confirms_health, 18 confirmation_asked, 19 is_confirmed, 20 is_soaked, 21 is_finishing, 22 reboot,
+        23 reboots, 24 failure, 25 history, 26 timings, 27 rank,
+    ],
+}}

@@ -1,0 +1,98 @@
+//! The table of features. A rule asks for a feature by name, and only this table knows its level.
+
+macro_rules! features {
+    ($(level $level:literal { $($(#[$doc:meta])+ $name:ident,)+ })+) => {
+        /// A change in behaviour that all peers make at the same log entry.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum Feature {
+            $($($(#[$doc])+ $name,)+)+
+        }
+
+        impl Feature {
+            /// The first feature level that has it.
+            #[must_use]
+            pub const fn level(self) -> u32 {
+                match self {
+                    $($(Self::$name)|+ => $level,)+
+                }
+            }
+        }
+
+        /// The highest feature level of this release.
+        pub const FEATURE_LEVEL: u32 = {
+            let [.., highest] = [$($level),+];
+            highest
+        };
+    };
+}
+
+// Version 0.1.0 has level 1, and version 0.2.0 has level 5. A released level never changes.
+features! {
+    level 2 {
+        /// A soak ends with a health check that the cluster asks for.
+        ConfirmedSoak,
+        /// A killed service is recorded, and can pause its rollout.
+        KillAction,
+        /// `rollout retry` can skip the hooks or kill the service.
+        RetryPastHooks,
+        /// A reboot needs the consent of every group on the machine.
+        SharedReboots,
+        /// The agent fails a step that exceeds `max_reboots`, and starts the earlier release.
+        AgentEndsRebootLoop,
+        /// Machine ids leave a machine only as hashes.
+        HashedMachineIds,
+        /// A node that returns to an earlier boot id is refused as a clone.
+        CloneDetection,
+        /// Only a release that was started and failed is quarantined.
+        QuarantineOnlyStarted,
+        /// A skipped member stays out of catch-ups, also after a rollback.
+        LastingSkips,
+        /// The steps ahead of a departed node finish before the rollout pauses.
+        StepsBeforeDeparted,
+        /// Agents report services that were taken out of their config.
+        LeftBehindServices,
+        /// Peers tell each other their limits and sync times.
+        PeerCapacity,
+    }
+    level 3 {
+        /// Digits in versions compare as numbers.
+        NaturalOrder,
+        /// A new rollout indexes its steps, and sorts names and labels in natural order.
+        StepIndexes,
+        /// The outcome of a request is kept for a fixed time, whatever the load.
+        TimedOutcomes,
+        /// An expected revision covers deletions, and only the object of the write.
+        ExactRevisions,
+        /// A rollout records who ended it, and who paused it by revoking a token.
+        RecordedOperators,
+        /// The ids of removed nodes are forgotten in batches.
+        BatchedTrimming,
+    }
+    level 4 {
+        /// Keys, roles and invitations.
+        Access,
+    }
+    level 5 {
+        /// Rollouts that restart services or reboot machines.
+        Restarts,
+        /// A node runs a command of its own in its turn.
+        Locks,
+        /// A rollout without a digest uses the one with which the group last reached the release.
+        InheritedDigests,
+    }
+    level 6 {
+        /// Stored records can gain fields, and one command carries any policy keys.
+        TaggedRecords,
+        /// The state, events and rejections hold codes with values in place of text.
+        ReasonCodes,
+    }
+}
+
+impl Feature {
+    /// Whether a cluster or a program at this feature level has it.
+    #[must_use]
+    pub const fn is_in(self, level: u32) -> bool {
+        self.level() <= level
+    }
+}
