@@ -381,7 +381,7 @@ mod tests {
             state.apply(Revision(level.into()), &LogEntry::new(state.now(), proposal)).outcome.unwrap();
             let mut access = Access::default();
             access.is_ca_exported = state.has(Feature::Access);
-            state = state.with_access(access);
+            let state = state.clone().with_access(access);
             let file = tempfile::NamedTempFile::new().unwrap();
             let membership = MembershipV1 { configs: Vec::new(), nodes: BTreeMap::new() };
             let head = HeadV1 { last_log_id: None, membership: StoredMembershipV1 { log_id: None, membership } };

@@ -101,7 +101,7 @@ async fn nodes_support_hold_release_and_health_override() {
     assert_eq!(node.health_override.unwrap().health, "unhealthy");
     let member = node.services[0].member.clone().unwrap();
     assert_eq!(member.health(), v1::Health::Critical, "what counts is shown");
-    assert!(member.health_detail.contains("its checks say healthy"), "{}", member.health_detail);
+    assert!(member.health_detail.contains("its checks report healthy"), "{}", member.health_detail);
     nodes.set_health(word("auto")).await.unwrap();
     assert_eq!(reader.node("web-1").await.health_override, None);
     refused(nodes.set_health(word("fine")).await, Code::InvalidArgument, "invalid_argument");
