@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The scripts' calls of cargo. Source this file after needs.sh.
 #
-# ROLLCALL_PROFILE=dev makes the scripts that build optimised programs use the quick build instead.
+# ROLLCALL_PROFILE makes a script use another profile, such as one that is built already.
 
 # The package `rollcall` repeats the programs' names for `cargo install`.
 WORKSPACE=(--workspace --exclude rollcall --locked)

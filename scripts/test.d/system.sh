@@ -22,7 +22,7 @@ print_left_out() {
 # These compile in other folders than the tests, so they hold no lock that the tests need.
 building_suites() {
     suite "scripts/lint" scripts/lint
-    suite "scripts/build" scripts/build
+    suite "scripts/check" env ROLLCALL_PROFILE=light scripts/check
     suite "scripts/fuzz" scripts/fuzz --dev 1 envelope
 }
 
@@ -69,17 +69,17 @@ detects() {
     [ "$code" = 1 ]
 }
 
-# Runs the other scripts with their real calls of cargo, in the profiles that are built already.
+# Runs the other scripts with their real calls of cargo, in the profile that is built already.
 script_suites() {
-    local -x ROLLCALL_PROFILE=dev
+    local -x ROLLCALL_PROFILE=light
+    suite "scripts/build" scripts/build
     suite "scripts/demo" scripts/demo
     suite "scripts/release" scripts/release rollcall rollcall-coordinator rollcall-node
     suite "scripts/package" scripts/package --out "$LOGS/packages"
     suite "scripts/bench" benchmark_measures
-    suite "scripts/check" env ROLLCALL_PROFILE=light scripts/check
 }
 
-# Unoptimised programs may miss a goal, which is exit code 1.
+# These programs may miss a goal, which is exit code 1.
 benchmark_measures() {
     { scripts/bench P3 --quick --out "$LOGS/bench" || [ $? = 1 ]; } && grep -q '"P3\.' "$LOGS/bench/report.json"
 }
