@@ -3,6 +3,11 @@
 #
 # ROLLCALL_PROFILE makes a script use another profile, such as one that is built already.
 
+# The scripts read cargo's output and run its programs, whatever the user's config says.
+export CARGO_TARGET_DIR=$TARGET CARGO_TERM_QUIET=false
+# RUSTFLAGS replaces the flags of .cargo/config.toml, which the simulator needs.
+[[ ${RUSTFLAGS-tokio_unstable} = *tokio_unstable* ]] || RUSTFLAGS+=" --cfg tokio_unstable"
+
 # The package `rollcall` repeats the programs' names for `cargo install`.
 WORKSPACE=(--workspace --exclude rollcall --locked)
 PROGRESS_SECONDS=15

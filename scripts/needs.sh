@@ -6,7 +6,7 @@
 # shellcheck source=scripts/needs.d/apt.sh
 . scripts/needs.d/apt.sh
 
-TARGET=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+TARGET=$(realpath -m "${CARGO_TARGET_DIR:-${CARGO_BUILD_TARGET_DIR:-target}}")
 TOOLS=$TARGET/tools
 PATH=$PATH:/usr/sbin:/sbin:$TOOLS/bin
 
@@ -35,6 +35,11 @@ as_root() {
 # Prints the comment at the top of the running script.
 print_usage() {
     sed -n '2,/^[^#]/s/^# \{0,1\}//p' "scripts/${0##*/}"
+}
+
+# exit_on_help ARGUMENT…
+exit_on_help() {
+    [[ ! " $* " =~ \ (-h|--help)\  ]] || { print_usage && exit; }
 }
 
 # plan_tool FUNCTION DESCRIPTION: the function installs something inside the checkout.
@@ -100,7 +105,7 @@ from_conda() {
 }
 
 from_cargo() {
-    cargo install --locked --quiet --debug --root "$TOOLS" "$1"
+    env -u CARGO_TARGET_DIR cargo install --locked --quiet --debug --root "$TOOLS" "$1"
 }
 
 can_be_root() {
@@ -109,7 +114,8 @@ can_be_root() {
 
 need_rust() {
     has cargo || unmet_needs+=("Install Rust with rustup (https://rustup.rs).")
-    has "${CC:-cc}" || unmet_needs+=("Install a C compiler, such as gcc.")
+    local compiler=${CC:-cc}
+    has "${compiler%% *}" || unmet_needs+=("Install a C compiler, such as gcc.")
 }
 
 want_package() {

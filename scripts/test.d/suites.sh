@@ -32,7 +32,8 @@ suite() {
     else
         grep -v '^test .* \.\.\. ok$' "$log" || true
         echo "FAILED  $1 ($((SECONDS - began)) s)"
-        echo "$1" >>"$LOGS/failed"
+        # One line for each failed test, or else one for the suite.
+        sed -n 's/^test \(.*\) \.\.\. FAILED$/\1/p' "$log" | grep . >>"$LOGS/failed" || echo "$1" >>"$LOGS/failed"
     fi
     [ "$2" != cargo_test ] || sed -n 's/^test result: .* \([0-9]*\) passed;.*/\1/p' "$log" >>"$LOGS/passed"
 }
