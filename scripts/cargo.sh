@@ -66,7 +66,7 @@ build_programs() {
         light) cpu_minutes=14 options+=(--test versions) ;;
         checked) cpu_minutes=25 options+=(--test versions) ;;
         # The simulator would have tokio's virtual clock built into the released programs.
-        *) cpu_minutes=18 options+=(--exclude rollcall-sim) ;;
+        *) cpu_minutes=22 options+=(--exclude rollcall-sim) ;;
     esac
     print_estimate "${*:-all programs}" $cpu_minutes
     cargo_with_progress build --profile "$profile" "${WORKSPACE[@]}" "${options[@]}"
