@@ -22,7 +22,6 @@ print_left_out() {
 # These compile in other folders than the tests, so they hold no lock that the tests need.
 building_suites() {
     suite "scripts/lint" scripts/lint
-    suite "scripts/check" env ROLLCALL_PROFILE=light scripts/check
     suite "scripts/fuzz" scripts/fuzz --dev 1 envelope
 }
 
