@@ -11,6 +11,7 @@ use crate::disruption::Soak;
 use crate::fetched::copy_of;
 use crate::gate::Candidate;
 use crate::lock::QueuePlace;
+use crate::placement::{check_lanes, check_layout};
 use crate::queue::Rank;
 use crate::quorum::hosts;
 use crate::state::{AlarmKey, DeadlineKey, Phase, Rollout, RolloutStatus, State, StepSet, Tally, Turn};
@@ -152,6 +153,7 @@ fn check_rollouts(state: &State, found: &mut Findings) {
         });
         check_rollout_indexes(state, rollout, found);
         check_step_index(state, rollout, found);
+        check_lanes(state, rollout, found);
     }
 }
 
@@ -210,8 +212,23 @@ fn check_members(state: &State, found: &mut Findings) {
                 format!("{} in {}: health {}, kept {kept:?} instead of {is:?}", node.name, group.name, service.health)
             });
         }
-        let Group { unavailable, updaters, open, disrupted, voters, astray, left_out, .. } = group;
-        let sets = [unavailable, updaters, open, disrupted, voters, astray, left_out];
+        check_layout(state, group, found);
+        let Group { unavailable, updaters, open, disrupted, discounted, guarded, voters, astray, left_out, .. } = group;
+        found.require("I-45", discounted.keys().all(|id| !state.is_disrupted(*id, &group.name)), || {
+            format!("{} discounts a member with an open disruption", group.name)
+        });
+        let sets = [
+            unavailable,
+            updaters,
+            open,
+            disrupted,
+            discounted,
+            guarded,
+            &group.unprovisioned,
+            voters,
+            astray,
+            left_out,
+        ];
         let is_subset = sets.iter().all(|set| set.keys().all(|id| group.members.contains_key(id)));
         found.require("I-06", is_subset, || format!("{} counts nodes that are no members", group.name));
     }
@@ -269,6 +286,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             AlarmKey::ResumeRollout(id) | AlarmKey::PauseRollout(id) => is_active(id),
             AlarmKey::WaitingLocks => !state.lock_queues.is_empty(),
             AlarmKey::ReleaseNode(node) => state.nodes.get(node).is_some_and(|node| node.hold.is_some()),
+            AlarmKey::BringNodeIn(node) => state.nodes.get(node).is_some_and(|node| node.out.is_some()),
         };
         found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));
     }

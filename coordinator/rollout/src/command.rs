@@ -285,6 +285,20 @@ pub enum Command {
         /// The group.
         group: GroupName,
     },
+    /// Keeps a node under repair from using the budgets while it is unavailable. Since feature level 6.
+    TakeNodeOut {
+        /// The node.
+        node: NodeId,
+        /// When it counts again. `None` means until it is brought in.
+        until: Option<WallTime>,
+        /// Members may go down although no majority of their group or set stays up.
+        waives_majority: bool,
+    },
+    /// Lets a node that is out count again. Since feature level 6.
+    BringNodeIn {
+        /// The node.
+        node: NodeId,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::NewLevel),

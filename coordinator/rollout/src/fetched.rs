@@ -28,7 +28,8 @@ pub(crate) fn lacks_way_back(candidate: &Candidate<'_>) -> Option<WaitingOn> {
 /// What the last results of fetching `target` would block, whichever rollout ordered them. Scans the group.
 pub(crate) fn known_blockers(state: &State, group: &Group, target: &ReleaseIdent) -> Vec<WaitingOn> {
     let (mut copies, mut failed) = (Copies::default(), Vec::new());
-    for (node, service) in state.members(group).filter(|(_, service)| service.release.as_ref() != Some(target)) {
+    let members = state.members(group).filter(|(node, _)| !state.is_set_aside(group, node));
+    for (node, service) in members.filter(|(_, service)| service.release.as_ref() != Some(target)) {
         match service.prefetch.as_ref().filter(|it| it.release == *target).map(|it| &it.outcome) {
             Some(Ok(())) => copies.put(node.id, (service.fetched.contents, !service.fetched.no_way_back.is_empty())),
             Some(Err(why)) => failed.push((&node.name, why)),
@@ -46,7 +47,8 @@ pub(crate) fn known_blockers(state: &State, group: &Group, target: &ReleaseIdent
 /// What [`Rollout::copies`] should say of a node.
 pub(crate) fn copy_of(state: &State, rollout: &Rollout, node: NodeId) -> (Option<Digest>, bool) {
     let is_queued = |it: &Candidate<'_>| it.step.phase == Phase::Queued && it.step.way == Way::Forward;
-    let counts = |it: &Candidate<'_>| is_queued(it) && !rollout.kind.is_restart() && it.is_fetched();
+    let counts =
+        |it: &Candidate<'_>| is_queued(it) && !rollout.kind.is_restart() && it.is_fetched() && !it.is_set_aside();
     let fetched = Candidate::new(state, rollout, node).filter(counts).map(|it| &it.service.fetched);
     fetched.map(|it| (it.contents, !it.no_way_back.is_empty())).unwrap_or_default()
 }

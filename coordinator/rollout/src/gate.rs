@@ -6,9 +6,10 @@
 use rollcall_ident::{GroupName, NodeId, NodeName};
 
 use crate::disruption::{BudgetKey, Cost, is_uncovered};
+use crate::placement::{domain_of, obstacle};
 use crate::planted::{Planted, is_planted};
 use crate::queue::Rank;
-use crate::state::{Group, Node, Prefetch, Rollout, RolloutStatus, Service, Step, Way};
+use crate::state::{Group, Node, Phase, Prefetch, Rollout, RolloutStatus, Service, Step, Way};
 use crate::{
     Closed, DeadlineKey, InnerWait, Mode, NameList, RolloutKind, Scope, Stage, State, WaitingOn, fetched, quorum,
 };
@@ -43,14 +44,26 @@ impl<'a> Candidate<'a> {
         Self::new(state, state.rollouts.get(&state.step_of(node)?.1)?, node)
     }
 
-    /// The first in the queue.
+    /// The queued step whose turn it is.
     pub fn first(state: &'a State, rollout: &'a Rollout) -> Option<Self> {
-        rollout.queue.first().and_then(|(_, node)| Self::new(state, rollout, *node))
+        rollout.next_in_turn().and_then(|(_, node)| Self::new(state, rollout, *node))
     }
 
     /// Whether the service is broken. Such a step goes first.
     pub fn is_repair(&self) -> bool {
         self.state.needs_repair(self.group, self.node)
+    }
+
+    /// Whether the member is under repair, so that its step waits.
+    pub fn is_set_aside(&self) -> bool {
+        self.state.is_set_aside(self.group, self.node)
+    }
+
+    /// Whether the current batch has room for the step, and is for its failure domain.
+    pub fn fits_batch(&self) -> bool {
+        let (policy, of_batch) = (&self.group.policy, self.rollout.batch_domain.as_deref());
+        let is_its_domain = |domain: &str| domain == domain_of(policy, self.node).unwrap_or_default();
+        self.rollout.batch.room > 0 && (!policy.batch_per_domain || of_batch.is_none_or(is_its_domain))
     }
 
     /// Whether the step may take over the open disruption of its node.
@@ -181,16 +194,14 @@ fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), Waiting
     is_open(candidate.group.closed.clone())?;
     if point == Point::Grant {
         is_its_turn(candidate)?;
-        is_not_held(candidate.node)?;
-        is_present(candidate.node)?;
+        is_reachable(candidate)?;
         agent_knows_step(candidate)?;
-        if !candidate.may_take_over() {
-            has_no_other_work(candidate.state, candidate.node)?;
-        }
+        is_idle(candidate)?;
         fetched::allows(candidate)?;
         all_reboots_are_within_limit(candidate)?;
         batch_admits(candidate)?;
         is_within_parallel(candidate)?;
+        first_goes_alone(candidate)?;
     }
     primaries_go_last(candidate)
 }
@@ -224,9 +235,33 @@ fn is_open(closed: Option<Closed>) -> Result<(), WaitingOn> {
 }
 
 fn is_its_turn(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    let first = candidate.rollout.queue.first().map(|(_, node)| node);
+    let first = candidate.rollout.next_in_turn().map(|(_, node)| node);
     match first.filter(|first| **first != candidate.node.id).and_then(|first| candidate.name_of(first)) {
-        Some(before) => Err(WaitingOn::OrderTurn { before: before.clone() }),
+        Some(before) => {
+            Err(obstacle(candidate).map_or_else(|| WaitingOn::OrderTurn { before: before.clone() }, |it| it.1))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Checks that the node is connected, and that no operator keeps steps away from it.
+pub(crate) fn is_reachable(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if candidate.is_set_aside() {
+        return Err(WaitingOn::NodeOut { node: candidate.node.name.clone() });
+    }
+    is_not_held(candidate.node).and_then(|()| is_present(candidate.node))
+}
+
+pub(crate) fn is_idle(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if candidate.may_take_over() { Ok(()) } else { has_no_other_work(candidate.state, candidate.node) }
+}
+
+/// With budgets for sets, steps go one at a time until one has succeeded. A bad release then stops at one member.
+fn first_goes_alone(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let Candidate { group, rollout, step, .. } = candidate;
+    let is_trial = group.policy.limits_sets() && step.way == Way::Forward && rollout.tally.of(Phase::Succeeded) == 0;
+    match rollout.in_flight.first().filter(|_| is_trial).and_then(|(_, node)| candidate.name_of(node)) {
+        Some(node) => Err(WaitingOn::FirstAlone { node: node.clone() }),
         None => Ok(()),
     }
 }
@@ -293,7 +328,7 @@ fn batch_admits(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
         return Err(WaitingOn::Delay);
     }
     let is_by_batch = candidate.step.way == Way::Forward && candidate.step.batch.is_none();
-    if is_by_batch && rollout.batch.room == 0 {
+    if is_by_batch && !candidate.fits_batch() {
         return Err(WaitingOn::BatchRuns { batch: rollout.batch.number });
     }
     if candidate.group.policy.mode == Mode::Manual && rollout.permits == 0 {
@@ -317,6 +352,13 @@ fn primaries_go_last(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     if !candidate.is_held_back_as_primary() {
         return Ok(());
     }
+    let layout = &candidate.group.layout;
+    let sets = layout.of(candidate.node.id).and_then(|placed| placed.sets.as_ref());
+    // A replica with unknown sets, or one of another group, may be in any set.
+    let is_by_set = candidate.group.policy.limits_sets() && layout.unknown.queued_replicas == 0;
+    if let Some(sets) = sets.filter(|_| is_by_set && !candidate.takes_another_primary()) {
+        return sets.as_slice().iter().try_for_each(|set| layout.has_no_queued_replica(set));
+    }
     let queue = &candidate.rollout.queue;
     let replicas =
         [false, true].map(|is_new| queue.range(Rank::before_replicas(is_new)..Rank::before_primaries(is_new)));
@@ -335,7 +377,7 @@ fn primaries_go_last(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
 }
 
 /// The names (lazily) and the number of the members of `set` other than `node`.
-pub(crate) fn others<'a>(
+fn others<'a>(
     state: &'a State,
     node: &Node,
     set: &'a crate::Map<NodeId, ()>,

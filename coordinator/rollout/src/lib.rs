@@ -44,6 +44,7 @@ mod name_list;
 #[cfg(debug_assertions)]
 mod next_release;
 mod orders;
+mod placement;
 mod plan;
 mod planted;
 mod policy;
@@ -87,6 +88,7 @@ pub use orders::{
     Go, GroupOrders, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, orders_changed, orders_for,
     sessions_opened,
 };
+pub use placement::{Redundancy, SetReport, redundancy_without};
 pub use plan::{PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview};
 pub use planted::{Planted, is_planted};
 #[cfg(debug_assertions)]
@@ -102,7 +104,7 @@ pub use report::{
 pub use schedule::{Closed, Day, Freeze, Openness, Window, openness};
 pub use state::{
     AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack, Group,
-    GroupPatch, Health, HealthOverride, Hold, Instance, Node, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding,
+    GroupPatch, Health, HealthOverride, Hold, Instance, Node, Out, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding,
     Phase, Prefetch, Presence, Quarantine, RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts,
     Session, SkipCause, Source, State, Step, StepFailure, StepTimings, Tally, Token, Turn, Way,
 };

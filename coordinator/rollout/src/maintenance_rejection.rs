@@ -1,4 +1,4 @@
-//! The rejections of feature level 5.
+//! The rejections that concern disruptions and their budgets.
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{GroupName, NodeName, RolloutId};
@@ -47,4 +47,17 @@ pub enum MaintenanceRejection {
     #[error("{0} is not verified and undrained yet. Check the node, then use `--force` to free its budgets")]
     #[strum(serialize = "revoke_needs_force")]
     NotRecovered(NodeName),
+    /// Members lack a label that the policy names.
+    #[error("group {group}: {key} is {label:?}, and {nodes} have no such label; add it to their agents' configuration")]
+    #[strum(serialize = "label_missing")]
+    PolicyLabelMissing {
+        /// The group.
+        group: GroupName,
+        /// The policy's key.
+        key: String,
+        /// The label.
+        label: String,
+        /// The nodes.
+        nodes: NameList,
+    },
 }

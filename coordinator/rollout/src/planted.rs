@@ -62,6 +62,12 @@ pub enum Planted {
     MajorityIgnored,
     /// A step ignores the groups whose units stop with its own.
     DependentsUnasked,
+    /// The budgets of replica sets are not checked.
+    SetsIgnored,
+    /// Members of several failure domains go down together.
+    DomainsIgnored,
+    /// A node that is out does not count for the majority of its group and its sets.
+    OutMajorityIgnored,
 }
 
 #[cfg(debug_assertions)]

@@ -6,6 +6,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{NodeId, NodeName, natural_key};
 
 use crate::gate::Candidate;
+use crate::placement::domain_of;
 use crate::quorum::{awaits_confirmation, hosts_leader};
 use crate::state::Way;
 use crate::{Order, legacy};
@@ -13,7 +14,7 @@ use crate::{Order, legacy};
 /// A step's place in the queue. The lowest goes first, and the fields compare in their order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Rank {
-    /// Nodes that are held or await an admin's confirmation go last, so that they don't block the others.
+    /// Nodes that are held, out or await an admin's confirmation go last, so that they don't block the others.
     is_held: bool,
     /// The step has no batch yet. Retries of failed steps go first.
     is_new: bool,
@@ -25,7 +26,8 @@ pub struct Rank {
     hosts_leader: bool,
     /// The policy's order.
     place: u64,
-    /// The label's value. In natural order: the sort keys of that value and of the name.
+    /// The label's value. In natural order: the sort keys of that value and of the name. A failure domain must sort before
+    /// the two fields above, so it is a prefix here, followed by their values.
     label: Arc<str>,
     name: NodeName,
     node: NodeId,
@@ -47,19 +49,38 @@ impl Rank {
             && candidate.state.disruptions[&node.id].has_disturbed(&candidate.group.name)
             && node.session().is_some()
             && (candidate.step.way == Way::Forward || candidate.is_repair());
-        let (place, label) = if goes_first { Default::default() } else { (place, label) };
+        let is_forward = candidate.step.way == Way::Forward;
+        let hosts_leader = is_forward && hosts_leader(candidate.state, node);
+        let (hosts_leader, place, label) = if goes_first {
+            Default::default()
+        } else if is_forward && !candidate.group.policy.failure_domain.is_empty() {
+            let domain = domain_of(&candidate.group.policy, node).unwrap_or_default();
+            (false, 0, format!("{}\0{domain}\0{}{place:016x}{label}", natural_key(domain), u8::from(hosts_leader)))
+        } else {
+            (hosts_leader, place, label)
+        };
         Self {
-            is_held: node.hold.is_some() || awaits_confirmation(candidate.state, node),
+            is_held: node.hold.is_some() || candidate.is_set_aside() || awaits_confirmation(candidate.state, node),
             is_new: candidate.step.batch.is_none(),
             is_sound: !candidate.is_repair(),
             is_primary: candidate.is_held_back_as_primary(),
-            hosts_leader: !goes_first && candidate.step.way == Way::Forward && hosts_leader(candidate.state, node),
+            hosts_leader,
             place,
             label: label.into(),
             name: node.name.clone(),
             node: node.id,
             is_departed: node.is_departed(),
         }
+    }
+
+    /// Whether the step is behind all that could run now.
+    pub(crate) fn goes_last(&self) -> bool {
+        self.is_held
+    }
+
+    /// Whether primaries wait for the step.
+    pub(crate) fn is_replica(&self) -> bool {
+        !self.is_held && self.is_sound && !self.is_primary
     }
 
     /// Below all sound replicas that aren't held, of the first batch or a later one.

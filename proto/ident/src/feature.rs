@@ -109,6 +109,10 @@ features! {
         ReleaseStore,
         /// A group names its members, and their agents take the service up.
         Assignments,
+        /// Budgets for replica sets and failure domains.
+        Placement,
+        /// An operator takes a node under repair out of the budgets.
+        NodesOut,
     }
 }
 

@@ -117,6 +117,18 @@ macro_rules! policy_keys {
             /// What a rollout does after a service had to be killed.
             34 kill_action: KillAction = KillAction::Pause, since KillAction else KillAction::Continue,
                 file KillAction, api kill_action: String;
+            /// How many members of each replica set may be unavailable.
+            35 max_unavailable_per_set: SetLimit = SetLimit(None), since Placement else SetLimit(None),
+                file SetLimit, api max_unavailable_per_set: String;
+            /// A label whose value names replica sets of the node's member, or empty.
+            36 set_label: String = String::new(), since Placement else String::new(),
+                file LabelKey, api set_label: String;
+            /// A label within one of whose values all unavailable members must be, or empty.
+            37 failure_domain: String = String::new(), since Placement else String::new(),
+                file LabelKey, api failure_domain: String;
+            /// Whether each failure domain begins a new batch, so that `delay` and promotion apply between domains.
+            38 batch_per_domain: bool = false, since Placement else false,
+                file bool, api batch_per_domain: bool;
         }
     };
 }

@@ -114,13 +114,15 @@ impl Rules<'_> {
             Command::Demote { releases, channel } => self.may_change_channel(channel, releases),
             Command::AddQuarantine { release } => self.may_speak_for_package(release),
             Command::RemoveQuarantine { release } => self.may_end_quarantine(release),
-            // A hold or a health override counts in every group of the node.
-            Command::HoldNode { node, .. } | Command::ReleaseNode { node } | Command::SetHealth { node, .. } => {
-                match state.nodes.get(node) {
-                    Some(node) => self.may_operate_or_all(node.services.keys()),
-                    None => self.may_operate([]),
-                }
-            }
+            // These count in every group of the node.
+            Command::HoldNode { node, .. }
+            | Command::ReleaseNode { node }
+            | Command::SetHealth { node, .. }
+            | Command::TakeNodeOut { node, .. }
+            | Command::BringNodeIn { node } => match state.nodes.get(node) {
+                Some(node) => self.may_operate_or_all(node.services.keys()),
+                None => self.may_operate([]),
+            },
             Command::RevokeToken { node, .. }
                 if state.step_of(*node).is_none()
                     && (state.locks.contains_key(node) || state.disruptions.contains_key(node)) =>

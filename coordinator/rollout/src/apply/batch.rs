@@ -1,10 +1,11 @@
 //! Batches: the canary, the policy's batches, the delay between them and their promotion.
 
-use rollcall_ident::RolloutId;
+use rollcall_ident::{NodeId, RolloutId};
 
 use super::Transition;
 use crate::Event;
 use crate::gate::{Candidate, member_count};
+use crate::placement::domain_of;
 use crate::policy::{Mode, Policy};
 use crate::state::{Batch, DeadlineKey, RolloutStatus};
 
@@ -36,9 +37,10 @@ impl Transition<'_> {
     pub(super) fn begin_next_batch(&mut self, id: RolloutId) {
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
         let is_done = rollout.status == RolloutStatus::Running
-            && rollout.batch.room == 0
+            && (rollout.batch.room == 0 || rollout.batch_domain.is_some())
             && rollout.in_flight.is_empty()
-            && Candidate::first(self.state, rollout).is_some_and(|first| first.step.batch.is_none());
+            && Candidate::first(self.state, rollout)
+                .is_some_and(|first| first.step.batch.is_none() && !first.fits_batch());
         if !is_done {
             return;
         }
@@ -49,6 +51,7 @@ impl Transition<'_> {
         let revision = self.revision;
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         rollout.batch.number = done + 1;
+        rollout.batch_domain = None;
         rollout.batch.room = size(&policy, members, done + 1);
         rollout.batch.awaits_promotion = awaits_promotion;
         rollout.status = rollout.unpaused();
@@ -69,9 +72,13 @@ impl Transition<'_> {
     }
 
     /// Counts a granted step against its batch, and against the permits of manual mode.
-    pub(super) fn take_batch_slot(&mut self, id: RolloutId, is_new: bool) {
-        let is_manual = self.policy_of(id).mode == Mode::Manual;
+    pub(super) fn take_batch_slot(&mut self, id: RolloutId, node: NodeId, is_new: bool) {
+        let policy = self.policy_of(id);
+        let is_manual = policy.mode == Mode::Manual;
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
+        if is_new && policy.batch_per_domain {
+            rollout.batch_domain = Some(domain_of(&policy, &self.state.nodes[&node]).unwrap_or_default().to_owned());
+        }
         if is_new && rollout.batch.is_limited() {
             rollout.batch.room -= 1;
         }

@@ -32,6 +32,7 @@ impl Transition<'_> {
             // The entry itself wakes the planner.
             AlarmKey::WaitingLocks => {}
             AlarmKey::ReleaseNode(node) => self.end_hold(node),
+            AlarmKey::BringNodeIn(node) => self.end_out(node),
         }
     }
 

@@ -18,6 +18,9 @@ pub(crate) struct MemberSets {
     pub is_updater: bool,
     pub is_open: bool,
     pub is_disrupted: bool,
+    pub is_discounted: bool,
+    pub is_guarded: bool,
+    pub is_unprovisioned: bool,
     pub is_voter: bool,
     pub is_astray: bool,
 }
@@ -33,15 +36,21 @@ impl MemberSets {
         let is_unavailable = node.is_unavailable(&group.name, group.policy.on_warning) && !is_taken_for_healthy;
         let is_updater = state.step_of(id).is_some_and(|(own, _)| *own == group.name);
         let is_open = service.release.is_some() && state.is_disrupted(id, &group.name);
+        // INVARIANT I-45: an open disruption counts whether or not its node is out.
+        let is_discounted = is_unavailable && state.is_set_aside(group, node);
         Self {
             is_unavailable,
             is_updater,
             is_open: is_open && state.has(Feature::Disruptions),
-            is_disrupted: is_unavailable || is_open,
+            is_disrupted: (is_unavailable && !is_discounted) || is_open,
+            is_discounted,
+            is_guarded: is_discounted && node.out.as_ref().is_some_and(|out| !out.waives_majority),
+            is_unprovisioned: service.release.is_none() && state.has(Feature::NodesOut),
             is_voter: service.release.is_some() && service.facts.is_voter(),
             is_astray: node.session().is_some()
                 && group.target.is_some()
                 && service.release != group.target
+                && !is_discounted
                 && !group.left_out.contains_key(&id),
         }
     }
@@ -53,6 +62,9 @@ impl MemberSets {
             is_updater: group.updaters.contains_key(&id),
             is_open: group.open.contains_key(&id),
             is_disrupted: group.disrupted.contains_key(&id),
+            is_discounted: group.discounted.contains_key(&id),
+            is_guarded: group.guarded.contains_key(&id),
+            is_unprovisioned: group.unprovisioned.contains_key(&id),
             is_voter: group.voters.contains_key(&id),
             is_astray: group.astray.contains_key(&id),
         }
@@ -92,6 +104,9 @@ impl Transition<'_> {
             mark(&mut group.updaters, now.is_updater);
             mark(&mut group.open, now.is_open);
             mark(&mut group.disrupted, now.is_disrupted);
+            mark(&mut group.discounted, now.is_discounted);
+            mark(&mut group.guarded, now.is_guarded);
+            mark(&mut group.unprovisioned, now.is_unprovisioned);
             mark(&mut group.voters, now.is_voter);
             mark(&mut group.astray, now.is_astray);
         }
@@ -104,6 +119,8 @@ impl Transition<'_> {
         if let Some(id_of_rollout) = self.state.groups.get(name).and_then(|group| group.active_rollout) {
             self.rank_step(id_of_rollout, id);
             self.index_step(id_of_rollout, id);
+        } else {
+            self.place_member(name, id);
         }
         self.rank_steps_that_reboot(name, id);
     }
@@ -146,6 +163,7 @@ impl Transition<'_> {
     /// Updates the step index after a change to one step or its node.
     pub(super) fn index_step(&mut self, id: RolloutId, node: NodeId) {
         self.index_copy(id, node);
+        self.place_step(id, node);
         for set in StepSet::ALL {
             let Some(rollout @ Rollout { step_index: Some(index), .. }) = self.state.rollouts.get(&id) else { return };
             let belongs = set.includes(self.state, rollout, node);

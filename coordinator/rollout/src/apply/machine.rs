@@ -155,6 +155,7 @@ impl Transition<'_> {
         let rollouts = others.filter_map(|other| self.state.groups.get(other)?.active_rollout);
         for id in rollouts.collect::<Vec<RolloutId>>() {
             self.rank_step(id, node);
+            self.place_step(id, node);
         }
     }
 

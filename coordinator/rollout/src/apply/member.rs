@@ -57,12 +57,17 @@ impl Transition<'_> {
             (Some(_), Health::Unprovisioned) => Health::Unknown,
             (Some(_), health) => health,
         };
-        let facts = match facts {
+        let is_hello = facts.is_none();
+        let mut facts = match facts {
             Some(facts) if health == Health::Healthy => facts.clone(),
             Some(facts) => facts.or_last_known(&service.facts),
             None if service.instance == status.instance => service.facts.clone(),
             None => service.facts.without_process(),
         };
+        if !is_hello {
+            facts.sets = facts.sets.resolved(&service.facts.sets);
+            service.sets = facts.sets.known(service.sets.as_ref().filter(|_| health != Health::Healthy));
+        }
         let from = std::mem::replace(&mut service.release, status.release.clone());
         let was_primary = std::mem::replace(&mut service.primary, status.primary);
         service.instance.clone_from(&status.instance);

@@ -25,7 +25,9 @@ mod lock;
 mod machine;
 mod member;
 mod operator;
+mod out;
 mod peers;
+mod placement;
 mod prefetch;
 mod preview;
 mod primaries;
@@ -90,6 +92,8 @@ pub(crate) struct Transition<'a> {
     touched: BTreeSet<GroupName>,
     /// Members whose steps to reconcile.
     touched_members: BTreeSet<(GroupName, NodeId)>,
+    /// Groups whose rollout may have a blocked step at the head of its lanes.
+    unsorted: BTreeSet<GroupName>,
 }
 
 impl State {
@@ -154,8 +158,21 @@ impl<'a> Transition<'a> {
         expected_revision: Option<Revision>,
     ) -> Self {
         let (events, touched, touched_members) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-        let (proof, limit) = Default::default();
-        Self { state, revision, now, actor, proof, limit, reason, expected_revision, events, touched, touched_members }
+        let (proof, limit, unsorted) = Default::default();
+        Self {
+            state,
+            revision,
+            now,
+            actor,
+            proof,
+            limit,
+            reason,
+            expected_revision,
+            events,
+            touched,
+            touched_members,
+            unsorted,
+        }
     }
 
     /// The history record of this entry.
@@ -175,12 +192,14 @@ impl Transition<'_> {
     fn run_or_undo(&mut self, command: &Command) -> Result<Reply, Rejection> {
         let (before, event_count) = (self.state.clone(), self.events.len());
         let (touched, touched_members) = (self.touched.clone(), self.touched_members.clone());
+        let unsorted = self.unsorted.clone();
         let outcome = self.run(command).map_err(|rejection| legacy::stored_rejection(self.state, rejection));
         if let Err(rejection) = &outcome {
             *self.state = before;
             self.events.truncate(event_count);
             self.touched = touched;
             self.touched_members = touched_members;
+            self.unsorted = unsorted;
             self.note_second_key(command, rejection);
         } else {
             self.note_clear_writer();
@@ -231,6 +250,10 @@ impl Transition<'_> {
             Command::RemoveNode { node, force } => self.remove_node(*node, *force),
             Command::HoldNode { node, until } => self.hold_node(*node, *until),
             Command::ReleaseNode { node } => self.release_node(*node),
+            Command::TakeNodeOut { node, until, waives_majority } => {
+                self.take_node_out(*node, *until, *waives_majority)
+            }
+            Command::BringNodeIn { node } => self.bring_node_in(*node),
             Command::SetHealth { node, is_healthy } => self.set_health(*node, *is_healthy),
             Command::RevokeToken { node, force } => self.revoke_token(*node, *force),
             Command::ReplaceNode { old, new, force } => self.replace_node(*old, *new, *force),

@@ -64,7 +64,7 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    fn touch_groups_of(&mut self, id: NodeId) {
+    pub(super) fn touch_groups_of(&mut self, id: NodeId) {
         let revision = self.revision;
         if let Ok(node) = self.node_mut(id) {
             node.modified_revision = revision;

@@ -93,6 +93,11 @@ impl Transition<'_> {
                     }
                 }
             }
+            WaitingOn::MajorityNeeded { .. } | WaitingOn::OutMajority { .. } | WaitingOn::SetsUnknown { .. } => {
+                let named = on.nodes();
+                nodes.extend(named.iter().filter_map(|name| self.state.node_named(name)).map(|node| node.id));
+                nodes.extend(self.state.groups[&group].disrupted.keys());
+            }
             _ => {
                 let disrupted = self.state.groups.get(&group).into_iter().flat_map(|group| group.disrupted.keys());
                 nodes.extend(disrupted.copied().chain(first_in_queue(self.state, id)));
@@ -132,5 +137,5 @@ impl Transition<'_> {
 }
 
 fn first_in_queue(state: &State, id: RolloutId) -> Option<NodeId> {
-    state.rollouts.get(&id).and_then(|rollout| rollout.queue.values().next().copied())
+    state.rollouts.get(&id).and_then(|rollout| rollout.next_in_turn()).map(|(_, node)| *node)
 }

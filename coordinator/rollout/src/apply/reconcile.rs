@@ -20,7 +20,9 @@ impl Transition<'_> {
             for node in members {
                 self.reconcile_step(id, &group, node);
             }
-            self.apply_offline_policy(id);
+            self.apply_offline_policy(id, &group);
+            self.skip_members_that_are_out(id);
+            self.sort_lanes(&group);
             self.begin_next_batch(id);
             self.end_if_complete(id);
             self.note_waiting(id);
@@ -129,12 +131,16 @@ impl Transition<'_> {
     }
 
     /// Applies `offline_policy` while the first node in the queue has departed.
-    fn apply_offline_policy(&mut self, id: RolloutId) {
+    fn apply_offline_policy(&mut self, id: RolloutId, group: &GroupName) {
         loop {
+            self.sort_lanes(group);
             let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else {
                 return;
             };
-            let Some((_, &node)) = rollout.queue.first().filter(|(rank, _)| rank.is_departed) else { return };
+            let Some((_, &node)) = rollout.next_in_turn().filter(|(rank, _)| rank.is_departed) else { return };
+            if self.state.is_set_aside(&self.state.groups[group], &self.state.nodes[&node]) {
+                return;
+            }
             match self.policy_of(id).offline_policy {
                 // Let the steps in flight finish first. A pause would turn them back.
                 OfflinePolicy::Pause
@@ -201,9 +207,9 @@ impl Transition<'_> {
     fn waits_without_deadline(&self, rollout: &Rollout) -> bool {
         let Some(on) = rollout.waiting.as_ref().map(|waiting| &waiting.on) else { return false };
         let is_held = |name| {
-            self.state
-                .node_named(name)
-                .is_some_and(|node| node.hold.is_some() || self.state.held_lock(node.id).is_some())
+            self.state.node_named(name).is_some_and(|node| {
+                node.hold.is_some() || node.out.is_some() || self.state.held_lock(node.id).is_some()
+            })
         };
         match on {
             WaitingOn::Next
@@ -216,11 +222,8 @@ impl Transition<'_> {
             | WaitingOn::RightsMissing { .. }
             | WaitingOn::HostsPeerUnconfirmed { .. }
             | WaitingOn::NodeHeld { .. } => true,
-            // A held or locked node uses the budget.
-            WaitingOn::BudgetExhausted { nodes, .. } | WaitingOn::MajorityNeeded { nodes, .. } => {
-                nodes.named().iter().any(is_held)
-            }
-            _ => false,
+            // A node that is held, out or locked uses the budget.
+            on => on.is_about_budget() && on.nodes().iter().any(is_held),
         }
     }
 

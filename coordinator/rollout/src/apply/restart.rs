@@ -59,6 +59,7 @@ impl Transition<'_> {
             names.sort();
             return Err(MaintenanceRejection::AgentTooOld(NameList::of(names.iter().copied(), names.len())).into());
         }
+        self.state.has_policy_labels(group)?;
         self.state.order_fits_members(group)
     }
 

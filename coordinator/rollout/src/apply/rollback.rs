@@ -168,7 +168,8 @@ impl Transition<'_> {
         let is_tolerated = self.policy_of(id).failure_action == FailureAction::Continue
             && rollout.going_back.is_none()
             && !self.exceeds_failure_ratio(rollout);
-        if is_noted || is_tolerated || status == RolloutStatus::AwaitingApproval {
+        let is_out = self.state.groups[&rollout.group].discounted.contains_key(&node);
+        if is_noted || is_tolerated || is_out || status == RolloutStatus::AwaitingApproval {
             return;
         }
         let group = rollout.group.clone();

@@ -67,6 +67,10 @@ impl Transition<'_> {
     ) -> Result<RolloutId, Rejection> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         let digest = self.state.check_start(group, target, digest)?;
+        // A member without a label goes alone, so it can still be caught up.
+        if kind != RolloutKind::CatchUp {
+            self.state.has_policy_labels(group)?;
+        }
         self.expect_group_unchanged(group)?;
         let (mut previous, mut was_settled) = (group.target.clone(), group.settled);
         if let Some(active) = self.state.active_update(name) {
@@ -191,6 +195,7 @@ impl Transition<'_> {
             paused_by: None,
             steps: Map::default(),
             queue: Map::default(),
+            lanes: Default::default(),
             in_flight: Map::default(),
             failed: Map::default(),
             tally: Tally::default(),
@@ -199,6 +204,7 @@ impl Transition<'_> {
             accepts_no_way_back: false,
             step_index: self.state.has(Feature::StepIndexes).then(StepIndex::default),
             batch,
+            batch_domain: None,
             permits: 0,
             is_one_way: false,
             unchanged: Map::default(),
@@ -290,7 +296,7 @@ impl Transition<'_> {
         rollout.waiting = None;
         rollout.modified_revision = revision;
         let name = rollout.group.clone();
-        (rollout.step_index, rollout.copies) = Default::default();
+        (rollout.step_index, rollout.copies, rollout.lanes) = Default::default();
         if status == RolloutStatus::Succeeded {
             self.state.pin_digest(id);
         }
@@ -316,6 +322,7 @@ impl Transition<'_> {
             self.touch_all_members(&name);
         }
         self.touch(&name);
+        self.place_all_members(&name);
         self.turn_back_uncommitted(id);
         if status == RolloutStatus::Superseded && !is_restart {
             for node in self.in_flight(id) {

@@ -228,7 +228,8 @@ impl Transition<'_> {
                 self.exceeds_failure_ratio(rollout).then(|| Cause::RetryOrSkip { rollout: id }.into())
             }
             PauseCause::NodeAway => {
-                let first = crate::gate::Candidate::first(self.state, rollout).map(|first| first.node);
+                let first = crate::gate::Candidate::first(self.state, rollout);
+                let first = first.filter(|first| !first.is_set_aside()).map(|first| first.node);
                 // An expired `reboot_timeout` does not fire again, so the node must be dealt with now.
                 let is_overdue = |node: &&Node| {
                     let key = DeadlineKey::RebootTimeout(id, node.id);
@@ -262,9 +263,19 @@ impl Transition<'_> {
         }
     }
 
+    /// Removes one pause cause, if the rollout has it and it is resolved.
+    pub(super) fn end_pause_if_resolved(&mut self, id: RolloutId, cause: PauseCause) {
+        let rollout = &self.state.rollouts[&id];
+        if rollout.pause_causes.contains(&cause) && self.unresolved_pause_cause(rollout, cause).is_none() {
+            self.remove_pause_causes(id, |it| it == cause);
+        }
+    }
+
     /// Removes the pause causes that are resolved. An operator's pause stays.
     pub(super) fn remove_resolved_pause_causes(&mut self, id: RolloutId) {
-        let Some(rollout) = self.state.rollouts.get(&id) else { return };
+        let Some(group) = self.state.rollouts.get(&id).map(|rollout| rollout.group.clone()) else { return };
+        self.sort_lanes(&group);
+        let rollout = &self.state.rollouts[&id];
         let resolved: Vec<PauseCause> = rollout
             .pause_causes
             .iter()

@@ -66,6 +66,7 @@ impl Transition<'_> {
                 .map_or(hello.highest_fence, |before| before.highest_fence.max(hello.highest_fence)),
             modified_revision: self.revision,
             hold: before.as_ref().and_then(|before| before.hold.clone()),
+            out: before.as_ref().and_then(|before| before.out.clone()),
             health_override: before.as_ref().and_then(|before| before.health_override.clone()),
             services: before.as_ref().map(|before| before.services.clone()).unwrap_or_default(),
             // The agent reports these services again if they still exist.
@@ -284,6 +285,7 @@ impl Transition<'_> {
         self.state.deadlines.clear(&DeadlineKey::StaleAfter(id));
         self.state.deadlines.clear(&DeadlineKey::LostAfter(id));
         self.state.alarms.clear(&AlarmKey::ReleaseNode(id));
+        self.state.alarms.clear(&AlarmKey::BringNodeIn(id));
         self.state.removed_nodes.insert(id, self.now);
         // Trimming reads the whole map, so it happens in batches.
         let slack = if self.state.has(Feature::BatchedTrimming) { MAX_REMOVED_NODES / 10 } else { 0 };

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{Digest, ReleaseIdent};
 
-use crate::{Cause, Group, NameList, Order, Rejection, State, StoreRejection};
+use crate::placement::label_of;
+use crate::{Cause, Group, MaintenanceRejection, NameList, Node, Order, Rejection, Service, State, StoreRejection};
 
 impl State {
     /// Checks that `group` may move to `target`, and returns the digest that the target must have.
@@ -35,6 +36,30 @@ impl State {
         let digest = self.digest_to_start(group, target, digest)?;
         self.order_fits_members(group)?;
         Ok(digest)
+    }
+
+    /// Checks that every member has a failure domain, and a label for its sets unless it reports them.
+    pub(crate) fn has_policy_labels(&self, group: &Group) -> Result<(), Rejection> {
+        let policy = &group.policy;
+        for (key, label) in [("failure_domain", &policy.failure_domain), ("set_label", &policy.set_label)] {
+            let is_for_sets = key == "set_label";
+            if label.is_empty() || (is_for_sets && !policy.limits_sets()) {
+                continue;
+            }
+            let lacks = |(node, service): &(&Node, &Service)| {
+                label_of(node, label).is_none()
+                    && !(is_for_sets && service.sets.is_some())
+                    && !self.is_set_aside(group, node)
+            };
+            let mut lacking: Vec<_> = self.members(group).filter(lacks).map(|(node, _)| &node.name).collect();
+            if !lacking.is_empty() {
+                lacking.sort();
+                let nodes = NameList::of(lacking.iter().copied(), lacking.len());
+                let (group, key, label) = (group.name.clone(), key.to_owned(), label.clone());
+                return Err(MaintenanceRejection::PolicyLabelMissing { group, key, label, nodes }.into());
+            }
+        }
+        Ok(())
     }
 
     /// Checks that the inventory lists exactly the members, or that every member has the order's label.

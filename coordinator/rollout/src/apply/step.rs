@@ -36,7 +36,7 @@ impl Transition<'_> {
         self.pin_contents(id, node);
         self.touch_member(&group, node);
         self.touch_other_hosts(node);
-        self.take_batch_slot(id, is_new);
+        self.take_batch_slot(id, node, is_new);
         let step = self.step_mut(id, node);
         step.begin_attempt(fence);
         if !step.is_disturbed {
@@ -81,7 +81,7 @@ impl Transition<'_> {
         rollout.progress_at = now;
         rollout.modified_revision = revision;
         let group = rollout.group.clone();
-        let is_in_batches = rollout.batch.is_limited();
+        let is_in_batches = rollout.batch.is_limited() || rollout.batch_domain.is_some();
         let name = self.state.name_of(node);
         self.emit(Event::StepEntered { rollout: id, group: group.clone(), node, name, phase });
         self.reset_deadlines(id, node, left, phase);

@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Context, Findings, Severity, because, error_if_blocking, few, of_group, of_node};
-use crate::explain::removal;
+use crate::explain::{offer_out, removal};
 use crate::gate::member_count;
 use crate::{Closed, Node, Order, PauseCause, Rollout, RolloutStatus, WaitingOn, openness};
 
 pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
         let unavailable = group.unavailable.keys().filter_map(|id| context.state.nodes.get(id));
-        let departed: Vec<&Node> = unavailable.filter(|node| node.is_departed()).collect();
+        let departed: Vec<&Node> =
+            unavailable.filter(|node| node.is_departed() && !group.discounted.contains_key(&node.id)).collect();
         let budget = group.policy.max_unavailable.of(member_count(group));
         let is_used_up = departed.len() >= budget as usize;
         let (true, Some(first), Some(names)) =
@@ -20,7 +21,11 @@ pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Finding
         };
         let text =
             format!("max_unavailable is {budget}, and departed members use it up: {names}; nobody else may go down");
-        let advice = format!("bring them back; if one is permanently lost: {}", removal(context.state, first));
+        let advice = format!(
+            "bring them back{}; if one is permanently lost: {}",
+            offer_out(context.state, first),
+            removal(context.state, first)
+        );
         found.add(error_if_blocking(rollout), of_group(group), text, advice);
     }
 }
@@ -31,10 +36,9 @@ pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
         let waits = rollout.filter(|rollout| {
             let on = rollout.waiting.as_ref().map(|waiting| &waiting.on);
-            matches!(on, Some(WaitingOn::BudgetExhausted { .. } | WaitingOn::MajorityNeeded { .. }))
-                || rollout.pause_causes.contains(&PauseCause::MemberUnhealthy)
+            on.is_some_and(WaitingOn::is_about_budget) || rollout.pause_causes.contains(&PauseCause::MemberUnhealthy)
         });
-        let is_moved = |node: &Node| group.updaters.contains_key(&node.id);
+        let is_moved = |node: &Node| group.updaters.contains_key(&node.id) || group.discounted.contains_key(&node.id);
         let is_paused = |rollout: &&Rollout| rollout.status == RolloutStatus::Paused;
         // `rollout_paused` already reports a failed step.
         let is_reported = |node: &Node| rollout.filter(is_paused).is_some_and(|it| it.failed.contains_key(&node.id));

@@ -12,6 +12,7 @@ mod disruptions;
 mod groups;
 mod nodes;
 mod peers;
+mod placement;
 mod releases;
 mod rollouts;
 
@@ -56,7 +57,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 44] = [
+const CHECKS: [(&str, Check); 49] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
@@ -69,6 +70,10 @@ const CHECKS: [(&str, Check); 44] = [
     ("member_unhealthy", groups::member_unhealthy),
     ("every_member_held", groups::every_member_held),
     ("order_does_not_fit", groups::order_does_not_fit),
+    ("label_missing", placement::label_missing),
+    ("sets_unknown", placement::sets_unknown),
+    ("set_of_one", placement::set_of_one),
+    ("set_in_one_domain", placement::set_in_one_domain),
     ("window_never_opens", groups::window_never_opens),
     ("endless_freeze", groups::endless_freeze),
     ("word_pending", rollouts::word_pending),
@@ -81,6 +86,7 @@ const CHECKS: [(&str, Check); 44] = [
     ("adoption_awaits_approval", assignments::awaits_approval),
     ("node_departed", nodes::node_departed),
     ("node_held", nodes::node_held),
+    ("node_out", placement::node_out),
     ("health_overridden", nodes::health_overridden),
     ("agent_versions", nodes::agent_versions),
     ("health_not_confirmed", nodes::health_not_confirmed),

@@ -7,7 +7,8 @@ use crate::explain::removal;
 use crate::{Health, Presence};
 
 pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
-    for node in context.state.nodes.values() {
+    // `node_out` reports the others.
+    for node in context.state.nodes.values().filter(|node| node.out.is_none()) {
         let Presence::Departed { since } = node.presence else { continue };
         let text = format!("departed: no contact for {}", context.lasts(since));
         let advice = format!("start its agent, or {} if the machine is gone for good", removal(context.state, node));

@@ -74,6 +74,8 @@ impl Event {
             | Self::PeerHostConfirmed { .. }
             | Self::NodeHeld { .. }
             | Self::NodeReleased { .. }
+            | Self::NodeTakenOut { .. }
+            | Self::NodeBroughtIn { .. }
             | Self::HealthOverridden { .. }
             | Self::NodeJoined { .. }
             | Self::NodeReplaced { .. }
@@ -131,6 +133,8 @@ impl Event {
             | Self::PeerHostConfirmed { node, name, .. }
             | Self::NodeHeld { node, name }
             | Self::NodeReleased { node, name }
+            | Self::NodeTakenOut { node, name, .. }
+            | Self::NodeBroughtIn { node, name }
             | Self::HealthOverridden { node, name, .. }
             | Self::StepQueued { node, name, .. }
             | Self::StepEntered { node, name, .. }

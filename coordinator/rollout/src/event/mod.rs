@@ -402,6 +402,18 @@ pub enum Event {
     AssignmentApproved {
         group: GroupName,
     },
+    /// The node does not use the budgets while it is unavailable.
+    NodeTakenOut {
+        node: NodeId,
+        name: NodeName,
+        until: Option<rollcall_ident::WallTime>,
+        waives_majority: bool,
+    },
+    /// An operator or the deadline has ended that.
+    NodeBroughtIn {
+        node: NodeId,
+        name: NodeName,
+    },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {

@@ -90,6 +90,12 @@ impl fmt::Display for Event {
             Self::TokenRevoked { name, fence, .. } => write!(f, "the token of {name} with fence {fence} was revoked"),
             Self::NodeHeld { name, .. } => write!(f, "{name} held"),
             Self::NodeReleased { name, .. } => write!(f, "{name} released"),
+            Self::NodeTakenOut { name, until, waives_majority, .. } => {
+                write!(f, "{name} taken out")?;
+                until.iter().try_for_each(|until| write!(f, " until {}", crate::Time(*until)))?;
+                if *waives_majority { f.write_str(", with the majority waived") } else { Ok(()) }
+            }
+            Self::NodeBroughtIn { name, .. } => write!(f, "{name} brought in"),
             Self::HealthOverridden { name, is_healthy, .. } => match is_healthy {
                 Some(true) => write!(f, "an operator set {name} to healthy"),
                 Some(false) => write!(f, "an operator set {name} to unhealthy"),

@@ -3,6 +3,7 @@
 use rollcall_ident::{NodeId, NodeName};
 
 use super::access::approval_advice;
+use super::placement::{budget_advice, offer_out};
 use super::{RepairCycle, bad_members};
 use crate::gate::Candidate;
 use crate::waiting_on::failure_of;
@@ -22,7 +23,8 @@ pub(crate) fn removal(state: &State, node: &Node) -> String {
 
 /// What to do about a node that is not connected.
 pub(super) fn away_advice(state: &State, node: &Node) -> String {
-    format!("{}; if it is permanently lost, run {}", wait_or_start(state, Some(node)), removal(state, node))
+    let (wait, out) = (wait_or_start(state, Some(node)), offer_out(state, node));
+    format!("{wait}{out}; if it is permanently lost, run {}", removal(state, node))
 }
 
 fn wait_or_start(state: &State, node: Option<&Node>) -> &'static str {
@@ -33,7 +35,7 @@ fn wait_or_start(state: &State, node: Option<&Node>) -> &'static str {
 
 /// The disconnected nodes that keep a rollout paused: those in flight and the first in the queue.
 pub(super) fn away_members(state: &State, rollout: &Rollout) -> Vec<NodeId> {
-    let first = Candidate::first(state, rollout).map(|first| first.node.id);
+    let first = Candidate::first(state, rollout).filter(|first| !first.is_set_aside()).map(|first| first.node.id);
     let away = |node: &NodeId| state.nodes.get(node).is_some_and(|node| node.session().is_none());
     rollout.in_flight.values().copied().chain(first).filter(away).collect()
 }
@@ -98,10 +100,11 @@ fn advice_on_pause(state: &State, cause: PauseCause, rollout: &Rollout) -> Strin
         PauseCause::MemberUnhealthy => format!("repair these members and {resume},{abort} or roll out a good release"),
         PauseCause::NodeAway => match away_members(state, rollout).first().and_then(|node| state.nodes.get(node)) {
             Some(node) => format!(
-                "bring {0} back and {resume}; if it is permanently lost, run `rollcall rollout skip {id} --node {0}`, or {1} \
+                "bring {0} back and {resume}{2}; if it is permanently lost, run `rollcall rollout skip {id} --node {0}`, or {1} \
                  and then resume; offline_policy = \"skip\" or \"wait\" avoids this pause for queued nodes",
                 node.name,
-                removal(state, node)
+                removal(state, node),
+                offer_out(state, node)
             ),
             None => format!("{resume}: all nodes are back"),
         },
@@ -149,8 +152,16 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
              `accept = \"lost-majority\"` for a pack"
                 .to_owned()
         }
-        WaitingOn::BudgetExhausted { .. } | WaitingOn::MajorityNeeded { .. } => {
-            "repair these members, or wait until they recover".to_owned()
+        WaitingOn::BudgetExhausted { .. }
+        | WaitingOn::MajorityNeeded { .. }
+        | WaitingOn::SetBudgetExhausted { .. }
+        | WaitingOn::SetsUnknown { .. }
+        | WaitingOn::OtherDomain { .. }
+        | WaitingOn::OutMajority { .. } => budget_advice(state, on),
+        WaitingOn::NodeOut { node } => {
+            format!(
+                "repair it, or run `rollcall node in {node}`; the rollout ends without it, and it is caught up later"
+            )
         }
         WaitingOn::StepRuns { phase: Phase::Preparing, .. } => hook("ready-to-update", "ready_timeout"),
         WaitingOn::StepRuns { phase: Phase::Draining, .. } => hook("drain", "drain_timeout"),
@@ -160,7 +171,10 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
         WaitingOn::StepsInFlight { .. } | WaitingOn::StepRuns { .. } | WaitingOn::TurningBack { .. } => {
             "wait for the step's next phase".to_owned()
         }
-        WaitingOn::OrderTurn { .. } | WaitingOn::PrimaryLast { .. } => "wait for the earlier steps".to_owned(),
+        WaitingOn::OrderTurn { .. }
+        | WaitingOn::PrimaryLast { .. }
+        | WaitingOn::PrimaryLastInSet { .. }
+        | WaitingOn::FirstAlone { .. } => "wait for the earlier steps".to_owned(),
         WaitingOn::QuorumGuard { voters: 0, .. } => {
             "wait for a leader; `rollcall cluster status` shows whether there is one".to_owned()
         }
@@ -174,8 +188,9 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
         WaitingOn::NodeAway { node, .. } => {
             let remove =
                 state.node_named(node).map_or_else(String::new, |node| format!(" or {}", removal(state, node)));
+            let out = state.node_named(node).map(|node| offer_out(state, node)).unwrap_or_default();
             format!(
-                "{}; if it is permanently lost, run {}{remove}",
+                "{}{out}; if it is permanently lost, run {}{remove}",
                 wait_or_start(state, state.node_named(node)),
                 skip(node)
             )

@@ -5,11 +5,13 @@ mod access;
 mod advice;
 mod cycle;
 mod disruption;
+mod placement;
 
 use advice::{AVOID_KILLS, NO_ACTION, away_advice, away_members, released_by};
 pub(crate) use advice::{confirmation_advice, drift_advice, prefetch_advice, removal};
 pub(crate) use cycle::RepairCycle;
 pub(crate) use disruption::recovery_advice;
+pub(crate) use placement::offer_out;
 use std::fmt::Display;
 
 use rollcall_ident::{GroupName, NodeId, RolloutId};
@@ -247,6 +249,7 @@ impl Chain<'_> {
             self.kill(rollout, step, depth + 1);
         }
         if rollout.is_active() {
+            self.blocked_sets(rollout, depth + 1);
             self.disruptions_in(&self.state.groups[&rollout.group], depth + 1);
         }
     }
@@ -298,7 +301,7 @@ impl Chain<'_> {
                 bad_members(self.state, rollout.id).keys().copied().collect()
             }
             WaitingOn::Paused { causes } if causes.contains(&PauseCause::NodeAway) => away_members(self.state, rollout),
-            WaitingOn::BudgetExhausted { .. } | WaitingOn::MajorityNeeded { .. } | WaitingOn::NodeAway { .. } => {
+            _ if on.is_about_budget() || matches!(on, WaitingOn::NodeAway { .. }) => {
                 on.nodes().iter().filter_map(|name| self.state.node_named(name)).map(|node| node.id).collect()
             }
             WaitingOn::MachineNeeded { group, .. } => return self.disruptions_in(&self.state.groups[group], depth),
@@ -391,6 +394,7 @@ impl Chain<'_> {
     fn health_of(&mut self, node: &Node, group: &GroupName, depth: u32) {
         let Some(service) = node.services.get(group) else { return };
         self.hold_of(node, depth);
+        self.out_of(node, group, depth);
         if let Presence::Away { since } | Presence::Departed { since } = node.presence
             && service.release.is_some()
         {
@@ -413,7 +417,7 @@ impl Chain<'_> {
             crate::Health::Healthy => NO_ACTION.to_owned(),
             crate::Health::Unprovisioned => "start a rollout to install it".to_owned(),
             crate::Health::Warning | crate::Health::Critical => {
-                "repair the service, or wait until its health check passes".to_owned()
+                format!("repair the service, or wait until its health check passes{}", offer_out(self.state, node))
             }
             crate::Health::Unknown => "wait for a report from its agent".to_owned(),
         };

@@ -39,6 +39,10 @@ impl Transition<'_> {
             self.verify(id);
         }
         self.state.locks.clone().keys().for_each(|id| self.refresh_lock(*id));
+        // The groups index their unprovisioned members from this level on.
+        let nodes = self.state.nodes.clone();
+        let waiting = nodes.values().filter(|node| node.services.values().any(|service| service.release.is_none()));
+        waiting.for_each(|node| self.touch_node(node.id));
     }
 
     fn migrate_step(&mut self, id: NodeId) {

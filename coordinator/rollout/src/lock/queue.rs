@@ -5,11 +5,12 @@
 
 use std::ops::Bound;
 
-use bincode::{Decode, Encode};
+use bincode::{Decode, Encode, Kind};
 use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId};
 
 use super::{Lock, LockPhase};
 use crate::disruption::Cost;
+use crate::placement::domain_of;
 use crate::{DeadlineKey, Node, State, quorum};
 
 /// What the gates read of a node.
@@ -17,7 +18,7 @@ use crate::{DeadlineKey, Node, State, quorum};
 struct Queue {
     /// The node's groups, and its cost in the budget of each.
     groups: Vec<(GroupName, Cost)>,
-    /// Set if a gate may stop this node alone.
+    /// Set if a gate may stop this node alone. Nodes with the same sets and failure domains share a digest of those here.
     only: Option<NodeId>,
 }
 
@@ -39,17 +40,31 @@ impl QueuePlace {
         let groups = state.groups_of(node).map(|(group, _)| (group.name.clone(), Cost::of(state, group, node)));
         let is_special = (node.services.is_empty() && !state.has(Feature::Disruptions))
             || node.hold.is_some()
+            || node.out.is_some()
             || node.is_claim_unconfirmed
             || node.services.values().any(|service| service.facts.is_voter())
             || state.disruptions.contains_key(&node.id)
             || !quorum::hosted(state, node).is_empty();
-        let queue = Queue { groups: groups.collect(), only: is_special.then_some(node.id) };
+        let queue = Queue {
+            groups: groups.collect(),
+            only: if is_special { Some(node.id) } else { placement_digest(state, node) },
+        };
         Some(Self { queue, requested_at: lock.phase_since.cluster_time, node: node.id })
     }
 
     pub fn is_first(&self, state: &State) -> bool {
         state.lock_queues.range(..self).next_back().is_none_or(|(before, ())| before.queue != self.queue)
     }
+}
+
+/// A digest of the node's sets and failure domains, if it has any.
+fn placement_digest(state: &State, node: &Node) -> Option<NodeId> {
+    let places =
+        state.groups_of(node).map(|(group, _)| (group.layout.sets_of(node.id), domain_of(&group.policy, node)));
+    let places: Vec<_> = places.collect();
+    let digest = || blake3::hash(&bincode::seal(Kind::SNAPSHOT, &places));
+    let is_placed = places.iter().any(|(sets, domain)| sets.is_some() || domain.is_some());
+    is_placed.then(digest).and_then(|digest| digest.as_bytes().first_chunk().copied()).map(NodeId)
 }
 
 /// The first node of each queue, oldest request first.

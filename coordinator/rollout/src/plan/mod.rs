@@ -11,7 +11,7 @@ use rollcall_ident::PeerId;
 
 pub use ahead::plan_ahead;
 pub use notes::PlanNote;
-pub(crate) use notes::of_kind as notes_of_kind;
+pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};
 pub use preview::{PlannedRound, PlannedStep, Preview, WindowFit, preview};
 
 use crate::gate::{Candidate, Point, admit};

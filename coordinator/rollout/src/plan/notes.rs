@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use rollcall_ident::{NodeName, ReleaseIdent, natural_key};
 
-use crate::{Group, NameList, Service, State};
+use crate::placement::sets_of;
+use crate::{Group, NameList, Node, Service, State};
 
 /// BOUND: notes of one kind.
 const MAX_OF_ONE_KIND: usize = 8;
@@ -12,7 +13,7 @@ const MAX_OF_ONE_KIND: usize = 8;
 /// One remark, and the members that it is true of.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanNote {
-    /// `drift`, `dependents`, `no_way_back` or `not_checked`.
+    /// `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
     pub kind: &'static str,
     /// The members.
     pub nodes: NameList,
@@ -27,7 +28,18 @@ pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
         let text = "it runs no release of this package, so a rollback is refused; `rollcall adopt`, or `adopt` in the agent's config, names one";
         if is_unknown(service) { text.to_owned() } else { String::new() }
     };
+    let sets_unknown = |node: &Node, service: &Service| {
+        let counts = group.policy.limits_sets() && service.release.is_some();
+        let problem = counts.then(|| sets_of(&group.policy, node, service).err()).flatten();
+        problem.map(|problem| format!("it goes alone, because its sets are unknown: {problem}")).unwrap_or_default()
+    };
+    let out = |node: &Node, _: &Service| {
+        let text = "it is out, so the rollout ends without it unless it returns; it is caught up later";
+        if state.is_set_aside(group, node) { text.to_owned() } else { String::new() }
+    };
     [
+        on_members(state, group, "sets_unknown", sets_unknown),
+        on_members(state, group, "out", out),
         of_kind(state, group, "drift", |service| service.facts.drift.clone()),
         of_kind(state, group, "dependents", dependents),
         of_kind(state, group, "no_way_back", no_way_back),
@@ -54,15 +66,25 @@ fn dependents(service: &Service) -> String {
     service.facts.dependents.join(", ") + &budgets
 }
 
-/// Groups the members by the remark that `text_of` makes. An empty one makes no note.
+/// [`on_members`] for a remark on the service alone.
 pub(crate) fn of_kind(
     state: &State,
     group: &Group,
     kind: &'static str,
     text_of: impl Fn(&Service) -> String,
 ) -> Vec<PlanNote> {
+    on_members(state, group, kind, |_, service| text_of(service))
+}
+
+/// Groups the members by the remark that `text_of` makes. An empty one makes no note.
+pub(crate) fn on_members(
+    state: &State,
+    group: &Group,
+    kind: &'static str,
+    text_of: impl Fn(&Node, &Service) -> String,
+) -> Vec<PlanNote> {
     let mut by_text = BTreeMap::<String, Vec<&NodeName>>::new();
-    for (node, text) in state.members(group).map(|(node, service)| (node, text_of(service))) {
+    for (node, text) in state.members(group).map(|(node, service)| (node, text_of(node, service))) {
         if !text.is_empty() {
             by_text.entry(text).or_default().push(&node.name);
         }

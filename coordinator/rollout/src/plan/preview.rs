@@ -1,13 +1,16 @@
 //! Previews a rollout by running the planner and the gates on a copy of the state, with steps that succeed.
+//!
+//! Steps end in the order of their grants, as they do if all take equally long.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
-use rollcall_ident::{GroupName, Millis, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, WallTime};
+use rollcall_ident::{GroupName, Millis, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, SetNames, WallTime};
 
 use super::next_grant;
 use super::notes::{PlanNote, not_checked, notes};
 use crate::fetched::known_blockers;
 use crate::gate::{Candidate, Point, rollout_moves};
+use crate::placement::domain_of;
 use crate::schedule::{Closed, covering, openness};
 use crate::state::{RolloutKind, RolloutStatus};
 use crate::{Actor, Command, Group, LogEntry, Proposal, Rejection, RolloutVerb, State, WaitingOn};
@@ -51,6 +54,10 @@ pub struct PlannedStep {
     pub from: Option<ReleaseIdent>,
     /// The rule that determines its position.
     pub placed_by: &'static str,
+    /// Its failure domain.
+    pub domain: Option<String>,
+    /// Its replica sets, if the group limits sets and they are known.
+    pub sets: Option<SetNames>,
 }
 
 /// The window that a rollout would fall into.
@@ -100,15 +107,20 @@ pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Resul
     // The simulated rollout has no limit.
     let waits_on = active.and_then(|it| it.waiting.as_ref()).map(|waiting| &waiting.on);
     preview.blockers.extend(waits_on.filter(|on| matches!(on, WaitingOn::RightsMissing { .. })).cloned());
-    let mut simulation = Simulation { id: started.id, state, group: group.clone() };
+    let mut simulation = Simulation { id: started.id, state, group: group.clone(), in_flight: VecDeque::new() };
     simulation.state.assume(|transition| transition.assume_fetched(simulation.id));
-    let (mut awaits_promotion, mut listed) = (false, BTreeSet::new());
+    let (mut awaits_promotion, mut listed, mut round) = (false, BTreeSet::new(), 0);
     // BOUND: each iteration completes a step or removes a blocker, so three per member are enough.
     for _ in 0..=3 * simulation.member_count() {
-        let round = simulation.grant_round(std::mem::take(&mut awaits_promotion));
-        if let Some(round) = round {
-            simulation.succeed_in_flight();
-            preview.rounds.push(round);
+        while let Some((step, batch)) = simulation.grant(round) {
+            if preview.rounds.len() == round {
+                let awaits_promotion = std::mem::take(&mut awaits_promotion);
+                preview.rounds.push(PlannedRound { batch, awaits_promotion, steps: Vec::new() });
+            }
+            preview.rounds[round].steps.push(step);
+        }
+        if let Some(ended) = simulation.succeed_oldest() {
+            round = ended + 1;
         } else if let Some(blocker) = simulation.blocker() {
             simulation.state.assume(|transition| transition.assume_unblocked(simulation.id, &blocker));
             match blocker {
@@ -141,7 +153,7 @@ pub(super) fn propose(state: &mut State, command: Command) -> Result<(), Rejecti
 fn takes(group: &Group, rounds: &[PlannedRound]) -> Option<Millis> {
     let step = group.typical_step?;
     let policy = &group.policy;
-    let has_batches = policy.canary > 0 || !policy.batches.is_empty();
+    let has_batches = policy.canary > 0 || !policy.batches.is_empty() || policy.batch_per_domain;
     let pauses = rounds.windows(2).filter(|pair| !has_batches || pair[0].batch != pair[1].batch).count();
     Some(Millis(step.0 * rounds.len() as u64 + policy.delay.0 * pauses as u64))
 }
@@ -167,23 +179,19 @@ struct Simulation {
     state: State,
     group: GroupName,
     id: RolloutId,
+    /// The granted steps with their rounds, oldest first.
+    in_flight: VecDeque<(NodeId, usize)>,
 }
 
 impl Simulation {
-    /// Grants as the planner would until it has nothing more to grant.
-    fn grant_round(&mut self, awaits_promotion: bool) -> Option<PlannedRound> {
-        let mut steps = Vec::new();
-        let mut batch = 0;
-        while let Some(Command::GrantToken { rollout, node, based_on }) =
-            self.state.groups.get(&self.group).and_then(|group| next_grant(&self.state, group))
-        {
-            steps.extend(self.planned(node));
-            batch = self.state.rollouts.get(&rollout).map_or(0, |rollout| rollout.batch.number);
-            if propose(&mut self.state, Command::GrantToken { rollout, node, based_on }).is_err() {
-                break;
-            }
-        }
-        (!steps.is_empty()).then_some(PlannedRound { batch, awaits_promotion, steps })
+    /// Makes the grant that the planner would make now. Returns the step and its batch.
+    fn grant(&mut self, round: usize) -> Option<(PlannedStep, u32)> {
+        let grant = next_grant(&self.state, self.state.groups.get(&self.group)?)?;
+        let Command::GrantToken { node, .. } = grant else { return None };
+        let planned = (self.planned(node)?, self.state.rollouts.get(&self.id)?.batch.number);
+        propose(&mut self.state, grant).ok()?;
+        self.in_flight.push_back((node, round));
+        Some(planned)
     }
 
     fn planned(&self, node: NodeId) -> Option<PlannedStep> {
@@ -195,7 +203,14 @@ impl Simulation {
         } else {
             "by_order"
         };
-        Some(PlannedStep { node: candidate.node.name.clone(), from: candidate.service.release.clone(), placed_by })
+        let Candidate { group, node, service, .. } = candidate;
+        Some(PlannedStep {
+            node: node.name.clone(),
+            from: service.release.clone(),
+            placed_by,
+            domain: domain_of(&group.policy, node).map(str::to_owned),
+            sets: group.layout.sets_of(node.id).filter(|_| group.policy.limits_sets()).cloned(),
+        })
     }
 
     fn member_count(&self) -> usize {
@@ -209,15 +224,10 @@ impl Simulation {
         Candidate::first(&self.state, rollout)?.admit(Point::Grant).err()
     }
 
-    /// Completes the steps in flight.
-    fn succeed_in_flight(&mut self) {
-        let nodes: Vec<NodeId> = self
-            .state
-            .rollouts
-            .get(&self.id)
-            .map(|rollout| rollout.in_flight.values().copied().collect())
-            .unwrap_or_default();
-        let id = self.id;
-        self.state.assume(|transition| nodes.into_iter().for_each(|node| transition.assume_succeeded(id, node)));
+    /// Completes the oldest step in flight, and returns its round.
+    fn succeed_oldest(&mut self) -> Option<usize> {
+        let (node, round) = self.in_flight.pop_front()?;
+        self.state.assume(|transition| transition.assume_succeeded(self.id, node));
+        Some(round)
     }
 }

@@ -51,6 +51,30 @@ impl FromStr for Amount {
     }
 }
 
+/// How many members of each replica set may be unavailable. `None` turns the budgets of sets off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub struct SetLimit(pub Option<Amount>);
+
+impl fmt::Display for SetLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Some(amount) => amount.fmt(f),
+            None => f.write_str("none"),
+        }
+    }
+}
+
+impl FromStr for SetLimit {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text == "none" {
+            return Ok(Self(None));
+        }
+        text.parse().map(|amount| Self(Some(amount))).map_err(|problem| format!("{problem}, nor \"none\""))
+    }
+}
+
 /// A share from 0.0 to 1.0. It is stored in thousandths, because the state holds no floats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Ratio(u32);

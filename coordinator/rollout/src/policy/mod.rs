@@ -4,7 +4,7 @@ mod amount;
 mod choice;
 mod validate;
 
-pub use amount::{Amount, Ratio};
+pub use amount::{Amount, Ratio, SetLimit};
 pub use choice::*;
 
 use bincode::de::Decoder;
@@ -83,6 +83,14 @@ macro_rules! policy {
 }
 
 rollcall_ident::policy_keys!(policy);
+
+impl Policy {
+    /// Whether each replica set has a budget.
+    #[must_use]
+    pub fn limits_sets(&self) -> bool {
+        self.max_unavailable_per_set.0.is_some()
+    }
+}
 
 /// A policy is stored as its changes from the first level's defaults, so a new key changes no stored group.
 impl Encode for Policy {

@@ -21,8 +21,12 @@ impl Policy {
             return Err((field, Cause::BelowOne.into()));
         }
         let limits = [("max_parallel", self.max_parallel), ("max_unavailable", self.max_unavailable)];
-        for (field, amount) in limits.into_iter().chain(self.batches.iter().map(|amount| ("batches", *amount))) {
+        let limits = limits.into_iter().chain(self.max_unavailable_per_set.0.map(|it| ("max_unavailable_per_set", it)));
+        for (field, amount) in limits.chain(self.batches.iter().map(|amount| ("batches", *amount))) {
             amount.to_string().parse::<Amount>().map_err(|_| (field, Cause::InvalidAmount { amount }.into()))?;
+        }
+        if self.batch_per_domain && self.failure_domain.is_empty() {
+            return Err(("batch_per_domain", Cause::NeedsFailureDomain.into()));
         }
         if self.order == Order::Inventory && self.inventory.is_empty() {
             return Err(("inventory", Cause::InventoryEmpty.into()));

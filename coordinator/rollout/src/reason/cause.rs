@@ -200,6 +200,11 @@ causes! {
 
     // Access
     110 NothingToConfirm { node: NodeName } => "node {node} has no `hosts_peer` that awaits confirmation";
+
+    // Sets, failure domains and nodes that are out
+    111 NeedsFailureDomain => "needs a failure_domain, such as \"zone\"";
+    112 NodeIsOut { node: NodeName } => "node {node} is out";
+    113 NodeNotOut { node: NodeName } => "node {node} is not out";
 }
 
 fn except(skipped: u64) -> String {

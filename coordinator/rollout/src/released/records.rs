@@ -150,7 +150,10 @@ released! {
         typical_step: Option<Millis>,
         modified_revision: Revision,
     }
-    lacks [open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment]
+    lacks [
+        open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment, discounted,
+        guarded, unprovisioned, layout
+    ]
 }
 
 released! {
@@ -200,7 +203,7 @@ released! {
     }
     lacks [
         former_boots, is_soak_unconfirmed, capable_session, left_behind, runs_sequences, last_sequence_report,
-        is_claim_unconfirmed
+        is_claim_unconfirmed, out
     ]
 }
 
@@ -215,7 +218,7 @@ released! {
         priority: Option<u64>,
         prefetch: Option<Prefetch>,
     }
-    lacks [fetched, facts, overruled]
+    lacks [fetched, facts, overruled, sets]
 }
 
 released! {
@@ -252,7 +255,7 @@ released! {
         waiting: Option<Waiting>,
         modified_revision: Revision,
     }
-    lacks [left_out_before, step_index, end_request, copies, accepts_no_way_back, limit]
+    lacks [left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain]
 }
 
 released! {

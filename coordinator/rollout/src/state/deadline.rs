@@ -52,4 +52,6 @@ pub enum AlarmKey {
     ReleaseNode(NodeId),
     /// A window or a freeze that concerns a waiting lock begins or ends. Since feature level 5.
     WaitingLocks,
+    /// A node that is out counts again. Since feature level 6.
+    BringNodeIn(NodeId),
 }

@@ -3,7 +3,7 @@
 use bincode::{Decode, Encode};
 use rollcall_ident::{Digest, GroupName, NodeId, RolloutId};
 
-use crate::{Map, Reason};
+use crate::{Map, Reason, SetReport};
 
 /// What a service's hooks and its driver say about it. Agents before 0.3 report none of it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -22,6 +22,8 @@ pub struct ServiceFacts {
     pub dependents: Vec<String>,
     /// The node's groups to which some of these units belong.
     pub dependent_groups: Vec<GroupName>,
+    /// What it last said about its replica sets.
+    pub sets: SetReport,
 }
 
 impl ServiceFacts {

@@ -6,6 +6,7 @@ use rollcall_ident::{
     ChannelName, ConfigId, Digest, GroupName, Millis, NodeId, PackageName, ReleaseIdent, Revision, RolloutId, WindowId,
 };
 
+use crate::placement::Layout;
 use crate::{Assignment, Closed, Map, Patterns, Policy, PolicyPatch, UpdateCondition, Window};
 
 /// The nodes that run one package under one policy.
@@ -45,8 +46,16 @@ pub struct Group {
     pub updaters: Map<NodeId, ()>,
     /// Provisioned members that an open disruption covers.
     pub open: Map<NodeId, ()>,
-    /// Members that are unavailable or in an open disruption.
+    /// Members that use the budget: those in an open disruption, and unavailable ones that are not discounted.
     pub disrupted: Map<NodeId, ()>,
+    /// Unavailable members without an open disruption whose node is out.
+    pub discounted: Map<NodeId, ()>,
+    /// Discounted members for which the majority was not waived.
+    pub(crate) guarded: Map<NodeId, ()>,
+    /// Members that have never run the service.
+    pub(crate) unprovisioned: Map<NodeId, ()>,
+    /// The replica sets and failure domains of its members.
+    pub(crate) layout: Layout,
     /// Provisioned members of which a majority must stay up.
     pub(crate) voters: Map<NodeId, ()>,
     /// A release, and the contents of the first copy of it that a member was told to install.
@@ -57,7 +66,7 @@ pub struct Group {
     pub(crate) target_limit: Patterns,
     /// Whether a limited key wrote its declaration last.
     pub(crate) has_limited_author: bool,
-    /// Connected members that don't run the target and were not skipped.
+    /// Connected members that don't run the target, and are neither skipped nor discounted.
     pub astray: Map<NodeId, ()>,
     /// Members that an operator skipped for the current target.
     pub left_out: Map<NodeId, ()>,

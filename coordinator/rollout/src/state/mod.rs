@@ -25,7 +25,7 @@ pub(crate) use facts::Copies;
 pub use facts::{FetchFacts, ServiceFacts};
 pub use group::{Group, GroupPatch};
 pub(crate) use node::is_old_agent;
-pub use node::{Health, HealthOverride, Hold, Instance, Node, Prefetch, Presence, Service, Session};
+pub use node::{Health, HealthOverride, Hold, Instance, Node, Out, Prefetch, Presence, Service, Session};
 pub(crate) use outcomes::Outcomes;
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
@@ -229,6 +229,14 @@ impl State {
         let affected = self.disruptions.get(&node.id).and_then(|open| open.services.get(&group.name));
         node.is_broken(&group.name, group.policy.on_warning)
             || (affected.is_some_and(|service| service.undrain_fails) && node.session().is_some())
+    }
+
+    /// Whether the node is out, and its member of `group` is unavailable or away without an open disruption. Such a
+    /// member gets no step, and uses only the budgets that protect a majority.
+    pub(crate) fn is_set_aside(&self, group: &Group, node: &Node) -> bool {
+        node.out.is_some()
+            && (node.session().is_none() || node.is_unavailable(&group.name, group.policy.on_warning))
+            && !self.is_disrupted(node.id, &group.name)
     }
 
     /// The node's declared groups, with its service in each.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
-    BootId, Fence, GroupName, NodeId, NodeName, PeerId, ReleaseIdent, Revision, SessionEpoch, WallTime,
+    BootId, Fence, GroupName, NodeId, NodeName, PeerId, ReleaseIdent, Revision, SessionEpoch, SetNames, WallTime,
 };
 
 use crate::{Actor, FetchFacts, Map, Reason, ServiceFacts, Stamp, WarningPolicy};
@@ -50,6 +50,8 @@ pub struct Node {
     pub modified_revision: Revision,
     /// An operator's hold.
     pub hold: Option<Hold>,
+    /// Set while an operator has taken it out.
+    pub out: Option<Out>,
     /// An operator's override of its health checks.
     pub health_override: Option<HealthOverride>,
     /// Its services by group.
@@ -69,6 +71,21 @@ pub struct Hold {
     pub reason: Option<String>,
     /// When the hold expires. `None` holds the node until it is released.
     pub until: Option<WallTime>,
+}
+
+/// An operator's order not to count a node against the budgets while it is unavailable.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct Out {
+    /// The operator.
+    pub by: Actor,
+    /// When it happened.
+    pub at: Stamp,
+    /// The reason.
+    pub reason: Option<String>,
+    /// When it counts again. `None` means until it is brought in.
+    pub until: Option<WallTime>,
+    /// Members may go down although no majority of their group or set stays up.
+    pub waives_majority: bool,
 }
 
 /// An operator's override of the health of a node's services.
@@ -207,6 +224,8 @@ pub struct Service {
     pub fetched: FetchFacts,
     /// What its hooks and its driver say about it.
     pub facts: ServiceFacts,
+    /// The replica sets that it has reported. While it is not healthy, it also keeps the earlier ones.
+    pub sets: Option<SetNames>,
     /// The health and the message of its check, while a second primary makes it critical.
     pub(crate) overruled: Option<Box<(Health, Reason)>>,
 }
@@ -236,6 +255,7 @@ impl Service {
             prefetch: None,
             fetched: FetchFacts::default(),
             facts: ServiceFacts::default(),
+            sets: None,
             overruled: None,
         }
     }

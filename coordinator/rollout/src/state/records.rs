@@ -24,7 +24,8 @@ record! { Group {
         1 channel, 2 places, 3 windows, 4 windows_made, 5 closed, 6 config, 7 configs, 8 members, 9 unavailable,
         10 updaters, 11 disrupted, 12 astray, 13 left_out, 14 target, 15 declined, 16 settled, 17 active_rollout,
         18 latest_rollout, 19 typical_step, 20 open, 21 voters, 22 contents, 23 digests, 24 target_limit,
-        25 has_limited_author, 26 assignment, 27 proposed_assignment,
+        25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
+        31 layout,
     ],
 }}
 
@@ -60,7 +61,7 @@ record! { Node {
     optional: [
         1 identity_locus, 2 machine_id, 3 hosts_peer, 4 former_boots, 5 agent_version, 6 is_soak_unconfirmed,
         7 capable_session, 8 address, 9 labels, 10 hold, 11 health_override, 12 services, 13 left_behind,
-        14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed,
+        14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out,
     ],
 }}
 
@@ -68,12 +69,15 @@ record! { Service {
     required: [health, health_since],
     optional: [
         1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch, 7 fetched, 8 facts, 9 overruled,
+        10 sets,
     ],
 }}
 
 record! { ServiceFacts {
     required: [],
-    optional: [1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups],
+    optional: [
+        1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
+    ],
 }}
 
 record! { FetchFacts {
@@ -87,7 +91,7 @@ record! { Rollout {
         1 digest, 2 reason, 3 previous, 4 was_settled, 5 left_out_before, 6 approved_by, 7 going_back,
         8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
         16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
-        24 accepts_no_way_back, 25 limit,
+        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain,
     ],
 }}
 

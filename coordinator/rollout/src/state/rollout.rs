@@ -7,6 +7,7 @@ use rollcall_ident::{
     ChannelName, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, natural_key,
 };
 
+use crate::placement::Lanes;
 use crate::queue::Rank;
 use crate::state::{Copies, Instance, Phase, Service, Step, StepIndex, Tally, Way};
 use crate::{Actor, Map, Patterns, Reason, RolloutVerb, Stamp, Waiting};
@@ -52,6 +53,8 @@ pub struct Rollout {
     pub steps: Map<NodeId, Step>,
     /// The queued steps, in the order in which they will be granted.
     pub queue: Map<Rank, NodeId>,
+    /// The queued steps by what blocks them, while it is active in a group that limits its sets.
+    pub(crate) lanes: Lanes,
     /// The steps that hold a token, by fence.
     pub in_flight: Map<Fence, NodeId>,
     /// The steps that have failed.
@@ -68,6 +71,8 @@ pub struct Rollout {
     pub(crate) step_index: Option<StepIndex>,
     /// The current batch.
     pub batch: Batch,
+    /// With `batch_per_domain`: the failure domain of the current batch, from its first grant on.
+    pub(crate) batch_domain: Option<String>,
     /// With `mode = "manual"`: how many steps `rollout next` has permitted.
     pub permits: u32,
     /// The target release forbids a rollback.
@@ -117,6 +122,11 @@ impl Rollout {
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.status.is_active()
+    }
+
+    /// The queued step whose turn it is: the first that no replica set blocks, or else the first of all.
+    pub(crate) fn next_in_turn(&self) -> Option<(&Rank, &NodeId)> {
+        self.lanes.head().or_else(|| self.queue.first())
     }
 
     /// The steps that hold a token, in the order of their grants.

@@ -163,6 +163,8 @@ pub enum SkipCause {
     NotBegun,
     /// The node has no earlier release to roll back to.
     NothingBefore,
+    /// The node was out when nothing else was left to do. It is caught up when it returns.
+    Out,
 }
 
 /// The phase that a step enters after it has turned back.

@@ -27,10 +27,13 @@ impl StepSet {
         let (step, node) = (|| rollout.steps.get(&id), || state.nodes.get(&id));
         match self {
             Self::Fetching => {
-                rollout.unfetched.contains_key(&id) && node().is_some_and(|node| node.session().is_some())
+                let is_out = |node| state.is_set_aside(&state.groups[&rollout.group], node);
+                rollout.unfetched.contains_key(&id)
+                    && node().is_some_and(|node| node.session().is_some() && !is_out(node))
             }
             Self::WentBad => state.groups.get(&rollout.group).is_some_and(|group| {
                 group.unavailable.contains_key(&id)
+                    && !group.discounted.contains_key(&id)
                     && step().is_some_and(|step| step.phase == Phase::Succeeded)
                     && node().is_some_and(|node| node.is_broken(&group.name, group.policy.on_warning))
             }),

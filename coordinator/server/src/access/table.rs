@@ -86,7 +86,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Group", "Get" | "List") => (Viewer, UntilFinished),
         ("Group", "Apply" | "Replace" | "Preview" | "Delete") => (Operator, UntilFinished),
         ("Node", "List" | "Get") => (Viewer, UntilFinished),
-        ("Node", "Hold" | "Release" | "SetHealth") => (Operator, UntilFinished),
+        ("Node", "Hold" | "Release" | "TakeOut" | "BringIn" | "SetHealth") => (Operator, UntilFinished),
         ("Node", "Remove" | "Replace" | "ConfirmPeer") => (Admin, UntilFinished),
         ("Package", "List") => (Viewer, UntilFinished),
         ("Rollout", "Plan" | "Get" | "List" | "Watch" | "Explain") => (Viewer, UntilFinished),

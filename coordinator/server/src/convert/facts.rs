@@ -1,8 +1,10 @@
 //! What agents find out about their services and about the releases that they fetch.
 
-use rollcall_ident::{Digest, Feature};
+use rollcall_ident::{Digest, Feature, SetNames};
 use rollcall_proto::v1;
-use rollcall_rollout::{Cause, DownloadReport, FetchFacts, FetchedReport, PrefetchReport, Report, ServiceFacts};
+use rollcall_rollout::{
+    Cause, DownloadReport, FetchFacts, FetchedReport, PrefetchReport, Report, Service, ServiceFacts, SetReport,
+};
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_SERVICES, at_most, short};
 use super::field::{Keep, clipped};
@@ -11,9 +13,12 @@ use super::{FieldError, optional, required};
 /// BOUND: the names of dependent units that the state keeps for display.
 const MAX_DEPENDENTS: usize = 16;
 
+/// BOUND: the sets of one member in an answer, so that a page of members stays small.
+const MAX_SETS_SHOWN: usize = 8;
+
 /// Parses the facts in a status.
 pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, FieldError> {
-    let v1::ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups } =
+    let v1::ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups, sets } =
         facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -28,12 +33,32 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
             .iter()
             .map(|it| required("dependent_groups", it))
             .collect::<Result<_, _>>()?,
+        sets: sets.map_or(SetReport::Missing, set_report),
     })
 }
 
+/// A list past a limit makes the sets unknown. The rest of the status still counts.
+fn set_report(list: v1::SetList) -> SetReport {
+    if !list.problem.is_empty() {
+        return SetReport::Unreadable(clipped(list.problem, MAX_DETAIL_BYTES, Keep::Begin));
+    }
+    SetNames::new(list.names).map_or_else(|problem| SetReport::Unreadable(problem.to_string()), SetReport::Named)
+}
+
+/// The first few sets.
+pub(super) fn set_list(sets: &SetNames) -> v1::SetList {
+    let (names, more) = sets.as_slice().split_at(sets.as_slice().len().min(MAX_SETS_SHOWN));
+    v1::SetList { names: names.to_vec(), more: u32::try_from(more.len()).unwrap_or(u32::MAX), problem: String::new() }
+}
+
 /// The facts of a member, if it has any.
-pub(super) fn member_facts(facts: &ServiceFacts) -> Option<v1::ServiceFacts> {
-    (*facts != ServiceFacts::default()).then(|| v1::ServiceFacts {
+pub(super) fn member_facts(service: &Service) -> Option<v1::ServiceFacts> {
+    let facts = &service.facts;
+    let sets = match (&service.sets, &facts.sets) {
+        (None, SetReport::Unreadable(problem)) => Some(v1::SetList { problem: problem.clone(), ..Default::default() }),
+        (sets, _) => sets.as_ref().map(set_list),
+    };
+    (*facts != ServiceFacts::default() || sets.is_some()).then(|| v1::ServiceFacts {
         version: facts.version.clone(),
         drift: facts.drift.clone(),
         sole_primary_of: facts.sole_primary_of.clone(),
@@ -41,6 +66,7 @@ pub(super) fn member_facts(facts: &ServiceFacts) -> Option<v1::ServiceFacts> {
         pack_revision: facts.pack_revision,
         dependents: facts.dependents.clone(),
         dependent_groups: facts.dependent_groups.iter().map(ToString::to_string).collect(),
+        sets,
     })
 }
 

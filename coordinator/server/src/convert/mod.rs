@@ -41,7 +41,7 @@ pub use field::{FieldError, endpoint, optional, required};
 pub use group::{group, group_patch, group_spec, with_defaults};
 pub use lock::locks;
 pub use moment::{moment, timestamp, wall_time};
-pub use node::{member, node};
+pub use node::{member, node, redundancy};
 pub use package::group_releases;
 pub use page::{page, page_size, page_token};
 pub use preview::preview;

@@ -2,7 +2,9 @@
 
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
-use rollcall_rollout::{Health, HealthOverride, Hold, Instance, Node, Phase, Presence, Service, State};
+use rollcall_rollout::{
+    Health, HealthOverride, Hold, Instance, Node, Out, Phase, Presence, Redundancy, Service, State,
+};
 
 use super::facts::member_facts;
 use super::{moment, timestamp};
@@ -29,6 +31,7 @@ pub fn node(state: &State, node: &Node) -> v1::Node {
         services: services.collect(),
         highest_fence: node.highest_fence.0,
         hold: node.hold.as_ref().map(hold),
+        out: node.out.as_ref().map(out),
         health_override: node.health_override.as_ref().map(health_override),
         hosted_peer_ids: state.peers_on(node).into_iter().map(|peer| peer.0).collect(),
     }
@@ -44,6 +47,7 @@ fn service_state(state: &State, node: &Node, group: &GroupName, service: &Servic
         group_unknown,
         similar_group: group_unknown.then(|| similar_group(state, group)).flatten().unwrap_or_default(),
         service_killed: latest_grant.is_some_and(|step| step.was_killed),
+        discounted: state.groups().get(group).is_some_and(|group| group.discounted.contains_key(&node.id)),
     }
 }
 
@@ -61,6 +65,24 @@ fn hold(hold: &Hold) -> v1::Hold {
         since: Some(moment(*at)),
         until: until.map(timestamp),
     }
+}
+
+fn out(out: &Out) -> v1::Out {
+    let Out { by, at, reason, until, waives_majority } = out;
+    v1::Out {
+        by: by.0.clone(),
+        reason: reason.clone().unwrap_or_default(),
+        since: Some(moment(*at)),
+        until: until.map(timestamp),
+        majority_waived: *waives_majority,
+    }
+}
+
+/// What stays up of a group, a set, the voters or the peers.
+pub fn redundancy(redundancy: Redundancy) -> v1::Redundancy {
+    let Redundancy { kind, group, set, members, up, needed } = redundancy;
+    let group = group.map(|group| group.to_string()).unwrap_or_default();
+    v1::Redundancy { kind: kind.to_owned(), group, set: set.unwrap_or_default(), members, up, needed }
 }
 
 fn health_override(word: &HealthOverride) -> v1::HealthOverride {
@@ -86,7 +108,7 @@ pub fn member(node: &Node, service: &Service) -> v1::Member {
         primary: service.primary,
         priority: service.priority,
         instance: service.instance.as_ref().map(instance),
-        facts: member_facts(&service.facts),
+        facts: member_facts(service),
     }
 }
 

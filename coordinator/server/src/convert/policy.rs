@@ -4,9 +4,10 @@ use std::str::FromStr;
 
 use rollcall_ident::Millis;
 use rollcall_proto::v1;
-use rollcall_rollout::{Amount, Mode, Order, Policy, PolicyPatch, Ratio};
+use rollcall_rollout::{Amount, Mode, Order, Policy, PolicyPatch, Ratio, SetLimit};
 
 use super::FieldError;
+use super::agent::MAX_NAME_BYTES;
 
 macro_rules! conversions {
     ($(
@@ -63,6 +64,8 @@ api_values! {
     Ratio as u32: |ratio| ratio.permille(), |permille| ratio(permille);
     Amount as String: |amount| amount.to_string(), |text| text.parse();
     Order as String: |order| order.to_string(), |text| text.parse();
+    SetLimit as String: |limit| limit.to_string(), |text| text.parse();
+    String as String: |label| label.clone(), |text| label_key(&text);
     // `catch_up` is stored as a flag.
     bool as String:
         |is_auto| if *is_auto { Mode::Auto } else { Mode::Manual }.to_api(),
@@ -82,6 +85,13 @@ macro_rules! choices {
 }
 
 rollcall_ident::policy_choices!(choices);
+
+fn label_key(text: &str) -> Result<String, String> {
+    if text.len() > MAX_NAME_BYTES {
+        return Err(format!("the name of a label has at most {MAX_NAME_BYTES} bytes"));
+    }
+    Ok(text.trim().to_owned())
+}
 
 fn ratio(permille: u32) -> Result<Ratio, String> {
     Ratio::from_permille(permille).ok_or_else(|| format!("{permille} thousandths are more than the maximum of 1000"))
@@ -138,6 +148,10 @@ mod tests {
             catch_up: false,
             max_attempts: 5,
             revision_history_limit: 6,
+            max_unavailable_per_set: SetLimit(Some(Amount::Percent(34))),
+            set_label: "shard".to_owned(),
+            failure_domain: "zone".to_owned(),
+            batch_per_domain: true,
             ..Policy::default_at(1)
         }
     }
@@ -160,6 +174,7 @@ mod tests {
             ("mode", v1::Policy { mode: text(), ..none.clone() }),
             ("max_parallel", v1::Policy { max_parallel: Some("0%".into()), ..none.clone() }),
             ("max_unavailable", v1::Policy { max_unavailable: Some("0".into()), ..none.clone() }),
+            ("max_unavailable_per_set", v1::Policy { max_unavailable_per_set: Some("0".into()), ..none.clone() }),
             ("batches", v1::Policy { batches: list("101%"), ..none.clone() }),
             ("order", v1::Policy { order: text(), ..none.clone() }),
             ("on_warning", v1::Policy { on_warning: text(), ..none.clone() }),

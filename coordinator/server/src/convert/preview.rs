@@ -4,6 +4,7 @@ use rollcall_ident::{GroupName, ReleaseIdent, Revision};
 use rollcall_proto::v1;
 use rollcall_rollout::{PlanNote, PlannedRound, PlannedStep, Preview, WindowFit};
 
+use super::facts::set_list;
 use super::rollout::reason;
 use super::timestamp;
 
@@ -41,6 +42,8 @@ fn round(round: PlannedRound, target: &ReleaseIdent) -> v1::PlannedRound {
         from: step.from.map(|from| from.to_string()).unwrap_or_default(),
         to: target.to_string(),
         placed_by: step.placed_by.to_owned(),
+        domain: step.domain.unwrap_or_default(),
+        sets: step.sets.as_ref().map(set_list),
     };
     v1::PlannedRound { steps: steps.into_iter().map(planned).collect(), batch, awaits_promotion }
 }

@@ -3,7 +3,7 @@
 use rollcall_ident::{Feature, GroupName, NodeId, NodeName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::node_service_server::NodeService;
-use rollcall_rollout::{AccessCommand, Command};
+use rollcall_rollout::{AccessCommand, Command, redundancy_without};
 use tonic::{Request, Response, Status};
 
 use super::api::{Api, Caller, find_node, find_node_id};
@@ -94,6 +94,36 @@ impl NodeService for Nodes {
         let caller = Caller::of(&request);
         let v1::ReleaseNodeRequest { node, options } = request.into_inner();
         self.write_for_node(&caller, &node, options, |node| Command::ReleaseNode { node }).await
+    }
+
+    async fn take_out(
+        &self,
+        request: Request<v1::TakeNodeOutRequest>,
+    ) -> Result<Response<v1::TakeNodeOutResponse>, Status> {
+        let caller = Caller::of(&request);
+        let v1::TakeNodeOutRequest { node, until, waive_majority, options } = request.into_inner();
+        self.0.expect_feature(Feature::NodesOut, "node out")?;
+        let until = convert::wall_time("until", until)?;
+        let id = find_node(&self.0.read(&caller, None).await?.state, &node)?.id;
+        let command = Command::TakeNodeOut { node: id, until, waives_majority: waive_majority };
+        let written = self.0.write(&caller, options, command).await?;
+        let state = &written.view.state;
+        let node = state.nodes().get(&id);
+        let (remaining, more_sets) = node.map(|node| redundancy_without(state, node)).unwrap_or_default();
+        Ok(Response::new(v1::TakeNodeOutResponse {
+            revision: written.revision.0,
+            node: node.map(|node| convert::node(state, node)),
+            remaining: remaining.into_iter().map(convert::redundancy).collect(),
+            more_sets: u32::try_from(more_sets).unwrap_or(u32::MAX),
+            disruption_open: state.disruptions().contains_key(&id),
+        }))
+    }
+
+    async fn bring_in(&self, request: Request<v1::BringNodeInRequest>) -> Verb {
+        let caller = Caller::of(&request);
+        let v1::BringNodeInRequest { node, options } = request.into_inner();
+        self.0.expect_feature(Feature::NodesOut, "node in")?;
+        self.write_for_node(&caller, &node, options, |node| Command::BringNodeIn { node }).await
     }
 
     async fn set_health(&self, request: Request<v1::SetHealthRequest>) -> Verb {

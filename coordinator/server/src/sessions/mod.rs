@@ -26,6 +26,7 @@ mod registry;
 mod renewal;
 mod reports;
 mod session;
+mod set_changes;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rollcall_ident::{ClusterId, Feature, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
 use rollcall_proto::v1::{agent_message, peer_message};
-use rollcall_rollout::{Command, Hello, NodeReport, Proof, Proposal, Rejection, Reply, Report};
+use rollcall_rollout::{Command, Hello, NodeReport, Proof, Proposal, Rejection, Reply, Report, State};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -15,6 +15,7 @@ use super::hub::Hub;
 use super::registry::{EndedBy, Hosted};
 use super::renewal::Renewal;
 use super::reports::PendingReport;
+use super::set_changes::SetChanges;
 use super::{HEARTBEAT_INTERVAL, HEARTBEAT_TIMEOUT, ToAgent};
 use crate::convert;
 use crate::raft::ProposeError;
@@ -244,7 +245,13 @@ impl Session {
         let _ = messages.send(Ok(message(peer_message::Kind::Welcome(self.welcome(security))))).await;
         self.hub.dispatcher.update_session(&self.hub.consensus.state(), self.node);
         self.hub.queries.register((self.node, self.epoch), messages.clone());
-        let mut reader = Reader { connection, messages: messages.clone(), session_ended, last_heard: Instant::now() };
+        let mut reader = Reader {
+            connection,
+            messages: messages.clone(),
+            session_ended,
+            last_heard: Instant::now(),
+            sets: SetChanges::default(),
+        };
         let end = tokio::select! {
             status = reader.read(&self.hub, self.node, self.epoch) => End::Lost(status),
             ended = &mut self.ended => End::ByPeer(ended.unwrap_or(EndedBy::Closed)),
@@ -299,6 +306,7 @@ struct Reader {
     messages: mpsc::Sender<ToAgent>,
     session_ended: CancellationToken,
     last_heard: Instant,
+    sets: SetChanges,
 }
 
 impl Reader {
@@ -316,8 +324,7 @@ impl Reader {
             match next.kind {
                 Some(agent_message::Kind::Report(report)) => match self.reserve_slots(hub).await {
                     Ok((answer, queue)) => {
-                        let level = hub.consensus.state().state.feature_level();
-                        self.queue_report((node, epoch), level, report, answer, queue);
+                        self.queue_report((node, epoch), &hub.consensus.state().state, report, answer, queue);
                     }
                     Err(status) => return status,
                 },
@@ -350,16 +357,17 @@ impl Reader {
     /// Converts and queues a report, or refuses an invalid one. This is not async, because the future of every session
     /// would then include space for a whole report.
     fn queue_report(
-        &self,
+        &mut self,
         (node, epoch): (NodeId, SessionEpoch),
-        feature_level: u32,
+        state: &State,
         report: v1::Report,
         answer: AnswerSlot,
         queue: mpsc::Permit<'_, PendingReport>,
     ) {
         let v1::Report { number, kind } = report;
-        match convert::node_report(node, epoch, kind, feature_level) {
-            Ok(report) => {
+        match convert::node_report(node, epoch, kind, state.feature_level()) {
+            Ok(mut report) => {
+                self.sets.shorten(state, &mut report);
                 queue.send(PendingReport { number, report, answer, session_ended: self.session_ended.clone() })
             }
             Err(error) => {

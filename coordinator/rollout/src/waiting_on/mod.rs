@@ -1,11 +1,10 @@
 //! The reasons why a rollout or a step waits.
 
-use std::fmt;
+mod words;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{FreezeId, GroupName, NodeName, PeerId, ReleaseIdent, RolloutId, WallTime};
 
-use crate::schedule::in_words;
 use crate::state::{PauseCause, Phase};
 use crate::{NameList, Reason, Stamp};
 
@@ -245,6 +244,58 @@ pub enum WaitingOn {
         /// The node.
         node: NodeName,
     },
+    /// A replica set has reached `max_unavailable_per_set`.
+    SetBudgetExhausted {
+        /// The set.
+        set: String,
+        /// Those that use its budget.
+        nodes: NameList,
+        /// The budget.
+        max_unavailable: u32,
+    },
+    /// A member whose sets are unknown may share one with every other member.
+    SetsUnknown {
+        /// That member: the one that waits, or one of `nodes`.
+        node: NodeName,
+        /// The members that are not known to be healthy.
+        nodes: NameList,
+    },
+    /// It is a primary, and a replica of its set is still to come.
+    #[strum(serialize = "primary_last")]
+    PrimaryLastInSet {
+        /// The set.
+        set: String,
+    },
+    /// The rollout's first step must succeed before others begin.
+    FirstAlone {
+        /// Its node.
+        node: NodeName,
+    },
+    /// Members of another failure domain are not known to be healthy.
+    OtherDomain {
+        /// The policy's `failure_domain`.
+        label: String,
+        /// The domain of the node that waits, if it has the label.
+        own: Option<String>,
+        /// That of the first of `nodes`.
+        other: Option<String>,
+        /// The members.
+        nodes: NameList,
+    },
+    /// A member is out, and the group or one of its sets would lose its majority.
+    OutMajority {
+        /// The set, or `None` for the group.
+        set: Option<String>,
+        /// The members that are not known to be healthy. Those that are out come first.
+        nodes: NameList,
+        /// The number of all members.
+        members: u32,
+    },
+    /// The node is out, and unavailable.
+    NodeOut {
+        /// The node.
+        node: NodeName,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -276,6 +327,19 @@ impl WaitingOn {
         }
     }
 
+    /// Whether [`Self::nodes`] are members that use a budget of their group.
+    pub(crate) fn is_about_budget(&self) -> bool {
+        matches!(
+            self,
+            Self::BudgetExhausted { .. }
+                | Self::MajorityNeeded { .. }
+                | Self::SetBudgetExhausted { .. }
+                | Self::SetsUnknown { .. }
+                | Self::OtherDomain { .. }
+                | Self::OutMajority { .. }
+        )
+    }
+
     /// The nodes that the reason names.
     #[must_use]
     pub fn nodes(&self) -> Vec<NodeName> {
@@ -288,6 +352,10 @@ impl WaitingOn {
             | Self::MajorityNeeded { nodes, .. }
             | Self::UncoveredTurn { nodes }
             | Self::BudgetExhausted { nodes, .. }
+            | Self::SetBudgetExhausted { nodes, .. }
+            | Self::SetsUnknown { nodes, .. }
+            | Self::OtherDomain { nodes, .. }
+            | Self::OutMajority { nodes, .. }
             | Self::StepsInFlight { nodes, .. }
             | Self::PrimaryLast { before: nodes } => nodes.named().to_vec(),
             Self::OrderTurn { before: node }
@@ -301,6 +369,8 @@ impl WaitingOn {
             | Self::HealthNotGood { node, .. }
             | Self::Soak { node }
             | Self::NodeLocked { node }
+            | Self::FirstAlone { node }
+            | Self::NodeOut { node }
             | Self::AgentTooOld { node }
             | Self::RightsMissing { node, .. }
             | Self::HostsPeerUnconfirmed { node }
@@ -317,105 +387,8 @@ impl WaitingOn {
             | Self::OutsideWindow { .. }
             | Self::Frozen { .. }
             | Self::Quarantined { .. }
+            | Self::PrimaryLastInSet { .. }
             | Self::Nothing => Vec::new(),
-        }
-    }
-}
-
-impl fmt::Display for WaitingOn {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Paused { causes } => {
-                let causes: Vec<String> = causes.iter().map(ToString::to_string).collect();
-                write!(f, "paused: {}", causes.join(", "))
-            }
-            Self::Ended => f.write_str("nothing: it has ended"),
-            Self::Approval => f.write_str("the approval of a second person"),
-            Self::Promotion { batch } => write!(f, "the promotion of batch {batch}"),
-            Self::Next => f.write_str("`rollout next`: mode is manual"),
-            Self::Delay => f.write_str("the delay after a batch"),
-            Self::BatchRuns { batch } => write!(f, "the end of batch {batch}"),
-            Self::OutsideWindow { opens_at: Some(at) } => {
-                write!(f, "a maintenance window; the next one opens at {}", in_words(*at))
-            }
-            Self::OutsideWindow { opens_at: None } => f.write_str("a maintenance window"),
-            Self::Frozen { freeze, until, reason } => {
-                write!(f, "freeze {freeze}")?;
-                match until {
-                    Some(until) => write!(f, " until {}", in_words(*until))?,
-                    None => f.write_str(" until it is lifted")?,
-                }
-                reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
-            }
-            Self::Quarantined { release } => write!(f, "the quarantine of {release}"),
-            Self::NodeHeld { node, by, reason } => {
-                write!(f, "{node}, which {by} holds")?;
-                reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
-            }
-            Self::Prefetching { nodes } => write!(f, "{nodes} fetching the release"),
-            Self::Downloading { nodes, node, progress } => {
-                write!(f, "{nodes} fetching the release ({node}: {progress})")
-            }
-            Self::PrefetchFailed { nodes, why } => match failure_of(why) {
-                ("preflight" | "preflight_waits" | "unit", detail) => write!(f, "the checks on {nodes}: {detail}"),
-                _ => write!(f, "the release can't be fetched by {nodes} ({why})"),
-            },
-            Self::ContentsDiffer { nodes, others } if others.named().is_empty() => {
-                write!(f, "{nodes}, whose copy of the release differs from that of the updated members")
-            }
-            Self::ContentsDiffer { nodes, others } => {
-                write!(f, "{nodes}, whose copy of the release differs from that of {others}")
-            }
-            Self::NoWayBack { nodes, why } => write!(f, "a go-ahead, because {nodes} could not be rolled back: {why}"),
-            Self::MajorityNeeded { nodes, voters } if nodes.named().is_empty() => {
-                write!(f, "more voters: the service needs a majority, and has only {voters}")
-            }
-            Self::MajorityNeeded { nodes, voters } => {
-                write!(f, "{nodes} not known healthy; the service needs a majority of its {voters} voters")
-            }
-            Self::BudgetExhausted { nodes, max_unavailable } => {
-                write!(f, "{nodes} not known healthy; max_unavailable is {max_unavailable}")
-            }
-            Self::StepsInFlight { nodes, max_parallel } => {
-                write!(f, "the step of {nodes}; max_parallel is {max_parallel}")
-            }
-            Self::OrderTurn { before } => write!(f, "{before}, which is before it in the order"),
-            Self::PrimaryLast { before } => write!(f, "{before}: the primary goes last"),
-            Self::QuorumGuard { node, hosted, voters: 0, .. } => {
-                write!(f, "the leader's report on the peers: {} on the machine of {node}", peers(hosted))
-            }
-            Self::QuorumGuard { node, hosted, missing, remaining, voters, needed } => {
-                let (hosted, missing) = (peers(hosted), peers(missing));
-                write!(f, "{hosted} on the machine of {node}: without it {remaining} of {voters} peers would be left")?;
-                write!(f, ", and {needed} are needed")?;
-                if missing.is_empty() { Ok(()) } else { write!(f, " ({missing} can't be counted on now)") }
-            }
-            Self::LeaderMoves { node, leader } => {
-                write!(f, "peer {leader} on the machine of {node} to hand its leadership over")
-            }
-            Self::NodeAway { node, departed: false } => write!(f, "{node}, which is not connected"),
-            Self::NodeAway { node, departed: true } => write!(f, "{node}, which has departed"),
-            Self::TokenElsewhere { node, group, rollout } => {
-                write!(f, "{node}, which holds a token of {group} in {rollout}")
-            }
-            Self::StepRuns { node, phase } => write!(f, "{node} {phase}"),
-            Self::TurningBack { node } => write!(f, "{node} turning back"),
-            Self::HealthNotGood { node, detail } if detail.is_empty() => write!(f, "{node} to become healthy"),
-            Self::HealthNotGood { node, detail } => write!(f, "{node} to become healthy: {detail}"),
-            Self::Soak { node } => write!(f, "{node} to stay healthy for min_healthy_time"),
-            Self::StepFailed { node, reason } => write!(f, "{node} failed: {reason}"),
-            Self::NodeLocked { node } => write!(f, "{node}, which holds a lock"),
-            Self::AgentTooOld { node } => write!(f, "{node}, whose agent is too old for restarts and reboots"),
-            Self::UncoveredTurn { nodes } => write!(f, "{nodes}; nodes without a budget go one at a time"),
-            Self::OtherService { node, on } => write!(f, "{node}: {on}"),
-            Self::RightsMissing { node, group } => {
-                write!(f, "missing rights for {group}, whose member on {node} would go down too")
-            }
-            Self::HostsPeerUnconfirmed { node } => write!(f, "the unconfirmed `hosts_peer` of {node}"),
-            Self::Nothing => f.write_str("nothing"),
-            Self::MachineNeeded { node, group, on } => {
-                write!(f, "{group}, which can't spare its member on the machine of {node}: {on}")
-            }
         }
     }
 }
@@ -427,16 +400,6 @@ pub(crate) fn failure_of(why: &str) -> (&str, &str) {
             ("preflight_waits", detail)
         }
         failure => failure,
-    }
-}
-
-/// `peers 1, 2`; empty for none.
-fn peers(ids: &[PeerId]) -> String {
-    let names: Vec<String> = ids.iter().map(ToString::to_string).collect();
-    match names.len() {
-        0 => String::new(),
-        1 => format!("peer {}", names.join("")),
-        _ => format!("peers {}", names.join(", ")),
     }
 }
 

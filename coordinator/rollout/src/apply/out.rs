@@ -1,0 +1,69 @@
+//! `node out` and `node in`: a machine under repair does not use the budgets while it is unavailable.
+
+use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
+
+use super::Transition;
+use crate::gate::Candidate;
+use crate::{AlarmKey, Cause, Event, Out, PauseCause, Rejection, Reply, SkipCause};
+
+impl Transition<'_> {
+    pub(super) fn take_node_out(
+        &mut self,
+        id: NodeId,
+        until: Option<WallTime>,
+        waives_majority: bool,
+    ) -> Result<Reply, Rejection> {
+        self.expect_feature(Feature::NodesOut)?;
+        self.expect_future("until", until)?;
+        self.expect_node_unchanged(id)?;
+        let reason = self.reason.map(str::to_owned);
+        let out = Out { by: self.actor.clone(), at: self.now, reason, until, waives_majority };
+        let node = self.node_mut(id)?;
+        let name = node.name.clone();
+        if node.out.as_ref().is_some_and(|known| (known.until, known.waives_majority) == (until, waives_majority)) {
+            return Err(Rejection::AlreadySo(Cause::NodeIsOut { node: name }.into()));
+        }
+        node.out = Some(out);
+        self.state.alarms.put(AlarmKey::BringNodeIn(id), until);
+        self.emit(Event::NodeTakenOut { node: id, name, until, waives_majority });
+        self.touch_groups_of(id);
+        for group in self.state.group_names_of(id) {
+            self.sort_lanes(&group);
+            if let Some(rollout) = self.state.active_rollout(&group).map(|rollout| rollout.id) {
+                self.end_pause_if_resolved(rollout, PauseCause::NodeAway);
+            }
+        }
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn bring_node_in(&mut self, id: NodeId) -> Result<Reply, Rejection> {
+        self.expect_feature(Feature::NodesOut)?;
+        self.expect_node_unchanged(id)?;
+        let node = self.node_mut(id)?;
+        if node.out.is_none() {
+            return Err(Rejection::AlreadySo(Cause::NodeNotOut { node: node.name.clone() }.into()));
+        }
+        self.end_out(id);
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn end_out(&mut self, id: NodeId) {
+        let Ok(node) = self.node_mut(id) else { return };
+        node.out = None;
+        let name = node.name.clone();
+        self.state.alarms.clear(&AlarmKey::BringNodeIn(id));
+        self.emit(Event::NodeBroughtIn { node: id, name });
+        self.touch_groups_of(id);
+    }
+
+    /// Skips the members that are out once nothing else is left to do. Until then they can return to their place.
+    pub(super) fn skip_members_that_are_out(&mut self, id: RolloutId) {
+        while let Some(rollout) =
+            self.state.rollouts.get(&id).filter(|it| it.status.is_moving() && it.in_flight.is_empty())
+            && let Some((_, &node)) = rollout.queue.first().filter(|(rank, _)| rank.goes_last())
+            && Candidate::new(self.state, rollout, node).is_some_and(|first| first.is_set_aside())
+        {
+            self.skip_step(id, node, SkipCause::Out);
+        }
+    }
+}
