@@ -135,7 +135,7 @@ pub enum Command {
     /// Start, watch, pause, stop or undo the update of a group
     #[command(subcommand)]
     Rollout(commands::rollout::RolloutCommand),
-    /// List, hold and remove the machines that run the agent
+    /// List, hold, take out and remove the machines that run the agent
     #[command(subcommand)]
     Node(commands::node::NodeCommand),
     /// List and revoke tokens, which allow nodes to be down

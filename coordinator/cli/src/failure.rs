@@ -73,6 +73,9 @@ impl From<rollcall_toml::Mistake> for Failure {
 }
 
 impl Failure {
+    /// The refusal reason of a peer that is too old for a request.
+    pub const UNIMPLEMENTED: &str = "unimplemented";
+
     /// The process's exit code.
     pub fn code(&self) -> u8 {
         match self {
@@ -92,6 +95,15 @@ impl Failure {
     /// Wraps a local error with its causes.
     pub fn failed(error: impl Into<anyhow::Error>) -> Self {
         Self::Failed(format!("{:#}", error.into()))
+    }
+
+    /// The peer does not know something that version 0.3 has added.
+    pub fn peer_too_old(what: &str) -> Self {
+        Self::Refused {
+            reason: Self::UNIMPLEMENTED.to_owned(),
+            message: format!("this peer is too old for {what}; nothing was changed"),
+            hint: Some("upgrade all peers to version 0.3; `rollcall cluster status` shows their versions".to_owned()),
+        }
     }
 
     /// A response lacks a required field.

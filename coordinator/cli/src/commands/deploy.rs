@@ -89,10 +89,11 @@ async fn deploy(
     if let Some(plan) =
         plan.take_if(|plan| members.is_none() && (!plan.item.changes || plan.item.active_rollout_id.is_some()))
     {
-        let active = view.roll.plan.insert(plan.item).active_rollout_id.clone();
+        let plan = view.roll.plan.insert(plan.item);
+        let (active, except) = (plan.active_rollout_id.clone(), plan.except_out());
         return match active {
             Some(id) => roll.follow(&id, &mut view.roll, app).await,
-            None => say(&format!("{name} already runs {}", offer.ident), app),
+            None => say(&format!("{name} already runs {}{except}", offer.ident), app),
         };
     }
     if members.is_some() {

@@ -8,10 +8,11 @@ use crate::app::App;
 use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::client::{groups, read_options};
 use crate::commands::group_apply::{self, ApplyArgs};
+use crate::commands::node_out;
 use crate::commands::pages::{OnePage, all_pages, in_natural_order};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::group_file;
-use crate::view::{At, Changed, GroupView};
+use crate::view::{At, Changed, GroupDetailView, GroupView};
 
 /// The `group` subcommands.
 #[derive(Debug, Subcommand)]
@@ -99,7 +100,8 @@ async fn get(name: &GroupName, as_file: bool, read: &ReadArgs, app: &App) -> Out
     if as_file {
         app.output.verbatim(&group_file::to_file(&view.item))?
     } else {
-        app.output.show(&view)?
+        let item = GroupDetailView { group: view.item, out_nodes: node_out::fetch_members(name, read, app).await? };
+        app.output.show(&At { revision: view.revision, item })?
     }
     Ok(Exit::Done)
 }

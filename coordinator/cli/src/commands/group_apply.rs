@@ -63,6 +63,7 @@ type BeforeAndAfter = (Option<GroupView>, v1::ApplyGroupResponse);
 pub async fn run(ApplyArgs { file, dry_run, replace, allow_operators, write }: ApplyArgs, app: &App) -> Outcome {
     let (spec, members) = group_file::load(&file)?;
     let members = check_members(members, &write, app).await?;
+    check_peer_knows_keys(&spec, replace, app).await?;
     let windows = spec.windows.iter().flat_map(|list| &list.values);
     for warning in windows.filter_map(|window| time_zone_warning(&window.time_zone)) {
         app.output.note(&warning);
@@ -125,6 +126,27 @@ async fn check_members(
         Err(failure) if !failure.is_refusal("unknown_group") => Err(failure),
         _ => Ok(Some(request)),
     }
+}
+
+/// A peer of version 0.2 would drop the limits of sets and failure domains, and apply the rest, such as a raised
+/// `max_unavailable`. Its preview lacks these keys. A newer peer refuses them itself until all peers are upgraded.
+async fn check_peer_knows_keys(spec: &v1::GroupSpec, replace: bool, app: &App) -> Result<(), Failure> {
+    let Some(policy) = &spec.policy else { return Ok(()) };
+    let keys = [
+        ("max_unavailable_per_set", policy.max_unavailable_per_set.as_ref().is_some_and(|limit| limit != "none")),
+        ("set_label", !policy.set_label().is_empty()),
+        ("failure_domain", !policy.failure_domain().is_empty()),
+        ("batch_per_domain", policy.batch_per_domain()),
+    ];
+    let used: Vec<_> = keys.into_iter().filter_map(|(key, is_used)| is_used.then_some(key)).collect();
+    if used.is_empty() {
+        return Ok(());
+    }
+    let answered = match preview(spec, None, replace, app).await {
+        Err(failure) if failure.is_refusal(Failure::UNIMPLEMENTED) => None,
+        outcome => outcome?.1.group.and_then(|group| group.spec?.policy?.max_unavailable_per_set),
+    };
+    answered.map(drop).ok_or_else(|| Failure::peer_too_old(&used.join(", ")))
 }
 
 async fn apply(

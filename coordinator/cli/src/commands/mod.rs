@@ -17,6 +17,7 @@ mod group_apply;
 pub mod local;
 pub mod man;
 pub mod node;
+mod node_out;
 mod node_replace;
 pub mod pack;
 pub mod package;

@@ -7,8 +7,8 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::client::{access, nodes, read_options};
-use crate::commands::node_replace;
 use crate::commands::pages::{OnePage, all_pages, in_natural_order};
+use crate::commands::{node_out, node_replace};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, Changed, List, NodeView};
 use crate::when::When;
@@ -95,6 +95,24 @@ Examples:
         #[command(flatten)]
         write: WriteArgs,
     },
+    /// Let rollouts go on without a node under repair; it catches up when it returns
+    #[command(after_help = "\
+Examples:
+  rollcall node out redis-3 --until 7d --reason 'waits for a new disk'
+  rollcall node out redis-3 --until 7d --reason 'no spare' --waive-majority
+
+While the node is unavailable, it does not count against max_unavailable or the limits of sets and failure domains. A
+majority of its group and of each of its sets, counted with it, still stays up. The command shows what remains.")]
+    Out(node_out::OutArgs),
+    /// Count a node that was taken out against the budgets again
+    #[command(after_help = "Example:\n  rollcall node in redis-3")]
+    In {
+        /// The node's name or id
+        #[arg(value_name = "NODE")]
+        node: String,
+        #[command(flatten)]
+        write: WriteArgs,
+    },
     /// Override the health of a node's services
     #[command(after_help = "\
 Examples:
@@ -147,6 +165,8 @@ pub async fn run(command: NodeCommand, app: &App) -> Outcome {
         NodeCommand::ConfirmPeer { node, write } => confirm_peer(node, write, app).await,
         NodeCommand::Hold { node, until, write } => hold(node, until, write, app).await,
         NodeCommand::Release { node, write } => release(node, write, app).await,
+        NodeCommand::Out(args) => node_out::take_out(args, app).await,
+        NodeCommand::In { node, write } => node_out::bring_in(node, write, app).await,
         NodeCommand::SetHealth { node, health, write } => set_health(node, health, write, app).await,
     }
 }
@@ -215,7 +235,8 @@ async fn set_health(node: String, health: HealthChoice, write: WriteArgs, app: &
     show_changed(response, &done, app)
 }
 
-fn show_changed(response: v1::NodeVerbResponse, done: &str, app: &App) -> Outcome {
+/// Prints the node after a write; `done` says what happened to it.
+pub fn show_changed(response: v1::NodeVerbResponse, done: &str, app: &App) -> Outcome {
     let node = response.node.ok_or_else(|| Failure::incomplete_answer("the node"))?;
     let view = At { revision: response.revision, item: NodeView::from(node) };
     app.output.show_change(&view, &format!("node {} {done}, at revision {}", view.item.name, view.revision))?;

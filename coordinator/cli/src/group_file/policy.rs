@@ -10,7 +10,7 @@ use rollcall_toml::TomlSource;
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::values::{Order, Ratio, Share, Span};
+use super::values::{LabelKey, Order, Ratio, SetLimit, Share, Span};
 use crate::config::FromText;
 use crate::failure::Failure;
 
@@ -67,6 +67,8 @@ into_wire! {
     PositiveDuration as u64: |duration| duration.0.0.0;
     Ratio as u32: |ratio| ratio.into_permille();
     Share as String: |share| share.into_wire();
+    SetLimit as String: |limit| limit.into_wire();
+    LabelKey as String: |key| key.into_wire();
     FromText<Order> as String: |order| order.0.into_wire();
     Vec<String> as v1::StringList: |values| v1::StringList { values };
     Vec<Share> as v1::StringList: |shares| v1::StringList { values: shares.into_iter().map(Share::into_wire).collect() };
@@ -93,6 +95,7 @@ impl PolicyTable {
     /// Rejects keys of this file that contradict each other.
     pub fn check(&self, source: &TomlSource<'_>) -> Result<(), Failure> {
         let problem = self.deadline_problem().or_else(|| self.inventory_problem()).or_else(|| self.ratio_problem());
+        let problem = problem.or_else(|| self.domain_problem());
         problem.map_or(Ok(()), |(at, problem)| Err(source.error_at(&at, &problem).into()))
     }
 
@@ -127,6 +130,13 @@ impl PolicyTable {
         let mut seen = BTreeSet::new();
         let twice = names.iter().find(|name| !seen.insert(*name));
         twice.map(|name| (inventory.span(), format!("{name:?} stands there twice")))
+    }
+
+    /// A file without `failure_domain` keeps the group's, which only the peer knows.
+    fn domain_problem(&self) -> Option<Problem> {
+        let (batches, domain) = (self.batch_per_domain.as_ref()?, self.failure_domain.as_ref()?);
+        let problem = "needs a label in failure_domain, like failure_domain = \"zone\"";
+        (*batches.get_ref() && domain.get_ref().is_empty()).then(|| (batches.span(), problem.to_owned()))
     }
 
     fn ratio_problem(&self) -> Option<Problem> {

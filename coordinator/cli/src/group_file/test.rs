@@ -50,6 +50,14 @@ fn every_key_of_the_documented_file_is_known() {
 }
 
 #[test]
+fn limit_of_sets_is_a_count_a_percentage_or_none() {
+    for (written, sent) in [("1", "1"), ("\"2\"", "2"), ("\"34%\"", "34%"), ("\"None\"", "none")] {
+        let spec = parse_text(&format!("[group]\nname = \"a.b\"\n[policy]\nmax_unavailable_per_set = {written}\n"));
+        assert_eq!(spec.unwrap().policy.unwrap().max_unavailable_per_set(), sent);
+    }
+}
+
+#[test]
 fn windows_are_all_or_none() {
     let group = "[group]\nname = \"redis.default\"\n";
     assert_eq!(parse_text(group).unwrap().windows, None);
@@ -77,6 +85,13 @@ fn errors_name_line_and_key() {
         ("max_failure_ratio = nan", "g.toml:4: policy.max_failure_ratio: NaN"),
         ("batches = [1, \"0%\"]", "g.toml:4: policy.batches: \"0%\""),
         ("batches = \"20%\"", "g.toml:4: policy.batches: expected a list"),
+        ("max_unavailable_per_set = 0", "policy.max_unavailable_per_set: 0 would let no member go down; write 1"),
+        ("max_unavailable_per_set = \"off\"", "policy.max_unavailable_per_set: \"off\" is not a limit: expected"),
+        ("max_unavailable_per_set = false", "policy.max_unavailable_per_set: expected a count from 1"),
+        ("failure_domain = \"label:zone\"", "a prefix that only `order` takes; write \"zone\""),
+        ("failure_domain = \"zone=a\"", "each node has its own value; write \"zone\""),
+        ("set_label = \"shard,rack\"", "g.toml:4: policy.set_label: \"shard,rack\" names several labels"),
+        ("batch_per_domain = true\nfailure_domain = \"\"", "g.toml:4: policy.batch_per_domain: needs a label"),
         ("max_attempts = 0", "g.toml:4: policy.max_attempts: expected a whole number from 1"),
         ("success_threshold = 0", "g.toml:4: policy.success_threshold: expected a whole number from 1"),
         ("reboot_timeout = \"0s\"", "g.toml:4: policy.reboot_timeout: \"0s\" is too short"),

@@ -60,29 +60,104 @@ fn is_number(text: &str) -> bool {
 
 impl<'de> Deserialize<'de> for Share {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct ShareVisitor;
+        let expected = "a count from 1, or a percentage from \"1%\" to \"100%\"";
+        deserializer.deserialize_any(NumberOrText(expected))?.parse().map_err(Error::custom)
+    }
+}
 
-        impl Visitor<'_> for ShareVisitor {
-            type Value = Share;
+/// Reads a whole number or a string as text. It holds what the caller expects.
+struct NumberOrText(&'static str);
 
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a count from 1, or a percentage from \"1%\" to \"100%\"")
-            }
+impl Visitor<'_> for NumberOrText {
+    type Value = String;
 
-            fn visit_i64<E: Error>(self, count: i64) -> Result<Share, E> {
-                count.to_string().parse().map_err(E::custom)
-            }
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0)
+    }
 
-            fn visit_u64<E: Error>(self, count: u64) -> Result<Share, E> {
-                count.to_string().parse().map_err(E::custom)
-            }
+    fn visit_i64<E: Error>(self, count: i64) -> Result<String, E> {
+        Ok(count.to_string())
+    }
 
-            fn visit_str<E: Error>(self, text: &str) -> Result<Share, E> {
-                text.parse().map_err(E::custom)
-            }
+    fn visit_u64<E: Error>(self, count: u64) -> Result<String, E> {
+        Ok(count.to_string())
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<String, E> {
+        Ok(text.to_owned())
+    }
+}
+
+/// How many members of each replica set may be unavailable: a share, or no limit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SetLimit(Option<Share>);
+
+impl SetLimit {
+    const EXPECTED: &str = "a count from 1, a percentage from \"1%\" to \"100%\", or \"none\"";
+
+    pub fn into_wire(self) -> String {
+        self.0.map_or_else(|| "none".to_owned(), Share::into_wire)
+    }
+}
+
+impl FromStr for SetLimit {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.trim() {
+            none if none.eq_ignore_ascii_case("none") => Ok(Self(None)),
+            "0" | "0%" => Err(format!(
+                "{text} would let no member go down; write 1 for one member of each set, or \"none\" for no limit"
+            )),
+            share => match share.parse() {
+                Ok(share) => Ok(Self(Some(share))),
+                Err(_) => Err(format!("{text:?} is not a limit: expected {}", Self::EXPECTED)),
+            },
         }
+    }
+}
 
-        deserializer.deserialize_any(ShareVisitor)
+impl<'de> Deserialize<'de> for SetLimit {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(NumberOrText(Self::EXPECTED))?.parse().map_err(Error::custom)
+    }
+}
+
+/// The name of a node's label, or the empty string for none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LabelKey(String);
+
+impl LabelKey {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn into_wire(self) -> String {
+        self.0
+    }
+}
+
+impl FromStr for LabelKey {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let key = text.trim();
+        let name = key.strip_prefix("label:").unwrap_or(key).split('=').next().unwrap_or_default().trim();
+        if key.contains('=') {
+            Err(format!("{text:?} is a label with a value, and each node has its own value; write {name:?}"))
+        } else if name != key {
+            Err(format!("{text:?} has a prefix that only `order` takes; write {name:?}"))
+        } else if key.contains(',') {
+            Err(format!("{text:?} names several labels: expected the name of one"))
+        } else {
+            Ok(Self(key.to_owned()))
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for LabelKey {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(Error::custom)
     }
 }
 

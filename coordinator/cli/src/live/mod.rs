@@ -207,6 +207,10 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
         for step in rollout.steps.iter().filter(|step| step.service_killed) {
             app.output.note(&format!("warning: {}: {}", step.node_name, step_note(step)));
         }
+        for step in rollout.steps.iter().filter(|step| step.skipped.as_deref() == Some("out")) {
+            app.output
+                .note(&format!("{} was skipped because it is out; it catches up when it returns", step.node_name));
+        }
         return Ok(Exit::Done);
     }
     let next = match rollout.status.as_str() {

@@ -15,7 +15,7 @@ use crate::failure::Failure;
 
 pub use duration::{duration, millis};
 pub use page::{Page, escape_lines, key_values, wrap};
-pub use table::{Cell, cell, table};
+pub use table::{Cell, cell, table, table_with_optional};
 pub use tone::Tone;
 
 /// A printable response. Its serde form is the stable JSON and YAML format.

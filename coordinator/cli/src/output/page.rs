@@ -13,6 +13,8 @@ pub struct Page {
     pub colour: bool,
     /// Only a terminal gets rows that continue on the next line.
     pub is_terminal: bool,
+    /// `-o wide`: no long list is shortened.
+    pub is_wide: bool,
 }
 
 impl Page {
@@ -23,7 +25,12 @@ impl Page {
         let columns =
             std::env::var("COLUMNS").ok().and_then(|text| text.trim().parse().ok()).filter(|width| *width > 0);
         let width = columns.or_else(|| is_terminal.then(|| usize::from(terminal.size().1)));
-        Self { width: width.filter(|_| !config.is_wide).unwrap_or(usize::MAX), colour: config.colour, is_terminal }
+        Self {
+            width: width.filter(|_| !config.is_wide).unwrap_or(usize::MAX),
+            colour: config.colour,
+            is_terminal,
+            is_wide: config.is_wide,
+        }
     }
 }
 

@@ -32,6 +32,17 @@ pub fn table<const N: usize>(
     drop_first: &[&str],
     rows: impl IntoIterator<Item = [Cell; N]>,
 ) -> String {
+    table_with_optional(page, header, &[], drop_first, rows)
+}
+
+/// Like [`table`], but leaves out each column in `optional` whose cells are all empty.
+pub fn table_with_optional<const N: usize>(
+    page: &Page,
+    header: [&str; N],
+    optional: &[&str],
+    drop_first: &[&str],
+    rows: impl IntoIterator<Item = [Cell; N]>,
+) -> String {
     debug_assert!(drop_first.iter().all(|name| header.contains(name)), "{drop_first:?} are not all in {header:?}");
     let rows: Vec<_> = rows.into_iter().collect();
     let mut widths = header.map(measure_text_width);
@@ -43,7 +54,10 @@ pub fn table<const N: usize>(
         widths[last] = widths[last].min(MIN_TEXT_WIDTH);
     }
     let drop_first = drop_first.iter().filter_map(|name| header.iter().position(|title| title == name));
-    let shown = columns_that_fit(&widths, drop_first.chain((1..N).rev()), page.width);
+    let is_used =
+        |column: &usize| !optional.contains(&header[*column]) || rows.iter().any(|row| !row[*column].text.is_empty());
+    let used: Vec<_> = (0..N).filter(is_used).collect();
+    let shown = columns_that_fit(&widths, used.clone(), drop_first.chain((1..N).rev()), page.width);
     let text_width = page.width.saturating_sub(total_width(&widths, &shown)).saturating_add(widths[last]);
 
     let mut table = Table::new();
@@ -66,15 +80,19 @@ pub fn table<const N: usize>(
         column.set_padding((0, if index + 1 == shown.len() { 0 } else { COLUMN_GAP }));
     }
     let mut text = trim_lines(&table.to_string());
-    if page.is_terminal && shown.len() < N {
+    if page.is_terminal && shown.len() < used.len() {
         text.push_str(&format!("\n{}", Tone::Dim.paint("(-o wide shows more columns)")));
     }
     text
 }
 
 /// Drops columns until the rest fits, then restores those that still have room.
-fn columns_that_fit(widths: &[usize], drop_order: impl Iterator<Item = usize>, room: usize) -> Vec<usize> {
-    let mut shown: Vec<_> = (0..widths.len()).collect();
+fn columns_that_fit(
+    widths: &[usize],
+    mut shown: Vec<usize>,
+    drop_order: impl Iterator<Item = usize>,
+    room: usize,
+) -> Vec<usize> {
     let mut dropped = Vec::new();
     for column in drop_order {
         if total_width(widths, &shown) > room {

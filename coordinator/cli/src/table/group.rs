@@ -3,9 +3,10 @@
 use rollcall_ident::escape_controls;
 
 use crate::group_file::{to_config_table, to_members_lines, to_policy_lines, to_window_lines};
-use crate::output::{Cell, Page, Tone, View, cell, key_values, millis, table};
-use crate::table::{NONE, or_none, short_time};
-use crate::view::{At, GroupView, List, MemberView, short_release};
+use crate::output::{Cell, Page, Tone, View, cell, key_values, millis, table, table_with_optional};
+use crate::table::out::out_text;
+use crate::table::{NONE, or_none, short_time, some_of};
+use crate::view::{At, GroupDetailView, GroupView, List, MemberView, SetsView, short_release};
 
 impl View for List<GroupView> {
     fn to_table(&self, page: &Page) -> String {
@@ -32,9 +33,10 @@ impl View for List<GroupView> {
     }
 }
 
-impl View for At<GroupView> {
+impl View for At<GroupDetailView> {
     fn to_table(&self, page: &Page) -> String {
-        let group = &self.item;
+        let GroupDetailView { group, out_nodes } = &self.item;
+        let out: Vec<_> = out_nodes.iter().map(|it| format!("{} {}", it.node_name, out_text(&it.out))).collect();
         let head = key_values(
             page,
             [
@@ -45,6 +47,7 @@ impl View for At<GroupView> {
                 ("rollout", or_none(group.active_rollout_id.as_deref()).to_owned()),
                 ("waiting on", group.waiting_on.as_ref().map(|waiting| waiting.text()).unwrap_or_default()),
                 ("drift", drift_lines(group)),
+                ("out", some_of(page, &out, "\n")),
                 ("left out", group.left_out_nodes.join(" ")),
                 ("a step takes", group.typical_step_ms.map(|ms| format!("about {}", millis(ms))).unwrap_or_default()),
                 ("revision", format!("{} (declared at {})", self.revision, group.modified_revision)),
@@ -91,15 +94,17 @@ fn members_table(page: &Page, members: &[MemberView]) -> String {
             cell(&member.presence, Tone::of(&member.presence)),
             cell(&member.health, Tone::of(&member.health)),
             cell(if member.primary { "primary" } else { "" }, Tone::Plain),
+            cell(SetsView::short_text(member.sets.as_ref()), Tone::Plain),
             cell(short_release(or_none(member.release.as_deref())), Tone::Plain),
             cell(or_none(member.version.as_deref()), Tone::Plain),
             cell(short_time(member.health_since_at.as_deref()), Tone::Dim),
         ]
     });
-    table(
+    table_with_optional(
         page,
-        ["NODE", "PRESENCE", "HEALTH", "ROLE", "RELEASE", "VERSION", "HEALTH SINCE (UTC)"],
-        &["HEALTH SINCE (UTC)", "VERSION", "ROLE"],
+        ["NODE", "PRESENCE", "HEALTH", "ROLE", "SETS", "RELEASE", "VERSION", "HEALTH SINCE (UTC)"],
+        &["SETS"],
+        &["HEALTH SINCE (UTC)", "VERSION", "SETS", "ROLE"],
         rows,
     )
 }

@@ -10,6 +10,7 @@ mod explain;
 mod freeze;
 mod group;
 mod node;
+mod out;
 mod package;
 mod plan;
 mod quarantine;
@@ -18,7 +19,10 @@ mod snapshot;
 mod step;
 mod store;
 mod token;
+mod waves;
 mod window;
+
+use crate::output::Page;
 
 pub use cluster::security_text;
 pub use rollout::{paused_by_line, rollout_header};
@@ -29,6 +33,19 @@ const NONE: &str = "-";
 
 fn or_none(text: Option<&str>) -> &str {
     text.unwrap_or(NONE)
+}
+
+/// BOUND: the items of a list in text.
+const MAX_LISTED: usize = 20;
+
+/// Joins the items. Only `-o wide` shows all of a long list.
+fn some_of(page: &Page, items: &[String], separator: &str) -> String {
+    match items.len().saturating_sub(MAX_LISTED) {
+        more if more > 0 && !page.is_wide => {
+            format!("{}{separator}and {more} more", items[..MAX_LISTED].join(separator))
+        }
+        _ => items.join(separator),
+    }
 }
 
 /// `2026-11-30 14:04:12` of an RFC 3339 time.

@@ -2,9 +2,10 @@
 
 use rollcall_ident::escape_controls;
 
-use crate::output::{Page, Tone, View, cell, key_values, table};
+use crate::output::{Page, Tone, View, cell, key_values, table, table_with_optional};
+use crate::table::out::out_text;
 use crate::table::{NONE, attribution, minute_utc, or_none, short_time};
-use crate::view::{At, HealthOverrideView, HoldView, List, MemberView, NodeView, short_release};
+use crate::view::{At, HealthOverrideView, HoldView, List, MemberView, NodeView, SetsView, short_release};
 
 impl View for List<NodeView> {
     fn to_table(&self, page: &Page) -> String {
@@ -19,12 +20,16 @@ impl View for List<NodeView> {
                 let release = or_none(member.and_then(|member| member.release.as_deref()));
                 let version = or_none(member.and_then(|member| member.version.as_deref()));
                 let note = short_note(node, member.is_some_and(|member| member.drift.is_some()));
-                (service.group.as_str(), health, short_release(release), version, note)
+                let sets = SetsView::short_text(member.and_then(|member| member.sets.as_ref()));
+                (service.group.as_str(), health, short_release(release), version, sets, note)
             });
             let services: Vec<_> = services.collect();
-            let rows =
-                if services.is_empty() { vec![(NONE, NONE, NONE, NONE, short_note(node, false))] } else { services };
-            rows.into_iter().map(move |(group, health, release, version, note)| {
+            let rows = if services.is_empty() {
+                vec![(NONE, NONE, NONE, NONE, String::new(), short_note(node, false))]
+            } else {
+                services
+            };
+            rows.into_iter().map(move |(group, health, release, version, sets, note)| {
                 [
                     cell(&node.name, Tone::Plain),
                     cell(&node.presence, Tone::of(&node.presence)),
@@ -33,14 +38,16 @@ impl View for List<NodeView> {
                     cell(release, Tone::Plain),
                     cell(version, Tone::Plain),
                     cell(or_none(node.host_peer_id.as_deref()), Tone::Plain),
+                    cell(&sets, Tone::Plain),
                     cell(&note, Tone::Warning),
                 ]
             })
         });
-        table(
+        table_with_optional(
             page,
-            ["NODE", "PRESENCE", "GROUP", "HEALTH", "RELEASE", "VERSION", "PEER", "NOTE"],
-            &["PEER", if has_versions { "PEER" } else { "VERSION" }, "RELEASE", "GROUP"],
+            ["NODE", "PRESENCE", "GROUP", "HEALTH", "RELEASE", "VERSION", "PEER", "SETS", "NOTE"],
+            &["SETS"],
+            &["PEER", if has_versions { "PEER" } else { "VERSION" }, "SETS", "RELEASE", "GROUP"],
             rows,
         )
     }
@@ -61,6 +68,7 @@ impl View for At<NodeView> {
                 ("id", node.node_id.clone()),
                 ("presence", format!("{} since {since} UTC", Tone::of(&node.presence).paint(&node.presence))),
                 ("held", node.hold.as_ref().map(hold_text).unwrap_or_default()),
+                ("out", out_lines(node)),
                 ("health set", node.health_override.as_ref().map(override_text).unwrap_or_default()),
                 ("warning", warnings(node).join("\n")),
                 ("session", session.unwrap_or_else(|| NONE.to_owned())),
@@ -70,6 +78,7 @@ impl View for At<NodeView> {
                 ("machine", node.machine_id.clone().unwrap_or_default()),
                 ("peers on it", node.hosted_peer_ids.join(", ")),
                 ("labels", escape_controls(&labels.join(" ")).into_owned()),
+                ("sets", sets_lines(node)),
                 ("fence", node.highest_fence.map(|fence| fence.to_string()).unwrap_or_default()),
                 ("revision", self.revision.to_string()),
             ],
@@ -108,13 +117,28 @@ fn members(node: &NodeView) -> impl Iterator<Item = &MemberView> {
     node.services.iter().filter_map(|service| service.member.as_ref())
 }
 
-/// Summarises a node's hold, health override and unknown groups, and the drift of one service.
+/// Summarises what operators have set on a node, its unknown groups, and the drift of one service.
 fn short_note(node: &NodeView, has_drift: bool) -> String {
     let held = node.hold.as_ref().map(|_| "held".to_owned());
     let health = node.health_override.as_ref().map(|health| format!("set {}", health.health));
     let unknown = node.services.iter().any(|service| service.group_unknown).then(|| "unknown group".to_owned());
     let drift = has_drift.then(|| "drift".to_owned());
-    held.into_iter().chain(health).chain(drift).chain(unknown).collect::<Vec<_>>().join(", ")
+    let out = node.out.as_ref().map(|_| "out".to_owned());
+    out.into_iter().chain(held).chain(health).chain(drift).chain(unknown).collect::<Vec<_>>().join(", ")
+}
+
+fn out_lines(node: &NodeView) -> String {
+    let discounted = node.services.iter().filter(|service| service.discounted);
+    let effects = discounted.map(|service| format!("it does not use the budgets of {}", service.group));
+    node.out.iter().map(out_text).chain(effects).collect::<Vec<_>>().join("\n")
+}
+
+fn sets_lines(node: &NodeView) -> String {
+    let lines = node.services.iter().filter_map(|service| {
+        let sets = service.member.as_ref()?.sets.as_ref()?;
+        Some(format!("{}: {}", service.group, escape_controls(&sets.text())))
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn warnings(node: &NodeView) -> Vec<String> {

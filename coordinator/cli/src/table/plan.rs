@@ -2,9 +2,10 @@
 
 use rollcall_ident::escape_controls;
 
-use crate::output::{Page, Tone, View, cell, key_values, millis, table};
-use crate::table::{minute_utc, or_none};
-use crate::view::{At, PlanView, WindowFitView, short_release};
+use crate::output::{Page, Tone, View, key_values, millis};
+use crate::table::waves::{waves_table, waves_text};
+use crate::table::{minute_utc, some_of};
+use crate::view::{At, PlanView, WindowFitView};
 
 impl At<PlanView> {
     /// The plan without advice on how to start it.
@@ -13,17 +14,23 @@ impl At<PlanView> {
         let mut blockers: Vec<_> = plan.blockers.iter().map(|blocker| blocker.text()).collect();
         // One reason may hold up several rounds.
         blockers.dedup();
-        let (takes, window) =
-            if plan.changes { (takes_text(plan), window_text(plan.window.as_ref())) } else { Default::default() };
+        let (waves, takes, window) = if plan.changes {
+            (waves_text(&plan.rounds), takes_text(plan), window_text(plan.window.as_ref()))
+        } else {
+            Default::default()
+        };
         let head = key_values(
             page,
             [
                 ("group", plan.group.clone()),
                 ("target", plan.target.clone()),
-                ("unchanged", plan.unchanged_nodes.join(" ")),
+                ("unchanged", some_of(page, &plan.unchanged_nodes, " ")),
+                ("updates", waves),
                 ("takes", takes),
                 ("window", window),
-                ("blocked by", blockers.join("\n")),
+                ("blocked by", some_of(page, &blockers, "\n")),
+                ("out", notes_text(plan, "out")),
+                ("sets", notes_text(plan, "sets_unknown")),
                 ("drift", notes_text(plan, "drift")),
                 ("also stops", notes_text(plan, "dependents")),
                 ("no way back", notes_text(plan, "no_way_back")),
@@ -32,9 +39,9 @@ impl At<PlanView> {
             ],
         );
         let rounds = if plan.changes {
-            rounds_table(page, plan)
+            waves_table(page, &plan.rounds)
         } else {
-            "nothing to do: every member runs the target".to_owned()
+            format!("nothing to do: every member runs the target{}", plan.except_out())
         };
         format!("{head}\n\n{rounds}")
     }
@@ -61,29 +68,6 @@ fn notes_text(plan: &PlanView, kind: &str) -> String {
         format!("{}{more}: {}", note.nodes.join(", "), escape_controls(&note.text))
     });
     lines.collect::<Vec<_>>().join("\n")
-}
-
-fn rounds_table(page: &Page, plan: &PlanView) -> String {
-    let mut previous_batch = None;
-    let mut rows = Vec::new();
-    for (index, round) in plan.rounds.iter().enumerate() {
-        let batch = match round.batch {
-            batch if previous_batch == Some(batch) => batch.to_string(),
-            batch if round.awaits_promotion => format!("{batch}, once promoted"),
-            batch => batch.to_string(),
-        };
-        previous_batch = Some(round.batch);
-        for step in &round.steps {
-            rows.push([
-                cell(index + 1, Tone::Plain),
-                cell(&batch, Tone::Plain),
-                cell(&step.node_name, Tone::Plain),
-                cell(short_release(or_none(step.from.as_deref())), Tone::Dim),
-                cell(step.placed_by.replace('_', " "), Tone::Dim),
-            ]);
-        }
-    }
-    table(page, ["ROUND", "BATCH", "NODE", "FROM", "PLACED BY"], &["PLACED BY", "FROM", "BATCH"], rows)
 }
 
 fn takes_text(plan: &PlanView) -> String {

@@ -2,9 +2,9 @@
 
 use rollcall_ident::escape_controls;
 
-use crate::output::{Page, Tone, cell, millis, table};
+use crate::output::{Page, Tone, cell, millis, table_with_optional};
 use crate::table::{NONE, or_none};
-use crate::view::{RolloutView, StepView, short_release};
+use crate::view::{RolloutView, SetsView, StepView, short_release};
 
 /// Formats the steps of a rollout in update order.
 pub fn steps_table(page: &Page, rollout: &RolloutView) -> String {
@@ -16,11 +16,13 @@ pub fn steps_table(page: &Page, rollout: &RolloutView) -> String {
             cell(phase_text(step), Tone::of(&step.phase)),
             cell(lasts, Tone::Plain),
             cell(health, Tone::of(health)),
+            cell(SetsView::short_text(step.member.as_ref().and_then(|member| member.sets.as_ref())), Tone::Plain),
             cell(short_release(or_none(step.from.as_deref())), Tone::Dim),
             cell(step_note(step), Tone::Plain),
         ]
     });
-    table(page, ["NODE", "PHASE", "FOR", "HEALTH", "FROM", "NOTE"], &["FROM", "FOR", "HEALTH"], rows)
+    let header = ["NODE", "PHASE", "FOR", "HEALTH", "SETS", "FROM", "NOTE"];
+    table_with_optional(page, header, &["SETS"], &["FROM", "FOR", "SETS", "HEALTH"], rows)
 }
 
 /// Returns the phase. A finished rollback is not shown as a success.

@@ -81,8 +81,15 @@ impl WaitingOnView {
         let nodes = self.nodes.join(", ");
         match self.reason.as_str() {
             "order_turn" | "steps_in_flight" => format!("after {nodes}"),
+            "primary_last" if nodes.is_empty() => "primary: after its set".to_owned(),
             "primary_last" => format!("primary: after {nodes}"),
             "budget_exhausted" => format!("budget is used by {nodes}"),
+            "set_budget_exhausted" => format!("its set waits for {nodes}"),
+            "sets_unknown" => format!("unknown sets: after {nodes}"),
+            "other_domain" => format!("other domain: after {nodes}"),
+            "first_alone" => format!("{nodes} goes alone"),
+            "out_majority" => format!("a majority needs {nodes}"),
+            "node_out" => "its node is out".to_owned(),
             "soak" => format!("soak of {nodes}"),
             "majority_needed" if !nodes.is_empty() => format!("a majority needs {nodes}"),
             "prefetch_failed" if self.detail.starts_with("the checks") => format!("the checks on {nodes}"),
@@ -105,7 +112,7 @@ impl WaitingOnView {
 
     /// Whether it only says that others come first.
     pub fn is_turn(&self) -> bool {
-        matches!(self.reason.as_str(), "order_turn" | "steps_in_flight" | "primary_last")
+        matches!(self.reason.as_str(), "order_turn" | "steps_in_flight" | "primary_last" | "first_alone")
     }
 
     /// Whether it adds information to the phase or status.

@@ -3,9 +3,9 @@
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
 
-use super::AssignmentView;
 use super::common::{WaitingOnView, cluster_ms, empty_as_none, wall};
 use super::window::WindowView;
+use super::{AssignmentView, OutMemberView, SetsView};
 
 /// A group as it stands.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -34,6 +34,14 @@ pub struct GroupView {
     pub assignment: Option<AssignmentView>,
     /// An assignment that waits for its approval.
     pub proposed_assignment: Option<AssignmentView>,
+}
+
+/// A group with what only its nodes know.
+#[derive(Debug, Serialize)]
+pub struct GroupDetailView {
+    #[serde(flatten)]
+    pub group: GroupView,
+    pub out_nodes: Vec<OutMemberView>,
 }
 
 macro_rules! policy_view {
@@ -94,6 +102,8 @@ pub struct MemberView {
     pub drift: Option<String>,
     /// The systemd units that stop and start with it.
     pub dependents: Vec<String>,
+    /// Its replica sets. `None` if it names none.
+    pub sets: Option<SetsView>,
 }
 
 /// One running process.
@@ -159,6 +169,7 @@ impl From<v1::Member> for MemberView {
             version: empty_as_none(facts.version),
             drift: empty_as_none(facts.drift),
             dependents: facts.dependents,
+            sets: facts.sets.map(SetsView::from),
             health_since_at: wall(member.health_since.as_ref()),
             health_since_at_cluster_ms: cluster_ms(member.health_since.as_ref()),
             node_id: member.node_id,

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::common::{cluster_ms, empty_as_none, time, wall, zero_as_none};
 use super::group::MemberView;
+use super::out::OutView;
 
 /// A node as the log knows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -32,6 +33,8 @@ pub struct NodeView {
     pub hold: Option<HoldView>,
     /// Set while an operator overrides the node's health.
     pub health_override: Option<HealthOverrideView>,
+    /// Set while an operator has taken the node out.
+    pub out: Option<OutView>,
 }
 
 /// An operator's hold on a node.
@@ -66,6 +69,8 @@ pub struct NodeServiceView {
     pub similar_group: Option<String>,
     /// The service had to be killed in the node's latest step.
     pub service_killed: bool,
+    /// The node is out and this member is unavailable, so it does not use the budgets.
+    pub discounted: bool,
 }
 
 impl From<v1::Node> for NodeView {
@@ -93,11 +98,13 @@ impl From<v1::Node> for NodeView {
                     group_unknown: service.group_unknown,
                     similar_group: empty_as_none(service.similar_group),
                     service_killed: service.service_killed,
+                    discounted: service.discounted,
                 })
                 .collect(),
             hosted_peer_ids: node.hosted_peer_ids.iter().map(ToString::to_string).collect(),
             hold: node.hold.map(HoldView::from),
             health_override: node.health_override.map(HealthOverrideView::from),
+            out: node.out.map(OutView::from),
         }
     }
 }

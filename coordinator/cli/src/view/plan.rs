@@ -4,6 +4,7 @@ use rollcall_ident::natural_key;
 use rollcall_proto::v1;
 use serde::Serialize;
 
+use super::SetsView;
 use super::common::{WaitingOnView, empty_as_none, time};
 
 /// The order, batches, estimated duration and blockers of a rollout.
@@ -30,7 +31,7 @@ pub struct PlanView {
 /// A remark on some members.
 #[derive(Debug, Serialize)]
 pub struct PlanNoteView {
-    /// `drift`, `dependents`, `no_way_back` or `not_checked`.
+    /// `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
     pub kind: String,
     /// The first few.
     pub nodes: Vec<String>,
@@ -38,7 +39,7 @@ pub struct PlanNoteView {
     pub text: String,
 }
 
-/// Steps that may be under way together.
+/// A wave: steps that may be under way together.
 #[derive(Debug, Serialize)]
 pub struct PlannedRoundView {
     /// The batch number, from 0. A canary is batch 0.
@@ -56,6 +57,10 @@ pub struct PlannedStepView {
     pub to: String,
     /// The reason for its position.
     pub placed_by: String,
+    /// Its value of the group's `failure_domain` label.
+    pub domain: Option<String>,
+    /// Its replica sets, if the group limits sets and they are known.
+    pub sets: Option<SetsView>,
 }
 
 /// The window that a rollout would fall into.
@@ -89,6 +94,20 @@ impl From<v1::PlanRolloutResponse> for PlanView {
     }
 }
 
+impl PlanView {
+    /// The clause that names the members which lack the target and are out, or nothing.
+    pub fn except_out(&self) -> String {
+        let Some(note) = self.notes.iter().find(|note| note.kind == "out") else { return String::new() };
+        let behind: Vec<_> = note.nodes.iter().filter(|node| !self.unchanged_nodes.contains(node)).cloned().collect();
+        match (&behind[..], note.more_nodes) {
+            ([], 0) => String::new(),
+            ([node], 0) => format!(", except for {node}, which is out"),
+            (nodes, 0) => format!(", except for {}, which are out", nodes.join(", ")),
+            _ => ", except for members that are out".to_owned(),
+        }
+    }
+}
+
 impl From<v1::PlanNote> for PlanNoteView {
     fn from(note: v1::PlanNote) -> Self {
         Self { kind: note.kind, nodes: note.nodes, more_nodes: note.more_nodes, text: note.text }
@@ -102,6 +121,8 @@ impl From<v1::PlannedRound> for PlannedRoundView {
             from: empty_as_none(step.from),
             to: step.to,
             placed_by: step.placed_by,
+            domain: empty_as_none(step.domain),
+            sets: step.sets.map(SetsView::from),
         });
         Self { batch: round.batch, awaits_promotion: round.awaits_promotion, steps: steps.collect() }
     }

@@ -111,6 +111,7 @@ impl StepView {
         Some(match self.skipped.as_deref()? {
             "operator" => "left out by an operator".to_owned(),
             "offline" => "left out: it had departed".to_owned(),
+            "out" => "its node is out".to_owned(),
             "left" => "left out: no member any more".to_owned(),
             "not_begun" => "had not begun".to_owned(),
             "nothing_before" => "ran nothing before".to_owned(),

@@ -64,6 +64,10 @@ pub struct Script {
     /// The parts of each snapshot. The last one may be an error.
     pub snapshots: VecDeque<Vec<Result<SaveSnapshotResponse, Status>>>,
     pub is_plan_empty: bool,
+    pub taken_out: TakeNodeOutResponse,
+    pub preview: Option<PreviewGroupResponse>,
+    /// Replaces the sample plan.
+    pub plan: Option<PlanRolloutResponse>,
     /// Between two answers of a watch.
     pub pace: Duration,
     pub store: store::Store,
@@ -158,13 +162,13 @@ impl GroupService for Service {
         )
     }
 
-    // The next two answer like a peer of version 0.1.
+    // The next two answer like a peer of version 0.1, unless the script has a preview.
     async fn replace(&self, _: Request<ApplyGroupRequest>) -> Result<Response<ApplyGroupResponse>, Status> {
         Err(Status::unimplemented(""))
     }
 
     async fn preview(&self, _: Request<PreviewGroupRequest>) -> Result<Response<PreviewGroupResponse>, Status> {
-        Err(Status::unimplemented(""))
+        self.0.lock().unwrap().preview.clone().map(Response::new).ok_or_else(|| Status::unimplemented(""))
     }
 
     async fn get(&self, _: Request<GetGroupRequest>) -> Result<Response<GetGroupResponse>, Status> {
@@ -220,6 +224,18 @@ impl NodeService for Service {
     async fn release(&self, request: Request<ReleaseNodeRequest>) -> Result<Response<NodeVerbResponse>, Status> {
         let answer = NodeVerbResponse { revision: REVISION, node: Some(samples::node()) };
         self.write(request.into_inner().options, answer)
+    }
+
+    async fn take_out(&self, request: Request<TakeNodeOutRequest>) -> Result<Response<TakeNodeOutResponse>, Status> {
+        let TakeNodeOutRequest { node, until, waive_majority, options } = request.into_inner();
+        let until = until.map(|until| until.seconds);
+        self.0.lock().unwrap().asked.push(format!("out {node} {until:?} {waive_majority}"));
+        let answer = self.0.lock().unwrap().taken_out.clone();
+        self.write(options, answer)
+    }
+
+    async fn bring_in(&self, request: Request<BringNodeInRequest>) -> Result<Response<NodeVerbResponse>, Status> {
+        self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
     }
 
     async fn confirm_peer(&self, request: Request<ConfirmPeerRequest>) -> Result<Response<NodeVerbResponse>, Status> {

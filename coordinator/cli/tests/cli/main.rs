@@ -4,6 +4,7 @@
 
 mod answers;
 mod auditing;
+mod budgets;
 mod dev;
 mod events;
 mod fake;

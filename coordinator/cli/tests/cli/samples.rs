@@ -423,6 +423,7 @@ pub fn plan() -> PlanRolloutResponse {
         from: OLD.to_owned(),
         to: NEW.to_owned(),
         placed_by: placed_by.to_owned(),
+        ..PlannedStep::default()
     };
     PlanRolloutResponse {
         revision: REVISION,

@@ -14,7 +14,7 @@ use rollcall_proto::v1;
 
 use self::finding::{Finding, Search};
 pub use self::settings::SettingArgs;
-use self::view::{AdoptView, NodeView};
+use self::view::{AdoptView, NodeView, policy_text};
 use crate::app::App;
 use crate::args::{Format, WriteArgs};
 use crate::commands::group;
@@ -123,9 +123,8 @@ async fn adopt(
     if view.changed {
         // An operator's later changes of the policy stay.
         let policy = if current.is_none() { pack.adoption_rules().policy } else { toml::Table::new() };
-        let keys: Vec<_> = policy.iter().map(|(key, value)| format!("{key} = {value}")).collect();
-        let policy_line = if keys.is_empty() { String::new() } else { format!("\n\npolicy: {}", keys.join(", ")) };
-        args.consent.show(&format!("{}{policy_line}", view.findings_table(app.output.page())), app)?;
+        let findings = view.findings_table(app.output.page());
+        args.consent.show(&format!("{findings}{}", policy_text(&policy, app.output.page())), app)?;
         if !args.consent.ask(&format!("Adopt these as {name}? Nothing is restarted."))? {
             return say(&format!("dry run: these nodes would be adopted as {name}"), app);
         }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::output::{Page, Tone, cell, table};
+use crate::output::{Page, Tone, cell, table, wrap};
 use crate::view::GroupView;
 
 #[derive(Debug, Serialize)]
@@ -80,4 +80,20 @@ impl AdoptView {
         });
         table(page, ["NODE", "UNIT", "VERSION", "HEALTH", "DETAIL"], &["UNIT"], rows)
     }
+}
+
+/// The keys that the pack sets, after an empty line.
+pub fn policy_text(policy: &toml::Table, page: &Page) -> String {
+    if policy.is_empty() {
+        return String::new();
+    }
+    let keys: Vec<_> = policy.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+    let mut text = format!("policy: {}", keys.join(", "));
+    if let Some(limit) = policy.get("max_unavailable_per_set") {
+        text += &format!(
+            "\nThe members report their replica sets, and at most {limit} of each set may be down. To update several sets, \
+             such as shards, at once, raise max_parallel and max_unavailable with `rollcall group apply`."
+        );
+    }
+    format!("\n\n{}", wrap(&text, page.width).join("\n"))
 }

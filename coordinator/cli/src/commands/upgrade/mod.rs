@@ -8,10 +8,10 @@ use serde::Serialize;
 
 use self::versions::{MemberVersions, Versions};
 use crate::app::App;
-use crate::args::{Format, ListArgs};
+use crate::args::{Format, ListArgs, ReadArgs};
 use crate::commands::adopt::SettingArgs;
 use crate::commands::pack::{PackRelease, ident_version};
-use crate::commands::{group, rollout};
+use crate::commands::{group, node_out, rollout};
 use crate::failure::{Failure, Outcome};
 use crate::guided::{Roll, RollView, say};
 use crate::store::{list_stored, upload};
@@ -63,7 +63,9 @@ pub async fn run(args: UpgradeArgs, app: &App) -> Outcome {
     let base = PackRelease::download(&base_release(&group.item, &stored)?, app).await?;
     args.roll.check_rights(name, base.ident.package(), app).await?;
     let assignments = args.settings.assignments(base.pack)?;
-    let versions = Versions::choose(&group.item, &base, args.to.as_deref().map(str::trim), &stored, app).await?;
+    let out = node_out::fetch_members(name, &ReadArgs::default(), app).await?;
+    let versions =
+        Versions::choose((&group.item, &out), &base, args.to.as_deref().map(str::trim), &stored, app).await?;
     args.roll.consent.show(&versions.to_table(app.output.page()), app)?;
     let (package, version) = (versions.pins.package.clone(), versions.pins.version.clone());
     let mut view =
@@ -117,6 +119,7 @@ async fn upgrade(
         view.target = Some(target.to_string());
         id = Some(roll.start(&plan, &target, &digest, app).await?);
     }
+    up_to_date += &plan.item.except_out();
     view.plan = Some(plan.item);
     match id {
         Some(id) => roll.follow(&id, view, app).await,

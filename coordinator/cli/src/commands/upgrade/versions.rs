@@ -10,7 +10,7 @@ use crate::commands::pack::{PackRelease, Pins};
 use crate::failure::Failure;
 use crate::guided::{Inspected, inspect, refuse_problems};
 use crate::output::{Page, Tone, cell, table};
-use crate::view::GroupView;
+use crate::view::{GroupView, OutMemberView};
 
 /// The chosen versions, and what they were chosen from.
 pub struct Versions {
@@ -30,7 +30,7 @@ pub struct MemberVersions {
 impl Versions {
     /// Refreshes the members' package lists, and chooses `wanted` or else the newest version of each package.
     pub async fn choose(
-        group: &GroupView,
+        (group, out): (&GroupView, &[OutMemberView]),
         base: &PackRelease,
         wanted: Option<&str>,
         stored: &[ReleaseIdent],
@@ -40,7 +40,7 @@ impl Versions {
         let own = rules.package_setting.as_deref().and_then(|key| base.setting(key));
         let extra: Vec<String> = base.extra_pins().into_iter().map(|(name, _)| name).collect();
         let packages = [own.map_or(rules.packages, |name| vec![name.to_owned()]), extra.clone()].concat();
-        let nodes = ask_members(group, packages, wanted.is_some(), app).await?;
+        let nodes = ask_members(group, out, packages, wanted.is_some(), app).await?;
         let first =
             nodes.iter().flat_map(|node| &node.inventory.packages).map(|it| &it.name).find(|it| !extra.contains(it));
         let package = own.or(first.map(String::as_str)).unwrap_or("the service's package").to_owned();
@@ -100,9 +100,11 @@ fn extra_for(version: &str, base: &PackRelease, nodes: &[Inspected]) -> Vec<(Str
     base.extra_pins().into_iter().map(moved).collect()
 }
 
-/// Members that are away are left out if the version is given, or if the rollout would skip them.
+/// Members that are away are left out if the version is given, or if the rollout would skip them. So are members that
+/// are out, if they are unavailable or can't answer.
 async fn ask_members(
     group: &GroupView,
+    out: &[OutMemberView],
     packages: Vec<String>,
     has_version: bool,
     app: &App,
@@ -115,10 +117,20 @@ async fn ask_members(
     let mut nodes = ask(true).await?;
     let may_be_away = has_version || group.policy.offline_policy.as_deref() == Some("skip");
     let is_away = |node: &Inspected| group.members.iter().any(|it| it.node_id == node.id && it.presence != "present");
+    let is_out = |node: &Inspected| {
+        out.iter().any(|it| it.node_name == node.name && (it.discounted || node.problem().is_some()))
+    };
     // The way back must work while the repositories are down.
-    if let Some(problem) = nodes.iter().filter(|node| has_version && !is_away(node)).find_map(Inspected::problem) {
+    if let Some(problem) =
+        nodes.iter().filter(|node| has_version && !is_away(node) && !is_out(node)).find_map(Inspected::problem)
+    {
         app.output.note(&format!("warning: {problem}; using the package lists as they are"));
         nodes = ask(false).await?;
+    }
+    if !nodes.iter().all(is_out) {
+        for node in nodes.extract_if(.., |node| is_out(node)) {
+            app.output.note(&format!("{} is out, so its versions do not count", node.name));
+        }
     }
     if may_be_away && !nodes.iter().all(|node| node.problem().is_some()) {
         for node in nodes.extract_if(.., |node| node.problem().is_some() && is_away(node)) {

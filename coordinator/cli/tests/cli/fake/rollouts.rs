@@ -28,7 +28,7 @@ impl RolloutService for Service {
 
     async fn plan(&self, _: Request<PlanRolloutRequest>) -> Result<Response<PlanRolloutResponse>, Status> {
         self.answer(|script| {
-            let mut plan = samples::plan();
+            let mut plan = script.plan.clone().unwrap_or_else(samples::plan);
             if script.is_plan_empty {
                 plan.rounds.clear();
                 plan.blockers.clear();

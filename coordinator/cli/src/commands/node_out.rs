@@ -1,0 +1,59 @@
+//! `rollcall node out` and `node in`: a machine under repair does not use the budgets.
+
+use rollcall_ident::GroupName;
+use rollcall_proto::v1;
+
+use crate::app::App;
+use crate::args::{ListArgs, ReadArgs, WriteArgs};
+use crate::client::nodes;
+use crate::commands::node;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::view::{At, OutMemberView, TakenOutView};
+use crate::when::When;
+
+/// The arguments of `node out`.
+#[derive(Debug, clap::Args)]
+pub struct OutArgs {
+    /// The node's name or id
+    #[arg(value_name = "NODE")]
+    node: String,
+    /// Bring it in at this time: 2026-12-01T02:00:00Z, or a duration from now like 7d [default: never]
+    #[arg(long, value_name = "T")]
+    until: Option<When>,
+    /// Let other members go down even if no majority of their group or set stays up
+    #[arg(long)]
+    waive_majority: bool,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+/// Runs `node out`.
+pub async fn take_out(OutArgs { node, until, waive_majority, write }: OutArgs, app: &App) -> Outcome {
+    let (until, options) = (until.map(When::into_wire), Some(write.into_wire()));
+    let request = v1::TakeNodeOutRequest { node, until, waive_majority, options };
+    let call = app.client.call(request, async |channel, request| nodes(channel).take_out(request).await);
+    let v1::TakeNodeOutResponse { revision, node, remaining, more_sets, disruption_open } =
+        call.await.map_err(|failure| naming_version(failure, "node out"))?;
+    let node = node.ok_or_else(|| Failure::incomplete_answer("the node"))?.into();
+    let item =
+        TakenOutView { node, remaining: remaining.into_iter().map(Into::into).collect(), more_sets, disruption_open };
+    app.output.show(&At { revision, item })?;
+    Ok(Exit::Done)
+}
+
+/// Runs `node in`.
+pub async fn bring_in(node: String, write: WriteArgs, app: &App) -> Outcome {
+    let request = v1::BringNodeInRequest { node, options: Some(write.into_wire()) };
+    let call = app.client.call(request, async |channel, request| nodes(channel).bring_in(request).await);
+    node::show_changed(call.await.map_err(|failure| naming_version(failure, "node in"))?, "is in again", app)
+}
+
+/// Fetches the members of a group whose nodes are out.
+pub async fn fetch_members(group: &GroupName, read: &ReadArgs, app: &App) -> Result<Vec<OutMemberView>, Failure> {
+    let nodes = node::fetch_all(Some(group), &ListArgs { read: read.clone(), limit: None }, app).await?;
+    Ok(nodes.items.into_iter().filter_map(|node| OutMemberView::of(node, group.as_str())).collect())
+}
+
+fn naming_version(failure: Failure, command: &str) -> Failure {
+    if failure.is_refusal(Failure::UNIMPLEMENTED) { Failure::peer_too_old(&format!("`{command}`")) } else { failure }
+}
