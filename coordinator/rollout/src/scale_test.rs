@@ -5,7 +5,9 @@
 
 use std::cell::Cell;
 
-use rollcall_ident::{ClusterId, Digest, GroupName, Millis, NodeId, PeerId, ReleaseIdent, Revision, SessionEpoch};
+use rollcall_ident::{
+    ClusterId, Digest, GroupName, Millis, NodeId, PeerId, ReleaseIdent, Revision, SessionEpoch, SetNames,
+};
 
 use crate::*;
 
@@ -42,17 +44,21 @@ fn status(release: Option<ReleaseIdent>, health: Health) -> ServiceStatus {
     }
 }
 
+type Placement = fn(usize, usize) -> (Vec<String>, bool);
+
 /// One group, and the cost per member of each stage so far. All members share their machine id with the peer.
 struct Fleet {
     state: State,
     nodes: Vec<NodeId>,
+    /// A member's sets and whether it is a primary, by its index and the size of the group.
+    placement: Option<Placement>,
     costs: Vec<(&'static str, u64)>,
 }
 
 impl Fleet {
     fn new(size: u128, policy: PolicyPatch) -> Self {
         let nodes = (1..=size).map(|number| NodeId(number.to_be_bytes())).collect();
-        let mut fleet = Self { state: State::default(), nodes, costs: Vec::new() };
+        let mut fleet = Self { state: State::default(), nodes, placement: None, costs: Vec::new() };
         fleet.run(Command::InitCluster { cluster_id: ClusterId([1; 16]) });
         fleet.run(Command::AddPeer { address: "peer:1".to_owned() });
         let facts = PeerFacts { machine_id: "shared".to_owned(), version: String::new(), feature_level: known_level() };
@@ -125,7 +131,9 @@ impl Fleet {
             boot_id: Default::default(),
             agent_version: String::new(),
             address: String::new(),
-            labels: [("rack".to_owned(), node.0[15].to_string())].into(),
+            labels: [("rack", node.0[15]), ("zone", node.0[15] % 3)]
+                .map(|(key, value)| (key.to_owned(), value.to_string()))
+                .into(),
             services: vec![status(release, Health::Healthy)],
             highest_fence: Default::default(),
         };
@@ -150,6 +158,16 @@ impl Fleet {
     fn report(&mut self, node: NodeId, report: Report) {
         let Some(epoch) = self.epoch(node) else { return };
         self.run(Command::Reports { reports: vec![NodeReport { node, epoch, report }] });
+    }
+
+    fn report_healthy(&mut self, node: NodeId, release: ReleaseIdent) {
+        let status = status(Some(release), Health::Healthy);
+        let Some(placement) = self.placement else { return self.report(node, Report::Status(status)) };
+        let (sets, primary) = placement(u128::from_be_bytes(node.0) as usize - 1, self.nodes.len());
+        let facts = ServiceFacts { sets: SetReport::Named(SetNames::new(sets).unwrap()), ..Default::default() };
+        let checked =
+            CheckedStatus { status: ServiceStatus { primary, ..status }, confirmed: None, hook_says: String::new() };
+        self.report(node, Report::Described(checked, Box::new(facts)));
     }
 
     fn report_step(&mut self, node: NodeId, event: StepEvent) {
@@ -193,7 +211,7 @@ impl Fleet {
         self.grant();
         while let Some((_, &node)) = self.rollout().in_flight.first() {
             self.restart(node);
-            self.report(node, Report::Status(status(Some(self.rollout().target.clone()), Health::Healthy)));
+            self.report_healthy(node, self.rollout().target.clone());
             self.report_step(node, StepEvent::Finished { timings: StepTimings::default() });
             self.grant();
         }
@@ -344,4 +362,40 @@ fn every_offline_policy() {
             fleet.stage("update", Fleet::update);
         });
     }
+}
+
+#[test]
+fn every_shape_of_sets() {
+    let shapes: [Option<Placement>; 5] = [
+        Some(|index, _| (vec![format!("shard {}", index / 3)], index % 3 == 0)),
+        Some(|index, size| (vec![format!("cluster {}", index * 4 / size)], index % 50 == 0)),
+        Some(|index, _| (vec![format!("pair {}", index / 2), format!("site {}", index % 5)], index % 2 == 0)),
+        Some(|index, size| ((0..3).map(|offset| format!("range {}", (index + offset) % size)).collect(), false)),
+        None,
+    ];
+    for placement in shapes {
+        let max_unavailable_per_set = "1".parse().ok();
+        assert_flat(PolicyPatch { max_unavailable_per_set, ..Default::default() }, |fleet| {
+            fleet.placement = placement;
+            fleet.each("sets", |fleet, node| fleet.report_healthy(node, release(1)));
+            fleet.start(2);
+            fleet.fetch();
+            fleet.read();
+            fleet.stage("update", Fleet::update);
+            assert_eq!(fleet.rollout().status, RolloutStatus::Succeeded);
+        });
+    }
+}
+
+#[test]
+fn failure_domains_with_a_node_out() {
+    assert_flat(PolicyPatch { failure_domain: Some("zone".to_owned()), ..Default::default() }, |fleet| {
+        fleet.disconnect(1);
+        fleet.command("out", Command::TakeNodeOut { node: fleet.nodes[0], until: None, waives_majority: false });
+        fleet.start(2);
+        fleet.fetch();
+        fleet.read();
+        fleet.stage("update", Fleet::update);
+        assert_eq!(fleet.rollout().status, RolloutStatus::Succeeded);
+    });
 }

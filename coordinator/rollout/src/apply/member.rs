@@ -5,7 +5,7 @@ use rollcall_ident::{GroupName, NodeId};
 use super::Transition;
 use crate::report::ServiceStatus;
 use crate::state::{Health, Service};
-use crate::{Cause, Event, Reason, Rejection, ServiceFacts};
+use crate::{Cause, Event, Reason, Rejection, ServiceFacts, SetReport};
 
 impl Transition<'_> {
     /// Makes the node a member of the group, whether or not the group is declared yet.
@@ -66,7 +66,9 @@ impl Transition<'_> {
         };
         if !is_hello {
             facts.sets = facts.sets.resolved(&service.facts.sets);
-            service.sets = facts.sets.known(service.sets.as_ref().filter(|_| health != Health::Healthy));
+            let is_complete =
+                health == Health::Healthy || (health == Health::Warning && facts.sets != SetReport::Missing);
+            service.sets = facts.sets.known(service.sets.as_ref().filter(|_| !is_complete));
         }
         let from = std::mem::replace(&mut service.release, status.release.clone());
         let was_primary = std::mem::replace(&mut service.primary, status.primary);

@@ -187,8 +187,9 @@ impl<'a> BudgetKey<'a> {
         let others = |members| others_in(members, node);
         match self {
             Self::Group(group) => others(&group.disrupted),
-            Self::Voters(_) => {
-                self.not_healthy(state).filter(|id| **id != node.id && self.counts(state, node, **id)).count()
+            Self::Voters(group) => {
+                let missing = self.not_healthy(state).filter(|id| **id != node.id && self.counts(state, node, **id));
+                missing.count().min(unfilled_votes(state, group, node).unwrap_or(usize::MAX))
             }
             Self::Set(group, set) => others(&group.layout.set(set).down),
             Self::UnknownSets(group) => match group.layout.sets_of(node.id) {
@@ -244,6 +245,20 @@ fn others_in(members: &Map<NodeId, ()>, node: &Node) -> usize {
 pub(crate) fn provisioned_in(group: &Group, set: Option<&String>) -> u32 {
     let of_group = || u32::try_from(group.members.len() - group.unprovisioned.len()).unwrap_or(u32::MAX);
     set.map_or_else(of_group, |set| group.layout.set(set).members)
+}
+
+/// How many votes no available member holds, if more members claim a vote than the service has. That happens when a
+/// replica takes over the vote of a crashed primary. `None` if the members may belong to several clusters.
+pub(crate) fn unfilled_votes(state: &State, group: &Group, voter: &Node) -> Option<usize> {
+    let reported = |node: &Node| node.services[&group.name].facts.voters;
+    let votes = reported(voter)? as usize;
+    let has_surplus = (votes + 1..2 * votes).contains(&group.voters.len());
+    if !has_surplus || group.voters.keys().any(|id| reported(&state.nodes[id]) != reported(voter)) {
+        return None;
+    }
+    let is_up =
+        |id: &&NodeId| **id == voter.id || !(group.disrupted.contains_key(id) || group.discounted.contains_key(id));
+    Some(votes.saturating_sub(group.voters.keys().filter(is_up).count()))
 }
 
 /// The number of voters beside and including `voter`. The service knows it best. A 1 leaves the count to the group.

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, Fence, GroupName, Revision, RolloutId};
 
-pub(crate) use budget::{BudgetKey, Cost, is_uncovered, provisioned_in, voter_count};
+pub(crate) use budget::{BudgetKey, Cost, is_uncovered, provisioned_in, unfilled_votes, voter_count};
 pub(crate) use soak::{Observation, Soak};
 pub use status::{SequenceOrder, ServiceOrder};
 

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{GroupName, NodeId};
 
-use crate::disruption::{provisioned_in, voter_count};
+use crate::disruption::{provisioned_in, unfilled_votes, voter_count};
 use crate::{Group, Node, PeerStanding, State, quorum};
 
 /// BOUND: sets listed for each group.
@@ -53,7 +53,13 @@ pub fn redundancy_without(state: &State, node: &Node) -> (Vec<Redundancy>, usize
         all.extend(sets.into_iter().take(MAX_SETS_LISTED));
         if service.facts.is_voter() {
             let may_vote = |id| state.nodes[&id].services[&group.name].facts.voters != Some(0);
-            all.push(entry("voters", None, voter_count(group, node), &may_vote));
+            let mut voters = entry("voters", None, voter_count(group, node), &may_vote);
+            // A replica has taken over a vote, perhaps that of this node.
+            if unfilled_votes(state, group, node).is_some() {
+                let up = group.voters.keys().filter(|id| **id != node.id && !missing.contains(id));
+                voters.up = count(up).min(voters.members);
+            }
+            all.push(voters);
         }
     }
     all.extend(of_peers(state, node));

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use rollcall_ident::{
-    ChannelName, ConfigId, Digest, GroupName, Millis, NodeId, PackageName, ReleaseIdent, Revision, RolloutId, WindowId,
+    ChannelName, ConfigId, Digest, GroupName, Millis, NodeId, PackageName, ReleaseIdent, Revision, RolloutId, SetNames,
+    WindowId,
 };
 
 use crate::placement::Layout;
@@ -87,6 +88,12 @@ pub struct Group {
 }
 
 impl Group {
+    /// The replica sets that a member reports or has by its label, if they are known.
+    #[must_use]
+    pub fn sets_of(&self, member: NodeId) -> Option<&SetNames> {
+        self.layout.sets_of(member)
+    }
+
     /// Its present configuration, as TOML.
     #[must_use]
     pub fn config_text(&self) -> Option<&String> {

@@ -40,6 +40,12 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
         ["hold", name] => Command::HoldNode { node: world.id(name), until: None },
         ["hold", name, hour] => Command::HoldNode { node: world.id(name), until: Some(at(hour)) },
         ["release", name] => Command::ReleaseNode { node: world.id(name) },
+        ["node-out", name, ref options @ ..] => Command::TakeNodeOut {
+            node: world.id(name),
+            until: options.first().filter(|it| !it.starts_with("--")).map(|hour| at(hour)),
+            waives_majority: options.contains(&"--waive-majority"),
+        },
+        ["node-in", name] => Command::BringNodeIn { node: world.id(name) },
         ["set-health", name, health] => {
             let is_healthy = match health {
                 "healthy" => Some(true),
@@ -198,6 +204,10 @@ fn patch(group: &GroupName, settings: &[&str]) -> GroupPatch {
             "catch_up" => policy.catch_up = Some(value == "auto"),
             "max_attempts" => policy.max_attempts = Some(value.parse().unwrap()),
             "revision_history_limit" => policy.revision_history_limit = Some(value.parse().unwrap()),
+            "max_unavailable_per_set" => policy.max_unavailable_per_set = Some(value.parse().unwrap()),
+            "set_label" => policy.set_label = Some(value.to_owned()),
+            "failure_domain" => policy.failure_domain = Some(value.to_owned()),
+            "batch_per_domain" => policy.batch_per_domain = Some(value.parse().unwrap()),
             other => panic!("unknown key {other}"),
         }
     }

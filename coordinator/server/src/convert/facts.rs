@@ -52,11 +52,11 @@ pub(super) fn set_list(sets: &SetNames) -> v1::SetList {
 }
 
 /// The facts of a member, if it has any.
-pub(super) fn member_facts(service: &Service) -> Option<v1::ServiceFacts> {
+pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option<v1::ServiceFacts> {
     let facts = &service.facts;
-    let sets = match (&service.sets, &facts.sets) {
+    let sets = match (sets.or(service.sets.as_ref()), &facts.sets) {
         (None, SetReport::Unreadable(problem)) => Some(v1::SetList { problem: problem.clone(), ..Default::default() }),
-        (sets, _) => sets.as_ref().map(set_list),
+        (sets, _) => sets.map(set_list),
     };
     (*facts != ServiceFacts::default() || sets.is_some()).then(|| v1::ServiceFacts {
         version: facts.version.clone(),

@@ -55,7 +55,7 @@ pub fn group(state: &State, group: &Group) -> v1::Group {
         spec: Some(group_spec(group)),
         target: group.target.as_ref().map(ToString::to_string).unwrap_or_default(),
         active_rollout_id: group.active_rollout.map(|id| id.to_string()).unwrap_or_default(),
-        members: state.members(group).map(|(node, service)| member(node, service)).collect(),
+        members: state.members(group).map(|(node, service)| member(Some(group), node, service)).collect(),
         modified_revision: group.modified_revision.0,
         waiting_on: active.and_then(|rollout| rollout.waiting.as_ref()).map(waiting_on),
         left_out_nodes: group.left_out.keys().filter_map(name_of).collect(),

@@ -3,7 +3,7 @@
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Health, HealthOverride, Hold, Instance, Node, Out, Phase, Presence, Redundancy, Service, State,
+    Group, Health, HealthOverride, Hold, Instance, Node, Out, Phase, Presence, Redundancy, Service, State,
 };
 
 use super::facts::member_facts;
@@ -43,7 +43,7 @@ fn service_state(state: &State, node: &Node, group: &GroupName, service: &Servic
     let latest_grant = rollouts.filter_map(|rollout| rollout.steps.get(&node.id)).max_by_key(|step| step.fence);
     v1::NodeServiceState {
         group: group.to_string(),
-        member: Some(member(node, service)),
+        member: Some(member(state.groups().get(group), node, service)),
         group_unknown,
         similar_group: group_unknown.then(|| similar_group(state, group)).flatten().unwrap_or_default(),
         service_killed: latest_grant.is_some_and(|step| step.was_killed),
@@ -96,7 +96,7 @@ fn health_override(word: &HealthOverride) -> v1::HealthOverride {
 }
 
 /// Converts a node's membership in a group. An operator's health override takes precedence over the checks.
-pub fn member(node: &Node, service: &Service) -> v1::Member {
+pub fn member(group: Option<&Group>, node: &Node, service: &Service) -> v1::Member {
     v1::Member {
         node_id: node.id.to_string(),
         node_name: node.name.to_string(),
@@ -108,7 +108,7 @@ pub fn member(node: &Node, service: &Service) -> v1::Member {
         primary: service.primary,
         priority: service.priority,
         instance: service.instance.as_ref().map(instance),
-        facts: member_facts(service),
+        facts: member_facts(service, group.and_then(|group| group.sets_of(node.id))),
     }
 }
 

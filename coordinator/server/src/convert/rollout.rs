@@ -91,7 +91,7 @@ fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: Clust
         soak_needed_ms,
         reboots: step.reboots,
         timings: step.timings.map(timings),
-        member: service.map(|(node, service)| member(node, service)),
+        member: service.map(|(node, service)| member(state.groups().get(&rollout.group), node, service)),
         turning: step.turn.as_ref().map(ToString::to_string).unwrap_or_default(),
         holds_token: step.phase.holds_token(),
         way: step.way.to_string(),

@@ -1,9 +1,10 @@
 //! The script commands for what agents find out about their services and releases.
 
-use rollcall_ident::Digest;
-use rollcall_rollout::{Cause, DownloadReport, Rejection, Report};
+use rollcall_ident::{Digest, SetNames};
+use rollcall_rollout::{Cause, DownloadReport, Rejection, Report, SetReport};
 
 use super::fleet::Fleet;
+use crate::support::Service;
 
 impl Fleet {
     /// Performs `says NODES KEY [VALUE]`, `fetches NODES KEY [VALUE]` or `downloads NODES MEBIBYTES`. Each letter of
@@ -21,8 +22,12 @@ impl Fleet {
     }
 
     fn says(&mut self, name: &str, key: &str, value: String) -> Result<(), Rejection> {
-        let facts = &mut self.world.service(name).facts;
+        let Service { facts, primary, .. } = self.world.service(name);
         match key {
+            "primary" => *primary = value.parse().unwrap(),
+            "sets" if value.is_empty() => facts.sets = SetReport::Missing,
+            "sets" => facts.sets = SetReport::Named(SetNames::from_list(&value).unwrap()),
+            "unreadable" => facts.sets = SetReport::Unreadable(value),
             "drift" => facts.drift = value,
             "sole_primary_of" => facts.sole_primary_of = value,
             "voters" => facts.voters = value.parse().ok(),

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use rollcall_ident::{Digest, GroupName, Millis};
 use rollcall_rollout::{
-    Command, Health, LockClaim, LockOrder, LockPhase, LockProgress, Phase, Rejection, Report, RolloutKind, Stage,
-    StepEvent, Subject, diagnose, explain, known_level, orders_for, preview,
+    Command, Health, LockClaim, LockOrder, LockPhase, LockProgress, Phase, PlannedRound, Rejection, Report,
+    RolloutKind, Stage, StepEvent, Subject, diagnose, explain, known_level, orders_for, preview, redundancy_without,
 };
 
 use crate::script;
@@ -90,6 +90,12 @@ impl Fleet {
             ["claim", name] => return self.report_claim(name),
             ["old-report", name] => return self.world.report(name, Report::Machine(None)),
             ["connect", name] => return self.world.connect(name).outcome.map(drop),
+            ["zones", ref zones @ ..] => {
+                for (name, zone) in NAMES.into_iter().zip(zones) {
+                    self.world.machine(name).zone = Some((*zone).to_owned()).filter(|zone| zone != "-");
+                    self.expect(&format!("connect {name}; claim {name}"));
+                }
+            }
             ["lock", name, ..] => {
                 let (id, purpose) = (self.world.state.revision().0, "apt".to_owned());
                 let claim = LockClaim { id, purpose, progress: LockProgress::Requested, detail: String::new() };
@@ -111,6 +117,10 @@ impl Fleet {
                 return self.world.report_status(name);
             }
             ["sick" | "well", _] => {}
+            ["warns", name] => {
+                self.world.service(name).health = Health::Warning;
+                return self.world.report_status(name);
+            }
             ["runs", name, version] => drop(self.world.start_process(name, &release(version))),
             ["cheat", name] => return self.skip_stop_and_reboot(name),
             ["start-with-digest", version] => {
@@ -211,6 +221,22 @@ impl Fleet {
             }
             ("health", _) => each(&|name| state.nodes()[&world.id(name)].services[&world.group].health.to_string()),
             ("plan", version) => format!("{:?}", preview(state, &world.group, &release(version))),
+            ("waves", version) => {
+                let rounds = preview(state, &world.group, &release(version)).unwrap().rounds;
+                let names =
+                    |round: &PlannedRound| round.steps.iter().map(|step| step.node.as_str()).collect::<String>();
+                format!("[{}]", rounds.iter().map(names).collect::<Vec<_>>().join(" "))
+            }
+            ("redundancy", name) => {
+                let (all, _) = redundancy_without(state, &state.nodes()[&world.id(name)]);
+                let own = all.iter().filter(|it| it.group.as_ref() == Some(&world.group));
+                own.map(|it| format!("{} {}/{} needs {}, ", it.kind, it.up, it.members, it.needed)).collect()
+            }
+            ("grants", name) => {
+                let own =
+                    state.rollouts().values().filter(|it| it.group == world.group && it.target == rollout().target);
+                own.filter_map(|it| it.steps.get(&world.id(name))).map(|step| step.attempt).sum::<u32>().to_string()
+            }
             ("blocked", _) => rollout().waiting.as_ref().is_some_and(|waiting| waiting.on.is_blocked()).to_string(),
             ("digest", _) => rollout().digest.map_or("none".to_owned(), |digest| digest.to_string()),
             ("quarantined", _) => state.quarantine().len().to_string(),

@@ -4,6 +4,7 @@ mod facts;
 mod fleet;
 mod level_change;
 mod properties;
+mod waves;
 
 use rollcall_ident::Revision;
 use rollcall_rollout::{LockClaim, LockProgress, LogEntry, Report, orders_changed, orders_for};
@@ -20,9 +21,16 @@ const LOCKS: &str = include_str!("../../maintenance/locks.txt");
 const SEQUENCES: &str = include_str!("../../maintenance/sequences.txt");
 const REPAIRS: &str = include_str!("../../maintenance/repairs.txt");
 const FACTS: &str = include_str!("../../maintenance/facts.txt");
+const SETS: &str = include_str!("../../maintenance/sets.txt");
+const DOMAINS: &str = include_str!("../../maintenance/domains.txt");
+const OUT: &str = include_str!("../../maintenance/out.txt");
 
 /// Replaces every agent with one that runs sequences.
 const UPGRADE: &str = "upgrade a b c d";
+
+/// Also lifts both groups' limits, so that only the further budgets keep members up.
+const UNLIMITED: &str = "upgrade a b c d; in etcd.main; group max_unavailable=4
+                         in redis.default; group max_unavailable=4 max_parallel=4 min_healthy_time=10s";
 
 fn run(setup: &str, scenarios: &str) -> Vec<Log> {
     let mut fresh = Fleet::new();
@@ -38,7 +46,8 @@ fn run(setup: &str, scenarios: &str) -> Vec<Log> {
 /// The logs to record for the highest feature level.
 pub fn logs() -> Vec<Log> {
     let older = [run("", RESTARTS), run("", LOCKS), vec![rights()]].concat();
-    [older, run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS), level_change::logs()].concat()
+    let budgets = [run(UNLIMITED, SETS), run(UNLIMITED, DOMAINS), run(UPGRADE, OUT)].concat();
+    [older, run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS), level_change::logs(), budgets].concat()
 }
 
 #[test]
@@ -64,6 +73,21 @@ fn repair_scenarios_hold() {
 #[test]
 fn fact_scenarios_hold() {
     run(UPGRADE, FACTS);
+}
+
+#[test]
+fn set_scenarios_hold() {
+    run(UNLIMITED, SETS);
+}
+
+#[test]
+fn domain_scenarios_hold() {
+    run(UNLIMITED, DOMAINS);
+}
+
+#[test]
+fn scenarios_with_nodes_out_hold() {
+    run(UPGRADE, OUT);
 }
 
 #[test]
@@ -100,6 +124,7 @@ fn nothing_new_is_accepted_or_ordered_below_level_5() {
     world.connect("a");
     assert_eq!(script::run(&mut world, "rollout restart").outcome.unwrap_err().name(), "level_too_low");
     assert_eq!(world.report("a", request()).unwrap_err().name(), "level_too_low");
+    assert_eq!(script::run(&mut world, "node-out a").outcome.unwrap_err().name(), "level_too_low");
     assert_eq!(orders_for(&world.state, world.id("a")).unwrap().machine, None);
     let before = world.state.clone();
     world.raise_level();
@@ -156,7 +181,13 @@ fn rights() -> Log {
          a grant-lock a => coordinator_only
          b revoke a => role_missing
          oli revoke a => group_not_allowed
-         ona revoke a",
+         ona revoke a
+         vic node-out b => role_missing
+         oli node-out a => group_not_allowed
+         oli node-out b
+         ona node-out a
+         oli node-in a => group_not_allowed
+         ona node-in a",
     );
     scenario.world.log
 }

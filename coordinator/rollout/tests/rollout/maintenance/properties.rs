@@ -75,6 +75,26 @@ const FACTS: &[&str] = &[
     "fetches N well",
 ];
 
+/// What changes the further budgets.
+const PLACEMENT: &[&str] = &[
+    "says N sets x",
+    "says N sets y",
+    "says N sets x,y",
+    "says N sets",
+    "says N unreadable broken",
+    "says N primary true",
+    "says N primary false",
+    "node-out N",
+    "node-out N 1h --waive-majority",
+    "node-in N",
+    "group max_unavailable_per_set=1 max_unavailable=4 max_parallel=3",
+    "group max_unavailable_per_set=67%",
+    "group max_unavailable_per_set=none",
+    "group failure_domain=zone batch_per_domain=true auto_promote=true",
+    "group failure_domain= batch_per_domain=false",
+    "group offline_policy=skip",
+];
+
 fn history(commands: Vec<&'static str>) -> impl Strategy<Value = Vec<String>> {
     let command = prop_oneof![Just("plan;act N"), select(commands)];
     prop::collection::vec((command, select(&NAMES[..])).prop_map(|(line, name)| line.replace('N', name)), 0..150)
@@ -145,6 +165,23 @@ proptest! {
             perform(&mut fleet, &line);
             fleet.expect("? doctor => [; ? explain => Some");
         }
+        prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);
+    }
+
+    /// The linter compares the lanes and the layout with a scan after every entry.
+    #[test]
+    fn sets_domains_and_nodes_out_keep_the_invariants_and_survive_snapshots(
+        lines in history([HARMLESS, FAULTS, PLACEMENT, &["start 3", "start 13", "run", "run"]].concat()),
+        upgraded in upgraded(),
+    ) {
+        let mut fleet = Fleet::new();
+        fleet.expect("zones 1 1 2 2; says ab sets x; says cd sets y; in etcd.main; group max_unavailable=4; in redis.default");
+        fleet.expect(&format!("group max_unavailable_per_set=1 max_unavailable=4 max_parallel=3; upgrade {upgraded}; start 3"));
+        for line in lines {
+            perform(&mut fleet, &line);
+            fleet.expect("? doctor => [; ? explain => Some");
+        }
+        fleet.query("plan 4");
         prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);
     }
 }
