@@ -75,7 +75,7 @@ const ARROWS: [(&str, &[&str]); 20] = [
             "rollcall-tls",
         ],
     ),
-    ("rollcall-bench", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
+    ("rollcall-bench", &["rollcall-harness", "rollcall-jepsen", "rollcall-proto", "rollcall-tls"]),
     (
         "rollcall-sim",
         &[

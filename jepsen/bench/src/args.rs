@@ -20,7 +20,7 @@ pub struct Args {
     /// The benchmarks to run. Default: all.
     #[arg(value_enum, value_name = "PART", ignore_case = true)]
     pub parts: Vec<Part>,
-    /// Run shorter benchmarks, about 90 seconds in total.
+    /// Run shorter benchmarks, about three minutes in total.
     #[arg(long)]
     pub quick: bool,
     /// The folder for the report.
@@ -65,6 +65,12 @@ pub enum Part {
     /// An upload and its way to the agents, compared with curl.
     #[value(name = "P9", alias = "store")]
     Store,
+    /// A rollout of a Redis Cluster with a budget for each shard, compared with a serial one.
+    #[value(name = "P10", alias = "shards")]
+    Shards,
+    /// Cost of a step with budgets for replica sets, by the number of members and of sets.
+    #[value(name = "P11", alias = "sets")]
+    Sets,
     /// An agent with ten services, and a step through systemd. Needs root.
     Drivers,
 }

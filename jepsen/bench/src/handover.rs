@@ -118,19 +118,7 @@ pub fn add_release(depot: &Depot, scratch: &Path, marks: &Path, number: usize) -
 
 /// Moves all nodes to a release.
 pub async fn roll(rollcall: &Rollcall, release: &str) -> Result<()> {
-    let rollout = rollcall.api.start_rollout(GROUP, release, &release.replace('/', ".")).await?;
-    let mut watch = rollcall.api.watch(&rollout.rollout_id);
-    let ended = async {
-        while let Some(seen) = watch.next().await {
-            let Some(seen) = seen.rollout.filter(|seen| seen.ended_at.is_some()) else { continue };
-            return match seen.status() {
-                v1::RolloutStatus::Succeeded => Ok(()),
-                other => bail!("the rollout to {release} has ended as {}", other.as_str_name()),
-            };
-        }
-        bail!("the watch has ended before the rollout")
-    };
-    tokio::time::timeout(ENDS_WITHIN, ended).await.context("the rollout timed out")?
+    rollcall.roll(GROUP, release, ENDS_WITHIN).await.map(drop)
 }
 
 /// One line that a hook logged.

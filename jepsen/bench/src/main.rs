@@ -25,10 +25,13 @@ mod rollcall;
 mod rollout;
 mod row;
 mod sessions;
+mod sets;
+mod shards;
 mod start;
 mod store;
 mod system;
 mod times;
+mod turns;
 mod writes;
 
 use std::process::ExitCode;
@@ -119,5 +122,7 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::Drivers => drivers::measure(quick).await,
         Part::Idle => idle::measure(quick).await,
         Part::Store => store::measure(quick).await,
+        Part::Shards => shards::measure(quick).await,
+        Part::Sets => sets::measure(quick).await,
     }
 }

@@ -13,6 +13,7 @@ use rollcall_harness::secure::Login;
 use rollcall_proto::v1;
 use rollcall_proto::v1::event_service_client::EventServiceClient;
 use rollcall_proto::v1::node_service_client::NodeServiceClient;
+use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_tls::{Connector, InvitationKind};
 
 use crate::client::{Client, RollcallClient, promotion};
@@ -99,6 +100,40 @@ impl Rollcall {
     pub async fn start_fleet(&self, count: usize, group: &str) -> Result<Fleet> {
         let admin = self.admin.as_ref().context("simulated nodes need a secure cluster")?;
         Fleet::start(count, group, admin.invite(InvitationKind::Node, &["--uses", &count.to_string()]).await?).await
+    }
+
+    /// Moves a group to a release, and returns the rollout once it has succeeded.
+    pub async fn roll(&self, group: &str, release: &str, within: Duration) -> Result<v1::Rollout> {
+        let rollout = self.api.start_rollout(group, release, &release.replace('/', ".")).await?;
+        let mut watch = self.api.watch(&rollout.rollout_id);
+        let at_rest = async {
+            while let Some(seen) = watch.next().await {
+                let rests = |seen: &v1::Rollout| seen.ended_at.is_some() || seen.status() == v1::RolloutStatus::Paused;
+                if let Some(seen) = seen.rollout.filter(rests) {
+                    return Ok(seen);
+                }
+            }
+            bail!("the watch has ended before the rollout")
+        };
+        let outcome = match tokio::time::timeout(within, at_rest).await.ok().transpose()? {
+            Some(seen) if seen.status() == v1::RolloutStatus::Succeeded => return Ok(seen),
+            Some(seen) => format!("is {}", seen.status().as_str_name()),
+            None => format!("has not ended after {within:?}"),
+        };
+        bail!("the rollout to {release} {outcome}\n{}", self.api.explain(group).await?)
+    }
+
+    /// What `rollout plan` shows.
+    pub async fn plan(&self, group: &str, release: &str) -> Result<v1::PlanRolloutResponse> {
+        let request = v1::PlanRolloutRequest { group: group.to_owned(), target: release.to_owned(), options: None };
+        let mut client = RolloutServiceClient::new(channel(&self.addresses[0], self.tls.as_ref())?);
+        Ok(client.plan(request).await?.into_inner())
+    }
+
+    /// Creates a group, or changes the keys that `policy` sets.
+    pub async fn apply_policy(&self, group: &str, package: &str, policy: v1::Policy) -> Result<()> {
+        let (name, package) = (group.to_owned(), Some(package.to_owned()));
+        self.api.apply_group(v1::GroupSpec { name, package, policy: Some(policy), ..Default::default() }).await
     }
 
     async fn check_ready(&self) -> Result<String> {

@@ -7,12 +7,12 @@ use anyhow::{Context, Result, bail};
 use rollcall_harness::binaries::Binaries;
 use rollcall_proto::v1;
 
-use crate::fleet::{FIRST, PACKAGE, SECOND};
+use crate::fleet::{FIRST, Fleet, PACKAGE, SECOND};
 use crate::report::Findings;
 use crate::rollcall::{Mode, Rollcall};
 use crate::row::Row;
 
-const GROUP: &str = "bench.rollout";
+pub const GROUP: &str = "bench.rollout";
 pub const NODES: usize = 10_000;
 
 /// BOUND: timeout of the rollout.
@@ -29,34 +29,58 @@ pub async fn measure(quick: bool) -> Result<Findings> {
 
 /// Rolls one fleet to each release in turn, and returns the steps per second.
 pub async fn roll(binaries: Binaries, nodes: usize, releases: &[&str]) -> Result<f64> {
-    let mut rollcall = Rollcall::start_with(binaries, Mode::Secure).await?;
-    let policy = v1::Policy {
-        max_parallel: Some("10%".to_owned()),
-        max_unavailable: Some("10%".to_owned()),
-        min_healthy_time_ms: Some(1),
-        ..Default::default()
-    };
-    let spec = v1::GroupSpec {
-        name: GROUP.to_owned(),
-        package: Some(PACKAGE.to_owned()),
-        policy: Some(policy),
-        ..Default::default()
-    };
-    rollcall.api.apply_group(spec).await?;
-    let fleet = rollcall.start_fleet(nodes, GROUP).await?;
+    let mut group = Group::start(binaries, nodes, "10%").await?;
     let mut took = Duration::ZERO;
-    for (number, release) in (1..).zip(releases) {
-        let began = Instant::now();
-        rollcall.api.start_rollout(GROUP, release, &format!("bench-{number}")).await?;
-        let revision = match fleet.await_finished(nodes * number, ENDS_WITHIN).await {
-            Ok(revision) => revision,
-            Err(error) => bail!("{error}\n{}", describe_stall(&mut rollcall).await?),
-        };
-        took += began.elapsed();
-        fleet.ensure_nothing_refused()?;
-        await_success(&rollcall, revision).await?;
+    for release in releases {
+        let [began, ended] = group.roll(release, [0, nodes], |_| Ok(Instant::now())).await?;
+        took += ended - began;
     }
     Ok((nodes * releases.len()) as f64 / took.as_secs_f64())
+}
+
+/// A cluster with one group of simulated nodes.
+pub struct Group {
+    pub fleet: Fleet,
+    pub rollcall: Rollcall,
+    rollout_count: usize,
+}
+
+impl Group {
+    /// Starts the peers and the nodes. `limit` is the group's `max_parallel` and `max_unavailable`.
+    pub async fn start(binaries: Binaries, nodes: usize, limit: &str) -> Result<Self> {
+        let rollcall = Rollcall::start_with(binaries, Mode::Secure).await?;
+        rollcall.apply_policy(GROUP, PACKAGE, v1::Policy { min_healthy_time_ms: Some(1), ..limits(limit) }).await?;
+        Ok(Self { fleet: rollcall.start_fleet(nodes, GROUP).await?, rollcall, rollout_count: 0 })
+    }
+
+    /// Rolls to a release, and calls `read` when each of `step_counts` steps have finished. The first count is 0, and
+    /// the last is the number of nodes.
+    pub async fn roll<T, const N: usize>(
+        &mut self,
+        release: &str,
+        step_counts: [usize; N],
+        read: impl Fn(&Rollcall) -> Result<T>,
+    ) -> Result<[T; N]> {
+        let earlier_steps = self.fleet.count() * self.rollout_count;
+        self.rollout_count += 1;
+        let (mut readings, mut revision) = (vec![read(&self.rollcall)?], 0);
+        self.rollcall.api.start_rollout(GROUP, release, &format!("bench-{}", self.rollout_count)).await?;
+        for count in &step_counts[1..] {
+            revision = match self.fleet.await_finished(earlier_steps + count, ENDS_WITHIN).await {
+                Ok(revision) => revision,
+                Err(error) => bail!("{error}\n{}", describe_stall(&mut self.rollcall).await?),
+            };
+            readings.push(read(&self.rollcall)?);
+        }
+        self.fleet.ensure_nothing_refused()?;
+        await_success(&self.rollcall, revision).await?;
+        readings.try_into().ok().context("there is one reading for each count")
+    }
+}
+
+/// A policy that sets `max_parallel` and `max_unavailable` to `limit`.
+pub fn limits(limit: impl ToString) -> v1::Policy {
+    v1::Policy { max_parallel: Some(limit.to_string()), max_unavailable: Some(limit.to_string()), ..Default::default() }
 }
 
 /// Says why the rollout has not ended, and keeps the peers' logs.

@@ -1,4 +1,5 @@
-//! The Redis Cluster that the demo and the power-cut test update: its releases, configuration, start-up and load.
+//! The Redis Cluster that the demo, the power-cut test and the benchmark update: its releases, configuration, start-up
+//! and load.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -20,6 +21,7 @@ use crate::redis::link::Link;
 use crate::redis::load::Load;
 use crate::redis::releases::Releases;
 use crate::redis::sampler::{Member, Samplers};
+use crate::redis::scale::Scale;
 use crate::redis::topology::Topology;
 use crate::witness::Witness;
 
@@ -33,7 +35,7 @@ pub const PACKAGE: &str = "acme/redis";
 pub const PEER_COUNT: usize = 3;
 
 /// The number of nodes: three primaries with one replica each.
-pub const NODE_COUNT: usize = 6;
+pub const NODE_COUNT: usize = Scale::DEMO.member_count();
 
 /// The group's `max_unavailable`.
 pub const BUDGET: usize = 1;
@@ -50,6 +52,8 @@ pub struct Deployment {
     pub members: Vec<Member>,
     /// What the samplers saw.
     pub seen: SharedAvailability,
+    /// The same, with only the outages that began when a server stopped answering. They last until it is healthy.
+    pub down: SharedAvailability,
     /// Which member serves which slots.
     pub topology: Topology,
     /// All writes.
@@ -60,6 +64,7 @@ pub struct Deployment {
     pub releases: Releases,
     /// The folders of the releases.
     pub depot: Depot,
+    scale: Scale,
     clock: Clock,
     samplers: Option<Samplers>,
 }
@@ -80,12 +85,20 @@ impl Deployment {
             witness: Witness::start_at(witness_host, &folder.join("witness.jsonl"), clock).await?,
             topology: Topology::new(members.iter().map(|member| member.address).collect()),
             seen: SharedAvailability::default(),
+            down: SharedAvailability::default(),
             ledger: Ledger::default(),
             samplers: None,
+            scale: Scale::DEMO,
             members,
             depot,
             clock,
         })
+    }
+
+    /// Replaces the demo's size, before the cluster is formed.
+    #[must_use]
+    pub fn at_scale(self, scale: Scale) -> Self {
+        Self { scale, ..self }
     }
 
     /// The configuration of a member's agent. `config` holds additional values for the hooks.
@@ -115,19 +128,26 @@ impl Deployment {
 
     /// The arguments of the `redis-cli` command that forms the cluster.
     pub fn form_arguments(&self) -> Vec<String> {
-        form::arguments(&self.members.iter().map(|member| member.address).collect::<Vec<SocketAddr>>())
+        let addresses: Vec<SocketAddr> = self.members.iter().map(|member| member.address).collect();
+        form::arguments(&addresses, self.scale.members_per_shard - 1)
     }
 
     /// Forms the cluster and starts the samplers. Returns once Rollcall knows the roles, which `primary_last` needs.
     pub async fn form(&mut self, api: &Api) -> Result<()> {
         form::form(&self.form_arguments()).await?;
-        self.samplers = Some(Samplers::start(&self.members, &self.seen, self.clock));
+        self.samplers =
+            Some(Samplers::start(&self.members, &self.seen, &self.down, self.scale.sample_every, self.clock));
         form::wait_until_healthy(&self.seen, self.members.len()).await?;
         // Redis does not sync the result of `CLUSTER REPLICATE`. After a power cut, a replica would come back as a primary
         // without slots.
         for member in &self.members {
             Link::connect(member.address).await?.ask::<String>(&["CLUSTER", "SAVECONFIG"]).await?;
         }
+        self.wait_for_roles(api).await
+    }
+
+    /// Waits until Rollcall knows all members as healthy, and with the roles that the samplers see.
+    pub async fn wait_for_roles(&self, api: &Api) -> Result<()> {
         let role = |name: &String| self.seen.ask(|seen| seen.latest.get(name).and_then(|look| look.primary));
         wait_for("the health checks to report the Redis roles", async || {
             let members = api.group(GROUP).await?.members;
@@ -138,7 +158,7 @@ impl Deployment {
 
     /// Starts the writers and waits until enough writes are acknowledged.
     pub async fn start_load(&self) -> Result<Load> {
-        let load = Load::start(&self.topology, &self.ledger, self.clock).await?;
+        let load = Load::start_at(self.scale, &self.topology, &self.ledger, self.clock).await?;
         wait_for("enough acknowledged writes", async || Ok(self.ledger.acknowledged_count() >= TRAFFIC_FLOOR)).await?;
         Ok(load)
     }
@@ -146,7 +166,7 @@ impl Deployment {
 
 /// The names of all nodes.
 pub fn node_names() -> Vec<String> {
-    (1..=NODE_COUNT).map(|number| format!("redis-{number}")).collect()
+    Scale::DEMO.node_names()
 }
 
 /// The group's policy.
@@ -169,7 +189,8 @@ pub fn is_healthy(member: &v1::Member) -> bool {
     matches!(member.health(), v1::Health::Healthy | v1::Health::Warning)
 }
 
-async fn wait_for(what: &str, is_ready: impl AsyncFn() -> Result<bool>) -> Result<()> {
+/// Asks until the answer is yes, and fails after a minute.
+pub async fn wait_for(what: &str, is_ready: impl AsyncFn() -> Result<bool>) -> Result<()> {
     let deadline = Instant::now() + READY_WITHIN;
     while !is_ready().await? {
         ensure!(Instant::now() < deadline, "timed out after {READY_WITHIN:?} waiting for {what}");

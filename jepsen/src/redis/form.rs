@@ -12,10 +12,10 @@ use crate::availability::SharedAvailability;
 const HEALTHY_WITHIN: Duration = Duration::from_secs(60);
 
 /// The arguments for `redis-cli`.
-pub fn arguments(members: &[SocketAddr]) -> Vec<String> {
+pub fn arguments(members: &[SocketAddr], replicas_per_shard: usize) -> Vec<String> {
     let mut arguments = vec!["--cluster".to_owned(), "create".to_owned()];
     arguments.extend(members.iter().map(SocketAddr::to_string));
-    arguments.extend(["--cluster-replicas", "1", "--cluster-yes"].map(str::to_owned));
+    arguments.extend(["--cluster-replicas", &replicas_per_shard.to_string(), "--cluster-yes"].map(str::to_owned));
     arguments
 }
 

@@ -21,7 +21,7 @@ pub struct Write {
     pub value: String,
     /// The outcome.
     pub fate: Fate,
-    /// Which third of the slots the key lies in.
+    /// The shard whose slots the key lies in.
     pub shard: usize,
     /// When the client had its answer, or gave up.
     pub ended_at: Duration,

@@ -5,8 +5,9 @@ use tokio::task::JoinHandle;
 
 use crate::clock::Clock;
 use crate::redis::ledger::Ledger;
+use crate::redis::scale::Scale;
 use crate::redis::topology::Topology;
-use crate::redis::writer::{SHARD_COUNT, Writer};
+use crate::redis::writer::Writer;
 
 /// With two writers, a blocked one does not hide the shard's recovery.
 const WRITERS_PER_SHARD: usize = 2;
@@ -18,13 +19,18 @@ pub struct Load {
 }
 
 impl Load {
-    /// Starts the writers.
+    /// Starts the writers of a cluster with the demo's size.
     pub async fn start(topology: &Topology, ledger: &Ledger, clock: Clock) -> Result<Self> {
+        Self::start_at(Scale::DEMO, topology, ledger, clock).await
+    }
+
+    /// Starts the writers.
+    pub async fn start_at(scale: Scale, topology: &Topology, ledger: &Ledger, clock: Clock) -> Result<Self> {
         topology.refresh().await?;
-        let writers = (0..SHARD_COUNT * WRITERS_PER_SHARD)
+        let writers = (0..scale.shard_count * WRITERS_PER_SHARD)
             .map(|number| {
-                let (name, shard) = (format!("w{number}"), number % SHARD_COUNT);
-                tokio::spawn(Writer::new(name, shard, topology.clone(), ledger.clone(), clock).run())
+                let (name, shard) = (format!("w{number}"), number % scale.shard_count);
+                tokio::spawn(Writer::new(name, shard, scale, topology.clone(), ledger.clone(), clock).run())
             })
             .collect();
         Ok(Self { writers })

@@ -8,6 +8,8 @@ pub mod load;
 pub mod read_back;
 pub mod releases;
 pub mod sampler;
+pub mod scale;
+pub mod shards;
 pub mod slots;
 pub mod topology;
 pub mod writer;

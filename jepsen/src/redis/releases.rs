@@ -1,9 +1,11 @@
 //! The three releases of the Redis package, laid out in a depot from their templates.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::depot::Depot;
 use anyhow::{Context, Result, bail};
+
+const PACK: &str = "redis-cluster";
 
 /// The part of the manifest that all releases share.
 const MANIFEST: &str = "\n[service]\nstop_signal = \"TERM\"\nstop_timeout = \"8s\"\n";
@@ -24,25 +26,32 @@ impl Releases {
     pub fn lay_out(depot: &Depot, templates: &Path, over: Option<&Path>) -> Result<Self> {
         let (witness, redis) = (templates.join("witness"), templates.join("redis"));
         let base = redis.join("base");
-        let packs = templates.join("../../node/packs");
-        let pack = packs.join("redis-cluster");
-        if !base.is_dir() || !pack.is_dir() {
+        if !base.is_dir() || !packs_beside(templates).join(PACK).is_dir() {
             bail!("{} holds no Redis package: start from the repository, or use --packages", templates.display());
         }
-        let version = redis_version()?;
-        let ident = |release: &str| format!("acme/redis/{version}/{release}");
-        let releases =
-            Self { first: ident("20260101000000"), second: ident("20260202000000"), failing: ident("20260303000000") };
-        for (ident, layer) in
-            [(&releases.first, "release-1"), (&releases.second, "release-2"), (&releases.failing, "release-3")]
-        {
-            let release = redis.join(layer);
-            let layers: Vec<&Path> = [&*pack, &*witness, &*base, &*release].into_iter().chain(over).collect();
-            depot.add(ident, &layers, MANIFEST)?;
-            depot.add_folder(ident, "common", &packs.join("common"))?;
-        }
-        Ok(releases)
+        let add = |release: &str, layer: &str| {
+            let layer = redis.join(layer);
+            let layers: Vec<&Path> = [&*witness, &*base, &*layer].into_iter().chain(over).collect();
+            add_release(depot, templates, release, &layers)
+        };
+        Ok(Self {
+            first: add("20260101000000", "release-1")?,
+            second: add("20260202000000", "release-2")?,
+            failing: add("20260303000000", "release-3")?,
+        })
     }
+}
+
+/// Adds the Redis pack with `layers` over it as a release with this timestamp, and returns its ident.
+pub fn add_release(depot: &Depot, templates: &Path, release: &str, layers: &[&Path]) -> Result<String> {
+    let (ident, packs) = (format!("acme/redis/{}/{release}", redis_version()?), packs_beside(templates));
+    depot.add(&ident, &[&[&*packs.join(PACK)], layers].concat(), MANIFEST)?;
+    depot.add_folder(&ident, "common", &packs.join("common"))?;
+    Ok(ident)
+}
+
+fn packs_beside(templates: &Path) -> PathBuf {
+    templates.join("../../node/packs")
 }
 
 /// The version of the installed server, such as `7.0.15`.

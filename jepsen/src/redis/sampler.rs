@@ -1,4 +1,4 @@
-//! Samples the health of each Redis every 50 ms.
+//! Samples the health of each Redis at a fixed interval.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,11 +12,9 @@ use crate::availability::{Look, SharedAvailability};
 use crate::clock::Clock;
 use crate::redis::link::Link;
 
-/// The sampling interval.
-const EVERY: Duration = Duration::from_millis(50);
-
 /// BOUND: a member that does not reply for this many intervals, one second, is unhealthy.
 const TIMEOUT_INTERVALS: u32 = 20;
+const TIMEOUT_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The start of the message for a replica that has lost its primary. The primary's address follows.
 pub const LINK_DOWN: &str = "has no link to its primary";
@@ -37,10 +35,16 @@ pub struct Samplers {
 }
 
 impl Samplers {
-    /// Starts sampling all members.
-    pub fn start(members: &[Member], seen: &SharedAvailability, clock: Clock) -> Self {
-        let tasks = members.iter().map(|member| tokio::spawn(watch(member.clone(), seen.clone(), clock))).collect();
-        Self { tasks }
+    /// Starts sampling all members. In `seen`, each bad sample begins an outage. In `down`, only a missing answer does.
+    pub fn start(
+        members: &[Member],
+        seen: &SharedAvailability,
+        down: &SharedAvailability,
+        every: Duration,
+        clock: Clock,
+    ) -> Self {
+        let start = |member: &Member| tokio::spawn(watch(member.clone(), seen.clone(), down.clone(), every, clock));
+        Self { tasks: members.iter().map(start).collect() }
     }
 }
 
@@ -50,10 +54,10 @@ impl Drop for Samplers {
     }
 }
 
-async fn watch(member: Member, seen: SharedAvailability, clock: Clock) {
-    let mut ticks = tokio::time::interval(EVERY);
+async fn watch(member: Member, seen: SharedAvailability, down: SharedAvailability, every: Duration, clock: Clock) {
+    let mut ticks = tokio::time::interval(every);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut link = None;
+    let (mut link, mut is_down) = (None, false);
     loop {
         ticks.tick().await;
         let looked = tokio::select! {
@@ -66,14 +70,18 @@ async fn watch(member: Member, seen: SharedAvailability, clock: Clock) {
             Some(Err(error)) => failed(&mut link, format!("does not answer: {error}")),
             None => failed(&mut link, "does not answer in time".into()),
         };
-        seen.add(clock.now(), &member.name, look);
+        // Even a restart between two samples breaks the connection.
+        is_down = link.is_none() || (is_down && look.ailment.is_some());
+        let (now, ailment) = (clock.now(), look.ailment.clone().filter(|_| is_down));
+        down.add(now, &member.name, Look { ailment, ..look.clone() });
+        seen.add(now, &member.name, look);
     }
 }
 
 /// Waits for the reply timeout by counting sleeps. A stall of the whole machine then counts as one interval.
 async fn reply_timeout() {
     for _ in 0..TIMEOUT_INTERVALS {
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(TIMEOUT_INTERVAL).await;
     }
 }
 

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use rand::Rng;
 use redis::{RedisError, RedisResult};
@@ -15,17 +14,12 @@ use tokio_stream::StreamExt;
 use crate::clock::Clock;
 use crate::redis::ledger::{Fate, Ledger, Write};
 use crate::redis::link::{Link, redirected_to};
+use crate::redis::scale::Scale;
 use crate::redis::slots::{SLOT_COUNT, slot_of};
 use crate::redis::topology::Topology;
 
-/// How many shards the slots are divided into: as many as the cluster has primaries.
-pub const SHARD_COUNT: usize = 3;
-
 /// Milliseconds that a replica has to confirm a write.
 const CONFIRMED_WITHIN_MS: &str = "250";
-
-/// The pause between writes. It keeps the load low enough for a small machine.
-const PACE: Duration = Duration::from_millis(10);
 
 /// BOUND: redirections per write. A failover causes one or two.
 const REDIRECTIONS: usize = 5;
@@ -37,6 +31,7 @@ const READ_EVERY: u64 = 5;
 pub struct Writer {
     name: String,
     shard: usize,
+    scale: Scale,
     topology: Topology,
     ledger: Ledger,
     clock: Clock,
@@ -54,13 +49,13 @@ enum Failure {
 
 impl Writer {
     /// A client named `name` for one shard.
-    pub fn new(name: String, shard: usize, topology: Topology, ledger: Ledger, clock: Clock) -> Self {
-        Self { name, shard, topology, ledger, clock, links: BTreeMap::new(), acknowledged: Vec::new() }
+    pub fn new(name: String, shard: usize, scale: Scale, topology: Topology, ledger: Ledger, clock: Clock) -> Self {
+        Self { name, shard, scale, topology, ledger, clock, links: BTreeMap::new(), acknowledged: Vec::new() }
     }
 
     /// Writes until it is aborted. The write in flight at that moment is not recorded.
     pub async fn run(mut self) {
-        let mut ticks = tokio_stream::wrappers::IntervalStream::new(tokio::time::interval(PACE));
+        let mut ticks = tokio_stream::wrappers::IntervalStream::new(tokio::time::interval(self.scale.write_every));
         let mut number: u64 = 0;
         while ticks.next().await.is_some() {
             number += 1;
@@ -72,7 +67,8 @@ impl Writer {
     }
 
     async fn write(&mut self, number: u64) {
-        let (key, value) = (key_in_shard(&self.name, number, self.shard), format!("{}:{number}", self.name));
+        let key = key_in_shard(&self.name, number, self.shard, self.scale.shard_count);
+        let value = format!("{}:{number}", self.name);
         let mut fate = Fate::Unknown;
         for _ in 0..REDIRECTIONS {
             match self.set_and_wait(&key, &value).await {
@@ -163,11 +159,11 @@ impl Writer {
 }
 
 /// A unique key in `shard` for a writer's n-th write.
-fn key_in_shard(writer: &str, number: u64, shard: usize) -> String {
+fn key_in_shard(writer: &str, number: u64, shard: usize, shard_count: usize) -> String {
     let mut salt = 0_u32;
     loop {
         let key = format!("{writer}:{number}:{salt}");
-        if usize::from(slot_of(&key)) * SHARD_COUNT / usize::from(SLOT_COUNT) == shard {
+        if usize::from(slot_of(&key)) * shard_count / usize::from(SLOT_COUNT) == shard {
             return key;
         }
         salt += 1;
@@ -178,12 +174,14 @@ fn key_in_shard(writer: &str, number: u64, shard: usize) -> String {
 mod tests {
     use super::*;
 
+    const SHARD_COUNT: usize = 10;
+
     #[test]
     fn keys_fall_into_their_shard_and_differ() {
         let mut keys = std::collections::BTreeSet::new();
         for shard in 0..SHARD_COUNT {
             for number in 0..100 {
-                let key = key_in_shard("w", number, shard);
+                let key = key_in_shard("w", number, shard, SHARD_COUNT);
                 assert_eq!(usize::from(slot_of(&key)) * SHARD_COUNT / usize::from(SLOT_COUNT), shard);
                 assert!(keys.insert(format!("{shard}/{key}")));
             }

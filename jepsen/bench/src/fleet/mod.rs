@@ -20,7 +20,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use crate::times::Times;
 
-pub use node::Instruction;
+pub use node::{Instruction, node_name};
 
 /// The package that all nodes run.
 pub const PACKAGE: &str = "acme/bench";

@@ -34,6 +34,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 pub enum Instruction {
     /// Reports this health once. `answered_at` receives the time of the answer.
     Report { detail: String, is_healthy: bool, answered_at: Option<mpsc::UnboundedSender<Instant>> },
+    /// Names these replica sets in each later status.
+    JoinSets(Vec<String>),
 }
 
 /// A node.
@@ -55,6 +57,7 @@ pub struct Node {
     last_epoch: u64,
     /// The latest request for a health check that was answered.
     confirmed: u64,
+    sets: Option<v1::SetList>,
 }
 
 /// A report without an answer.
@@ -96,6 +99,7 @@ impl Node {
             last_number: 0,
             last_epoch: 0,
             confirmed: 0,
+            sets: None,
         })
     }
 
@@ -134,6 +138,10 @@ impl Node {
         self.unanswered.iter_mut().for_each(|waiting| waiting.is_sent = false);
         // An agent sends this once in each session.
         self.queue_report(ReportKind::Machine(v1::MachineReport::default()), None);
+        // Peers read no facts from a hello.
+        if self.sets.is_some() {
+            self.queue_report(ReportKind::Status(self.status(true, "")), None);
+        }
         let mut heartbeats = interval(Duration::from_millis(welcome.heartbeat_interval_ms.max(50)));
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -189,6 +197,7 @@ impl Node {
             health: health.into(),
             health_detail: detail.to_owned(),
             confirmed: Some(self.confirmed),
+            facts: self.sets.clone().map(|sets| v1::ServiceFacts { sets: Some(sets), ..Default::default() }),
             ..v1::ServiceStatus::default()
         }
     }
@@ -199,9 +208,13 @@ impl Node {
     }
 
     fn take(&mut self, order: Instruction) {
-        let Instruction::Report { detail, is_healthy, answered_at } = order;
-        let status = self.status(is_healthy, &detail);
-        self.queue_report(ReportKind::Status(status), answered_at);
+        match order {
+            Instruction::Report { detail, is_healthy, answered_at } => {
+                let status = self.status(is_healthy, &detail);
+                self.queue_report(ReportKind::Status(status), answered_at);
+            }
+            Instruction::JoinSets(names) => self.sets = Some(v1::SetList { names, ..Default::default() }),
+        }
     }
 
     fn handle_answer(&mut self, answer: &v1::ReportAnswer) -> Result<()> {
@@ -292,6 +305,7 @@ fn node_id(number: usize) -> String {
     format!("00000000-0000-4000-8000-{number:012x}")
 }
 
-fn node_name(number: usize) -> String {
+/// The name of the node with this number.
+pub fn node_name(number: usize) -> String {
     format!("node-{number:06}")
 }

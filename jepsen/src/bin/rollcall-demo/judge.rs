@@ -8,7 +8,7 @@ use rollcall_jepsen::check::{
 };
 use rollcall_jepsen::redis::deployment::{BUDGET, NODE_COUNT, node_names};
 use rollcall_jepsen::redis::ledger::{Fate, Write, longest_gap};
-use rollcall_jepsen::redis::writer::SHARD_COUNT;
+use rollcall_jepsen::redis::scale::Scale;
 use rollcall_jepsen::report::seconds;
 use rollcall_proto::v1::Rollout;
 
@@ -108,8 +108,9 @@ pub fn facts(scene: &Scene, evidence: &Evidence) -> Vec<(String, String)> {
         .filter(|write| write.fate == Fate::Acknowledged)
         .filter(|write| evidence.read_back.get(&write.key).is_some_and(|found| found.as_ref() != Some(&write.value)))
         .count();
-    let gaps: Vec<String> =
-        (0..SHARD_COUNT).map(|shard| seconds(longest_gap(&evidence.writes, from, to, Some(shard)))).collect();
+    let gaps: Vec<String> = (0..Scale::DEMO.shard_count)
+        .map(|shard| seconds(longest_gap(&evidence.writes, from, to, Some(shard))))
+        .collect();
     let outages = scene.redis.seen.ask(|seen| seen.outages_since(from));
     let row = |name: &str, value: String| (name.to_owned(), value);
     vec![
