@@ -28,6 +28,9 @@ pub struct Disruption<'a> {
     pub had_served: bool,
     /// Whether an operator may have revoked the grant. That frees the budget before the node knows it.
     pub is_revoked: bool,
+    /// When `ready-to-update` first began, if the service was healthy from before then until its drain. Commit point A
+    /// lies between the two. A disruption that takes another over has none.
+    pub asked_healthy_at: Option<Duration>,
     /// The command or reboot that hit the service while it served.
     pub work: Option<Work<'a>>,
 }
@@ -80,6 +83,11 @@ struct Member<'a> {
     is_healthy: bool,
     /// This process of the service has passed `ready-to-update` or `undrain` while it was healthy.
     has_served: bool,
+    /// Good health checks in a row. The agent has seen all but the last.
+    good_check_count: u32,
+    is_under_check: bool,
+    /// The fence of the latest `ready-to-update`, and its [`Disruption::asked_healthy_at`].
+    asked: (u64, Option<Duration>),
     ready_fence: Option<u64>,
     /// `ready-to-update` and `drain` have passed, and `undrain` has not. A repair need not call them again.
     is_prepared: bool,
@@ -94,6 +102,7 @@ impl<'a> Member<'a> {
     fn observe(&mut self, record: &'a Record) {
         self.fence = self.fence.max(record.fence);
         let was_worked_on = self.is_worked_on();
+        self.observe_health(record);
         match (record.event, record.hook.as_str()) {
             (EventKind::Killed, "all") => {
                 (self.is_healthy, self.has_served) = (false, false);
@@ -111,6 +120,28 @@ impl<'a> Member<'a> {
             work.ended_at = Some(record.at);
         }
         open.to = is_back.then_some(record.at);
+    }
+
+    fn observe_health(&mut self, record: &Record) {
+        let is_in_doubt = match (record.event, record.hook.as_str()) {
+            (EventKind::Killed, _) => true,
+            _ if record.group != self.group => false,
+            // A check without an end has timed out.
+            (EventKind::Begin, "health-check") => std::mem::replace(&mut self.is_under_check, true),
+            (EventKind::End, "health-check") => {
+                (self.is_under_check, self.good_check_count) = (false, self.good_check_count + 1);
+                record.is_failure()
+            }
+            (EventKind::Begin, "ready-to-update") if self.asked.0 != record.fence => {
+                self.asked = (record.fence, (self.good_check_count > 1).then_some(record.at));
+                false
+            }
+            (EventKind::Begin, "pre-stop" | "post-stop" | "run") => true,
+            _ => false,
+        };
+        if is_in_doubt {
+            (self.good_check_count, self.asked.1) = (0, None);
+        }
     }
 
     fn observe_hook(&mut self, record: &'a Record) {
@@ -162,9 +193,18 @@ impl<'a> Member<'a> {
         let open = self.disruptions.last_mut().filter(|last| last.to.is_none());
         if open.as_ref().is_none_or(|open| open.fence != fence) {
             let had_served = self.has_served && open.as_ref().is_none_or(|open| open.had_served);
+            let asked_healthy_at = self.asked.1.filter(|_| open.is_none() && self.asked.0 == fence);
             open.into_iter().for_each(|open| open.to = Some(record.at));
             let (group, node, from) = (self.group, record.node.as_str(), record.at);
-            self.disruptions.push(Disruption { group, node, fence, from, had_served, ..Disruption::default() });
+            self.disruptions.push(Disruption {
+                group,
+                node,
+                fence,
+                from,
+                had_served,
+                asked_healthy_at,
+                ..Disruption::default()
+            });
         }
         self.disruptions.last_mut().expect("there is an open disruption")
     }
@@ -220,6 +260,20 @@ mod tests {
         let [first, second] = &disruptions(&records)[..] else { panic!("there are two grants") };
         assert_eq!((first.fence, first.to, second.fence), (5, Some(second.from), 8));
         assert_eq!(second.to, records.last().map(|record| record.at));
+    }
+
+    #[test]
+    fn member_asks_in_good_health_only_without_a_doubtful_check_before_its_drain() {
+        let asks_healthy = |before: &str, after: &str| {
+            let records = records(&format!("{before}; a db ready-to-update 5; {after}; a db drain 5"));
+            disruptions(&records).last().unwrap().asked_healthy_at.is_some()
+        };
+        assert!(asks_healthy("a db health-check", "a web health-check=2"));
+        assert!(!asks_healthy("", ""), "the agent may not have seen its only check");
+        assert!(!asks_healthy("a db health-check; a db drain 3", ""), "it takes a disruption over");
+        for doubt in ["a db health-check=2", "a db +health-check; a db health-check", "a - killed"] {
+            assert!(!asks_healthy("a db health-check", doubt), "{doubt}");
+        }
     }
 
     #[test]

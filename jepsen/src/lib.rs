@@ -5,7 +5,7 @@
 //!
 //! - [`cluster`] starts, kills and restarts peers and agents.
 //! - [`witness`] records hooks before they act, and [`history`] holds its records. [`disruptions`] derives from
-//!   them when each member was down.
+//!   them when each member was down, and [`placement`] where it stood.
 //! - [`redis`] sets up a Redis Cluster, writes to it and samples its members.
 //! - [`check`] has one check per file. Each is a pure function.
 //! - [`hosts`] runs peers and nodes as separate machines. [`nemesis`] injects faults, [`workload`] runs clients,
@@ -27,6 +27,7 @@ pub mod hosts;
 pub mod nemesis;
 pub mod ops;
 pub mod page;
+pub mod placement;
 pub mod power;
 pub mod redis;
 pub mod report;

@@ -1,6 +1,6 @@
 //! A small shell service without dependencies, for tests of Rollcall itself.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -115,6 +115,7 @@ pub fn agent_config(name: &str, endpoints: &[String], depot: &Depot, witness: &W
         endpoints: endpoints.to_vec(),
         data_dir: PathBuf::new(),
         reboot_command: Vec::new(),
+        labels: BTreeMap::new(),
         download: BTreeMap::new(),
         service: vec![service],
     }
@@ -130,6 +131,19 @@ pub fn add_db_service(agent: &mut AgentConfig, site: &Path) {
         service.config.insert("site".to_owned(), site.display().to_string().into());
         service.config.insert("exit_without_neighbour".to_owned(), exit_code.into());
     }
+}
+
+/// Gives a config from [`agent_config`] its labels. The service reports the sets that the folder `site` names for it.
+pub fn place(agent: &mut AgentConfig, site: &Path, labels: BTreeMap<String, String>) {
+    agent.labels = labels;
+    agent.service[0].config.insert("site".to_owned(), site.display().to_string().into());
+}
+
+/// Tells the service on `node` which replica sets it is in.
+pub fn write_sets(site: &Path, node: &str, sets: &BTreeSet<String>) -> Result<()> {
+    let new = site.join(format!("{node}.sets.new"));
+    std::fs::write(&new, serde_json::to_string(sets)? + "\n")?;
+    Ok(std::fs::rename(new, site.join(format!("{node}.sets")))?)
 }
 
 /// Running samplers. Dropping it stops them.

@@ -7,9 +7,9 @@ use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
 use crate::check::{
-    Outcome, Verdict, available, control, coverage, fences, grants, linearizable, no_repeat, no_skip, one_plan,
-    one_token, overall, registers, releases, rollback, same_log, soak, undrained, unhealthy_stops, vetoes, watches,
-    width,
+    Outcome, Verdict, available, budgets, catch_up, control, coverage, fences, grants, linearizable, no_repeat,
+    no_skip, one_plan, one_token, overall, registers, releases, rollback, same_log, soak, undrained, unhealthy_stops,
+    vetoes, watches, width,
 };
 use crate::disruptions;
 use crate::history::History;
@@ -18,13 +18,15 @@ use crate::nemesis::Fault;
 use crate::nemesis::conductor::Inflicted;
 use crate::ops::book::read_lines;
 use crate::ops::{Kind, Op};
+use crate::placement::Placement;
 use crate::sample;
+use crate::workload::budgets::{GROUP_LIMIT, MEMBERS, SET_LIMIT};
 use crate::workload::crew::last_revision_of;
 use crate::workload::maintenance::GROUPS;
 use crate::workload::rollout::{MIN_HEALTHY_TIME, Steered};
 use crate::workload::{Plant, Workload};
 
-/// The `max_unavailable` of the nodes' groups.
+/// The `max_unavailable` of the nodes' groups, except in the budgets workload.
 const BUDGET: usize = 1;
 
 /// The parameters of a run.
@@ -150,6 +152,7 @@ impl Stored {
                 Workload::Rollout => verdicts.extend(self.judge_rollouts()),
                 Workload::Maintenance => verdicts.extend(self.judge_maintenance()),
                 Workload::Releases => verdicts.push(releases::check(&self.history, self.settings.peers)),
+                Workload::Budgets => verdicts.extend(self.judge_budgets()),
             }
         }
         verdicts.push(same_log::check(&self.log, self.settings.peers));
@@ -180,16 +183,43 @@ impl Stored {
         let (witness, log) = (&self.witness, &self.log);
         let revoked = grants::revoked_fences(log);
         let disruptions = disruptions::find(&witness.records, log, &GROUPS.map(|(group, _)| group));
-        vec![
-            width::check_disruptions(&disruptions, sample::GROUP, BUDGET),
-            one_token::check(&witness.records, &revoked),
-            fences::check(witness, &revoked),
+        let mut verdicts = if self.settings.workloads.contains(&Workload::Budgets) {
+            vec![
+                width::check_disruptions(&disruptions, sample::GROUP, GROUP_LIMIT),
+                fences::check_each_member(witness, &revoked),
+            ]
+        } else {
+            vec![
+                width::check_disruptions(&disruptions, sample::GROUP, BUDGET),
+                one_token::check(&witness.records, &revoked),
+                fences::check(witness, &revoked),
+            ]
+        };
+        verdicts.extend([
             grants::check(&witness.records, log),
             no_repeat::check(witness, &self.faults),
             soak::check(&witness.records, log, MIN_HEALTHY_TIME),
             one_plan::check(&witness.records),
             undrained::check(&disruptions),
-        ]
+        ]);
+        verdicts
+    }
+
+    fn judge_budgets(&self) -> Vec<Verdict> {
+        let records = &self.witness.records;
+        let disruptions = disruptions::find(records, &self.log, &[sample::GROUP]);
+        let placement = Placement::find(&MEMBERS, &self.history, records);
+        let admissions = budgets::admissions(&disruptions, sample::GROUP, &placement, &self.faults);
+        let mut verdicts = vec![
+            budgets::check_sets(&admissions, &placement, SET_LIMIT),
+            budgets::check_zones(&admissions, &placement),
+            budgets::check_majorities(&admissions, &placement),
+            catch_up::check(records, &self.log, &placement.returns),
+            vetoes::check(&disruptions),
+            coverage::budgets(&admissions),
+        ];
+        verdicts.extend(placement.returns.last().map(|last| runs_target(&self.ending.runs, &last.missed)));
+        verdicts
     }
 
     fn judge_maintenance(&self) -> Vec<Verdict> {

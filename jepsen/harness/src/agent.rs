@@ -39,6 +39,9 @@ pub struct AgentConfig {
     /// The reboot command. Empty selects the agent's default.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reboot_command: Vec<String>,
+    /// The node's labels.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
     /// The `[download]` table.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub download: BTreeMap<String, String>,

@@ -59,10 +59,18 @@ check_health() {
 
 # check_neighbours: warns or fails while another node is down.
 check_neighbours() {
-    [ -n "$site" ] || return 0
+    [ -n "${ROLLCALL_CONFIG_EXIT_WITHOUT_NEIGHBOUR:-}" ] || return 0
     for marker in "$site"/*.down; do
         [ -e "$marker" ] && [ "$marker" != "$site/$ROLLCALL_NODE.down" ] || continue
         echo "a neighbour is down"
         exit "$ROLLCALL_CONFIG_EXIT_WITHOUT_NEIGHBOUR"
     done
+}
+
+# report_sets: writes the replica sets that the test has chosen for this node into the status file, if they are new.
+report_sets() {
+    chosen=$site/$ROLLCALL_NODE.sets
+    [ -n "$site" ] && [ -f "$chosen" ] && read -r sets <"$chosen" && [ "$sets" != "${reported:-}" ] || return 0
+    echo "sets = $sets" >"$ROLLCALL_STATUS_FILE.new" && mv "$ROLLCALL_STATUS_FILE.new" "$ROLLCALL_STATUS_FILE" &&
+        reported=$sets
 }

@@ -10,6 +10,7 @@ mod seeds;
 mod tests;
 
 use rollcall_codec::{Decode, Encode, Kind, encode_envelope, open, seal};
+use rollcall_ident::{MAX_SETS, SetNames};
 use rollcall_tls::{Chain, Invitation, secret_input};
 
 /// A parser that reads input from other machines.
@@ -32,6 +33,8 @@ pub enum Parser {
     Archive,
     /// `rollcall.toml`.
     Manifest,
+    /// The replica sets in a label or in the output of a health check.
+    SetList,
 }
 
 impl Parser {
@@ -64,6 +67,7 @@ impl Parser {
             Self::Archive => archive::accepts(input),
             #[cfg(feature = "node")]
             Self::Manifest => rollcall_node::package::for_fuzzing::manifest(input).is_ok(),
+            Self::SetList => set_list(&String::from_utf8_lossy(input)),
             #[cfg(not(all(feature = "cli", feature = "coordinator", feature = "node")))]
             _ => panic!("{self:?} needs a feature that this build lacks"),
         }
@@ -83,5 +87,14 @@ fn invitation(text: &str) -> bool {
     assert!(secret_input::redact(text).len() <= text.len());
     let Ok(invitation) = text.parse::<Invitation>() else { return false };
     assert_eq!(invitation.reveal().parse(), Ok(invitation));
+    true
+}
+
+/// Budgets search the names, and the log stores their changes, so an accepted list must be sorted and stay as it is.
+fn set_list(text: &str) -> bool {
+    let Ok(sets) = SetNames::from_list(text) else { return false };
+    let names = sets.as_slice();
+    assert!(names.len() <= MAX_SETS && names.is_sorted_by(|earlier, later| earlier < later));
+    assert_eq!(SetNames::new(names).as_ref(), Ok(&sets));
     true
 }

@@ -50,6 +50,7 @@ impl Parser {
             Self::GroupFile => vec![GROUP_FILE.into()],
             Self::Archive => vec![archive().expect("writing to memory succeeds")],
             Self::Manifest => vec![MANIFEST.into()],
+            Self::SetList => vec!["shard-1,orders-0; orders-10\r\n".into(), r#"["é", 'b' ]"#.into()],
         }
     }
 }

@@ -4,11 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::check::Verdict;
+use crate::check::budgets::Admission;
 use crate::disruptions::Disruption;
 use crate::history::{COMMAND, Record};
 use crate::nemesis::Fault;
 use crate::nemesis::conductor::{Fate, Inflicted};
 use crate::ops::{Kind, Op};
+use crate::workload::budgets::repairer::Standing;
 use crate::workload::{lock, maintenance, rollout};
 
 /// BOUND: successful operations needed before the first fault.
@@ -54,11 +56,30 @@ pub fn maintenance(history: &[Op], records: &[Record], disruptions: &[Disruption
         ("warnings", exits(&["health-check"], 1)),
     ];
     counts.extend(others.map(|(name, count)| (name.to_owned(), count)));
+    all_occurred(PROMISE, &counts)
+}
+
+/// Checks that members were down together, under a lock too, and that some went down while a node was discounted.
+pub fn budgets(admissions: &[Admission]) -> Verdict {
+    const PROMISE: &str = "members were down together, and beside a node that was out";
+    let overlaps = || admissions.iter().filter(|it| it.disrupted.len() > 1);
+    let beside = |wanted| admissions.iter().filter(|it| it.absent.is_some_and(|(_, it)| it == wanted)).count();
+    let is_lock = |it: &&Admission| it.disruption.work.as_ref().is_some_and(|work| work.begin.hook == COMMAND);
+    let counts = [
+        ("overlaps", overlaps().count()),
+        ("overlapping locks", overlaps().filter(is_lock).count()),
+        ("beside a node that was out", beside(Standing::Out)),
+        ("with a waiver", beside(Standing::Waived)),
+    ];
+    all_occurred(PROMISE, &counts.map(|(name, count)| (name.to_owned(), count)))
+}
+
+fn all_occurred(promise: &str, counts: &[(String, usize)]) -> Verdict {
     let evidence = counts.iter().map(|(name, count)| format!("{name} {count}")).collect::<Vec<_>>().join(", ");
     if counts.iter().any(|(_, count)| *count == 0) {
-        return Verdict::unknown(PROMISE, evidence);
+        return Verdict::unknown(promise, evidence);
     }
-    Verdict::held(PROMISE, evidence)
+    Verdict::held(promise, evidence)
 }
 
 fn traffic(history: &[Op], operations: &[&str]) -> Verdict {
@@ -144,6 +165,26 @@ mod tests {
         assert_eq!(judge(&enough, &[fault(Fault::Kill, Fate::Skipped)]), [Outcome::Held, Outcome::Unknown]);
         let late = [vec![op(None, "kill")], enough].concat();
         assert_eq!(judge(&late, &injected), [Outcome::Unknown, Outcome::Held]);
+    }
+
+    #[test]
+    fn run_without_an_overlap_or_a_discounted_node_is_unknown() {
+        let parts = [
+            "2 down; 3 down; 3 command; 2 undrain; 3 undrain",
+            "6 leave; 6 absent out; 4 down; 4 undrain",
+            "6 leave; 6 out waived; 6 absent waived; 1 down",
+        ];
+        let judge = |parts: &[&str]| {
+            let (records, placement) = crate::placement::made_up::run(&parts.join(";"));
+            let disruptions = crate::disruptions::made_up::disruptions(&records);
+            budgets(&crate::check::budgets::admissions(&disruptions, "db", &placement, &[])).outcome
+        };
+        assert_eq!(judge(&parts), Outcome::Held);
+        for missing in 0..parts.len() {
+            let mut parts = parts;
+            parts[missing] = "";
+            assert_eq!(judge(&parts), Outcome::Unknown, "{parts:?}");
+        }
     }
 
     #[test]

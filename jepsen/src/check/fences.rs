@@ -14,6 +14,15 @@ const PROMISE: &str = "fences never decrease";
 /// fence of the step that installed it. Skips the fences in `revoked`, because their nodes learn of the revocation
 /// late.
 pub fn check(history: &History, revoked: &BTreeSet<u64>) -> Verdict {
+    check_with(history, revoked, true)
+}
+
+/// Like [`check`], for a group whose steps run in parallel. Only the hooks of one member have an order.
+pub fn check_each_member(history: &History, revoked: &BTreeSet<u64>) -> Verdict {
+    check_with(history, revoked, false)
+}
+
+fn check_with(history: &History, revoked: &BTreeSet<u64>, is_serial: bool) -> Verdict {
     let mut highest: BTreeMap<(&str, Option<&str>), u64> = BTreeMap::new();
     let mut violations = Vec::new();
     let mut count = 0;
@@ -31,7 +40,7 @@ pub fn check(history: &History, revoked: &BTreeSet<u64>) -> Verdict {
             *highest
         };
         let of_member = raise(Some(begin.node.as_str()));
-        let highest = if begin.rollout.is_empty() { of_member } else { of_member.max(raise(None)) };
+        let highest = if begin.rollout.is_empty() || !is_serial { of_member } else { of_member.max(raise(None)) };
         if begin.fence < highest {
             violations.push(format!("{} on {} began with {} after {highest}", begin.hook, begin.node, begin.fence));
         }

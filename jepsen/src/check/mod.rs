@@ -6,6 +6,8 @@ use std::fmt;
 pub mod accepted_release;
 pub mod access;
 pub mod available;
+pub mod budgets;
+pub mod catch_up;
 pub mod control;
 pub mod coverage;
 pub mod fences;

@@ -85,7 +85,7 @@ fn soak_start_after(records: &[Record], ended_at: Duration, undrain: &Record, sp
 }
 
 /// The fences of soaked steps. Each soak belongs to the latest grant to its node.
-fn soaked_fences(log: &[Logged]) -> BTreeSet<u64> {
+pub(super) fn soaked_fences(log: &[Logged]) -> BTreeSet<u64> {
     let grants: BTreeSet<(&String, u64)> =
         log.iter().flat_map(|it| it.granted.iter().map(|node| (node, it.revision))).collect();
     let soaks = log.iter().flat_map(|it| it.soaked.iter().map(|node| (node, it.revision)));

@@ -52,10 +52,11 @@ pub fn check(outages: &[Outage], least_looks: u64, budget: usize) -> Verdict {
 /// Checks the disruptions of one group, whatever the health of its members. Skips revoked grants, and services that had
 /// not served since their start.
 pub fn check_disruptions(disruptions: &[Disruption], group: &str, budget: usize) -> Verdict {
-    let promise = format!("R1 at most {budget} member of {group} is drained, rebooting or under a command");
-    let counted = disruptions.iter().filter(|it| it.group == group && it.had_served && !it.is_revoked);
-    let outages: Vec<Outage> =
-        counted.map(|it| Outage { member: it.node.to_owned(), from: it.from, to: it.to, why: String::new() }).collect();
+    let (members, are) = if budget == 1 { ("member", "is") } else { ("members", "are") };
+    let promise = format!("R1 at most {budget} {members} of {group} {are} drained, rebooting or under a command");
+    let outages: Vec<Outage> = counted(disruptions, group)
+        .map(|it| Outage { member: it.node.to_owned(), from: it.from, to: it.to, why: String::new() })
+        .collect();
     match widest(&outages) {
         (_, _, None) => Verdict::unknown(&promise, "no running member was disrupted"),
         (count, members, Some(at)) if count > budget => {
@@ -63,6 +64,11 @@ pub fn check_disruptions(disruptions: &[Disruption], group: &str, budget: usize)
         }
         _ => Verdict::held(&promise, format!("{} disruptions", outages.len())),
     }
+}
+
+/// The disruptions that a group's budgets must have counted.
+pub(super) fn counted<'a>(disruptions: &'a [Disruption<'a>], group: &str) -> impl Iterator<Item = &'a Disruption<'a>> {
+    disruptions.iter().filter(move |it| it.group == group && it.had_served && !it.is_revoked)
 }
 
 #[cfg(test)]

@@ -18,12 +18,14 @@ use crate::hosts::host::{Host, link_program};
 use crate::hosts::reboots::Reboots;
 use crate::hosts::secure::Admin;
 use crate::hosts::sight::Lookout;
+use crate::hosts::switches::Switches;
 use crate::peer::PeerConfig;
 use crate::power::disk::Durability;
 use crate::power::machine::{End, Machine, Plan};
 use crate::power::network;
 use crate::sample;
 use crate::witness::Witness;
+use crate::workload::budgets;
 
 /// The first node's number in the network; the peers' begin at 1.
 const FIRST_NODE: u8 = 11;
@@ -46,6 +48,8 @@ pub struct Layout {
     pub peer_count: usize,
     /// The number of nodes.
     pub node_count: usize,
+    /// Whether the nodes have zones and replica sets instead of a second service.
+    pub has_zones: bool,
     /// Whether a directory entry is durable only after its folder is synced.
     pub strict: bool,
     /// Whether the cluster uses mutual TLS and roles.
@@ -92,9 +96,20 @@ impl Layout {
         let doors = peers.iter().map(|peer| Door::to(peer.name(), peer.grpc(), tls.as_ref()));
         let doors = doors.collect::<Result<Vec<Door>>>()?;
         let lookout = Lookout::start(&doors, &self.folder.join("sights.jsonl"), clock)?;
-        let (next_release, reboots, to_rebuild) = (builder.next_release, Reboots::default(), Vec::new());
-        let hosts =
-            Hosts { peers, nodes, doors, admin, site, reboots, lookout, witness, ends, next_release, to_rebuild };
+        let hosts = Hosts {
+            peers,
+            nodes,
+            doors,
+            admin,
+            site,
+            reboots: Reboots::default(),
+            switches: Switches::default(),
+            lookout,
+            witness,
+            ends,
+            next_release: builder.next_release,
+            to_rebuild: Vec::new(),
+        };
         hosts.await_recovery().await?;
         Ok((hosts, depot))
     }
@@ -151,7 +166,12 @@ impl<'a> HostBuilder<'a> {
         machine.lay_folder("state")?;
         let state = machine.disk().join("state");
         let mut config = sample::agent_config(machine.name(), endpoints, depot, witness, &state);
-        sample::add_db_service(&mut config, &self.layout.folder.join(SITE));
+        let site = self.layout.folder.join(SITE);
+        if self.layout.has_zones {
+            sample::place(&mut config, &site, budgets::labels_of(machine.name()));
+        } else {
+            sample::add_db_service(&mut config, &site);
+        }
         let mut reboot_command = sample::maintain_command(machine.folder(), witness);
         reboot_command.push("ask-for-reboot".to_owned());
         let data = machine.disk().join("agent");

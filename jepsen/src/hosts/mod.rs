@@ -9,6 +9,7 @@ pub mod layout;
 pub mod reboots;
 pub mod secure;
 pub mod sight;
+pub mod switches;
 pub mod tool;
 
 use std::path::PathBuf;
@@ -25,6 +26,7 @@ use host::Host;
 use reboots::Reboots;
 use secure::Admin;
 use sight::Lookout;
+use switches::Switches;
 
 /// BOUND: the wait for all peers to serve after the faults end. It covers a restart, an election and a catch-up on a
 /// busy machine.
@@ -45,6 +47,8 @@ pub struct Hosts {
     pub site: PathBuf,
     /// The reboots that nodes have asked for.
     pub reboots: Reboots,
+    /// The nodes that clients want switched off or on.
+    pub switches: Switches,
     /// Polls each peer's status.
     pub lookout: Lookout,
     /// Records hook runs and kills.

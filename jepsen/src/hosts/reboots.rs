@@ -26,11 +26,13 @@ pub struct Reboots {
 }
 
 impl Hosts {
-    /// Runs `work`, and meanwhile reboots each node that asks for it. A reboot loses unsynced data.
+    /// Runs `work`, and meanwhile reboots each node that asks for it, and serves the clients' switches. A reboot loses
+    /// unsynced data.
     pub async fn serve_reboots<T>(&mut self, work: impl Future<Output = T>) -> Result<T> {
         let mut work = std::pin::pin!(work);
         loop {
             self.reboot_those_due().await?;
+            self.switch_those_asked_for().await?;
             if let Ok(result) = tokio::time::timeout(EVERY, &mut work).await {
                 return Ok(result);
             }

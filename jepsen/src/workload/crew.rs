@@ -16,6 +16,9 @@ use crate::ops::Kind;
 use crate::ops::book::Book;
 use crate::stored::Settings;
 use crate::workload::Workload;
+use crate::workload::budgets::mover::Mover;
+use crate::workload::budgets::repairer::Repairer;
+use crate::workload::budgets::{self, LastRounds};
 use crate::workload::lock::Caller;
 use crate::workload::maintenance::Maintenance;
 use crate::workload::register::Client;
@@ -43,6 +46,8 @@ pub struct Crew {
     operators: Tasks<Operator>,
     callers: Tasks<Caller>,
     maintenance: Tasks<Maintenance>,
+    movers: Tasks<Result<Mover>>,
+    repairers: Tasks<Result<Repairer>>,
     goal: Arc<AtomicU64>,
 }
 
@@ -89,6 +94,8 @@ impl Crew {
             operators: Tasks::new(),
             callers: Tasks::new(),
             maintenance: Tasks::new(),
+            movers: Tasks::new(),
+            repairers: Tasks::new(),
             goal: Arc::default(),
         };
         tokio::time::timeout(BEGINS_WITHIN, wait_for_feature_level(hosts))
@@ -134,10 +141,19 @@ impl Crew {
             let maintenance = Maintenance::new(&doors, &hosts.site, seed);
             tokio::try_join!(operator.roll(Change::Update), maintenance.prepare(&depot))?;
             self.maintenance.start(|stop| maintenance.work(stop));
-            for node in &hosts.nodes {
-                let caller = Caller::new(node, &hosts.witness, &self.book, seed);
-                self.callers.start(|stop| caller.work(stop));
+            self.start_callers(hosts);
+        } else if workloads.contains(&Workload::Budgets) {
+            let mover = Mover::new(&doors, &hosts.site, &self.book, seed)?;
+            let repairer = Repairer::new(&doors, hosts.switches.switch(), &self.book, seed);
+            budgets::prepare(&mut operator).await?;
+            // A run without time for faults has only the last rounds.
+            if self.settings.time_limit_s == 0 {
+                let stops = [&self.operators.stop, &self.callers.stop, &self.movers.stop, &self.repairers.stop];
+                stops.iter().for_each(|stop| _ = stop.send_replace(true));
             }
+            self.movers.start(|stop| mover.work(stop));
+            self.repairers.start(|stop| repairer.work(stop));
+            self.start_callers(hosts);
         } else {
             operator.roll(Change::Update).await?;
         }
@@ -145,9 +161,24 @@ impl Crew {
         Ok(())
     }
 
+    fn start_callers(&mut self, hosts: &Hosts) {
+        for node in &hosts.nodes {
+            let caller = Caller::new(node, &hosts.witness, &self.book, self.settings.seed);
+            self.callers.start(|stop| caller.work(stop));
+        }
+    }
+
     /// Ends the work that is under way, and then runs the last rounds of the workloads.
     async fn finish_on_nodes(&mut self, operator: &mut Operator, maintenance: Option<Maintenance>) -> Result<()> {
+        // A rollout may be waiting for the machine under repair.
+        let (mut movers, mut repairers) =
+            tokio::try_join!(self.movers.stop(rollout::ENDS_WITHIN), self.repairers.stop(rollout::ENDS_WITHIN))?;
         let (callers, ()) = tokio::try_join!(self.callers.stop(rollout::ENDS_WITHIN), operator.finish_rollout())?;
+        if let Some((mover, repairer)) = movers.pop().zip(repairers.pop()) {
+            return LastRounds { api: operator.api(), operator, mover: mover?, repairer: repairer?, callers }
+                .play()
+                .await;
+        }
         if self.settings.workloads.contains(&Workload::Rollout) {
             operator.finish().await?;
         }

@@ -61,6 +61,11 @@ impl Caller {
         }
     }
 
+    /// The name of its node.
+    pub fn node(&self) -> &str {
+        &self.node
+    }
+
     /// Calls at random until `stop` is set. It never interrupts a call.
     pub async fn work(mut self, mut stop: watch::Receiver<bool>) -> Self {
         loop {

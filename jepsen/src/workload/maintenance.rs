@@ -95,16 +95,16 @@ impl Maintenance {
     /// at the same time.
     pub async fn finish(&self, operator: &mut Operator, callers: Vec<Caller>) -> Result<()> {
         operator.roll_if_needed(Change::Restart).await?;
-        self.await_idle().await?;
+        await_idle(&self.api).await?;
         LAST_SETBACKS.iter().for_each(|(hook, codes)| self.plan(DB_GROUP, hook, codes));
         let mut calls = JoinSet::new();
         for (caller, kind) in callers.into_iter().zip(KINDS.into_iter().cycle()) {
             calls.spawn(async move { caller.finish(kind).await });
         }
         calls.join_all().await.into_iter().collect::<Result<()>>()?;
-        self.await_idle().await?;
+        await_idle(&self.api).await?;
         operator.roll_if_needed(Change::Reboot).await?;
-        self.await_idle().await
+        await_idle(&self.api).await
     }
 
     /// Sets the exit codes of the hook's next calls, on whichever nodes they happen.
@@ -112,19 +112,19 @@ impl Maintenance {
         // The coverage check reports a run without setbacks.
         let _ = std::fs::write(self.site.join(format!("{group}.{hook}")), format!("{codes}\n"));
     }
+}
 
-    /// Waits until no node has a token or a lock.
-    async fn await_idle(&self) -> Result<()> {
-        let deadline = Instant::now() + ENDS_WITHIN;
-        loop {
-            let listed = self.api.tokens_and_locks().await?;
-            let tokens = listed.tokens.iter().map(|token| format!("{} has a token", token.node_name));
-            let locks = listed.locks.iter().map(|lock| format!("{} has a lock ({})", lock.node_name, lock.waiting_on));
-            match tokens.chain(locks).next() {
-                None => return Ok(()),
-                Some(left) if Instant::now() > deadline => bail!("{left} after {ENDS_WITHIN:?}"),
-                Some(_) => tokio::time::sleep(LOOKS_EVERY).await,
-            }
+/// Waits until no node has a token or a lock.
+pub async fn await_idle(api: &Api) -> Result<()> {
+    let deadline = Instant::now() + ENDS_WITHIN;
+    loop {
+        let listed = api.tokens_and_locks().await?;
+        let tokens = listed.tokens.iter().map(|token| format!("{} has a token", token.node_name));
+        let locks = listed.locks.iter().map(|lock| format!("{} has a lock ({})", lock.node_name, lock.waiting_on));
+        match tokens.chain(locks).next() {
+            None => return Ok(()),
+            Some(left) if Instant::now() > deadline => bail!("{left} after {ENDS_WITHIN:?}"),
+            Some(_) => tokio::time::sleep(LOOKS_EVERY).await,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The clients of a run, one workload per module.
 
 pub mod access;
+pub mod budgets;
 pub mod crew;
 pub mod lock;
 pub mod maintenance;
@@ -25,11 +26,14 @@ pub enum Workload {
     Maintenance,
     /// Uploads, downloads and removals of stored releases
     Releases,
+    /// Updates, restarts and locks of six nodes in two zones, with replicas that move and machines under repair
+    Budgets,
 }
 
 impl Workload {
     /// All of them.
-    pub const ALL: [Self; 5] = [Self::Register, Self::Watch, Self::Rollout, Self::Maintenance, Self::Releases];
+    pub const ALL: [Self; 6] =
+        [Self::Register, Self::Watch, Self::Rollout, Self::Maintenance, Self::Releases, Self::Budgets];
 
     /// The name on the command line.
     pub fn name(self) -> &'static str {
@@ -39,6 +43,7 @@ impl Workload {
             Self::Rollout => "rollout",
             Self::Maintenance => "maintenance",
             Self::Releases => "releases",
+            Self::Budgets => "budgets",
         }
     }
 
@@ -50,6 +55,7 @@ impl Workload {
             Self::Rollout => &rollout::OPERATIONS,
             Self::Maintenance => &maintenance::OPERATIONS,
             Self::Releases => &releases::OPERATIONS,
+            Self::Budgets => &budgets::OPERATIONS,
         }
     }
 
@@ -57,7 +63,7 @@ impl Workload {
     pub fn needs_nodes(self) -> bool {
         match self {
             Self::Register | Self::Watch | Self::Releases => false,
-            Self::Rollout | Self::Maintenance => true,
+            Self::Rollout | Self::Maintenance | Self::Budgets => true,
         }
     }
 }

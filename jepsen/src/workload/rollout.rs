@@ -1,6 +1,6 @@
 //! The rollout workload. An operator starts rollouts, and pauses, resumes, stops, aborts and retries them at random.
-//! The sample service's hooks report to the witness. With the maintenance workload, the operator also starts restarts
-//! and reboots.
+//! The sample service's hooks report to the witness. With the maintenance or budgets workload, the operator also starts
+//! restarts and reboots.
 
 use std::time::Duration;
 
@@ -19,6 +19,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
+use crate::api::Api;
 use crate::depot::Depot;
 use crate::hosts::door::{Door, within};
 use crate::ops::book::{Book, Entry};
@@ -43,7 +44,7 @@ pub const MIN_HEALTHY_TIME: Duration = Duration::from_millis(300);
 const BROKEN: u32 = 10;
 
 /// BOUND: one try.
-const TRY_FOR: Duration = Duration::from_secs(2);
+pub(super) const TRY_FOR: Duration = Duration::from_secs(2);
 
 /// BOUND: tries of one request, all with the same id.
 const TRIES: usize = 3;
@@ -134,6 +135,11 @@ impl Operator {
         }
     }
 
+    /// A client with the operator's rights, whose calls are not recorded.
+    pub fn api(&self) -> Api {
+        Api::with_channels(self.doors.iter().map(|door| door.channel.clone()).collect())
+    }
+
     /// Declares the group and waits for its nodes.
     pub async fn prepare(&mut self, nodes: usize) -> Result<()> {
         let deadline = Instant::now() + MEMBERS_WITHIN;
@@ -175,15 +181,19 @@ impl Operator {
     /// Like [`Self::roll`], unless such a rollout has already succeeded. If the latest rollout did not succeed, it may
     /// have left a service down, so another must run.
     pub async fn roll_if_needed(&mut self, change: Change) -> Result<()> {
-        let is_settled = self.look().await.is_some_and(|seen| seen.status == "succeeded");
-        if is_settled && succeeded_count(&self.book.ops(), change.operation()) > 0 {
+        if self.is_settled().await && succeeded_count(&self.book.ops(), change.operation()) > 0 {
             return Ok(());
         }
         self.roll(change).await
     }
 
+    /// Whether the latest rollout has succeeded.
+    pub async fn is_settled(&mut self) -> bool {
+        self.look().await.is_some_and(|seen| seen.status == "succeeded")
+    }
+
     fn choose_change(&mut self) -> Change {
-        let has = |workload| self.workloads.contains(&workload);
+        let has = |workload| self.workloads.contains(&workload) || self.workloads.contains(&Workload::Budgets);
         if has(Workload::Maintenance) && (!has(Workload::Rollout) || self.random.random_bool(0.5)) {
             return if self.random.random_bool(0.5) { Change::Restart } else { Change::Reboot };
         }
@@ -232,7 +242,8 @@ impl Operator {
         }
     }
 
-    async fn start(&mut self, change: Change) -> Option<String> {
+    /// Starts a rollout, and returns its id.
+    pub async fn start(&mut self, change: Change) -> Option<String> {
         self.releases += 1;
         let target = match change {
             Change::Update => sample::add_soak_release(&self.depot, self.releases).ok()?,
@@ -417,12 +428,12 @@ fn steered(rollout: &v1::Rollout, revision: Option<u64>) -> Steered {
     }
 }
 
-fn options(request_id: &str) -> v1::WriteOptions {
+pub(super) fn options(request_id: &str) -> v1::WriteOptions {
     let (reason, request_id) = (request_id.to_owned(), request_id.to_owned());
     v1::WriteOptions { reason, request_id, expected_revision: 0, actor: OPERATOR.to_owned() }
 }
 
-async fn within_try<T>(call: impl Future<Output = Result<tonic::Response<T>, Status>>) -> Result<T, Status> {
+pub(super) async fn within_try<T>(call: impl Future<Output = Result<tonic::Response<T>, Status>>) -> Result<T, Status> {
     match tokio::time::timeout(TRY_FOR, call).await {
         Ok(answer) => Ok(answer?.into_inner()),
         Err(_) => Err(Status::deadline_exceeded("no answer in time")),

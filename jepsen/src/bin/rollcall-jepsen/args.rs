@@ -7,7 +7,10 @@ use rollcall_jepsen::nemesis::Fault;
 use rollcall_jepsen::nemesis::late::Delayer;
 use rollcall_jepsen::power::first::FirstProcess;
 use rollcall_jepsen::power::keeper::Keeper;
-use rollcall_jepsen::workload::{Plant, Workload};
+use rollcall_jepsen::workload::{Plant, Workload, budgets};
+
+/// The default number of nodes.
+const NODES: usize = 3;
 
 /// Runs a real cluster under overlapping faults and checks it from outside.
 #[derive(Debug, Parser)]
@@ -19,6 +22,7 @@ Examples:
   rollcall-jepsen run --workload register --nemesis kill --time-limit 60
   rollcall-jepsen run --workload register --nemesis all --time-limit 300 --seed 7
   rollcall-jepsen run --workload rollout,maintenance --nemesis all --secure
+  rollcall-jepsen run --workload budgets --nemesis all
   rollcall-jepsen run --full --seed 7
   rollcall-jepsen check target/jepsen/latest
   rollcall-jepsen minimise target/jepsen/latest
@@ -69,7 +73,7 @@ pub enum Command {
 /// A run.
 #[derive(Debug, Clone, ClapArgs)]
 pub struct Run {
-    /// Everything for half an hour: all workloads, all faults, more clients
+    /// Everything for half an hour: all workloads but `budgets`, all faults, more clients
     #[arg(long, conflicts_with_all = ["workload", "nemesis", "time_limit", "clients", "rate"])]
     pub full: bool,
 
@@ -93,9 +97,9 @@ pub struct Run {
     #[arg(long, value_name = "N", default_value_t = 3)]
     pub peers: usize,
 
-    /// How many nodes, if a workload needs them
-    #[arg(long, value_name = "N", default_value_t = 3)]
-    pub nodes: usize,
+    /// How many nodes, if a workload needs them [default: 3, and 6 for `budgets`]
+    #[arg(long, value_name = "N")]
+    pub nodes: Option<usize>,
 
     /// How many clients
     #[arg(long, value_name = "N", default_value_t = 8)]
@@ -138,13 +142,30 @@ impl Run {
     /// Expands `--full`.
     pub fn spelled_out(mut self) -> Self {
         if self.full {
-            self.workload = Workload::ALL.to_vec();
+            self.workload = Workload::ALL.into_iter().filter(|workload| *workload != Workload::Budgets).collect();
             self.nemesis = vec!["all".to_owned()];
             self.time_limit = 1_800;
             self.clients = 12;
             self.rate = 20;
         }
         self
+    }
+
+    /// The number of nodes. Fails if the workloads can't share them.
+    pub fn node_count(&self) -> anyhow::Result<usize> {
+        let on_nodes = || self.workload.iter().filter(|workload| workload.needs_nodes());
+        if !self.workload.contains(&Workload::Budgets) {
+            return Ok(if on_nodes().next().is_some() { self.nodes.unwrap_or(NODES) } else { 0 });
+        }
+        if let Some(other) = on_nodes().find(|workload| **workload != Workload::Budgets) {
+            anyhow::bail!("`budgets` and `{}` need different limits on the same nodes; run them apart", other.name());
+        }
+        let count = budgets::MEMBERS.len();
+        anyhow::ensure!(
+            self.nodes.is_none_or(|nodes| nodes == count),
+            "`budgets` has {count} nodes; leave out --nodes"
+        );
+        Ok(count)
     }
 
     /// The requested faults. Fails for an unknown name, or for a fault that needs nodes in a run without any.

@@ -32,10 +32,10 @@ const HEALED_WITHIN: Duration = Duration::from_secs(600);
 
 /// Runs in new namespaces, so that no process outlives the run.
 pub fn run_apart(run: &Run) -> Result<Outcome> {
-    let faults = run.faults()?;
+    let settings = settings(run)?;
     apart::live_apart()?;
     network::set_up()?;
-    tokio::runtime::Runtime::new()?.block_on(run_and_check(run, faults))
+    tokio::runtime::Runtime::new()?.block_on(run_and_check(run, settings))
 }
 
 /// Checks a stored run and prints the verdicts.
@@ -54,10 +54,9 @@ pub fn conclude(stored: &Stored, screen: &Screen) -> Result<Outcome> {
     Ok(results.outcome)
 }
 
-async fn run_and_check(run: &Run, faults: Vec<Fault>) -> Result<Outcome> {
+async fn run_and_check(run: &Run, settings: Settings) -> Result<Outcome> {
     let clock = Clock::start();
     let screen = Screen::new(clock);
-    let settings = settings(run, faults);
     let schedule = match &run.schedule {
         Some(path) => schedule::load(path)?,
         None => schedule::draw(&settings.faults, Duration::from_secs(settings.time_limit_s), settings.seed),
@@ -81,6 +80,7 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
         folder: folder.to_path_buf(),
         peer_count: settings.peers,
         node_count: settings.nodes,
+        has_zones: settings.workloads.contains(&Workload::Budgets),
         strict: settings.strict,
         secure: settings.secure,
         faketime: moves_clocks.then(clock::library).flatten(),
@@ -159,19 +159,18 @@ async fn wait_for_traffic(book: &Book, floor: usize) -> Result<()> {
     tokio::time::timeout(TRAFFIC_WITHIN, enough).await.context("there is too little traffic")
 }
 
-fn settings(run: &Run, faults: Vec<Fault>) -> Settings {
+fn settings(run: &Run) -> Result<Settings> {
     // Every run includes the register workload, which shows whether the peers serve.
     let mut workloads = [&[Workload::Register], &run.workload[..]].concat();
     workloads.sort();
     workloads.dedup();
-    let nodes = if workloads.iter().any(|workload| workload.needs_nodes()) { run.nodes } else { 0 };
-    Settings {
+    Ok(Settings {
         workloads,
-        faults,
+        faults: run.faults()?,
         time_limit_s: run.time_limit,
         seed: run.seed.unwrap_or_else(|| u64::from(rand::random::<u16>())),
         peers: run.peers,
-        nodes,
+        nodes: run.node_count()?,
         clients: run.clients,
         keys: run.keys,
         rate: run.rate,
@@ -179,7 +178,7 @@ fn settings(run: &Run, faults: Vec<Fault>) -> Settings {
         secure: run.secure,
         plant: run.plant,
         plant_in_peers: run.plant_in_peers.clone(),
-    }
+    })
 }
 
 /// Creates a folder for the run and points the `latest` link at it.
