@@ -34,6 +34,6 @@ scenarios! {
     patroni: rolls_without_losing_a_write, checks_refuse;
     postgresql: rolls_without_losing_a_write, checks_refuse;
     query: offers_what_apt_would_install, refresh_waits_for_the_lock_and_names_problems;
-    redis: rolls_without_losing_a_write, checks_refuse;
+    redis: rolls_without_losing_a_write, checks_refuse, shards_work_side_by_side;
     settings: every_setting_stays_text, agent_checks_the_types, root_opens_nothing_that_others_choose;
 }

@@ -2,6 +2,7 @@
 
 import importlib
 import os
+import re
 import sys
 from typing import List, Tuple
 
@@ -19,13 +20,17 @@ DEMOTING = DATA / "demoting"
 
 
 def health(member: Member) -> Result:
-    """Also prints a line with the versions, before the verdict."""
+    """Also prints a line with the versions and one with the cluster's name, before the verdict."""
     code, status = member.get("/leader")
     member.config.remember_environment()
     number = status.get("server_version")
     if number:
         parts = divmod(number, 10000) if number >= 100000 else (number // 10000, number // 100 % 100, number % 100)
         print("versions", ".".join(map(str, parts)), status["patroni"]["version"], version_in_bin_dir())
+    scope = lookup(status, "patroni.scope")
+    if scope:
+        # A comma or a space would separate two sets.
+        print("scope", re.sub(r"[^\w.-]", "_", str(scope), flags=re.ASCII)[:200])
     return judge(member, code, status)
 
 

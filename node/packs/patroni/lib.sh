@@ -9,8 +9,8 @@ require_paths config_file
 # With a unit, config.py asks the process and the unit.
 [ -n "$unit" ] || : "${config_file:=/etc/patroni/config.yml}"
 
-# check NAME: runs a function of checks.py, and sets $verdict, $message and $versions. Patroni's own Python has the
-# modules for YAML and PostgreSQL.
+# check NAME: runs a function of checks.py, and sets $verdict, $message, $versions and $scope. Patroni's own Python has
+# the modules for YAML and PostgreSQL.
 check() {
     program=$(command -v patroni) && read -r python <"$program" || python=
     case $python in "#!"*python*) python=${python#??} ;; *) python=python3 ;; esac
@@ -21,9 +21,11 @@ check() {
         # shellcheck disable=SC2086 # The interpreter may have an argument.
         $python -B "$ROLLCALL_PKG_PATH/checks.py" "$1"
     ) || message="unknown checks.py failed: see the hook's log"
-    versions=
+    versions='' scope=''
     # shellcheck disable=SC2034 # Only the health check reads it.
     case $message in "versions "*) take_line && versions=${line#* } ;; esac
+    # shellcheck disable=SC2034 # Only the health check reads it.
+    case $message in "scope "*) take_line && scope=${line#* } ;; esac
     verdict=${message%% *} message=${message#* }
 }
 

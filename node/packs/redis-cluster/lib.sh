@@ -13,6 +13,7 @@ require_paths config_file
 
 own=$host:$port
 cr=$(printf '\r')
+moving_slots="a slot is being moved: finish the resharding, or run redis-cli --cluster fix"
 # INFO shows this path, and with it the release that a server runs.
 # shellcheck disable=SC2034 # The hooks init and run use it.
 rendered_config=$data/etc/${ROLLCALL_PKG_IDENT##*/}/redis.conf
@@ -24,6 +25,7 @@ read_state() {
     problem='' role='' running_version='' uptime=0 loading=0 saving=0 disk_error='' offset=0 replicas=''
     primary='' link=none syncing=0 cluster='' known_nodes=0 slots_assigned=0 slots_ok=0 myself='' peers=''
     product=Redis process_id='' executable='' loaded_file='' clock_us='' good_replicas='' pongs=0
+    primary_count=0 vote_requests=0 votes=0
     reply=$(redis "$1" 'INFO
 CLUSTER INFO
 CLUSTER NODES')
@@ -36,6 +38,7 @@ CLUSTER NODES')
         case $line in
             # These go into arithmetic, where bash would run a command in them.
             server_time_usec:*[!0-9]* | *_offset:*[!0-9]* | *_good_slaves:*[!0-9]* | *_received:*[!0-9]*) ;;
+            cluster_size:*[!0-9]* | *_sent:*[!0-9]*) ;;
             redis_version:*) running_version=$value ;;
             # Valkey's redis_version is always 7.2.4, and comes first.
             valkey_version:*) product=Valkey running_version=$value ;;
@@ -60,6 +63,9 @@ CLUSTER NODES')
             cluster_slots_assigned:*) slots_assigned=$value ;;
             cluster_slots_ok:*) slots_ok=$value ;;
             cluster_stats_messages_pong_received:*) pongs=$value ;;
+            cluster_size:*) primary_count=$value ;;
+            cluster_stats_messages_auth-req_sent:*) vote_requests=$value ;;
+            cluster_stats_messages_auth-ack_received:*) votes=$value ;;
             *" myself,"*) myself=$line ;;
             *:*@*" "*connected*) peers=$peers$line$newline ;;
             NOAUTH* | WRONGPASS*) : "${problem:=the password is wrong or missing: check password_file}" ;;

@@ -12,10 +12,26 @@ $peers
 PEERS
 }
 
+# find_node_line PATTERN [PATTERN]: sets $node_line to the first line of CLUSTER NODES that matches.
+find_node_line() {
+    set -f
+    default_ifs=$IFS IFS=$newline
+    for node_line in $myself $peers ""; do
+        # shellcheck disable=SC2254 # The arguments are patterns.
+        case $node_line in $1 | ${2:-$1}) break ;; esac
+    done
+    IFS=$default_ifs
+    set +f
+    [ -n "$node_line" ]
+}
+
 # Sets $broken to the ids of the members that do not answer on the cluster bus. $link_count and $broken_count leave out
-# those that the cluster has agreed are down, because their silence says nothing about this member.
+# those whose silence says nothing about this member: the cluster has agreed that they are down, or they are in another
+# shard and have no slots, so a step may be restarting them.
 read_links() {
     broken='' link_count=0 broken_count=0
+    shard_primary=${myself#* * * } && shard_primary=${shard_primary%% *}
+    [ "$shard_primary" != - ] || shard_primary=${myself%% *}
     # A ping stays pending until its answer arrives. A server that has had no answer yet gets no time for one.
     overdue_ms=$((${clock_us:-$(date +%s%6N)} / 1000 - (pongs > 0 ? 2000 : 0)))
     for_each_peer read_link
@@ -27,6 +43,7 @@ read_link() {
         is_broken=1 broken="$broken $1"
     fi
     case ,$3, in *,fail,* | *,noaddr,* | *,handshake,*) return ;; esac
+    [ $# -gt 8 ] || [ "$1" = "$shard_primary" ] || [ "$4" = "$shard_primary" ] || return 0
     link_count=$((link_count + 1)) broken_count=$((broken_count + is_broken))
 }
 
@@ -74,13 +91,15 @@ refuse_below() {
         refuse min-replicas "$1 would refuse writes: min-replicas-to-write is $2, and $3 would be left: add a replica"
 }
 
-# This replica stays while its primary needs it to accept writes. Replaces the state with the primary's.
+# This replica stays while its primary needs it to accept writes, or moves a slot. Replaces the state with the primary's.
 require_spare_replica() {
     own_id=${myself%% *} own_link=$link needing=$primary has_limit=$good_replicas
     if ! read_state "$needing"; then
         [ -z "$has_limit" ] || refuse min-replicas "min-replicas-to-write is set, and $problem"
         return 0
     fi
+    # The shard's name may change with its slots.
+    ! is_moving_slots || state_unknown "$moving_slots"
     [ -n "$good_replicas" ] && owns_slots || return 0
     find_replicas_in_sync "$own_id"
     [ "$own_link" != up ] || good_replicas=$((good_replicas - 1))

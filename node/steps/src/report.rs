@@ -1,6 +1,6 @@
 //! The reports that an agent sends, and the coordinator's reply.
 
-use rollcall_ident::{Digest, Fence, GroupName, ReleaseIdent, RolloutId};
+use rollcall_ident::{Digest, Fence, GroupName, ReleaseIdent, RolloutId, SetNames};
 
 use crate::{FailureReason, Health, Hook, Instance, LockClaim, Milestone, Stage, StepOpened};
 
@@ -104,6 +104,8 @@ pub struct ServiceFacts {
     pub dependents: Vec<String>,
     /// The node's groups to which some of these units belong.
     pub dependent_groups: Vec<GroupName>,
+    /// Its replica sets, or why they are unreadable. `None` if it names none.
+    pub sets: Option<Result<SetNames, String>>,
 }
 
 impl ServiceStatus {

@@ -1,5 +1,6 @@
 //! Converts the agent's reports for sending.
 
+use rollcall_ident::SetNames;
 use rollcall_proto::v1;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_steps::{
@@ -47,9 +48,18 @@ pub fn service_status(status: ServiceStatus) -> v1::ServiceStatus {
 }
 
 fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
-    let ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups } = facts;
+    let ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups, sets } =
+        facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
-    v1::ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups }
+    let sets = sets.map(set_list);
+    v1::ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups, sets }
+}
+
+fn set_list(sets: Result<SetNames, String>) -> v1::SetList {
+    match sets {
+        Ok(names) => v1::SetList { names: names.as_slice().to_vec(), ..Default::default() },
+        Err(problem) => v1::SetList { problem, ..Default::default() },
+    }
 }
 
 fn download_report(download: DownloadReport) -> v1::DownloadReport {

@@ -42,8 +42,9 @@ rolls_without_losing_a_write() {
     set_up
     pack 1 options=ETCD_QUOTA_BACKEND_BYTES=100000000
     pack 2 options=ETCD_QUOTA_BACKEND_BYTES=200000000
-    start_agents 3 ""
+    start_agents 3 "max_unavailable_per_set = 1"
     roll 1
+    assert_set "$(printf cluster-%x "$(ctl endpoint status -w fields | sed -n 's/^"ClusterID" : //p')")" 3
     update_and_roll_back_under_load etcd 127.0.0.1:237{1..3}
     local snapshots=(node-1/svc/db.default/data/snapshots/*)
     [ ${#snapshots[@]} = 2 ] || die "expected one snapshot per rollout: ${snapshots[*]}"

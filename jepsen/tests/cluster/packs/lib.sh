@@ -108,6 +108,11 @@ await_rollout() {
     rollcall rollout status db.default --watch --timeout "$((${PATIENCE:-120} * 2))s" || die "$(rollcall explain db.default)"
 }
 
+# assert_set NAME COUNT: this many members report this replica set, and no other.
+assert_set() {
+    eventually prints "^$2\$" count_members ".sets.names == [\"$1\"]"
+}
+
 # update_and_roll_back_under_load CLIENT ADDRESS…: goes to release 2 and back. The test file defines assert_runs RELEASE.
 update_and_roll_back_under_load() {
     : >acknowledged

@@ -63,8 +63,9 @@ rolls_without_losing_a_write() {
     set_up
     pack 1
     pack 2 "options=postgresql: {parameters: {shared_buffers: 20MB}}"
-    start_agents 2 ""
+    start_agents 2 "max_unavailable_per_set = 1"
     roll 1
+    assert_set test 2
     update_and_roll_back_under_load postgresql 127.0.0.1:543{1,2}
     prints "received switchover request" cat node-1/svc/db.default/logs/run.log
     prints "received switchover request" cat node-2/svc/db.default/logs/run.log

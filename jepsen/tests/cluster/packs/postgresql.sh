@@ -31,13 +31,14 @@ assert_runs() {
 rolls_without_losing_a_write() {
     pack 1 "options=shared_buffers = 10MB"
     pack 2 "options=shared_buffers = 20MB"
-    start_agents 1 ""
+    start_agents 1 "max_unavailable_per_set = 1"
     roll 1
     sql node-1/svc/db.default/data "ALTER USER postgres PASSWORD \$\$$PASSWORD\$\$"
     create_standby node-1/svc/db.default/data
     start_agent 2
     eventually prints '^2$' count_members '.health == "healthy"'
     await_rollout
+    assert_set "cluster-$(sql data-2 "SELECT system_identifier FROM pg_control_system()")" 2
     update_and_roll_back_under_load postgresql 127.0.0.1:5432
     # One for the base backup, and one for each drain.
     prints '^3$' grep -c "checkpoint starting: immediate force wait" node-1/svc/db.default/logs/run.log

@@ -1,12 +1,13 @@
 # Two shards with AUTH and TLS. Primary 1 has the replicas 3 and 5, and primary 2 has replica 4.
 PACK=redis-cluster SERVICE_USER=redis
+tls=(--tls --cacert cert.pem --cert cert.pem --key key.pem)
 
 node_config() {
     echo "port=700$1"
 }
 
 redis() {
-    REDISCLI_AUTH=$PASSWORD redis-cli -e --tls --cacert cert.pem --cert cert.pem --key key.pem -p "700$1" "${@:2}"
+    REDISCLI_AUTH=$PASSWORD redis-cli -e "${tls[@]}" -p "700$1" "${@:2}"
 }
 
 pack_redis() {
@@ -38,16 +39,25 @@ assert_runs() {
     prints '^5$' pgrep -c -u redis -f '^redis-server.*cluster'
 }
 
+# reports N SET VOTERS: whatever the member's health is.
+reports() {
+    local output
+    output=$(hook "$1" health-check) || true
+    [[ $output = *$'\n'"status sets=$2"$'\n'"status voters=$3"$'\n'* ]] || die "member $1 should report $2 and $3: $output"
+}
+
 rolls_without_losing_a_write() {
     make_certificate
     # Without persistence, only the handover keeps the writes.
     pack_redis 1 "options=appendonly no" 'options=save ""'
     pack_redis 2 "options=appendonly no" 'options=save ""'
-    start_agents 5 'on_warning = "pass"'
+    start_agents 5 $'on_warning = "pass"\nmax_unavailable_per_set = 1'
     roll 1
     form_cluster
     eventually prints '^2$' count_members '.primary and .health == "healthy"'
     update_and_roll_back_under_load redis 127.0.0.1:700{1..5}
+    assert_set shard-0 3
+    assert_set shard-8192 2
 }
 
 checks_refuse() {
@@ -58,9 +68,12 @@ checks_refuse() {
     says 0 "the server is down" 1 drain
     start 1 2 3 4 5
     eventually says 0 "no cluster has been formed" 1 health-check
+    reports 1 "empty-$(redis 1 cluster myid)" 0
     form_cluster
     eventually says 0 "2 replica" 1 health-check
     eventually says 0 "in sync" 4 health-check
+    # Two primaries can spare none, and must not block their updates.
+    reports 1 shard-0 0
     assert_arguments_hold_no_password redis-cli 1 health-check
     check_settings
     check_busy_server
@@ -132,6 +145,8 @@ check_full_copy() {
 check_slots() {
     redis 1 cluster setslot 0 migrating "$(redis 2 cluster myid)"
     says 75 "a slot is being moved" 1 ready-to-update
+    says 75 "a slot is being moved" 3 ready-to-update
+    reports 1 shard-0 0
     redis 1 cluster setslot 0 stable
     # A replica may miss the slot's return, so this uses the primary that never hands over.
     redis 2 cluster delslots 16383
@@ -197,4 +212,91 @@ check_lost_members() {
     says 2 "it was in a cluster before" 4 health-check
     kill -STOP "${servers[3]}"
     says 75 "no answer" 3 drain
+}
+
+# Three shards without TLS. Primary N has the replicas N + 3 and N + 6.
+SHARDS=([1]=shard-0 [2]=shard-5000 [0]=shard-10000)
+
+shards_work_side_by_side() {
+    tls=()
+    pack 1 password_file=$SITE/password "options=repl-diskless-sync-delay 0" "options=appendonly no"
+    start {1..9}
+    form_three_shards
+    for node in {1..9}; do
+        reports $node "${SHARDS[node % 3]}" $((node <= 3 ? 3 : 0))
+    done
+    check_handovers_take_turns
+    check_shard_without_owner
+    check_other_shards_restart
+    check_lost_election
+}
+
+form_three_shards() {
+    for node in {1..9}; do
+        eventually redis $node cluster set-config-epoch $node
+    done
+    redis 1 cluster addslotsrange 0 4999 16000 16383
+    redis 2 cluster addslotsrange 5000 9999
+    redis 3 cluster addslotsrange 10000 15999
+    for node in {1..9}; do
+        seq -f 'cluster meet 127.0.0.1 700%g' 9 | redis $node
+    done
+    for node in {4..9}; do
+        eventually redis $node cluster replicate "$(redis $(((node - 1) % 3 + 1)) cluster myid)"
+    done
+    for node in {1..9}; do
+        eventually prints "(slave.*){6}" redis $node cluster nodes
+    done
+    for node in 1 2 3; do
+        eventually says 0 "2 replica" $node health-check
+    done
+} >/dev/null
+
+check_handovers_take_turns() {
+    local key='rollcall:handover:{06S}' drains=() drain
+    redis 1 set "$key" other
+    says 75 "waiting for the handover of another shard" 2 drain
+    prints '^master' redis 2 role
+    redis 1 del "$key"
+
+    for node in 1 2 3; do
+        redis $((node + 6)) config set cluster-replica-no-failover yes
+        eventually says 0 "handed over to 127.0.0.1:700$((node + 3))" $node drain &
+        drains+=($!)
+    done
+    for drain in "${drains[@]}"; do wait "$drain"; done
+    ! grep "auth denied\|failover timed out" server-*.log || die "the elections have collided"
+    prints '^0$' redis 4 exists "$key"
+    for node in {1..9}; do
+        reports $node "${SHARDS[node % 3]}" $((node >= 4 && node <= 6 ? 3 : 0))
+    done
+}
+
+# As in the moment of a handover when a member has heard only from the old primary.
+check_shard_without_owner() {
+    redis 5 cluster delslotsrange 5000 9999
+    reports 5 shard-5000 0
+    redis 5 cluster addslotsrange 5000 9999
+}
+
+check_other_shards_restart() {
+    for node in 2 3 8 9; do stop $node; done
+    eventually prints "(disconnected.*){4}" redis 1 cluster nodes
+    eventually says 0 "in sync" 1 health-check
+    says 0 "" 1 ready-to-update
+    says 0 "" 4 ready-to-update
+}
+
+# The other two primaries are down during the election, so they never vote in it.
+check_lost_election() {
+    says 0 "" 1 undrain
+    for node in 5 6; do stop $node; done
+    says 75 "7001 has not won the election" 4 drain
+    start 5 6
+    eventually says 75 "no replica can take over.*has lost an election" 4 drain
+    prints '^1$' grep -c "failover user request accepted" server-1.log
+    # Without the right to set the key, the handover still works.
+    redis 4 acl setuser default -set
+    redis 7 config set cluster-replica-no-failover no
+    eventually says 0 "handed over to 127.0.0.1:7007" 4 drain
 }

@@ -21,7 +21,7 @@
 //!     config.toml             the service's `config`, passed to hooks
 //!     config.c42.toml         the same, merged over configuration c42 of the group
 //!     configs/c42.toml        configuration c42 of the group, as received from the coordinator
-//!     status.toml             written by the service: its role
+//!     status.toml             written by the service: its role and replica sets
 //!     data/                   the service's data
 //!     logs/                   output of the hooks and the service
 //! ```

@@ -6,6 +6,7 @@ mod exit;
 mod output;
 mod pipes;
 mod run;
+mod status_lines;
 mod stuck;
 mod survivor;
 
@@ -13,4 +14,5 @@ pub use environment::{HookEnvironment, HookReason, StepFacts};
 pub use exit::{Exit, HookEnd};
 pub use output::{HookOutput, TAIL_BYTES};
 pub use run::{HOOK_TOKEN, HookRun};
+pub use status_lines::{STATUS_LINE_BYTES, StatusLines};
 pub use survivor::wait_for_survivor;

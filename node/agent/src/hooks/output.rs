@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
+use super::StatusLines;
 use crate::disk::append_private;
 
 /// Size of the output tail that a failure event carries.
@@ -49,6 +50,7 @@ pub(super) struct Collector {
     skipped: u64,
     both: Tail,
     out: Tail,
+    status_lines: StatusLines,
 }
 
 /// The output of one run.
@@ -58,16 +60,26 @@ pub struct HookOutput {
     pub tail: String,
     /// The last 4 KiB of stdout.
     pub stdout: String,
+    /// The `status` lines of all of stdout.
+    pub status_lines: StatusLines,
 }
 
 impl HookOutput {
-    /// The value in the last line `status KEY=VALUE` of standard output.
+    /// The value in the last line `status KEY=VALUE` of standard output, up to 4 KiB of it.
     #[must_use]
-    pub fn status(&self, wanted: &str) -> Option<&str> {
-        self.stdout.lines().rev().find_map(|line| {
-            let (key, value) = line.trim().strip_prefix("status ")?.split_once('=')?;
-            (key.trim() == wanted).then_some(value.trim())
-        })
+    pub fn status(&self, key: &str) -> Option<&str> {
+        let value = self.status_lines.get(key)?;
+        let end = (0..=value.len().min(TAIL_BYTES)).rfind(|end| value.is_char_boundary(*end))?;
+        Some(&value[..end])
+    }
+
+    /// The output of a hook that has printed `stdout`.
+    #[cfg(test)]
+    #[must_use]
+    pub fn of(stdout: &str) -> Self {
+        let mut collector = Collector::new(None);
+        stdout.as_bytes().chunks(TAIL_BYTES).for_each(|chunk| collector.push(Stream::Out, chunk));
+        collector.finish()
     }
 }
 
@@ -85,13 +97,19 @@ impl Collector {
         let log = open()
             .inspect_err(|error| tracing::warn!(log = %log.display(), %error, "could not open a hook's log"))
             .ok();
-        Self { log, logged: 0, skipped: 0, both: Tail::default(), out: Tail::default() }
+        Self::new(log)
+    }
+
+    fn new(log: Option<File>) -> Self {
+        let status_lines = StatusLines::default();
+        Self { log, logged: 0, skipped: 0, both: Tail::default(), out: Tail::default(), status_lines }
     }
 
     pub(super) fn push(&mut self, stream: Stream, bytes: &[u8]) {
         self.both.push(bytes);
         if stream == Stream::Out {
             self.out.push(bytes);
+            self.status_lines.push(bytes);
         }
         let room = (RUN_BYTES - self.logged).min(bytes.len());
         if let Some(file) = &mut self.log {
@@ -103,7 +121,8 @@ impl Collector {
     }
 
     pub(super) fn finish(mut self) -> HookOutput {
-        let output = HookOutput { tail: self.both.text(), stdout: self.out.text() };
+        self.status_lines.end_line();
+        let output = HookOutput { tail: self.both.text(), stdout: self.out.text(), status_lines: self.status_lines };
         if let (Some(file), 1..) = (&mut self.log, self.skipped) {
             let _ = writeln!(file, "\n-- {} bytes left out, up to here:\n{}", self.skipped, output.tail);
         }

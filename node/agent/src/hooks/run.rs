@@ -65,7 +65,7 @@ impl HookRun {
             kill_leftovers(&self.log).await;
         }
         let (exit, output) = match stuck_process(&self.log) {
-            Some(pid) => (Exit::TimedOut(self.timeout), HookOutput { tail: describe(pid), stdout: String::new() }),
+            Some(pid) => (Exit::TimedOut(self.timeout), HookOutput { tail: describe(pid), ..HookOutput::default() }),
             None => match self.start().await {
                 Ok((process, pipes)) => self.wait_for_exit(process, pipes, cancel).await,
                 Err(why) => (Exit::NotStarted(why), HookOutput::default()),

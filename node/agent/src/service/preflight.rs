@@ -94,7 +94,7 @@ impl EarlyChecks {
         Ok(end.as_ref().and_then(|end| end.output.status("no_way_back")).unwrap_or_default().to_owned())
     }
 
-    /// ORDER: the cluster must know the health and the role before the prefetch report lets the rollout begin.
+    /// ORDER: the cluster must know the health, the role and the sets before the prefetch report lets the rollout begin.
     async fn report_new_sample(&self, context: &ServiceContext) {
         context.wants_sample.send_replace(true);
         let (mut wanted, mut health) = (context.wants_sample.subscribe(), self.health.clone());
@@ -104,11 +104,12 @@ impl EarlyChecks {
         }
         let is_current = |status: &ServiceStatus| {
             let view = health.borrow();
-            (status.health, status.primary, status.priority, status.facts.voters)
+            (status.health, status.primary, status.priority, &status.facts.sets, status.facts.voters)
                 == (
                     Some(view.health),
                     view.primary,
                     view.priority,
+                    &view.facts.sets,
                     effective_voters(view.facts.voters, *self.target_voters.borrow()),
                 )
         };

@@ -1,7 +1,9 @@
-//! Takes one sample of a service: its health, role, priority and facts.
+//! Takes one sample of a service: its health, role, priority, replica sets and other facts.
 
 mod facts;
 mod role;
+mod sets;
+mod status_file;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +17,8 @@ use crate::package::Release;
 use facts::read_facts;
 pub(super) use facts::read_voters;
 use role::{Role, known_role, read_role};
+use sets::{known_sets, read_sets};
+use status_file::StatusFile;
 
 /// A service without a health check counts as healthy after this much uptime.
 pub(super) const UP_IS_HEALTHY_AFTER: Duration = Duration::from_secs(5);
@@ -39,7 +43,8 @@ pub(super) async fn take_sample(context: &Arc<ServiceContext>, instance: &Instan
         Ok(release) => release,
         Err(error) => {
             let (detail, primary) = (error.to_string(), known_role(&status_file));
-            return Sample { health: Health::Unknown, detail, primary, priority: None, facts: ServiceFacts::default() };
+            let facts = ServiceFacts { sets: known_sets(&status_file), ..ServiceFacts::default() };
+            return Sample { health: Health::Unknown, detail, primary, priority: None, facts };
         }
     };
     // Run both hooks concurrently, so that a hanging `suitability` does not delay the start of the health check.
@@ -50,13 +55,15 @@ pub(super) async fn take_sample(context: &Arc<ServiceContext>, instance: &Instan
         None if up >= UP_IS_HEALTHY_AFTER => (Health::Healthy, String::new()),
         None => (Health::Unknown, "just started; it has no health-check hook".to_owned()),
     };
+    let status_file = StatusFile::load(&status_file);
     let Role { is_primary, problem } = read_role(check.as_ref(), &status_file);
     let detail: Vec<String> = [problem, Some(detail)].into_iter().flatten().filter(|text| !text.is_empty()).collect();
     let detail = detail.join("; ").chars().take(DETAIL_BYTES).collect();
     let priority = suitability
         .filter(|end| end.exit == Exit::Code(0))
         .and_then(|end| parse_priority(last_line(&end.output.stdout)));
-    Sample { health, detail, primary: is_primary, priority, facts: read_facts(check.as_ref(), &release) }
+    let facts = ServiceFacts { sets: read_sets(check.as_ref(), &status_file), ..read_facts(check.as_ref(), &release) };
+    Sample { health, detail, primary: is_primary, priority, facts }
 }
 
 async fn run(context: &Arc<ServiceContext>, release: &Release, hook: Hook) -> Option<HookEnd> {
@@ -98,8 +105,7 @@ mod tests {
     use crate::hooks::HookOutput;
 
     fn end(exit: Exit, tail: &str) -> HookEnd {
-        let output = HookOutput { tail: tail.to_owned(), stdout: tail.to_owned() };
-        HookEnd { exit, output, took: Duration::ZERO }
+        HookEnd { exit, output: HookOutput::of(tail), took: Duration::ZERO }
     }
 
     #[test]

@@ -71,6 +71,76 @@ async fn role_and_priority_are_reported_when_they_change() {
     coordinator.until("the role by file", |said| said.status().unwrap().primary).await;
 }
 
+/// The names and the problem in the last report of sets.
+fn sets(said: &crate::support::Said) -> Option<(&[String], &str)> {
+    let list = said.status()?.facts.as_ref()?.sets.as_ref()?;
+    Some((&list.names, &list.problem))
+}
+
+async fn until_sets(coordinator: &Coordinator, names: &[impl AsRef<str>], problem: &str) {
+    let is_reported = |(found, cause): (&[String], &str)| {
+        found.iter().map(String::as_str).eq(names.iter().map(AsRef::as_ref))
+            && cause.contains(problem)
+            && cause.is_empty() == problem.is_empty()
+    };
+    coordinator.until(&format!("{} sets {problem}", names.len()), |said| sets(said).is_some_and(is_reported)).await;
+}
+
+/// Names that sort like their numbers. 4,096 of them reach both limits.
+fn partitions(count: usize) -> Vec<String> {
+    (0..count).map(|number| format!("{number:064}")).collect()
+}
+
+const NO_SETS: [&str; 0] = [];
+
+#[tokio::test]
+async fn sets_in_the_status_file_are_reported_whole_or_not_at_all() {
+    let (machine, coordinator, _agent) = running(Package::new(1)).await;
+    let write = |text: &str| std::fs::write(machine.service().join("status.toml"), text).unwrap();
+    write("\u{feff}primary = true\r\nsets = [\r\n  \"b\",\r\n  \"a\",\r\n]\r\n");
+    until_sets(&coordinator, &["a", "b"], "").await;
+    write(&format!("sets = {:#?}", partitions(4_096)));
+    until_sets(&coordinator, &partitions(4_096), "").await;
+    for (text, problem) in [
+        (format!("sets = {:?}", partitions(4_097)), "status.toml: it names 4097 sets, and the limit is 4096"),
+        ("sets = [\"a\",\n".to_owned(), "incomplete"),
+        (String::new(), "it is empty"),
+        ("sets = true".to_owned(), "sets has the value true"),
+        (format!("sets = \"a\"{}", "\n".repeat(1 << 20)), "1048576 are allowed"),
+    ] {
+        write(&text);
+        until_sets(&coordinator, &NO_SETS, problem).await;
+    }
+    write("primary = false");
+    coordinator.until("the end of the sets", |said| sets(said).is_none()).await;
+}
+
+#[tokio::test]
+async fn sets_of_the_health_check_win_and_are_reported_only_when_they_change() {
+    let check = format!("echo x >> looks; {HEALTH}");
+    let (machine, coordinator, _agent) = running(Package::new(1).hook("health-check", &check)).await;
+    std::fs::write(machine.service().join("status.toml"), "set = \"of-file\"").unwrap();
+    until_sets(&coordinator, &["of-file"], "").await;
+
+    // The line is longer than the tail of a hook's output, and must not displace the role.
+    let mut names = partitions(1_000);
+    say(&machine, "said", &format!("status primary=true\nstatus sets={}\nok\n", names.join(",")));
+    until_sets(&coordinator, &names, "").await;
+    assert!(coordinator.said().status().unwrap().primary);
+
+    let report_count = coordinator.said().reports.len();
+    names.reverse();
+    say(&machine, "next", &format!("status primary=true\nstatus sets={}", names.join(", ")));
+    std::fs::rename(machine.path().join("gates/next"), machine.path().join("gates/said")).unwrap();
+    let looks = || std::fs::read_to_string(machine.service().join("looks")).unwrap().lines().count();
+    let enough = looks() + 2;
+    eventually("two more samples", || (looks() >= enough).then_some(())).await;
+    assert_eq!(coordinator.said().reports.len(), report_count);
+
+    say(&machine, "said", &format!("status sets={}b\n", "a,".repeat(300_000)));
+    until_sets(&coordinator, &NO_SETS, "health-check: its line `status sets=` has more than").await;
+}
+
 #[tokio::test]
 async fn without_a_check_a_process_that_stays_up_is_healthy() {
     let (_machine, coordinator, _agent) = running(Package::new(1).without("health-check")).await;

@@ -135,7 +135,7 @@ test_health_check_reports_version_and_voters() {
     configure 3
     pack 1
     start_healthy 1 2 3
-    prints "^status version=$running"$'\nstatus primary=[a-z]+\nstatus voters=3\n' hook 1 health-check
+    prints "^status version=$running"$'\nstatus sets=cluster-[0-9a-f]+\nstatus primary=[a-z]+\nstatus voters=3\n' hook 1 health-check
     pack 2 expected_version=3.9.9
     release=2 prints "status drift=version $running runs, but the release has 3.9.9" hook 1 health-check
     prints $'status voters=0\n[a-z]+, version' hook 1 health-check ROLLCALL_CONFIG_ACCEPT=lost-majority

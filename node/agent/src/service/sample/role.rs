@@ -4,15 +4,12 @@
 //! - An unreadable role never defaults to "not the primary", because that node would be updated first.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+use super::sets::names_sets;
+use super::status_file::{Content, StatusFile, first_line, from_last_value};
 use crate::hooks::{Exit, HookEnd, HookOutput};
-
-/// BOUND: a status file holds a few labels.
-const STATUS_FILE_BYTES: u64 = 64 << 10;
 
 /// The last known role of each service, keyed by its status file. Empty after an agent restart.
 static KNOWN: Mutex<BTreeMap<PathBuf, Known>> = Mutex::new(BTreeMap::new());
@@ -44,7 +41,7 @@ pub(super) struct Role {
 }
 
 /// Reads the role from the health check's output, if there is a check, or else from the status file.
-pub(super) fn read_role(check: Option<&HookEnd>, file: &Path) -> Role {
+pub(super) fn read_role(check: Option<&HookEnd>, file: &StatusFile) -> Role {
     let by_line = check.map_or(Reading::Nothing, |end| in_lines(&end.output));
     // A killed check may not have printed its role yet.
     let check_completed = check.is_none_or(|end| matches!(end.exit, Exit::Code(_)));
@@ -53,7 +50,7 @@ pub(super) fn read_role(check: Option<&HookEnd>, file: &Path) -> Role {
         reading => (reading, false),
     };
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    known.entry(file.to_owned()).or_default().update(reading, by_file, check_completed)
+    known.entry(file.path.clone()).or_default().update(reading, by_file, check_completed)
 }
 
 /// Whether the last known role is primary.
@@ -96,53 +93,22 @@ fn in_lines(output: &HookOutput) -> Reading {
     output.status("primary").map_or(Reading::Nothing, |value| in_value("health-check", value))
 }
 
-fn in_file(path: &Path) -> Reading {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let read = || match fs::metadata(path)? {
-        // Reading a named pipe would block.
-        found if !found.is_file() => Err(std::io::Error::other("it is no regular file")),
-        found if found.len() > STATUS_FILE_BYTES => {
-            Err(std::io::Error::other(format!("it has {} bytes, and {STATUS_FILE_BYTES} are allowed", found.len())))
-        }
-        _ => fs::read_to_string(path),
-    };
-    match read() {
-        Ok(text) => in_text(&name, &text),
-        Err(error) if error.kind() == ErrorKind::NotFound => Reading::Nothing,
-        Err(error) => Reading::Unreadable(format!("{name}: {error}")),
-    }
-}
-
 /// Reads the role from TOML, JSON, or any text with a `primary` line.
-fn in_text(name: &str, text: &str) -> Reading {
-    let text = text.trim_start_matches('\u{feff}').trim();
-    if text.is_empty() {
-        return Reading::Empty;
-    }
-    if text.starts_with('{') {
-        return match serde_json::from_str::<serde_json::Map<String, serde_json::Value>>(text) {
-            Ok(table) => table.get("primary").map_or(Reading::Nothing, |value| in_value(name, &value.to_string())),
-            Err(error) => Reading::Unreadable(format!("{name}: not JSON: {error}")),
-        };
-    }
-    match text.parse::<toml::Table>() {
-        Ok(table) => table.get("primary").map_or(Reading::Nothing, |value| in_value(name, &value.to_string())),
-        // Neither `primary = True` nor a file with several appended roles is valid TOML.
-        Err(error) => match last_line_with_role(text) {
-            Some(value) => in_value(name, value),
-            None => Reading::Unreadable(format!("{name}: not TOML: {}", error.message())),
+fn in_file(file: &StatusFile) -> Reading {
+    let name = file.name();
+    match &file.content {
+        Content::Missing => Reading::Nothing,
+        Content::Empty => Reading::Empty,
+        Content::Table(table) => {
+            table.get("primary").map_or(Reading::Nothing, |value| in_value(&name, &value.to_string()))
+        }
+        Content::Lines { text, problem } => match from_last_value(text, |key| key == "primary") {
+            Some(rest) => in_value(&name, first_line(rest)),
+            None if names_sets(text) => Reading::Nothing,
+            None => Reading::Unreadable(format!("{name}: {problem}")),
         },
+        Content::Unreadable(problem) => Reading::Unreadable(format!("{name}: {problem}")),
     }
-}
-
-fn last_line_with_role(text: &str) -> Option<&str> {
-    let top = text.lines().take_while(|line| !line.trim_start().starts_with('['));
-    let values = top.filter_map(|line| {
-        let (key, value) = line.split_once(['=', ':'])?;
-        let is_role = key.trim().trim_matches(['"', '\'']) == "primary";
-        is_role.then(|| value.split('#').next().unwrap_or_default())
-    });
-    values.last()
 }
 
 fn in_value(source: &str, value: &str) -> Reading {
@@ -156,13 +122,13 @@ fn in_value(source: &str, value: &str) -> Reading {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::time::Duration;
 
     use super::*;
 
     fn check(exit: Exit, stdout: &str) -> HookEnd {
-        let output = HookOutput { tail: stdout.to_owned(), stdout: stdout.to_owned() };
-        HookEnd { exit, output, took: Duration::ZERO }
+        HookEnd { exit, output: HookOutput::of(stdout), took: Duration::ZERO }
     }
 
     #[test]
@@ -180,16 +146,16 @@ mod tests {
             "primary = false\nprimary = true\n",
             "primary = True # since noon\n[labels]\nprimary = False\n",
         ] {
-            assert_eq!(in_text("status.toml", text), Reading::Role(true), "{text:?}");
+            assert_eq!(in_file(&StatusFile::of(text)), Reading::Role(true), "{text:?}");
         }
         for text in ["primary = false", "primary = False", "primary = 0", "{\"primary\": false}"] {
-            assert_eq!(in_text("status.toml", text), Reading::Role(false), "{text:?}");
+            assert_eq!(in_file(&StatusFile::of(text)), Reading::Role(false), "{text:?}");
         }
         for text in ["zone = \"a\"", "{\"zone\": 1}", "[labels]\nprimary = true"] {
-            assert_eq!(in_text("status.toml", text), Reading::Nothing, "{text:?}");
+            assert_eq!(in_file(&StatusFile::of(text)), Reading::Nothing, "{text:?}");
         }
         for text in ["prim", "primary = tr", "primary =", "{\"primary\": tr", "{\"primary\": null}", "primary = 2"] {
-            assert!(matches!(in_text("status.toml", text), Reading::Unreadable(_)), "{text:?}");
+            assert!(matches!(in_file(&StatusFile::of(text)), Reading::Unreadable(_)), "{text:?}");
         }
     }
 
@@ -210,7 +176,7 @@ mod tests {
         let ok = check(Exit::Code(0), "");
         let role_after = |text: &str| {
             fs::write(&file, text).unwrap();
-            read_role(Some(&ok), &file)
+            read_role(Some(&ok), &StatusFile::load(&file))
         };
         // With no earlier role, the node counts as the primary and is updated last.
         let role = role_after("prim");
@@ -223,7 +189,7 @@ mod tests {
         // The file is empty while it is being rewritten.
         assert_eq!(role_after(""), Role { is_primary: true, problem: None });
         fs::remove_file(&file).unwrap();
-        assert!(!read_role(Some(&ok), &file).is_primary);
+        assert!(!read_role(Some(&ok), &StatusFile::load(&file)).is_primary);
         assert!(!known_role(&file));
     }
 
@@ -231,7 +197,7 @@ mod tests {
     fn timed_out_check_keeps_the_previous_role() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("status.toml");
-        let read = |exit, stdout| read_role(Some(&check(exit, stdout)), &file).is_primary;
+        let read = |exit, stdout| read_role(Some(&check(exit, stdout)), &StatusFile::load(&file)).is_primary;
         assert!(read(Exit::Code(0), "status primary=true"));
         assert!(read(Exit::TimedOut(Duration::from_secs(10)), ""));
         assert!(known_role(&file));
