@@ -237,6 +237,7 @@ fn is_open(closed: Option<Closed>) -> Result<(), WaitingOn> {
 fn is_its_turn(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let first = candidate.rollout.next_in_turn().map(|(_, node)| node);
     match first.filter(|first| **first != candidate.node.id).and_then(|first| candidate.name_of(first)) {
+        Some(_) if candidate.is_set_aside() => is_reachable(candidate),
         Some(before) => {
             Err(obstacle(candidate).map_or_else(|| WaitingOn::OrderTurn { before: before.clone() }, |it| it.1))
         }

@@ -95,8 +95,11 @@ impl Transition<'_> {
     /// Updates the group's index sets for one member.
     fn update_member_sets(&mut self, name: &GroupName, id: NodeId) {
         let Some(group) = self.state.groups.get(name) else { return };
-        let now = MemberSets::of(self.state, group, id);
-        if now != MemberSets::indexed(group, id)
+        let (before, now) = (MemberSets::indexed(group, id), MemberSets::of(self.state, group, id));
+        if before.is_open && !now.is_open {
+            self.drop_kept_sets(id, name);
+        }
+        if now != before
             && let Some(group) = self.state.groups.get_mut(name)
         {
             let mark = |set: &mut Map<NodeId, ()>, is_in: bool| set.put(id, is_in.then_some(()));

@@ -5,7 +5,7 @@ use rollcall_ident::{GroupName, NodeId};
 use super::Transition;
 use crate::report::ServiceStatus;
 use crate::state::{Health, Service};
-use crate::{Cause, Event, Reason, Rejection, ServiceFacts, SetReport};
+use crate::{Cause, Event, Reason, Rejection, ServiceFacts, SetReport, WarningPolicy};
 
 impl Transition<'_> {
     /// Makes the node a member of the group, whether or not the group is declared yet.
@@ -48,6 +48,7 @@ impl Transition<'_> {
         facts: Option<&ServiceFacts>,
     ) -> Result<(), Rejection> {
         let not_a_member = || Rejection::NotAMember { node: id, group: status.group.clone() };
+        let is_disrupted = self.state.is_disrupted(id, &status.group);
         let node = self.state.nodes.get_mut(&id).ok_or_else(not_a_member)?;
         let (name, group) = (node.name.clone(), &status.group);
         let service = node.services.get_mut(group).ok_or_else(not_a_member)?;
@@ -66,8 +67,11 @@ impl Transition<'_> {
         };
         if !is_hello {
             facts.sets = facts.sets.resolved(&service.facts.sets);
-            let is_complete =
-                health == Health::Healthy || (health == Health::Warning && facts.sets != SetReport::Missing);
+            let is_complete = match facts.sets {
+                SetReport::Missing => health == Health::Healthy,
+                // A process that has just started may not have joined all its sets again.
+                _ => health.is_good(WarningPolicy::Pass) && !is_disrupted,
+            };
             service.sets = facts.sets.known(service.sets.as_ref().filter(|_| !is_complete));
         }
         let from = std::mem::replace(&mut service.release, status.release.clone());
@@ -86,6 +90,17 @@ impl Transition<'_> {
         }
         self.on_service_changed(id, group);
         Ok(())
+    }
+
+    /// Drops the sets that a running member has kept only because of a disruption, which has ended.
+    pub(super) fn drop_kept_sets(&mut self, id: NodeId, group: &GroupName) {
+        let Some(service) = self.state.nodes.get(&id).and_then(|node| node.services.get(group)) else { return };
+        if let SetReport::Named(named) = &service.facts.sets
+            && service.health.is_good(WarningPolicy::Pass)
+            && service.sets.as_ref() != Some(named)
+        {
+            self.service_mut(id, group).sets = Some(named.clone());
+        }
     }
 
     /// Stores the result of a health check. A second primary overrules it.

@@ -51,7 +51,7 @@ impl SetReport {
         names.map_or_else(|| Self::Unreadable("its reports arrived out of order".to_owned()), Self::Named)
     }
 
-    /// The sets that count after this report. An unhealthy member may have forgotten some, so it keeps the `earlier` ones.
+    /// The sets that count after this report. A member that is down may have forgotten some, so it keeps the `earlier` ones.
     pub(crate) fn known(&self, earlier: Option<&SetNames>) -> Option<SetNames> {
         match (self, earlier) {
             (Self::Named(names), Some(earlier)) => earlier.union(names).ok(),

@@ -224,7 +224,7 @@ pub struct Service {
     pub fetched: FetchFacts,
     /// What its hooks and its driver say about it.
     pub facts: ServiceFacts,
-    /// The replica sets that it has reported. While it is not healthy, it also keeps the earlier ones.
+    /// The replica sets that it has reported. While it is down or disrupted, it also keeps the earlier ones.
     pub sets: Option<SetNames>,
     /// The health and the message of its check, while a second primary makes it critical.
     pub(crate) overruled: Option<Box<(Health, Reason)>>,
