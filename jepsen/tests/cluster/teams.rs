@@ -108,6 +108,16 @@ fn release_that_reboots_needs_the_rights_for_the_whole_machine() {
 }
 
 #[test]
+fn taking_a_node_out_needs_the_rights_for_all_its_groups() {
+    let site = site_with(&[&["web"], &["web", "db"]]);
+    assert_refused(&as_team(&site, "web", "node out node-2"), &["group_not_allowed", "db.default"]);
+    site.cli("node out node-2");
+    assert_refused(&as_team(&site, "web", "node in node-2"), &["group_not_allowed", "db.default"]);
+    assert_mentions(&done(&as_team(&site, "web", "node out node-1")), &["node-1 is available now"]);
+    done(&as_team(&site, "web", "node in node-1"));
+}
+
+#[test]
 fn stale_claim_leaves_a_peers_machine_admin_only() {
     let mut site = site_with(&[&["web"]]);
     reconfigure(&mut site, 1, "machine_id = 'peer'\nhosts_peer = '127.0.0.1:9'");

@@ -101,7 +101,7 @@ Examples:
   rollcall node out redis-3 --until 7d --reason 'waits for a new disk'
   rollcall node out redis-3 --until 7d --reason 'no spare' --waive-majority
 
-While the node is unavailable, it does not count against max_unavailable or the limits of sets and failure domains. A
+While the node is unavailable, it does not count against max_unavailable or the limits of sets and failure domains. A \
 majority of its group and of each of its sets, counted with it, still stays up. The command shows what remains.")]
     Out(node_out::OutArgs),
     /// Count a node that was taken out against the budgets again

@@ -3,6 +3,7 @@
 mod budgets;
 mod commands;
 mod neighbours;
+mod placement;
 mod repairs;
 
 use std::collections::BTreeSet;
@@ -48,18 +49,24 @@ fn site_of(count: usize, services: &[&str], add: impl Fn(&mut Site, &[&str])) ->
     site
 }
 
-/// Asserts that at most one member was drained at a time, and that none is drained now.
-#[track_caller]
-fn assert_drained_in_turns(site: &Site, service: &str) {
-    let trace = site.trace("drain");
-    let mut drained: BTreeSet<&str> = BTreeSet::new();
-    for line in &trace {
+/// The nodes on which the service was drained, after each change.
+fn drained_over_time(site: &Site, service: &str) -> Vec<BTreeSet<String>> {
+    let (mut drained, mut moments) = (BTreeSet::new(), Vec::new());
+    for line in site.trace("drain") {
         match line.split(' ').collect::<Vec<_>>()[..] {
-            [node, of, "drain", ..] if of == service => drained.insert(node),
+            [node, of, "drain", ..] if of == service => drained.insert(node.to_owned()),
             [node, of, "passed-undrain"] if of == service => drained.remove(node),
             _ => continue,
         };
-        assert!(drained.len() <= 1, "{service} is drained on {drained:?}: {trace:#?}");
+        moments.push(drained.clone());
     }
-    assert!(drained.is_empty(), "{service} stays drained on {drained:?}: {trace:#?}");
+    moments
+}
+
+/// Asserts that at most one member was drained at a time, and that none is drained now.
+#[track_caller]
+fn assert_drained_in_turns(site: &Site, service: &str) {
+    let (moments, trace) = (drained_over_time(site, service), site.trace("drain"));
+    assert!(moments.iter().all(|drained| drained.len() <= 1), "{service} is drained on {moments:?}: {trace:#?}");
+    assert!(moments.last().is_none_or(BTreeSet::is_empty), "{service} stays drained: {trace:#?}");
 }
