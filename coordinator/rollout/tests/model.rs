@@ -7,8 +7,8 @@ mod support;
 
 use model_check::Cluster;
 use model_check::search::{
-    Bounds, DEPENDENTS, FaultKind, LOCKS, NEIGHBOURS, ONE_COMMAND, ONE_FAULT, REBOOT, REPAIR, UNCOVERED, VOTERS, Work,
-    exhaust,
+    Bounds, DEPENDENTS, DOMAINS, FaultKind, LOCKS, NEIGHBOURS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR, SETS,
+    UNCOVERED, VOTERS, Work, exhaust,
 };
 use rollcall_rollout::FailureAction;
 use support::agent::Suffers;
@@ -94,6 +94,21 @@ fn voters_keep_their_majority() {
 #[test]
 fn dependents_hold_under_a_bad_hook() {
     assert_holds(DEPENDENTS);
+}
+
+#[test]
+fn replica_sets_hold_while_a_replica_moves_or_becomes_unknown() {
+    assert_holds(SETS);
+}
+
+#[test]
+fn failure_domains_hold_under_a_fault() {
+    assert_holds(DOMAINS);
+}
+
+#[test]
+fn node_that_is_out_keeps_the_majority_and_catches_up() {
+    assert_holds(OUT);
 }
 
 #[test]

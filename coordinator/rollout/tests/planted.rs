@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use model_check::Cluster;
 use model_check::search::{
-    Bounds, DEPENDENTS, LOCKS, ONE_COMMAND, ONE_FAULT, REBOOT, REPAIR, UNCOVERED, VOTERS, exhaust,
+    Bounds, DEPENDENTS, DOMAINS, LOCKS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR, SETS, UNCOVERED, VOTERS, exhaust,
 };
 use rollcall_rollout::{Planted, PolicyPatch, disable_linter, plant};
 use strum::IntoEnumIterator as _;
@@ -30,7 +30,7 @@ const NOT_OF_THE_MODEL: [Planted; 6] = [
 ];
 
 /// Each fault of the model, the bounds that `model.rs` exhausts without it, and the rule that it breaks.
-const OF_THE_MODEL: [(Planted, Bounds, &str); 22] = [
+const OF_THE_MODEL: [(Planted, Bounds, &str); 25] = [
     (Planted::NoBudget, ONE_FAULT, "is unhealthy"),
     (Planted::NoCommitPoint, ONE_FAULT, "is unhealthy"),
     (Planted::NoFence, ONE_FAULT, "with a stale fence was accepted"),
@@ -53,6 +53,9 @@ const OF_THE_MODEL: [(Planted, Bounds, &str); 22] = [
     (Planted::NoTakeOver, REPAIR, "waits behind its own stuck turn"),
     (Planted::MajorityIgnored, VOTERS, "are down at once"),
     (Planted::DependentsUnasked, DEPENDENTS, "goes down without the consent of etcd.main"),
+    (Planted::SetsIgnored, SETS, "is down in its set"),
+    (Planted::DomainsIgnored, DOMAINS, "is down in another domain"),
+    (Planted::OutMajorityIgnored, OUT, "no majority stays up"),
 ];
 
 /// A fault is planted for the whole process, so the tests take turns.
@@ -71,7 +74,7 @@ fn each_planted_fault_is_found_by_the_rule_that_it_breaks() {
     for fault in Planted::iter().filter(|fault| !NOT_OF_THE_MODEL.contains(fault)) {
         let (_, bounds, rule) = OF_THE_MODEL.iter().find(|row| row.0 == fault).expect("each fault is in one list");
         plant(None);
-        let model = Cluster::new(*bounds);
+        let model = Cluster { has_only_own_rules: true, ..Cluster::new(*bounds) };
         plant(Some(fault));
         let found = exhaust(model).expect_err(&format!("{fault} breaks no rule"));
         println!("{fault}: {} after {:?}", found.rule, found.path);

@@ -7,9 +7,7 @@ use rand::rngs::StdRng;
 use rollcall_proto::v1;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::group_service_client::GroupServiceClient;
-use rollcall_proto::v1::node_service_client::NodeServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
-use rollcall_proto::v1::token_service_client::TokenServiceClient;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -18,6 +16,7 @@ use tonic_types::StatusExt as _;
 use crate::groups::{GROUPS, Group};
 use crate::judge::{Judge, Violation};
 use crate::network::dial;
+use crate::requests::ask;
 use crate::schedule::Verb;
 use crate::setup::stream;
 
@@ -81,6 +80,7 @@ struct Sent {
     group: Group,
     verb: Verb,
     rollout: String,
+    at_ms: u64,
     options: v1::WriteOptions,
 }
 
@@ -127,7 +127,13 @@ impl Caller {
             _ => {}
         }
         let options = self.options();
-        let sent = Sent { group: self.selected, verb, rollout: rollout.rollout_id.clone(), options };
+        let sent = Sent {
+            group: self.selected,
+            verb,
+            rollout: rollout.rollout_id.clone(),
+            at_ms: self.judge.now_ms(),
+            options,
+        };
         let floor = self.judge.writes(|writes| writes.floor());
         let outcome = self.send(&sent).await;
         if let Outcome::Done(revision) = outcome
@@ -154,7 +160,7 @@ impl Caller {
     async fn send(&mut self, sent: &Sent) -> Outcome {
         let name = format!("{:?} ({} {})", sent.verb, sent.group.name, sent.rollout);
         self.write(&name, sent.options.clone(), |channel, options| {
-            ask(channel, sent.group, sent.verb, sent.rollout.clone(), options)
+            ask(channel, sent.group, sent.verb, sent.rollout.clone(), sent.at_ms, options)
         })
         .await
     }
@@ -315,6 +321,18 @@ impl Caller {
         .await
     }
 
+    /// Asks what a rollout of the selected group would do.
+    pub async fn plan(&mut self, release: usize) -> Option<v1::PlanRolloutResponse> {
+        let group = self.selected;
+        self.read(|channel| async move {
+            let (group, target) = (group.name.to_owned(), group.release(release).to_string());
+            let request = v1::PlanRolloutRequest { group, target, options: None };
+            let answer = RolloutServiceClient::new(channel).plan(request).await?.into_inner();
+            Ok((answer.revision, answer))
+        })
+        .await
+    }
+
     /// Retries a read until it succeeds, and checks that it includes every write acknowledged before it began.
     async fn read<T, F>(&mut self, ask: impl Fn(Channel) -> F) -> Option<T>
     where
@@ -386,67 +404,6 @@ impl Caller {
         }
         outcome
     }
-}
-
-fn node_name(node: usize) -> String {
-    format!("n{}", node + 1)
-}
-
-async fn ask(
-    channel: Channel,
-    group: Group,
-    verb: Verb,
-    rollout_id: String,
-    options: v1::WriteOptions,
-) -> Result<u64, Status> {
-    let options = Some(options);
-    match verb {
-        Verb::Start(release) => {
-            let (group, target) = (group.name.to_owned(), group.release(release).to_string());
-            let request = v1::StartRolloutRequest { group, target, options, ..Default::default() };
-            RolloutServiceClient::new(channel).start(request).await.map(|answer| answer.into_inner().revision)
-        }
-        Verb::Restart { reboots } => {
-            let request = v1::RestartRolloutRequest { group: group.name.to_owned(), reboot: reboots, options };
-            RolloutServiceClient::new(channel).restart(request).await.map(|answer| answer.into_inner().revision)
-        }
-        Verb::Undo => {
-            let request = v1::UndoRolloutRequest { group: group.name.to_owned(), options, ..Default::default() };
-            RolloutServiceClient::new(channel).undo(request).await.map(|answer| answer.into_inner().revision)
-        }
-        Verb::Hold(node) => {
-            let request = v1::HoldNodeRequest { node: node_name(node), options, ..Default::default() };
-            NodeServiceClient::new(channel).hold(request).await.map(|answer| answer.into_inner().revision)
-        }
-        Verb::Release(node) => {
-            let request = v1::ReleaseNodeRequest { node: node_name(node), options };
-            NodeServiceClient::new(channel).release(request).await.map(|answer| answer.into_inner().revision)
-        }
-        Verb::Revoke(node) => {
-            let request = v1::RevokeTokenRequest { node: node_name(node), force: true, options };
-            TokenServiceClient::new(channel).revoke(request).await.map(|answer| answer.into_inner().revision)
-        }
-        _ => {
-            let node = if let Verb::Skip(node) = verb { node_name(node) } else { String::new() };
-            let request = v1::RolloutVerbRequest { rollout_id, options, node, ..Default::default() };
-            steer(channel, verb, request).await
-        }
-    }
-}
-
-async fn steer(channel: Channel, verb: Verb, request: v1::RolloutVerbRequest) -> Result<u64, Status> {
-    let mut client = RolloutServiceClient::new(channel);
-    let answer = match verb {
-        Verb::Pause => client.pause(request).await,
-        Verb::Resume => client.resume(request).await,
-        Verb::Stop => client.stop(request).await,
-        Verb::Abort => client.abort(request).await,
-        Verb::Retry => client.retry(request).await,
-        Verb::Skip(_) => client.skip(request).await,
-        Verb::Promote => client.promote(request).await,
-        _ => unreachable!("not about a rollout"),
-    };
-    answer.map(|answer| answer.into_inner().revision)
 }
 
 /// Whether the error means that the write never takes effect.

@@ -1,8 +1,10 @@
-//! Runs many seeds. Each runs in its own process, so one seed's crash or leftover state cannot affect another.
+//! Runs many seeds in child processes, so that one seed's crash cannot end the others. Short runs share a process,
+//! because the tables of some libraries cost as much as such a run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -28,6 +30,22 @@ pub struct SeedResult {
     pub line: String,
 }
 
+impl SeedResult {
+    fn of(line: String) -> Self {
+        let rule = line.split("VIOLATED ").nth(1).and_then(|rest| rest.split(':').next()).map(str::to_owned);
+        Self { rule, line }
+    }
+
+    /// The counters in the summary line.
+    pub fn counts(&self) -> impl Iterator<Item = (&str, u64)> {
+        let counts = self.line.split_once(" lines, ").and_then(|(_, rest)| rest.split(';').next()).unwrap_or_default();
+        counts
+            .split(", ")
+            .filter_map(|count| count.rsplit_once(' '))
+            .filter_map(|(what, n)| Some((what, n.parse().ok()?)))
+    }
+}
+
 /// Runs seeds in child processes.
 #[derive(Debug, Clone)]
 pub struct Children {
@@ -43,33 +61,17 @@ impl Children {
     /// # Errors
     /// The child cannot be started, or the simulator itself fails.
     pub fn run(&self, seed: u64, without: &BTreeSet<usize>) -> anyhow::Result<SeedResult> {
-        let mut command = Command::new(&self.program);
-        command.args(&self.arguments).arg("--seed").arg(seed.to_string());
-        if !without.is_empty() {
-            command.arg("--without").arg(list(without));
+        let without = (!without.is_empty()).then(|| format!("--without={}", list(without)));
+        let (output, is_killed) = self.start_and_wait(seed, without)?;
+        if is_killed {
+            let line =
+                format!("seed {seed} VIOLATED busy: time doesn't pass, or takes more than {CPU_LIMIT:?} of work");
+            return Ok(SeedResult { rule: Some("busy".to_owned()), line });
         }
-        let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        let mut child = child.context("a child can't be run")?;
-        let began = Instant::now();
-        while child.try_wait()?.is_none() {
-            if cpu_time(child.id()) > CPU_LIMIT || began.elapsed() > WALL_LIMIT {
-                child.kill()?;
-                child.wait()?;
-                let line =
-                    format!("seed {seed} VIOLATED busy: time doesn't pass, or takes more than {CPU_LIMIT:?} of work");
-                return Ok(SeedResult { rule: Some("busy".to_owned()), line });
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        let output = child.wait_with_output()?;
         let text = String::from_utf8_lossy(&output.stdout);
         let line = text.lines().last().unwrap_or_default().to_owned();
         match output.status.code() {
-            Some(0) => Ok(SeedResult { rule: None, line }),
-            Some(1) => {
-                let rule = line.split("VIOLATED ").nth(1).and_then(|rest| rest.split(':').next()).unwrap_or_default();
-                Ok(SeedResult { rule: Some(rule.to_owned()), line })
-            }
+            Some(0 | 1) => Ok(SeedResult::of(line)),
             code => {
                 let result = String::from_utf8_lossy(&output.stderr);
                 let panic = result.lines().find(|line| line.starts_with("panicked: "));
@@ -79,6 +81,40 @@ impl Children {
                 Ok(SeedResult { rule: Some("died".to_owned()), line: format!("seed {seed} VIOLATED died: {last}") })
             }
         }
+    }
+
+    /// Runs the seeds in as few processes as possible. A seed in which a shared process has ended runs again alone.
+    fn run_all(&self, mut seeds: Range<u64>) -> anyhow::Result<Vec<(u64, SeedResult)>> {
+        let mut results = Vec::new();
+        while !seeds.is_empty() {
+            if seeds.end - seeds.start > 1 {
+                let (output, _) = self.start_and_wait(seeds.start, Some(format!("--last-seed={}", seeds.end - 1)))?;
+                let text = String::from_utf8_lossy(&output.stdout);
+                let lines = text.lines().filter(|line| line.starts_with("seed "));
+                results.extend(lines.zip(&mut seeds).map(|(line, seed)| (seed, SeedResult::of(line.to_owned()))));
+            }
+            if let Some(seed) = seeds.next() {
+                results.push((seed, self.run(seed, &BTreeSet::new())?));
+            }
+        }
+        Ok(results)
+    }
+
+    /// Returns the child's output, and whether it was killed at a limit.
+    fn start_and_wait(&self, seed: u64, option: Option<String>) -> anyhow::Result<(Output, bool)> {
+        let mut command = Command::new(&self.program);
+        command.args(&self.arguments).arg("--seed").arg(seed.to_string()).args(option);
+        let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let mut child = child.context("a child can't be run")?;
+        let (began, mut is_killed) = (Instant::now(), false);
+        while child.try_wait()?.is_none() {
+            if cpu_time(child.id()) > CPU_LIMIT || began.elapsed() > WALL_LIMIT {
+                child.kill()?;
+                is_killed = true;
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        Ok((child.wait_with_output()?, is_killed))
     }
 }
 
@@ -97,25 +133,35 @@ pub fn list(numbers: &BTreeSet<usize>) -> String {
     numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// Runs `count` seeds from `first`, `at_once` in parallel, and prints each result. Returns the failures.
+/// Runs the seeds in `at_once` processes, `per_process` in each. Prints each result and the sums of the counters, and
+/// returns the failures.
 ///
 /// # Errors
 /// A child can't be run.
-pub fn run(children: &Children, first: u64, count: u64, at_once: usize) -> anyhow::Result<Vec<(u64, SeedResult)>> {
-    let next = AtomicU64::new(first);
-    let failed = Mutex::new(Vec::new());
+pub fn run(
+    children: &Children,
+    seeds: Range<u64>,
+    at_once: usize,
+    per_process: u64,
+) -> anyhow::Result<Vec<(u64, SeedResult)>> {
+    let (next, count) = (AtomicU64::new(seeds.start), seeds.end - seeds.start);
+    let per_process = per_process.min(count.div_ceil(at_once.max(1) as u64)).max(1);
+    let (failed, sums) = (Mutex::new(Vec::new()), Mutex::new(BTreeMap::<String, u64>::new()));
     let began = Instant::now();
     std::thread::scope(|scope| {
         let worker = || {
             loop {
-                let seed = next.fetch_add(1, Ordering::Relaxed);
-                if seed >= first + count {
+                let first = next.fetch_add(per_process, Ordering::Relaxed);
+                if first >= seeds.end {
                     return anyhow::Ok(());
                 }
-                let result = children.run(seed, &BTreeSet::new())?;
-                println!("{}", result.line);
-                if result.rule.is_some() {
-                    failed.lock().expect("nothing panics under it").push((seed, result));
+                for (seed, result) in children.run_all(first..seeds.end.min(first + per_process))? {
+                    println!("{}", result.line);
+                    let mut sums = sums.lock().expect("nothing panics under it");
+                    result.counts().for_each(|(what, count)| *sums.entry(what.to_owned()).or_default() += count);
+                    if result.rule.is_some() {
+                        failed.lock().expect("nothing panics under it").push((seed, result));
+                    }
                 }
             }
         };
@@ -124,6 +170,8 @@ pub fn run(children: &Children, first: u64, count: u64, at_once: usize) -> anyho
     })?;
     let mut failed = failed.into_inner().expect("nothing panics under it");
     failed.sort_by_key(|(seed, _)| *seed);
+    let sums = sums.into_inner().expect("nothing panics under it");
+    println!("in all: {}", sums.iter().map(|(what, sum)| format!("{what} {sum}")).collect::<Vec<_>>().join(", "));
     let minutes = began.elapsed().as_secs_f64() / 60.0;
     println!("{count} seeds, {} violated, {:.1} seeds a minute", failed.len(), count as f64 / minutes.max(1e-9));
     Ok(failed)

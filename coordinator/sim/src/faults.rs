@@ -5,6 +5,7 @@ use std::time::Duration;
 use rollcall_steps::Hook;
 
 use crate::disk::SyncMode;
+use crate::placement::Statement;
 use crate::run::{Later, Run, peer_name};
 use crate::schedule::Fault;
 
@@ -64,6 +65,12 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             run.judge.count("hooks blocked");
             run.nodes[node].borrow_mut().any_service().borrow_mut().blocked = Some((hook, now_ms + for_ms));
         }
+        Fault::MoveReplica { node, to } => move_replica(run, node, to),
+        Fault::CrowdInHook { hook } => run.armed.push((hook, 0, Fault::CrowdInHook { hook })),
+        Fault::ChangeRole { node } => {
+            run.judge.count("roles changed");
+            run.nodes[node].borrow().services[0].borrow_mut().is_primary ^= true;
+        }
         Fault::DelayReboots { node, by_ms } => run.nodes[node].borrow_mut().reboot_delay_ms = by_ms,
         Fault::Lock { node, request } => run.nodes[node].borrow_mut().call_lock(request, now_ms),
         Fault::WrongGrant { node } => {
@@ -116,6 +123,13 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
 pub(crate) fn trigger(run: &mut Run<'_>, name: &str, hook: Hook) {
     let Some(place) = run.armed.iter().position(|(armed, ..)| *armed == hook) else { return };
     let Some(number) = run.nodes.iter().position(|machine| machine.borrow().name == name) else { return };
+    if matches!(run.armed[place].2, Fault::CrowdInHook { .. }) {
+        if let Some(to) = sets_of_another_that_is_down(run, number) {
+            run.armed.remove(place);
+            move_replica(run, number, to);
+        }
+        return;
+    }
     let (_, after_ms, mut fault) = run.armed.remove(place);
     match &mut fault {
         Fault::CutNodePower { node, .. } | Fault::KillAgent { node, .. } => {
@@ -126,6 +140,23 @@ pub(crate) fn trigger(run: &mut Run<'_>, name: &str, hook: Hook) {
         _ => unreachable!("nothing else waits for a hook"),
     }
     run.later.push((run.judge.now_ms() + after_ms, Later::Fault(fault)));
+}
+
+fn move_replica(run: &Run<'_>, node: usize, to: Statement) {
+    let machine = run.nodes[node].borrow();
+    run.judge.count("replicas moved");
+    run.judge.note(&machine.name, format_args!("says of its sets: {to:?}"));
+    run.judge.says(&machine.name, &machine.place, &to);
+    machine.services.iter().for_each(|service| service.borrow_mut().say(to.clone()));
+}
+
+fn sets_of_another_that_is_down(run: &Run<'_>, node: usize) -> Option<Statement> {
+    let others = run.nodes[..run.setup.nodes].iter().enumerate().filter(|(other, _)| *other != node);
+    others.map(|(_, machine)| machine.borrow()).find_map(|machine| {
+        let service = machine.services[0].borrow();
+        let is_down = service.process.is_none() || service.traffic.drained_by.is_some();
+        is_down.then(|| Statement::Named(machine.place.sets_with(&service.says)))
+    })
 }
 
 /// Injects [`Fault::AmnesiaQuorum`]. Does nothing if there is no leader.

@@ -18,7 +18,7 @@ use crate::disk::Disk;
 use crate::judge::{Judge, Violation};
 
 /// The initial wall-clock time: 2026-06-01.
-const EPOCH_MS: u64 = 1_780_272_000_000;
+pub(crate) const EPOCH_MS: u64 = 1_780_272_000_000;
 
 /// The machine of one peer.
 pub struct PeerMachine {

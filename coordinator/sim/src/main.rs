@@ -20,6 +20,12 @@ use rollcall_sim::shrink::shrink;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// BOUND: wide runs in one process. Their summaries must fit into a pipe, which nobody reads until the end.
+const WIDE_SEEDS_PER_PROCESS: u64 = 40;
+
+/// The stack of a run's thread, as large as that of a main thread.
+const STACK_BYTES: usize = 8 << 20;
+
 /// Simulates the whole system from one seed: peers, nodes, network, disks, clocks, operators and faults.
 #[derive(Debug, Parser)]
 #[command(name = "rollcall-sim", version)]
@@ -27,9 +33,12 @@ struct Args {
     /// The seed; with --iterations, the first one.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// How many seeds, each in a process of its own.
+    /// How many seeds, in child processes.
     #[arg(long)]
     iterations: Option<u64>,
+    /// Runs all seeds up to this one in this process. A campaign starts its children with it.
+    #[arg(long, hide = true, conflicts_with_all = ["iterations", "reproduce", "trace", "without"])]
+    last_seed: Option<u64>,
     /// Runs this seed and prints its schedule and trace.
     #[arg(long, value_name = "SEED", conflicts_with = "iterations")]
     reproduce: Option<u64>,
@@ -42,7 +51,7 @@ struct Args {
     /// Enables exactly these kinds of faults, instead of the kinds that the seed chooses.
     #[arg(long, value_name = "KINDS", value_delimiter = ',')]
     faults: Vec<Kind>,
-    /// How much of the consensus each run covers.
+    /// How many peers and nodes each run has.
     #[arg(long, value_enum, default_value_t = Size::Full)]
     size: Size,
     /// How many seeds are run at once.
@@ -79,14 +88,25 @@ fn work(args: &Args) -> anyhow::Result<bool> {
     if let Some(fault) = &args.plant {
         rollcall_sim::planted::plant(fault)?;
     }
-    match args.iterations {
-        Some(count) => run_campaign(args, count),
-        None => run_seed(args),
+    match (args.iterations, args.last_seed) {
+        (Some(count), _) => run_campaign(args, count),
+        (None, Some(last)) => {
+            (args.seed..=last).try_fold(true, |is_ok, seed| Ok(run_on_new_thread(args, seed)? && is_ok))
+        }
+        (None, None) => run_seed(args, args.reproduce.unwrap_or(args.seed)),
     }
 }
 
-fn run_seed(args: &Args) -> anyhow::Result<bool> {
-    let seed = args.reproduce.unwrap_or(args.seed);
+/// Runs a seed without the thread-local state that earlier seeds have left.
+fn run_on_new_thread(args: &Args, seed: u64) -> anyhow::Result<bool> {
+    std::thread::scope(|scope| {
+        let thread =
+            std::thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, || run_seed(args, seed))?;
+        thread.join().expect("a run catches its panics")
+    })
+}
+
+fn run_seed(args: &Args, seed: u64) -> anyhow::Result<bool> {
     let without: BTreeSet<usize> = args.without.iter().copied().collect();
     let setup = Setup::draw_with(seed, &args.faults, args.size);
     let mut sinks: Vec<Box<dyn Write + Send>> = Vec::new();
@@ -123,7 +143,8 @@ fn summary(seed: u64, report: &Report) -> String {
 fn run_campaign(args: &Args, count: u64) -> anyhow::Result<bool> {
     let arguments = child_arguments(args);
     let children = Children { program: std::env::current_exe()?, arguments };
-    let failed = campaign::run(&children, args.seed, count, args.jobs)?;
+    let per_process = if args.size == Size::Wide { WIDE_SEEDS_PER_PROCESS } else { 1 };
+    let failed = campaign::run(&children, args.seed..args.seed + count, args.jobs, per_process)?;
     for (seed, result) in &failed {
         let all = Setup::draw_with(*seed, &args.faults, args.size).schedule.len();
         let without = match args.no_shrink {
@@ -141,7 +162,8 @@ fn run_campaign(args: &Args, count: u64) -> anyhow::Result<bool> {
 fn child_arguments(args: &Args) -> Vec<String> {
     let kinds = args.faults.iter().filter_map(ValueEnum::to_possible_value);
     let arguments = kinds.map(|kind| format!("--faults={}", kind.get_name()));
-    let arguments = arguments.chain((args.size == Size::Quick).then(|| "--size=quick".to_owned()));
+    let size = args.size.to_possible_value().filter(|_| args.size != Size::Full);
+    let arguments = arguments.chain(size.map(|size| format!("--size={}", size.get_name())));
     #[cfg(debug_assertions)]
     let arguments = arguments.chain(args.plant.iter().map(|fault| format!("--plant={fault}")));
     arguments.collect()

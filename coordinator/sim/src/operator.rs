@@ -1,6 +1,8 @@
 //! The simulated operator: creates the cluster, issues the scheduled commands, and then drives all rollouts to
 //! completion.
 
+mod placement;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -39,6 +41,8 @@ pub struct Control {
     pub commands: RefCell<VecDeque<(usize, Verb)>>,
     /// The peers whose disks the run must wipe.
     pub emptied: RefCell<Vec<usize>>,
+    /// The node whose machine must stay without power.
+    pub absent: Cell<Option<usize>>,
     /// What the operator waits for, shown if the run times out.
     pub waits_for: RefCell<String>,
     /// Whether a command has broken a service for good. Only the final rollout repairs it.
@@ -53,6 +57,7 @@ impl Default for Control {
             stage: Cell::new(Stage::Setup),
             commands: RefCell::default(),
             emptied: RefCell::default(),
+            absent: Cell::new(None),
             waits_for: RefCell::default(),
             has_broken_service: Cell::new(false),
             securing: Securing::default(),
@@ -127,7 +132,7 @@ impl Operator {
             stale_after_ms: Some(self.setup.lost_after_ms / 3),
             lost_after_ms: Some(self.setup.lost_after_ms),
             failure_action: Some(self.setup.failure_action.to_owned()),
-            ..v1::Policy::default()
+            ..self.placement_policy()
         };
         for group in &GROUPS[..self.setup.groups] {
             let policy = v1::Policy { min_healthy_time_ms: Some(group.min_healthy_ms), ..policy.clone() };
@@ -137,6 +142,7 @@ impl Operator {
             }
         }
         self.wait_for_nodes().await;
+        self.wait_for_sets().await;
         if self.setup.is_secure {
             self.control.securing.request().await;
             self.wait_for_nodes().await;
@@ -197,7 +203,9 @@ impl Operator {
             // The repeat may be the first copy that arrives.
             self.caller.unanswered(back).into_iter().for_each(|id| self.resume_requested(&id));
         }
-        if matches!(verb, Verb::Hold(_) | Verb::Release(_) | Verb::Repeat(_) | Verb::Revoke(_) | Verb::Restart { .. }) {
+        if matches!(verb, Verb::Hold(_) | Verb::Release(_) | Verb::Repeat(_) | Verb::Revoke(_) | Verb::Restart { .. })
+            || matches!(verb, Verb::TakeOut { .. } | Verb::BringIn(_))
+        {
             self.caller.issue(verb, &v1::Rollout::default()).await;
             return;
         }
@@ -220,11 +228,15 @@ impl Operator {
     /// Repairs the cluster and completes the open rollouts. Then one more rollout of each group must succeed.
     async fn recover(&mut self) {
         self.complete_peers().await;
-        for back in 0..REPEATED {
-            self.issue(Verb::Repeat(back)).await;
-        }
-        for node in 0..self.setup.nodes {
-            self.caller.issue_until_known(Verb::Release(node)).await;
+        if self.setup.placement.is_some() {
+            self.return_nodes().await;
+        } else {
+            for back in 0..REPEATED {
+                self.issue(Verb::Repeat(back)).await;
+            }
+            for node in 0..self.setup.nodes {
+                self.caller.issue_until_known(Verb::Release(node)).await;
+            }
         }
         for group in
             GROUPS[..self.setup.groups].iter().filter(|_| self.control.has_broken_service.get()).collect::<Vec<_>>()
@@ -241,6 +253,7 @@ impl Operator {
             // A new leader completes its predecessor's membership change, which may have happened only now.
             self.complete_peers().await;
         }
+        self.prepare_last_rollout().await;
         for group in &GROUPS[..self.setup.groups] {
             self.caller.selected = *group;
             while !matches!(self.caller.start(LAST_RELEASE).await, Outcome::Done(_)) {
@@ -248,6 +261,7 @@ impl Operator {
             }
         }
         self.complete_rollouts(true).await;
+        self.await_catch_up().await;
         for group in &GROUPS[..self.setup.groups] {
             self.caller.selected = *group;
             let members = self.caller.group().await.unwrap_or_default().members;
@@ -282,6 +296,7 @@ impl Operator {
             // Such a service also uses the budgets, and keeps an updated dependent unhealthy.
             let needs_member = |rollout: &&v1::Rollout| {
                 waits_for(rollout, &["budget_exhausted", "majority_needed", "node_locked"])
+                    || waits_for(rollout, &["set_budget_exhausted", "sets_unknown", "other_domain"])
                     || rollout.pause_causes.iter().any(|cause| cause == "member_unhealthy")
             };
             let blocked = blocked.or(active.iter().find(needs_member));

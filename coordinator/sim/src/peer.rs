@@ -118,6 +118,8 @@ async fn observe(name: String, mut running: watch::Receiver<Option<Consensus>>, 
             }
         }
         while let Ok(page) = consensus.history().read(next, PAGE).await {
+            // The history may be ahead of `view`, and the judge needs a state that follows each record.
+            judge.reached(&consensus.state().state);
             page.records.iter().for_each(|record| judge.recorded(&name, record));
             if page.next <= next || page.records.is_empty() {
                 break;

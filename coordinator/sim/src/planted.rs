@@ -31,9 +31,10 @@ pub fn plant(name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether states are linted. The linter would report `silence_counts` before the judge's own soak check can.
+/// Whether states are linted. The linter could report these faults before the judge's own checks can.
 pub(crate) fn uses_linter() -> bool {
-    !rollcall_rollout::is_planted(rollcall_rollout::Planted::SilenceCounts)
+    use rollcall_rollout::Planted::{DomainsIgnored, OutMajorityIgnored, SetsIgnored, SilenceCounts};
+    ![SilenceCounts, SetsIgnored, DomainsIgnored, OutMajorityIgnored].into_iter().any(rollcall_rollout::is_planted)
 }
 
 /// The names of all faults that can be planted.

@@ -29,7 +29,7 @@ use crate::{clock, disk, faults, panics, peer};
 /// BOUND: the time to create the cluster and connect the nodes, without faults.
 const SETUP_MS: u64 = 60_000;
 
-/// BOUND: the time to finish after the faults stop. It covers two rollouts over four nodes, the policy deadlines that
+/// BOUND: the time to finish after the faults stop. It covers two rollouts over six nodes, the policy deadlines that
 /// they may wait for, and a progress deadline.
 const RECOVERY_MS: u64 = 400_000;
 
@@ -63,7 +63,7 @@ pub fn run(setup: Setup, without: &BTreeSet<usize>, sinks: Vec<Box<dyn Write + S
     let parent = if shared_memory.is_dir() { shared_memory.to_owned() } else { std::env::temp_dir() };
     let dir =
         tempfile::Builder::new().prefix("rollcall-sim-").tempdir_in(parent).context("no place for the peers' data")?;
-    let judge = Judge::new(Trace::new(sinks), |group| setup.limits(group));
+    let judge = Judge::new(Trace::new(sinks), &setup);
     let panicked = panics::catch();
     clock::stop_for_this_thread();
     let ran = catch_unwind(AssertUnwindSafe(|| Run::new(setup, without, &dir, judge.clone()).finish()));
@@ -91,6 +91,8 @@ pub(crate) struct Run<'a> {
     /// Hosts that are down, and will be started.
     pub down: BTreeSet<String>,
     faults_since: Option<u64>,
+    /// The node that the operator keeps without power.
+    absent: Option<usize>,
     /// Faults that trigger when a node starts a hook.
     pub armed: Vec<(Hook, u64, Fault)>,
 }
@@ -165,6 +167,7 @@ impl Run<'_> {
             later: Vec::new(),
             down: BTreeSet::new(),
             faults_since: None,
+            absent: None,
             armed: Vec::new(),
             setup,
         }
@@ -235,6 +238,7 @@ impl Run<'_> {
         for (name, hook) in self.judge.fresh_hooks() {
             faults::trigger(self, &name, hook);
         }
+        self.follow_absence();
         let emptied = self.control.emptied.take();
         emptied.into_iter().for_each(|peer| self.empty(peer));
         let (due, later) = std::mem::take(&mut self.later).into_iter().partition(|(at_ms, _)| *at_ms <= now_ms);
@@ -242,6 +246,21 @@ impl Run<'_> {
         let due: Vec<(u64, Later)> = due;
         due.into_iter().for_each(|(_, what)| self.do_now(what));
         Ok(())
+    }
+
+    /// Cuts or restores the power of the node that the operator names.
+    fn follow_absence(&mut self) {
+        let wanted = self.control.absent.get();
+        match (std::mem::replace(&mut self.absent, wanted), wanted) {
+            (None, Some(node)) => {
+                faults::inject(self, Fault::CutNodePower { node, for_ms: RECOVERY_MS, is_silent: false });
+            }
+            (Some(node), None) => {
+                let start = Later::Start(self.nodes[node].borrow().name.clone());
+                self.later.iter_mut().filter(|(_, what)| *what == start).for_each(|(at_ms, _)| *at_ms = 0);
+            }
+            _ => {}
+        }
     }
 
     /// Replaces a peer's disk with an empty one.

@@ -4,6 +4,8 @@ use std::fmt;
 
 use rollcall_steps::Hook;
 
+use crate::placement::Statement;
+
 /// A kind of fault. Each run enables some kinds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 #[allow(missing_docs, reason = "they are told apart in `Setup::draw_fault`")]
@@ -32,11 +34,18 @@ pub enum Kind {
     LateReboots,
     Dependents,
     Majority,
+    Sets,
+    Domains,
+    Out,
+    Moves,
 }
 
 impl Kind {
     /// The ways to take a member down other than a plain update. Each is on in half of the seeds.
     pub const DISRUPTIONS: [Self; 3] = [Self::Locks, Self::Restarts, Self::Reboots];
+
+    /// The kinds that give the members sets, roles and domains. Only wide runs draw them.
+    pub const PLACEMENT: [Self; 4] = [Self::Sets, Self::Domains, Self::Out, Self::Moves];
 
     /// The other kinds that a seed draws from. Every third seed also has `Access`.
     pub const DRAWN: [Self; 17] = [
@@ -100,6 +109,12 @@ pub enum Fault {
     MakeOtherUnhealthy { hook: Hook, after_ms: u64, for_ms: u64 },
     /// A service's `ready-to-update` says "not yet" for a while, or its `drain` or `undrain` fails.
     BlockHook { node: usize, hook: Hook, for_ms: u64 },
+    /// A node's services say something else about their sets.
+    MoveReplica { node: usize, to: Statement },
+    /// The next node to start `hook` while another member is down or drained moves into that member's sets.
+    CrowdInHook { hook: Hook },
+    /// A replica becomes a primary, or the reverse.
+    ChangeRole { node: usize },
     /// A node's `reboot_command` takes effect only after this time.
     DelayReboots { node: usize, by_ms: u64 },
     /// Somebody runs `rollcall-node lock` on a node.
@@ -177,6 +192,12 @@ pub enum Verb {
     Hold(usize),
     Release(usize),
     Revoke(usize),
+    TakeOut {
+        node: usize,
+        for_ms: Option<u64>,
+        waives_majority: bool,
+    },
+    BringIn(usize),
     Promote,
     TransferLeader(usize),
     ReplacePeer(usize),

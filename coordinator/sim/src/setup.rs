@@ -12,6 +12,7 @@ use rollcall_steps::Hook;
 use crate::groups::{Group, LAST_RELEASE};
 use crate::judge::Limits;
 use crate::node::HookRates;
+use crate::placement::{self, Placement};
 use crate::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
 
 /// The releases that the schedule rolls out. The last release is reserved for the final rollout.
@@ -23,13 +24,15 @@ const CRASH_HOOKS: [Hook; 6] = [Hook::Drain, Hook::PreStop, Hook::PostStop, Hook
 /// The hooks that precede a commit point.
 const UNCOMMITTED: [Hook; 2] = [Hook::ReadyToUpdate, Hook::Drain];
 
-/// How much of the consensus a run covers.
+/// How many peers and nodes a run has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Size {
     /// Three or five peers.
     Full,
     /// One peer and longer ticks. It tries the rules for nodes several times faster.
     Quick,
+    /// One peer, still longer ticks, and six nodes with replica sets, failure domains and machines under repair.
+    Wide,
 }
 
 /// The parameters of a run.
@@ -51,6 +54,8 @@ pub struct Setup {
     pub has_dependents: bool,
     /// Whether the members say that a majority of them must stay up.
     pub needs_majority: bool,
+    /// The members' sets, roles and domains, if they have any.
+    pub placement: Option<Placement>,
     /// How many groups share every node: 1 or 2.
     pub groups: usize,
     /// Whether the cluster is secured before the faults begin.
@@ -98,23 +103,28 @@ impl Setup {
     #[must_use]
     pub fn draw_with(seed: u64, only: &[Kind], size: Size) -> Self {
         let rng = &mut stream(seed, "setup");
-        let peers = if size == Size::Quick {
+        let is_wide = size == Size::Wide;
+        let peers = if size != Size::Full {
             1
         } else if rng.random_bool(0.8) {
             3
         } else {
             5
         };
-        let nodes = rng.random_range(2..=4);
-        let max_unavailable = rng.random_range(1..=2.min(nodes - 1));
-        let faults_ms = rng.random_range(20_000..60_000);
-        let mut kinds = if only.is_empty() { draw_kinds(rng) } else { only.to_vec() };
+        let nodes = if is_wide { 6 } else { rng.random_range(2..=4) };
+        let max_unavailable = rng.random_range(if is_wide { 2..=5 } else { 1..=2.min(nodes - 1) });
+        let faults_ms = rng.random_range(if is_wide { 15_000..30_000 } else { 20_000..60_000 });
+        let mut kinds = match (only, is_wide) {
+            ([], true) => placement::draw_kinds(rng),
+            ([], false) => draw_kinds(rng),
+            _ => only.to_vec(),
+        };
         kinds.retain(|kind| peers > 1 || *kind != Kind::Amnesia);
         let tuning = Tuning {
             snapshot_every: *[20, 40, 120, 5_000].choose(rng).expect("the list is not empty"),
             keep_entries: rng.random_range(5..50),
             purge_batch: rng.random_range(1..20),
-            ..Tuning::default()
+            ..if is_wide { with_slowest_heartbeat(Tuning::default()) } else { Tuning::default() }
         };
         let misbehaves = kinds.contains(&Kind::Hooks);
         let rate = |rng: &mut StdRng, most: u32| if misbehaves { rng.random_range(0..most) } else { 0 };
@@ -131,21 +141,26 @@ impl Setup {
             longest_ms: *[200, 400, 2_000].choose(rng).expect("the list is not empty"),
         };
         let drift = |rng: &mut StdRng| if kinds.contains(&Kind::Clock) { rng.random_range(-20_000..20_000) } else { 0 };
-        let has = |kind, by_seed| kinds.contains(&kind) || (only.is_empty() && by_seed);
+        let has = |kind, by_seed| kinds.contains(&kind) || (only.is_empty() && !is_wide && by_seed);
         let has_dependents = has(Kind::Dependents, seed % 5 == 1);
         let mut setup = Self {
             seed,
             peers,
-            tick_ms: if size == Size::Quick { 25 } else { 5 },
+            tick_ms: match size {
+                Size::Full => 5,
+                Size::Quick => 25,
+                Size::Wide => 100,
+            },
             nodes,
-            plain_nodes: if kinds.contains(&Kind::Locks) && seed.is_multiple_of(4) { 2 } else { 0 },
+            plain_nodes: if kinds.contains(&Kind::Locks) && !is_wide && seed.is_multiple_of(4) { 2 } else { 0 },
             depends_on_neighbours: kinds.contains(&Kind::Neighbours),
             has_dependents,
             needs_majority: has(Kind::Majority, seed.is_multiple_of(3)) && nodes >= 3,
+            placement: Placement::draw(seed, nodes, &kinds),
             groups: if kinds.contains(&Kind::Reboots) || has_dependents { 2 } else { 1 },
             is_secure: kinds.contains(&Kind::Access)
                 || (only.is_empty() && size == Size::Full && seed.is_multiple_of(3)),
-            max_parallel: rng.random_range(1..=2),
+            max_parallel: rng.random_range(if is_wide { 2..=5 } else { 1..=2 }),
             max_unavailable,
             failure_action: if rng.random_bool(0.7) { "pause" } else { "rollback" },
             lost_after_ms: *[4_000, 8_000, 30_000].choose(rng).expect("the list is not empty"),
@@ -166,7 +181,8 @@ impl Setup {
     pub fn limits(&self, group: Group) -> Limits {
         let Self { max_parallel, max_unavailable, nodes, .. } = *self;
         let max_unavailable = if self.needs_majority { max_unavailable.min((nodes - 1) / 2) } else { max_unavailable };
-        Limits { max_parallel, max_unavailable, min_healthy_ms: group.min_healthy_ms }
+        let budgets = self.placement.as_ref().map(|placement| placement.budgets);
+        Limits { max_parallel, max_unavailable, min_healthy_ms: group.min_healthy_ms, budgets }
     }
 
     fn draw_commands(&self, group: usize, restarts: bool, rng: &mut StdRng) -> Vec<(u64, Fault)> {
@@ -197,6 +213,7 @@ impl Setup {
         if kinds.contains(&Kind::Locks) {
             events.extend(self.draw_locks(rng));
         }
+        events.extend(self.placement.iter().flat_map(|placement| placement.draw_events(self, kinds)));
         // No seed draws this kind. `Hooks` delays the reboots of single nodes.
         if kinds.contains(&Kind::LateReboots) {
             events.extend((0..self.nodes).map(|node| (0, Fault::DelayReboots { node, by_ms: 20_000 })));
@@ -206,6 +223,7 @@ impl Setup {
             !matches!(kind, Kind::Repeats | Kind::Access | Kind::Neighbours | Kind::LateReboots)
                 && !matches!(kind, Kind::Dependents | Kind::Majority)
                 && !Kind::DISRUPTIONS.contains(kind)
+                && !Kind::PLACEMENT.contains(kind)
         };
         let faults: Vec<_> = kinds.iter().filter(is_scheduled).collect();
         let pace_ms = rng.random_range(1_500..10_000);
@@ -325,7 +343,11 @@ impl Setup {
             | Kind::Neighbours
             | Kind::LateReboots
             | Kind::Dependents
-            | Kind::Majority => {
+            | Kind::Majority
+            | Kind::Sets
+            | Kind::Domains
+            | Kind::Out
+            | Kind::Moves => {
                 unreachable!("{kind:?} is not scheduled")
             }
             Kind::Planner => Fault::WrongGrant { node },
@@ -336,6 +358,11 @@ impl Setup {
             },
         }
     }
+}
+
+/// A peer without followers needs no heartbeats, and openraft's ticks for them would be much of its work.
+fn with_slowest_heartbeat(tuning: Tuning) -> Tuning {
+    Tuning { heartbeat_ms: 1_000, leader_timeout_ms: 3_000, election_min_ms: 3_000, election_max_ms: 4_500, ..tuning }
 }
 
 /// Chooses the kinds of faults for a run, usually only a few.

@@ -80,6 +80,9 @@ canaries! {
     no_take_over in quick under "locks" => "R13",
     majority_ignored in quick under "majority,locks" => "I-03",
     dependents_unasked in quick under "dependents" => "R16",
+    sets_ignored in wide under "sets,moves" => "I-43",
+    domains_ignored in wide under "domains" => "I-44",
+    out_majority_ignored in wide under "out" => "I-45",
     role_unchecked in full under "access" => "S1",
 }
 

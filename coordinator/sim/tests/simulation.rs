@@ -145,6 +145,32 @@ fn seeds_violate_nothing() {
     }
 }
 
+/// The campaign's counters must show that these seeds reach each rule for sets, domains and nodes that are out.
+#[test]
+fn wide_seeds_violate_nothing_and_reach_each_budget() {
+    let simulate = |arguments: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
+        let output = command.args(["--size", "wide"]).args(arguments).output().expect("our own program runs");
+        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert!(output.status.success(), "{text}");
+        text
+    };
+    let campaign = simulate(&["--iterations", "16"]);
+    let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
+    for what in [
+        "steps that overlapped",
+        "grants past a blocked set",
+        "grants past a discounted member",
+        "replicas moved",
+        "waits for a domain",
+        "catch-ups after out",
+        "plans compared",
+    ] {
+        assert!(sums.contains(what), "{what}: {sums}");
+    }
+    assert!(campaign.contains(&simulate(&["--seed", "3"])), "a seed runs differently in a shared process");
+}
+
 /// In the first seed, an aborted step leaves a member that had the target before. In the second, an operator revokes the
 /// token of a node that then finishes its stop.
 #[test]

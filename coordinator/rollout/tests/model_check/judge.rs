@@ -1,18 +1,13 @@
 //! The rules for steps and rollouts.
 
 use rollcall_ident::NodeId;
-use rollcall_rollout::{Command, Health, Node, PauseCause, Phase, RolloutStatus, State, check};
+use rollcall_rollout::{Command, Health, Node, PauseCause, Phase, RolloutStatus, State};
 
 use super::{Action, NAMES};
 use crate::support::{World, group};
 
-/// Returns the violation, if any, in the transition from `before` to `after`. The linter comes last, so that it
-/// can't hide whether the model's own rules notice a fault.
+/// Returns the violation, if any, in the transition from `before` to `after`, where one step may run at a time.
 pub fn find_violation(before: &World, after: &World, action: Action) -> Option<String> {
-    rule_violation(before, after, action).or_else(|| check(&after.state).first().map(ToString::to_string))
-}
-
-fn rule_violation(before: &World, after: &World, action: Action) -> Option<String> {
     if let Action::StaleReport(node) = action {
         return Some(format!("a report of {} with a stale fence was accepted", NAMES[node]));
     }
@@ -61,7 +56,7 @@ fn stop_violation(before: &World, name: &str) -> Option<String> {
 
 /// Checks that a step succeeds only on a healthy machine that runs its target, that an ended or paused rollout does not
 /// restart on its own, and that no timeout takes a token from a node that may be down.
-fn outcome_violation(before: &World, after: &World) -> Option<String> {
+pub fn outcome_violation(before: &World, after: &World) -> Option<String> {
     for (id, rollout) in after.state.rollouts().iter() {
         let Some(earlier) = before.state.rollouts().get(id) else { continue };
         if !earlier.is_active() && earlier.status != rollout.status {
@@ -73,10 +68,11 @@ fn outcome_violation(before: &World, after: &World) -> Option<String> {
         if earlier.status == RolloutStatus::Paused
             && !turned_round
             && rollout.status.is_moving()
-            && after
-                .log
-                .iter()
-                .all(|(_, entry)| !matches!(entry.proposal.command, Command::Steer { .. } | Command::AdvanceClock))
+            && !after.log.iter().any(|(_, entry)| match entry.proposal.command {
+                Command::TakeNodeOut { .. } => earlier.pause_causes.iter().all(|cause| *cause == PauseCause::NodeAway),
+                Command::Steer { .. } | Command::AdvanceClock => true,
+                _ => false,
+            })
         {
             return Some(format!("{id} resumed without a command"));
         }

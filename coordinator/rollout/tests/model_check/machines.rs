@@ -60,7 +60,8 @@ pub fn start(bounds: Bounds) -> World {
         Work::Locks | Work::UncoveredLocks | Work::LocksOfVoters | Work::Repair => (None, names),
         Work::RestartAndLock => (Some(restart(&mut world, false)), &names[names.len() - 1..]),
         Work::Reboot => (Some(restart(&mut world, true)), &names[..0]),
-        Work::RebootingRelease | Work::Update => (Some(world.start(REBOOTS)), &names[..0]),
+        Work::RebootingRelease => (Some(world.start(REBOOTS)), &names[..0]),
+        Work::Update | Work::Sets | Work::Domains | Work::Out => unreachable!("these have one group"),
         Work::SharedUpdate | Work::UpdateWithDependents => (Some(world.start("3")), &names[..0]),
         Work::BrokenRelease => (Some(world.start(BROKEN)), &names[..0]),
     };

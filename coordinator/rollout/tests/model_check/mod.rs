@@ -1,22 +1,24 @@
 //! A model around the real `apply` and `plan`: a few nodes, operator commands, faults, leader changes and a faulty
 //! planner, in every order up to small bounds. The checks see both the replicated state and the machines' actual state.
-//! [`machines`] adds locks, restarts and reboots.
+//! [`machines`] adds locks, restarts and reboots, and [`placement`] adds sets, domains and nodes that are out.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use rollcall_ident::{Millis, PeerId, SessionEpoch};
 use rollcall_rollout::{
-    Command, Go, GroupPatch, Health, Phase, PolicyPatch, RolloutStatus, RolloutVerb, StepEvent, Subject, explain,
+    Command, Go, GroupPatch, Health, Phase, PolicyPatch, RolloutStatus, RolloutVerb, StepEvent, Subject, check, explain,
 };
 use stateright::{Model, Property};
 
-use self::search::{Bounds, Work};
+use self::placement::Places;
+use self::search::Bounds;
 use self::witness::Witness;
 use crate::support::{World, group, release};
 
 mod judge;
 mod machines;
+mod placement;
 pub mod search;
 mod view;
 mod witness;
@@ -29,6 +31,8 @@ const LIVENESS_EVERY: u64 = 64;
 pub struct Cluster {
     pub bounds: Bounds,
     pub start: World,
+    /// Leaves out the linter and the other properties. The search then ends at the first broken rule of the model.
+    pub has_only_own_rules: bool,
 }
 
 /// One transition of the model.
@@ -56,6 +60,8 @@ pub enum Action {
     Operator(OperatorCommand),
     /// Something that only machines with locks and hooks do.
     Machine(usize, machines::Event),
+    /// A replica moves, or an operator takes a node out or brings it in.
+    Place(usize, placement::Event),
 }
 
 /// An operator command.
@@ -81,6 +87,7 @@ pub struct ModelState {
     commands: u8,
     faults: u8,
     witness: Witness,
+    places: Places,
     /// The violation found in the transition to this state, if any.
     pub violation: Option<String>,
     view: String,
@@ -106,10 +113,10 @@ impl fmt::Debug for ModelState {
 
 impl Cluster {
     pub fn new(bounds: Bounds) -> Self {
-        let mut world = if bounds.work == Work::Update { Self::one_group(bounds) } else { machines::start(bounds) };
+        let mut world = if bounds.work.has_sequences() { machines::start(bounds) } else { Self::one_group(bounds) };
         fetch(&mut world);
         world.log.clear();
-        Self { bounds, start: world }
+        Self { bounds, start: world, has_only_own_rules: false }
     }
 
     /// Healthy members on release 1, with a new rollout to release 2.
@@ -119,7 +126,7 @@ impl Cluster {
         let policy = PolicyPatch {
             min_healthy_time: Some(Millis::from_secs(2)),
             failure_action: Some(bounds.failure_action),
-            ..PolicyPatch::default()
+            ..placement::policy(bounds.work)
         };
         let package = Some("acme/redis".parse().unwrap());
         let patch = GroupPatch {
@@ -132,8 +139,9 @@ impl Cluster {
             windows: None,
         };
         world.declare(patch).outcome.unwrap();
-        for name in &NAMES[..bounds.nodes] {
+        for (node, name) in NAMES[..bounds.nodes].iter().enumerate() {
             world.connect(name).outcome.unwrap();
+            placement::place(&mut world, bounds.work, node);
         }
         world.start("1").outcome.unwrap();
         world.run_to_end(true);
@@ -147,7 +155,9 @@ impl Model for Cluster {
     type Action = Action;
 
     fn init_states(&self) -> Vec<ModelState> {
-        vec![ModelState::of(self.start.clone(), 0, 0, Witness::default(), None)]
+        let (world, witness, places) = (self.start.clone(), Witness::default(), Places::default());
+        let state = ModelState { world, commands: 0, faults: 0, witness, places, violation: None, view: String::new() };
+        vec![state.with_view(self.bounds)]
     }
 
     fn actions(&self, state: &ModelState, actions: &mut Vec<Action>) {
@@ -193,8 +203,11 @@ impl Model for Cluster {
                 actions.extend(words.map(Action::Operator));
             }
         }
-        if self.bounds.work != Work::Update {
-            machines::adjust_actions(self.bounds, state.faults < self.bounds.faults, actions);
+        let (may_fail, may_command) = (state.faults < self.bounds.faults, state.commands < self.bounds.commands);
+        if self.bounds.work.has_sequences() {
+            machines::adjust_actions(self.bounds, may_fail, actions);
+        } else if self.bounds.work.has_places() {
+            placement::adjust_actions(self.bounds, &state.world, [may_fail, may_command], actions);
         }
     }
 
@@ -210,41 +223,67 @@ impl Model for Cluster {
             | Action::Fail(_)
             | Action::LeaderChange => faults += 1,
             Action::Machine(_, event) if event.is_fault() => faults += 1,
+            Action::Place(_, placement::Event::Move(_)) => faults += 1,
+            Action::Place(..) => commands += 1,
             _ => {}
         }
-        let has_sequences = self.bounds.work != Work::Update;
-        if has_sequences {
+        let (work, mut places) = (self.bounds.work, last.places);
+        if work.has_sequences() {
             machines::perform(&mut world, action)?
+        } else if work.has_places() {
+            places.perform(&mut world, action)?
         } else {
             perform(&mut world, action)?
         }
-        fetch(&mut world);
+        // Only a new entry can order a prefetch.
+        if !world.log.is_empty() {
+            fetch(&mut world);
+        }
         let mut witness = last.witness.clone();
-        let violation = has_sequences.then(|| witness.observe(&last.world, &world, action)).flatten();
-        let violation = violation.or_else(|| judge::find_violation(&last.world, &world, action));
+        let (before, after) = (&last.world, &world);
+        let violation = if work.has_places() {
+            places.violation(work, before, after).or_else(|| judge::outcome_violation(before, after))
+        } else {
+            let violation = work.has_sequences().then(|| witness.observe(before, after, action)).flatten();
+            violation.or_else(|| judge::find_violation(before, after, action))
+        };
+        // The linter comes last, so that it can't hide whether the model's own rules notice a fault.
+        let is_linted = !self.has_only_own_rules && !world.log.is_empty();
+        let violation = violation.or_else(|| is_linted.then(|| check(&world.state))?.first().map(ToString::to_string));
+        if action == Action::Plan && world.log.is_empty() && violation.is_none() {
+            return None;
+        }
         world.log.clear();
-        let next = ModelState::of(world, commands, faults, witness, violation);
-        (next.view != last.view).then_some(next)
+        let next = ModelState { world, commands, faults, witness, places, violation, view: String::new() };
+        Some(next.with_view(self.bounds)).filter(|next| next.view != last.view)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        vec![
+        let mut properties = vec![
             Property::always("nothing is wrong", |_, state: &ModelState| state.violation.is_none()),
             Property::always("explain says something", |_, state: &ModelState| {
                 explain(&state.world.state, &Subject::Group(group())).is_some_and(|chain| !chain.is_empty())
             }),
             Property::always("there is a way forward", |model: &Self, state: &ModelState| {
-                let can_finish = if model.bounds.work == Work::Update { can_finish } else { machines::can_finish };
+                let can_finish = match model.bounds.work {
+                    work if work.has_sequences() => machines::can_finish,
+                    work if work.has_places() => placement::can_finish,
+                    _ => can_finish,
+                };
                 !state.is_sampled(LIVENESS_EVERY) || can_finish(state.world.clone())
             }),
-        ]
+        ];
+        properties.truncate(if self.has_only_own_rules { 1 } else { properties.len() });
+        properties
     }
 }
 
 impl ModelState {
-    fn of(world: World, commands: u8, faults: u8, witness: Witness, violation: Option<String>) -> Self {
-        let view = format!("{commands} {faults} {violation:?} {}\n{}", witness.view(), view::of(&world));
-        Self { world, commands, faults, witness, violation, view }
+    fn with_view(self, bounds: Bounds) -> Self {
+        let Self { world, commands, faults, witness, violation, .. } = &self;
+        let places = if bounds.work.has_places() { self.places.view(world) } else { String::new() };
+        let view = format!("{commands} {faults} {violation:?} {}{places}\n{}", witness.view(), view::of(world));
+        Self { view, ..self }
     }
 
     fn is_sampled(&self, one_of: u64) -> bool {
@@ -267,7 +306,7 @@ fn perform(world: &mut World, action: Action) -> Option<()> {
         Action::Grant(node) => {
             let rollout = world.state.active_rollout(&group())?.id;
             let (node, based_on) = (world.id(NAMES[node]), world.state.revision());
-            world.propose(Command::GrantToken { rollout, node, based_on });
+            world.propose(Command::GrantToken { rollout, node, based_on }).outcome.ok()?;
         }
         Action::Clock => {
             let at = world.state.next_deadline()?;
@@ -307,7 +346,7 @@ fn perform(world: &mut World, action: Action) -> Option<()> {
             world.machines.values_mut().for_each(|machine| machine.connected = false);
         }
         Action::Operator(command) => run_command(world, command)?,
-        Action::Machine(..) => return None,
+        Action::Machine(..) | Action::Place(..) => return None,
     }
     Some(())
 }
@@ -376,6 +415,11 @@ fn can_finish(mut world: World) -> bool {
         digest: None,
         kind: rollcall_rollout::RolloutKind::Update,
     });
+    recover(&mut world, "9")
+}
+
+/// Connects and heals all nodes, and resumes and retries. Returns whether a rollout to `version` then succeeds.
+fn recover(world: &mut World, version: &str) -> bool {
     for name in &NAMES[..world.machines.len()] {
         world.connect(name);
         let node = world.id(name);
@@ -397,5 +441,5 @@ fn can_finish(mut world: World) -> bool {
         }
     }
     let latest = world.state.latest_rollout(&group());
-    latest.is_some_and(|rollout| rollout.status == RolloutStatus::Succeeded && rollout.target == release("9"))
+    latest.is_some_and(|rollout| rollout.status == RolloutStatus::Succeeded && rollout.target == release(version))
 }

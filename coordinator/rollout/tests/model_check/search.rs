@@ -22,7 +22,7 @@ pub struct Bounds {
     pub max_states: usize,
 }
 
-/// What the cluster has to do. Except in `Update`, agents run sequences and two groups share each machine.
+/// What the cluster has to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Work {
     /// One group updates, with agents of version 0.2.
@@ -46,6 +46,24 @@ pub enum Work {
     LocksOfVoters,
     /// One group updates, and the other group's units stop with its own.
     UpdateWithDependents,
+    /// Like `Update`, with one member of each replica set down at a time. Replicas move, or their sets become unknown.
+    Sets,
+    /// Like `Update`, with one failure domain down at a time.
+    Domains,
+    /// Like `Update`, while an operator takes the first node out and brings it in.
+    Out,
+}
+
+impl Work {
+    /// Whether [`super::placement`] has the rules for it.
+    pub fn has_places(self) -> bool {
+        matches!(self, Self::Sets | Self::Domains | Self::Out)
+    }
+
+    /// Whether agents run sequences, and two groups share each machine.
+    pub fn has_sequences(self) -> bool {
+        self != Self::Update && !self.has_places()
+    }
 }
 
 /// The faults to choose from.
@@ -80,6 +98,10 @@ pub const REPAIR: Bounds = Bounds { work: Work::Repair, faults: 0, suffers: Suff
 pub const VOTERS: Bounds = Bounds { work: Work::LocksOfVoters, nodes: 3, faults: 0, ..LOCKS };
 pub const DEPENDENTS: Bounds = Bounds { work: Work::UpdateWithDependents, ..LOCKS };
 pub const NEIGHBOURS: Bounds = Bounds { work: Work::RestartAndLock, ..REPAIR };
+
+pub const SETS: Bounds = Bounds { work: Work::Sets, ..ONE_FAULT };
+pub const DOMAINS: Bounds = Bounds { work: Work::Domains, ..ONE_FAULT };
+pub const OUT: Bounds = Bounds { work: Work::Out, commands: 2, ..ONE_FAULT };
 
 /// A broken rule, and a path to it.
 #[derive(Debug)]

@@ -4,10 +4,14 @@
 //! [`Turns`] checks that its members take turns. [`States`] compares the peers, and [`Writes`] checks that acknowledged writes survive. [`Rights`] checks roles.
 //! The judge also holds the run's clock.
 
+mod budgets;
+mod forecast;
+mod logged_places;
 mod rights;
 mod soaks;
 mod states;
 mod trail;
+mod trail_placement;
 mod trail_state;
 mod turns;
 mod witness;
@@ -18,6 +22,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rollcall_ident::{Fence, Revision};
+use rollcall_proto::v1;
 use rollcall_rollout::{ChainedRecord, Event, LockChange, LockPhase, Phase, RolloutStatus, State};
 use rollcall_steps::Hook;
 
@@ -29,7 +34,9 @@ pub use witness::{HookStart, Witness};
 pub use writes::Writes;
 
 use self::soaks::Soaks;
-use crate::groups::{GROUPS, Group};
+use crate::groups::GROUPS;
+use crate::placement::{Place, Statement};
+use crate::setup::Setup;
 use crate::trace::Trace;
 
 /// The index under which the nodes without a group take turns.
@@ -83,9 +90,10 @@ struct Inner {
 }
 
 impl Judge {
-    /// Creates a judge that writes to `trace` and checks `limits`. The handle is for the first group.
+    /// Creates a judge that writes to `trace` and checks the limits of `setup`. The handle is for the first group.
     #[must_use]
-    pub fn new(trace: Trace, limits: impl Fn(Group) -> Limits) -> Self {
+    pub fn new(trace: Trace, setup: &Setup) -> Self {
+        let limits = |group| setup.limits(group);
         let inner = Inner {
             at_ms: 0,
             trace,
@@ -95,7 +103,7 @@ impl Judge {
             turns: std::array::from_fn(|index| {
                 Turns::new(GROUPS.get(index).map_or(1, |group| limits(*group).max_unavailable))
             }),
-            states: States::default(),
+            states: States::new(setup.peers),
             writes: Writes::default(),
             rights: Rights::default(),
             trails: GROUPS.map(|group| Trail::new(group.name, limits(group))),
@@ -103,7 +111,39 @@ impl Judge {
             leader: None,
             counts: BTreeMap::new(),
         };
-        Self { inner: Arc::new(Mutex::new(inner)), group: 0 }
+        let judge = Self { inner: Arc::new(Mutex::new(inner)), group: 0 };
+        let Some(placement) = &setup.placement else { return judge };
+        for (index, place) in placement.places.iter().enumerate() {
+            let node = format!("n{}", index + 1);
+            let per_set = placement.budgets.per_set.map(|limit| limit.of(setup.nodes));
+            judge.lock().turns[..NO_GROUP].iter_mut().for_each(|turns| turns.place(&node, place, per_set));
+            judge.says(&node, place, &place.says);
+        }
+        judge
+    }
+
+    /// Records what a node's services say about their sets from now on.
+    pub fn says(&self, node: &str, place: &Place, says: &Statement) {
+        let Inner { turns, trails, .. } = &mut *self.lock();
+        turns[..NO_GROUP].iter_mut().for_each(|turns| turns.stays_in(node, &place.sets_with(says)));
+        trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.places.says(node, says));
+    }
+
+    /// Shows the trails a state, from which they read the members' sets.
+    pub fn reached(&self, state: &State) {
+        let Inner { trails, .. } = &mut *self.lock();
+        trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.reached(state));
+    }
+
+    /// Whether this group's log knows the members' sets, and shows no work and no member that uses a budget.
+    #[must_use]
+    pub fn is_calm(&self) -> bool {
+        self.lock().trails[self.group].placement().is_some_and(|trail| trail.places.is_calm())
+    }
+
+    /// Records the plan for this group's next rollout.
+    pub fn planned(&self, plan: &v1::PlanRolloutResponse) {
+        self.lock().trails[self.group].placement().into_iter().for_each(|trail| trail.planned(plan));
     }
 
     /// A handle to the same judge, for the group with this index.
@@ -233,6 +273,7 @@ impl Judge {
 
     /// Checks a state that a peer has applied.
     pub fn applied(&self, peer: &str, state: &State) {
+        self.reached(state);
         let found = {
             let mut inner = self.lock();
             let (hash, found) = inner.states.applied(peer, state);
@@ -291,6 +332,8 @@ impl Judge {
                 found.extend(trail.observe(record, witness));
                 found.extend(trail.take_soaked().into_iter().filter_map(|fence| soaks.check(fence)));
                 trail.take_given_back().into_iter().for_each(|fence| witness.given_back(fence));
+                let counted = trail.placement().into_iter().flat_map(|trail| trail.counted.drain(..));
+                counted.for_each(|what| *counts.entry(what).or_default() += 1);
             }
             found.extend(writes.recorded(peer, record));
             found
@@ -339,6 +382,10 @@ fn record_approval(witnesses: &mut [Witness], event: &Event, at_ms: u64) {
         }
         Event::TokenGranted { name, .. } => {
             witnesses.iter_mut().for_each(|witness| witness.token_granted(name.as_str()));
+        }
+        Event::NodeTakenOut { name, .. } | Event::NodeBroughtIn { name, .. } => {
+            let is_out = matches!(event, Event::NodeTakenOut { .. });
+            witnesses.iter_mut().for_each(|witness| witness.is_out(name.as_str(), is_out));
         }
         // A node finishes a stop that it has begun. The operator accepts that with `--force`.
         Event::TokenRevoked { name, .. } => {

@@ -9,18 +9,29 @@ use super::Violation;
 use crate::planted::uses_linter;
 
 /// The applied states of all peers.
-#[derive(Default)]
 pub struct States {
     /// Each state's hash and first peer, by revision.
     hashes: BTreeMap<u64, (String, String)>,
     last: BTreeMap<String, State>,
+    newest: Option<u64>,
+    /// A lone peer applies a revision again only after a restart, so its other states need no hash.
+    is_alone: bool,
 }
 
 impl States {
-    /// Checks a state that a peer has applied. Returns its hash and any violations.
+    /// Creates the check for a cluster of this size.
+    #[must_use]
+    pub fn new(peers: usize) -> Self {
+        Self { hashes: BTreeMap::new(), last: BTreeMap::new(), newest: None, is_alone: peers == 1 }
+    }
+
+    /// Checks a state that a peer has applied. Returns its hash, if it needs one, and any violations.
     pub fn applied(&mut self, peer: &str, state: &State) -> (String, Vec<Violation>) {
-        let hash = blake3::hash(&seal(Kind::SNAPSHOT, state)).to_hex()[..12].to_owned();
-        let findings = if uses_linter() { check(state) } else { Vec::new() };
+        let revision = state.revision().0;
+        // With assertions, `apply` has linted the result of each entry. A state after a gap may come from a snapshot.
+        let is_linted =
+            cfg!(debug_assertions) && self.last.get(peer).is_some_and(|last| revision <= last.revision().0 + 1);
+        let findings = if uses_linter() && !is_linted { check(state) } else { Vec::new() };
         let mut found: Vec<_> = findings
             .into_iter()
             .map(|it| Violation::new(it.invariant, format_args!("{peer}: {}", it.detail)))
@@ -31,19 +42,29 @@ impl States {
             );
         }
         found.extend(unyielded_lock(state));
-        let revision = state.revision().0;
-        let (known, by) = self.hashes.entry(revision).or_insert_with(|| (hash.clone(), peer.to_owned()));
-        if *known != hash {
-            let detail = format!("at revision {revision} {by} holds {known}, {peer} holds {hash}");
-            found.push(Violation::new("L6", detail));
+        let is_new = self.newest < Some(revision);
+        self.newest = self.newest.max(Some(revision));
+        if self.is_alone && is_new {
+            return (String::new(), found);
         }
+        let (hash, difference) = self.compare(peer, state);
+        found.extend(difference);
         (hash, found)
+    }
+
+    /// Hashes a state, and compares it with the first one of its revision.
+    fn compare(&mut self, peer: &str, state: &State) -> (String, Option<Violation>) {
+        let (revision, hash) = (state.revision().0, blake3::hash(&seal(Kind::SNAPSHOT, state)).to_hex());
+        let hash = hash[..12].to_owned();
+        let (known, by) = self.hashes.entry(revision).or_insert_with(|| (hash.clone(), peer.to_owned()));
+        let detail = || format!("at revision {revision} {by} holds {known}, {peer} holds {hash}");
+        let difference = (*known != hash).then(|| Violation::new("L6", detail()));
+        (hash, difference)
     }
 
     /// Whether these peers hold the same revision, and no later one was ever seen.
     pub fn agree(&self, peers: &[String]) -> bool {
-        let newest = self.hashes.keys().next_back();
-        peers.iter().all(|peer| self.last.get(peer).map(|state| state.revision().0).as_ref() == newest)
+        peers.iter().all(|peer| self.last.get(peer).map(|state| state.revision().0) == self.newest)
     }
 
     /// Whether no peer knows of a lock or an open disruption.
@@ -53,7 +74,9 @@ impl States {
 
     /// Forgets a restarted peer's last state, because its next one may be older.
     pub fn restarted(&mut self, peer: &str) {
-        self.last.remove(peer);
+        if let Some(last) = self.last.remove(peer).filter(|_| self.is_alone) {
+            self.compare(peer, &last);
+        }
     }
 }
 

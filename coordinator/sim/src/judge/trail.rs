@@ -9,8 +9,10 @@ use rollcall_ident::{Fence, RolloutId};
 use rollcall_rollout::{ChainedRecord, Event, HistoryRecord, LockChange, LockPhase, PauseCause, Phase, RolloutStatus};
 
 use super::Violation;
+use super::trail_placement::PlacementTrail;
 use super::trail_state::{LoggedRollout, LoggedStep, Member};
 use super::witness::Witness;
+use crate::placement::Budgets;
 
 /// The limits of a group's policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,6 +23,8 @@ pub struct Limits {
     pub max_unavailable: usize,
     /// The length of the soak.
     pub min_healthy_ms: u64,
+    /// The budgets for sets and domains, in a run whose members have places.
+    pub budgets: Option<Budgets>,
 }
 
 /// The model of one group, built from the records read so far.
@@ -37,6 +41,7 @@ pub struct Trail {
     given_back: Vec<Fence>,
     /// Soaks completed since the last call of `take_soaked`.
     soaked: Vec<Fence>,
+    placement: Option<PlacementTrail>,
 }
 
 /// The record being checked.
@@ -69,6 +74,7 @@ impl Trail {
             group,
             limits,
             soaked: Vec::new(),
+            placement: limits.budgets.map(|budgets| PlacementTrail::new(group, budgets)),
             last: 0,
             ahead: BTreeMap::new(),
             members,
@@ -89,6 +95,10 @@ impl Trail {
             self.take(&next.record, witness, &mut found);
         }
         found
+    }
+
+    pub(super) fn placement(&mut self) -> Option<&mut PlacementTrail> {
+        self.placement.as_mut()
     }
 
     /// The fences of the steps whose soak completed since the last call.
@@ -133,11 +143,15 @@ impl Trail {
             }
         }
         for event in record.events.iter().filter(is_ours) {
+            let broken = self.placement.as_mut().and_then(|it| it.follow(record, event, &self.members, &self.rollouts));
+            found.extend(broken.map(|(rule, what)| entry.violation(rule, what)));
             self.follow_members(&entry, event, found);
             self.follow_rollouts(&entry, event, found);
             self.follow_steps(&entry, event, witness, found);
         }
         found.extend(record.events.iter().filter_map(|event| self.check_failure_handled(&entry, event)));
+        let broken = self.placement.as_mut().and_then(|placement| placement.end_record(record));
+        found.extend(broken.map(|(rule, what)| entry.violation(rule, what)));
     }
 
     fn member(&mut self, name: &impl ToString) -> &mut Member {
@@ -170,6 +184,8 @@ impl Trail {
             Event::ReleaseChanged { name, to, .. } => self.member(name).release.clone_from(to),
             Event::NodeHeld { name, .. } => self.member(name).is_held = true,
             Event::NodeReleased { name, .. } => self.member(name).is_held = false,
+            Event::NodeTakenOut { name, .. } => self.member(name).is_out = true,
+            Event::NodeBroughtIn { name, .. } => self.member(name).is_out = false,
             Event::Lock { name, change, .. } => {
                 found.extend(self.follow_lock(name.as_str(), *change).map(|(rule, what)| entry.violation(rule, what)))
             }
@@ -327,10 +343,12 @@ impl Trail {
             let others: Vec<_> = others.map(|(name, _)| name).collect();
             return Some(("R4", format!("{what} while {others:?} hold theirs")));
         }
-        if let Some(before) = logged.turn_before(node, &self.members) {
+        // Sets, domains and roles change the order. `PlacementTrail` checks it.
+        let is_by_name = self.placement.is_none();
+        if let Some(before) = logged.turn_before(node, &self.members).filter(|_| is_by_name) {
             return Some(("R10", format!("{what} on the way back, before {before}, which was updated after it")));
         }
-        if let Some(ahead) = logged.turn_ahead(node, &self.members) {
+        if let Some(ahead) = logged.turn_ahead(node, &self.members).filter(|_| is_by_name) {
             return Some(("R4", format!("{what}, and it is {ahead}'s turn")));
         }
         self.too_many_down(node, logged).map(|(rule, why)| (rule, format!("{what}, {why}")))

@@ -13,6 +13,8 @@ pub(super) struct Member {
     pub is_present: bool,
     pub is_healthy: bool,
     pub is_held: bool,
+    /// An operator has taken its node out.
+    pub is_out: bool,
     /// Its current release, or `None` if it was never provisioned.
     pub release: Option<ReleaseIdent>,
     pub token: Option<Fence>,
@@ -29,7 +31,7 @@ pub(super) struct Member {
 }
 
 impl Member {
-    fn has_open_turn(&self) -> bool {
+    pub fn has_open_turn(&self) -> bool {
         self.is_unfinished || self.has_failed_reboot
     }
 
@@ -49,10 +51,14 @@ impl Member {
             && (!self.is_healthy || (self.is_unfinished && self.has_failed_undrain))
     }
 
-    /// Whether it counts against the budget: it is away, unhealthy, held, or has a token or a lock.
+    /// Whether it is away, unhealthy or held.
+    pub fn is_unavailable(&self) -> bool {
+        self.release.is_some() && !(self.is_present && self.is_healthy && !self.is_held)
+    }
+
+    /// Whether it counts against the budget: it has a token or a lock, or is unavailable and not out.
     pub fn is_disrupted(&self) -> bool {
-        let is_well = self.is_present && self.is_healthy && !self.is_held;
-        self.release.is_some() && (!is_well || self.token.is_some() || self.is_locked)
+        (self.is_unavailable() && !self.is_out) || (self.release.is_some() && (self.token.is_some() || self.is_locked))
     }
 }
 

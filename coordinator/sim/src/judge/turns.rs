@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use rollcall_ident::Fence;
 
 use super::Violation;
+use crate::placement::{Place, Sets};
 
 /// How long the log may still take a service for stopped after its start. A slow health check delays the report.
 const REPORT_DELAY_MS: u64 = 3_000;
@@ -16,6 +17,8 @@ const REPORT_DELAY_MS: u64 = 3_000;
 /// The turns of one group, or of the nodes without a group.
 pub struct Turns {
     limit: usize,
+    /// The highest limit that a set can have.
+    per_set: Option<usize>,
     /// When each grant was first seen in the log.
     granted_at_ms: BTreeMap<Fence, u64>,
     members: BTreeMap<String, Member>,
@@ -34,15 +37,28 @@ struct Member {
     skipped: Fence,
     /// The latest grant that took an open disruption over.
     took_over: Fence,
+    /// The sets that it has never left. The log has no excuse for not knowing them.
+    sets: Sets,
+    domain: Option<u8>,
 }
 
 impl Turns {
     pub(super) fn new(limit: usize) -> Self {
-        Self { limit, granted_at_ms: BTreeMap::new(), members: BTreeMap::new() }
+        Self { limit, per_set: None, granted_at_ms: BTreeMap::new(), members: BTreeMap::new() }
     }
 
     fn member(&mut self, node: &str) -> &mut Member {
         self.members.entry(node.to_owned()).or_default()
+    }
+
+    pub(super) fn place(&mut self, node: &str, place: &Place, per_set: Option<usize>) {
+        self.per_set = per_set;
+        let member = self.member(node);
+        (member.sets, member.domain) = (place.sets_with(&place.says), place.domain);
+    }
+
+    pub(super) fn stays_in(&mut self, node: &str, sets: &Sets) {
+        self.member(node).sets.retain(|set| sets.contains(set));
     }
 
     pub(super) fn granted(&mut self, fence: Fence, at_ms: u64) {
@@ -88,14 +104,16 @@ impl Turns {
         }
         member.out_under = counted.filter(|fence| *fence != member.took_over);
         let fence = member.out_under?;
-        let others: Vec<_> = self
-            .members
-            .iter()
-            .filter(|(name, it)| *name != node && it.out_under.is_some())
-            .map(|(name, _)| name)
-            .collect();
-        (others.len() >= self.limit)
-            .then(|| Violation::new("R1", format_args!("{node} goes out under {fence} while {others:?} are")))
+        let own = &self.members[node];
+        let check = |rule, limit, shares_budget: &dyn Fn(&Member) -> bool| {
+            let others = self.members.iter().filter(|(name, it)| *name != node && it.out_under.is_some());
+            let others: Vec<_> = others.filter(|(_, it)| shares_budget(it)).map(|(name, _)| name).collect();
+            (others.len() >= limit)
+                .then(|| Violation::new(rule, format_args!("{node} goes out under {fence} while {others:?} are")))
+        };
+        check("R1", self.limit, &|_| true)
+            .or_else(|| own.sets.iter().find_map(|set| check("I-43", self.per_set?, &|it| it.sets.contains(set))))
+            .or_else(|| check("I-44", 1, &|it| it.domain != own.domain))
     }
 
     /// Checks that a service has agreed to the command or the reboot that now begins on its machine.
@@ -133,5 +151,24 @@ mod tests {
         assert_eq!(rule_of_second_turn(|turns| turns.runs("n2", false, 1_000)), None);
         assert_eq!(rule_of_second_turn(|turns| drop(turns.is_out("n1", None))), None);
         assert_eq!(rule_of_second_turn(|turns| turns.revoked("n1", Fence(7))), None);
+    }
+
+    #[test]
+    fn members_of_one_set_or_of_two_domains_take_turns() {
+        let rule = |places: [(u8, u8); 2]| {
+            rule_of_second_turn(|turns| {
+                turns.limit = 2;
+                for (node, (set, domain)) in ["n1", "n2"].into_iter().zip(places) {
+                    turns.place(
+                        node,
+                        &Place { labelled: Some(set), domain: Some(domain), ..Place::default() },
+                        Some(1),
+                    );
+                }
+            })
+        };
+        assert_eq!(rule([(0, 0), (1, 0)]), None);
+        assert_eq!(rule([(0, 0), (0, 0)]).as_deref(), Some("I-43"));
+        assert_eq!(rule([(0, 0), (1, 1)]).as_deref(), Some("I-44"));
     }
 }

@@ -88,6 +88,8 @@ pub struct Witness {
     approved_under_last_grant: BTreeSet<String>,
     /// The nodes that lost the token under which their outage was approved.
     revoked: BTreeSet<String>,
+    /// The nodes that an operator has taken out. The log may no longer count their outages.
+    out: BTreeSet<String>,
     /// The nodes on which `undrain` has failed. The log may take them for broken whatever their health.
     failed_undrains: BTreeSet<String>,
     /// The hook starts since the last call of `take_fresh`.
@@ -115,6 +117,7 @@ impl Witness {
             outage_approved: BTreeMap::new(),
             approved_under_last_grant: BTreeSet::new(),
             revoked: BTreeSet::new(),
+            out: BTreeSet::new(),
             failed_undrains: BTreeSet::new(),
             fresh: Vec::new(),
             pauses: BTreeMap::new(),
@@ -265,7 +268,8 @@ impl Witness {
         let was_well = has_session && since.is_some_and(|since| approved_at_ms.saturating_sub(since) >= KNOWN_AFTER_MS);
         // Ignore a repair that was approved after this outage: the log could not know of it.
         let counts = |other: &Down| other.was_well || other.approved_at_ms < approved_at_ms;
-        let others = self.taken_down.iter().filter(|(other, down)| *other != node && counts(down));
+        let others =
+            self.taken_down.iter().filter(|(other, down)| *other != node && !self.out.contains(*other) && counts(down));
         let others: Vec<_> = others.map(|(other, _)| other.clone()).collect();
         self.taken_down.insert(node.to_owned(), Down { is_down: since.is_none(), approved_at_ms, was_well });
         (was_well && others.len() >= self.max_unavailable)
@@ -303,6 +307,15 @@ impl Witness {
             self.open.remove(node);
         }
         self.forget_pending_outage(node);
+    }
+
+    /// Records that a node is taken out or brought in. Steps may have been approved without it in between.
+    pub(super) fn is_out(&mut self, node: &str, is_out: bool) {
+        if is_out {
+            self.out.insert(node.to_owned());
+        } else if self.out.remove(node) {
+            self.taken_down.remove(node);
+        }
     }
 
     pub(super) fn token_granted(&mut self, node: &str) {

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 
 use super::{ServiceModel, model};
 use crate::groups::GROUPS;
+use crate::placement::Place;
 use crate::schedule::{Effect, LockRequest};
 use crate::setup::{Setup, stream};
 
@@ -23,6 +24,10 @@ pub struct Machine {
     pub id: String,
     /// One service per group.
     pub services: Vec<Rc<RefCell<ServiceModel>>>,
+    /// Where it stood at the start. Its labels never change.
+    pub place: Place,
+    /// The run's time step.
+    pub tick_ms: u64,
     /// The cluster's id, or empty before the first session.
     pub cluster_id: String,
     /// The latest session epoch that the agent has stored.
@@ -54,10 +59,17 @@ impl Machine {
         if let Some(first) = models.first_mut().filter(|_| setup.has_dependents && number != 2) {
             first.facts.dependent_groups = vec![GROUPS[1].name.parse().expect("the name is well-formed")];
         }
+        let place = setup.placement.as_ref().and_then(|placement| placement.places.get(number - 1));
+        if let Some(place) = place {
+            models.iter_mut().for_each(|model| model.say(place.says.clone()));
+            models[0].is_primary = place.is_primary;
+        }
         Self {
             name: format!("n{number}"),
             id: format!("00000000-0000-4000-8000-{number:012x}"),
             services: models.into_iter().map(|model| Rc::new(RefCell::new(model))).collect(),
+            place: place.cloned().unwrap_or_default(),
+            tick_ms: setup.tick_ms,
             cluster_id: String::new(),
             last_epoch: 0,
             pending_reboot: None,

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
-use rollcall_ident::{BootId, Fence, ReleaseIdent};
+use rollcall_ident::{BootId, Fence, ReleaseIdent, SetNames};
 use rollcall_steps::{Baseline, Event, Hook, Instance, Report, RunToken, ServiceFacts};
 
 use crate::groups::{ANNOUNCED_REBOOT, Group, UNANNOUNCED_REBOOT};
+use crate::placement::{Statement, set_name};
 use crate::setup::Setup;
 
 /// The time after which a hanging hook is killed.
@@ -134,6 +135,10 @@ pub struct ServiceModel {
     pub blocked: Option<(Hook, u64)>,
     /// What its agent reports beside its health.
     pub facts: ServiceFacts,
+    /// What it says about its sets.
+    pub says: Statement,
+    /// Whether it calls itself the primary.
+    pub is_primary: bool,
     /// It has stopped with the unit that it depends on, and starts again with it.
     pub awaits_dependency: bool,
     /// What its hooks have really done.
@@ -176,6 +181,8 @@ impl ServiceModel {
             misses_neighbour: false,
             blocked: None,
             facts: ServiceFacts { voters: setup.needs_majority.then_some(1), ..ServiceFacts::default() },
+            says: Statement::Missing,
+            is_primary: false,
             awaits_dependency: false,
             traffic: Traffic::default(),
             sync_ms,
@@ -256,6 +263,34 @@ impl ServiceModel {
         let flaps_ms = self.process.as_ref().and_then(|process| process.flaps_ms);
         let flaps = flaps_ms.is_some_and(|(from_ms, to_ms)| (from_ms..to_ms).contains(&now_ms));
         is_up && !flaps && now_ms >= self.sick_until_ms && self.broken_in.is_none() && !self.misses_neighbour
+    }
+
+    /// Changes what it says about its sets. `pack_revision` numbers the statements from 0, so that the judge can tell
+    /// which one a state holds.
+    pub fn say(&mut self, says: Statement) {
+        self.facts.pack_revision = Some(self.facts.pack_revision.map_or(0, |number| number + 1));
+        self.facts.sets = match &says {
+            Statement::Missing => None,
+            Statement::Named(sets) => {
+                Some(Ok(SetNames::new(sets.iter().copied().map(set_name)).expect("the names are valid")))
+            }
+            Statement::Unreadable => Some(Err("line 1 is not valid".to_owned())),
+        };
+        self.says = says;
+    }
+
+    /// The facts of a health sample. A stopped service names no sets, and some critical processes have forgotten theirs.
+    #[must_use]
+    pub fn sampled_facts(&self, is_critical: bool) -> ServiceFacts {
+        let mut facts = self.facts.clone();
+        match (&self.says, &self.process) {
+            (Statement::Named(_), None) => facts.sets = None,
+            (Statement::Named(_), Some(process)) if is_critical && process.instance.pid % 3 == 0 => {
+                facts.sets = Some(Ok(SetNames::default()));
+            }
+            _ => {}
+        }
+        facts
     }
 
     /// Draws the extra duration of a health check during a soak.

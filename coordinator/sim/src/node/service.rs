@@ -270,7 +270,8 @@ impl Service {
         status.health = Some(health);
         status.prefetched = model.prefetched.clone().filter(|release| Some(release) != state.current.as_ref());
         status.is_pending = false;
-        status.facts.clone_from(&model.facts);
+        status.primary = model.is_primary;
+        status.facts = model.sampled_facts(health == Health::Critical);
     }
 
     /// The service whose unit stops and starts with this one.
@@ -305,6 +306,8 @@ impl Service {
 async fn supervise(service: Rc<Service>) {
     let mut last = service.model.borrow().process.as_ref().map(|process| process.instance.clone());
     let mut gone_at_ms = 0;
+    // The model's time advances only between ticks.
+    let pause = Duration::from_millis(service.agent.machine.borrow().tick_ms.max(50));
     loop {
         let now_ms = service.judge.now_ms();
         let instance = {
@@ -323,7 +326,7 @@ async fn supervise(service: Rc<Service>) {
             let current = service.state.borrow().current.clone();
             last = current.map(|release| service.start_process(&release));
         }
-        sleep(Duration::from_millis(50)).await;
+        sleep(pause).await;
     }
 }
 

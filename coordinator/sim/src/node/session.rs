@@ -178,6 +178,7 @@ fn hello(agent: &Agent, services: &[Rc<Service>]) -> v1::Hello {
             .iter()
             .map(|service| rollcall_wire::service_status(service.status.borrow().clone()))
             .collect(),
+        labels: machine.place.labels().into_iter().collect(),
         highest_fence: agent.highest_fence().0,
         cluster_id: machine.cluster_id.clone(),
         last_epoch: machine.last_epoch,

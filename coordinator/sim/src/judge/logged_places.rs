@@ -1,0 +1,193 @@
+//! Reads the members' sets, labels and open disruptions from the applied states, because they have no events.
+//!
+//! It reads only what nodes have reported and the records of disruptions, and none of the gate's indexes. A peer may
+//! apply several entries at once, so an entry lies between two states.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rollcall_ident::{GroupName, NodeId};
+use rollcall_rollout::{Health, Node, Phase, Service, SetReport, State};
+
+use super::budgets::Standing;
+use super::trail_state::Member;
+use crate::placement::{DOMAIN_LABEL, SET_LABEL, Statement, set_name};
+
+/// The recent states, as far as they concern one group.
+pub(super) struct LoggedPlaces {
+    pub group: GroupName,
+    /// By revision: the last state before the records that are still to be checked, and all later ones.
+    states: BTreeMap<u64, State>,
+    /// What each node's service has really said, in order.
+    said: BTreeMap<String, Vec<Statement>>,
+}
+
+impl LoggedPlaces {
+    pub fn new(group: GroupName) -> Self {
+        Self { group, states: BTreeMap::new(), said: BTreeMap::new() }
+    }
+
+    pub fn says(&mut self, node: &str, says: &Statement) {
+        self.said.entry(node.to_owned()).or_default().push(says.clone());
+    }
+
+    pub fn latest(&self) -> Option<&State> {
+        self.states.values().next_back()
+    }
+
+    pub fn add(&mut self, state: &State) {
+        self.states.insert(state.revision().0, state.clone());
+    }
+
+    /// Drops the states that no record after `revision` needs.
+    pub fn forget_before(&mut self, revision: u64) {
+        while self.states.range(..=revision).nth(1).is_some() {
+            self.states.pop_first();
+        }
+    }
+
+    /// The last state before the entry, and the first one that includes it.
+    pub fn around(&self, revision: u64) -> Option<[&State; 2]> {
+        Some([self.states.range(..revision).next_back()?.1, self.states.range(revision..).next()?.1])
+    }
+
+    pub fn members<'a>(&'a self, state: &'a State) -> impl Iterator<Item = (&'a Node, &'a Service)> {
+        state.nodes().values().filter_map(|node| Some((node, node.services.get(&self.group)?)))
+    }
+
+    /// Whether the log has each member's latest statement, no work is open, and each member is healthy or away and out.
+    pub fn is_calm(&self) -> bool {
+        let Some(state) = self.latest() else { return false };
+        let is_ready = |(node, service): &(&Node, &Service)| match node.session() {
+            Some(_) => {
+                let is_heard = number_of(service).is_some_and(|it| it + 1 == self.said[node.name.as_str()].len());
+                is_heard && service.health == Health::Healthy && node.hold.is_none()
+            }
+            None => node.out.is_some(),
+        };
+        state.disruptions().is_empty()
+            && state.locks().is_empty()
+            && state.active_rollout(&self.group).is_none()
+            && self.members(state).filter(is_ready).count() == self.said.len()
+    }
+
+    /// The members that have made a new statement between the latest state and `state`.
+    pub fn moved_in<'a>(&'a self, state: &'a State) -> impl Iterator<Item = &'a str> {
+        let has_moved = |(node, now): &(&Node, &Service)| {
+            self.earlier(node.id).is_some_and(|before| number_of(before) != number_of(now))
+        };
+        self.members(state).filter(has_moved).map(|(node, _)| node.name.as_str())
+    }
+
+    fn earlier(&self, node: NodeId) -> Option<&Service> {
+        self.latest()?.nodes().get(&node)?.services.get(&self.group)
+    }
+
+    /// Checks that a new state holds the sets that each member has really named, and those that it must keep.
+    pub fn misrecorded(&self, state: &State) -> Option<String> {
+        self.members(state).find_map(|(node, service)| {
+            let said = &self.said[node.name.as_str()][number_of(service)?];
+            let has = |set: &str| service.sets.as_ref().is_some_and(|sets| sets.contains(set));
+            let is_heard = match (said, &service.facts.sets) {
+                (Statement::Named(sets), SetReport::Named(names)) if !names.as_slice().is_empty() => {
+                    let sets: Vec<_> = sets.iter().copied().map(set_name).collect();
+                    sets == names.as_slice() && sets.iter().all(|set| has(set))
+                }
+                (Statement::Named(_), SetReport::Named(_)) => service.sets.is_some(),
+                (Statement::Named(_) | Statement::Missing, SetReport::Missing) => true,
+                (Statement::Unreadable, SetReport::Unreadable(_)) => service.sets.is_none(),
+                _ => false,
+            };
+            let kept = self.earlier(node.id).map(|before| sets_to_keep(before, service, said)).unwrap_or_default();
+            let is_kept = kept.iter().all(|set| has(set));
+            (!is_heard || !is_kept).then(|| {
+                let (name, report, sets) = (&node.name, &service.facts.sets, &service.sets);
+                format!("{name} says {said:?} and must keep {kept:?}, but the log has {report:?} and {sets:?}")
+            })
+        })
+    }
+
+    /// Checks that a rollout waits for a set only if no queued replica is in sets whose other members are all up.
+    pub fn held_up(&self, state: &State) -> Option<String> {
+        let rollout = state.active_rollout(&self.group)?;
+        rollout.waiting.as_ref().filter(|waiting| waiting.on.name() == "set_budget_exhausted")?;
+        let is_up = |node: &Node, service: &Service| {
+            let is_idle = node.hold.is_none() && !state.disruptions().contains_key(&node.id);
+            is_idle && node.session().is_some() && service.health == Health::Healthy
+        };
+        let down = self.members(state).filter(|(node, service)| !is_up(node, service));
+        let blocked: BTreeSet<&str> = down.filter_map(|(node, service)| sets_of(node, service)).flatten().collect();
+        // A step that reboots the machine of another group's primary waits like a primary.
+        let is_free = |(node, service): &(&Node, &Service)| {
+            rollout.steps.get(&node.id).is_some_and(|step| step.phase == Phase::Queued)
+                && is_up(node, service)
+                && node.services.values().all(|service| !service.primary)
+                && sets_of(node, service).is_some_and(|sets| sets.is_disjoint(&blocked))
+        };
+        let (node, _) = self.members(state).find(is_free)?;
+        Some(format!("{} waits for a set, although the sets of {} are whole", rollout.id, node.name))
+    }
+
+    /// Joins what the events so far say of each member with the states around the entry.
+    pub fn standings<'a>(
+        &'a self,
+        revision: u64,
+        members: &'a BTreeMap<String, Member>,
+        is_waived: impl Fn(&str) -> bool,
+    ) -> Vec<Standing<'a>> {
+        let Some(states @ [before, after]) = self.around(revision) else { return Vec::new() };
+        let standing = |(node, service): (&'a Node, &'a Service)| {
+            let name = node.name.as_str();
+            let member = members.get(name).filter(|member| member.release.is_some())?;
+            let earlier = before.nodes().get(&node.id).and_then(|node| node.services.get(&self.group));
+            let sides = earlier.filter(|it| is_next(it, service)).map(|it| [it, service].map(|it| sets_of(node, it)));
+            let [opened, open] = states
+                .map(|state| state.disruptions().get(&node.id).filter(|it| it.covers(&self.group)).map(|it| it.fence));
+            let uses_budget = member.is_disrupted() || (open.is_some() && open == opened);
+            let is_discounted = member.is_unavailable() && !uses_budget && open.or(opened).is_none();
+            Some(Standing {
+                name,
+                sets: if let Some([Some(old), Some(new)]) = &sides { old & new } else { BTreeSet::new() },
+                is_unknown: matches!(sides, Some([None, None])),
+                possible_sets: sides.map(|sides| sides.into_iter().flatten().flatten().collect()),
+                domain: node.labels.get(DOMAIN_LABEL).map(String::as_str),
+                uses_budget,
+                is_down: uses_budget || member.is_unavailable(),
+                is_discounted,
+                is_guarded: is_discounted && !is_waived(name),
+            })
+        };
+        self.members(after).filter_map(standing).collect()
+    }
+}
+
+/// The number of the statement that the log holds. See [`crate::node::ServiceModel::say`].
+fn number_of(service: &Service) -> Option<usize> {
+    service.facts.pack_revision.map(|number| number as usize)
+}
+
+/// Whether no statement lies between those of the two.
+fn is_next(before: &Service, after: &Service) -> bool {
+    number_of(after) <= Some(number_of(before).map_or(0, |number| number + 1))
+}
+
+/// The sets of `before` that `after` must still have. It has `said` last.
+fn sets_to_keep<'a>(before: &'a Service, after: &Service, said: &Statement) -> Vec<&'a String> {
+    // Only a check that passes or warns may drop a set, and an unreadable statement drops all.
+    let has_stayed_bad = !matches!(after.health, Health::Healthy | Health::Warning)
+        && (before.health, before.health_since) == (after.health, after.health_since)
+        && is_next(before, after)
+        && *said != Statement::Unreadable;
+    let is_still_named = |name: &String| {
+        matches!(said, Statement::Named(sets) if sets.iter().any(|set| set_name(*set) == *name))
+            && number_of(before) == number_of(after)
+    };
+    before.sets.iter().flat_map(|sets| sets.as_slice()).filter(|name| has_stayed_bad || is_still_named(name)).collect()
+}
+
+/// The member's reported and labelled sets, or `None` if they are unknown.
+fn sets_of<'a>(node: &'a Node, service: &'a Service) -> Option<BTreeSet<&'a str>> {
+    let label = node.labels.get(SET_LABEL);
+    let is_known = service.sets.is_some() || (label.is_some() && service.facts.sets == SetReport::Missing);
+    let reported = service.sets.iter().flat_map(|sets| sets.as_slice());
+    is_known.then(|| reported.chain(label).map(String::as_str).collect())
+}

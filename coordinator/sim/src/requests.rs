@@ -1,0 +1,86 @@
+//! The API call for each of the operator's verbs.
+
+use rollcall_proto::v1;
+use rollcall_proto::v1::node_service_client::NodeServiceClient;
+use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
+use rollcall_proto::v1::token_service_client::TokenServiceClient;
+use tonic::Status;
+use tonic::transport::Channel;
+
+use crate::groups::Group;
+use crate::machines::EPOCH_MS;
+use crate::schedule::Verb;
+
+fn node_name(node: usize) -> String {
+    format!("n{}", node + 1)
+}
+
+/// Sends the command that was first issued at `at_ms`, and returns its revision.
+pub(crate) async fn ask(
+    channel: Channel,
+    group: Group,
+    verb: Verb,
+    rollout_id: String,
+    at_ms: u64,
+    options: v1::WriteOptions,
+) -> Result<u64, Status> {
+    let options = Some(options);
+    match verb {
+        Verb::Start(release) => {
+            let (group, target) = (group.name.to_owned(), group.release(release).to_string());
+            let request = v1::StartRolloutRequest { group, target, options, ..Default::default() };
+            RolloutServiceClient::new(channel).start(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::Restart { reboots } => {
+            let request = v1::RestartRolloutRequest { group: group.name.to_owned(), reboot: reboots, options };
+            RolloutServiceClient::new(channel).restart(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::Undo => {
+            let request = v1::UndoRolloutRequest { group: group.name.to_owned(), options, ..Default::default() };
+            RolloutServiceClient::new(channel).undo(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::Hold(node) => {
+            let request = v1::HoldNodeRequest { node: node_name(node), options, ..Default::default() };
+            NodeServiceClient::new(channel).hold(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::Release(node) => {
+            let request = v1::ReleaseNodeRequest { node: node_name(node), options };
+            NodeServiceClient::new(channel).release(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::TakeOut { node, for_ms, waives_majority: waive_majority } => {
+            let mut request = v1::TakeNodeOutRequest { node: node_name(node), until: None, waive_majority, options };
+            if let Some(for_ms) = for_ms {
+                request.until.get_or_insert_default().seconds = ((EPOCH_MS + at_ms + for_ms) / 1_000).cast_signed();
+            }
+            NodeServiceClient::new(channel).take_out(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::BringIn(node) => {
+            let request = v1::BringNodeInRequest { node: node_name(node), options };
+            NodeServiceClient::new(channel).bring_in(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::Revoke(node) => {
+            let request = v1::RevokeTokenRequest { node: node_name(node), force: true, options };
+            TokenServiceClient::new(channel).revoke(request).await.map(|answer| answer.into_inner().revision)
+        }
+        _ => {
+            let node = if let Verb::Skip(node) = verb { node_name(node) } else { String::new() };
+            let request = v1::RolloutVerbRequest { rollout_id, options, node, ..Default::default() };
+            steer(channel, verb, request).await
+        }
+    }
+}
+
+async fn steer(channel: Channel, verb: Verb, request: v1::RolloutVerbRequest) -> Result<u64, Status> {
+    let mut client = RolloutServiceClient::new(channel);
+    let answer = match verb {
+        Verb::Pause => client.pause(request).await,
+        Verb::Resume => client.resume(request).await,
+        Verb::Stop => client.stop(request).await,
+        Verb::Abort => client.abort(request).await,
+        Verb::Retry => client.retry(request).await,
+        Verb::Skip(_) => client.skip(request).await,
+        Verb::Promote => client.promote(request).await,
+        _ => unreachable!("not about a rollout"),
+    };
+    answer.map(|answer| answer.into_inner().revision)
+}
