@@ -72,7 +72,8 @@ impl Fleet {
                 gate.clone(),
             ));
         }
-        let nodes = enrolments.join_all().await.into_iter().collect::<Result<Vec<_>>>()?;
+        let mut nodes = enrolments.join_all().await.into_iter().collect::<Result<Vec<_>>>()?;
+        nodes.sort_by_key(|node| node.number);
         let connectors = nodes.iter().map(|node| node.tls.clone()).collect();
         let nodes = nodes
             .into_iter()

@@ -40,7 +40,7 @@ pub enum Instruction {
 
 /// A node.
 pub struct Node {
-    number: usize,
+    pub number: usize,
     group: String,
     pub tls: Connector,
     endpoints: Vec<String>,

@@ -9,6 +9,8 @@ use crate::rollcall::Rollcall;
 use crate::sessions::cpu;
 use crate::times::ms;
 
+const IDLE_SECONDS: usize = 3;
+
 /// The peers' counters at one time.
 pub struct Reading {
     at: Instant,
@@ -20,11 +22,18 @@ impl Reading {
     pub fn take(rollcall: &Rollcall) -> Result<Self> {
         Ok(Self { at: Instant::now(), cpu: cpu(rollcall)?, log_bytes: log_bytes(rollcall)? })
     }
+}
 
-    /// The cores that the peers have used since an earlier reading.
-    pub fn cores_since(&self, earlier: &Self) -> f64 {
-        (self.cpu - earlier.cpu).as_secs_f64() / (self.at - earlier.at).as_secs_f64()
+/// The cores that the peers use without a rollout. The quietest second counts, because they may still have other work.
+pub async fn idle_cores(rollcall: &Rollcall) -> Result<f64> {
+    let mut least = f64::MAX;
+    for _ in 0..IDLE_SECONDS {
+        let from = Reading::take(rollcall)?;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let to = Reading::take(rollcall)?;
+        least = least.min((to.cpu - from.cpu).div_duration_f64(to.at - from.at));
     }
+    Ok(least)
 }
 
 /// All bytes that the first peer has appended to its log. Each file is named after its offset, so purged ones count.

@@ -3,8 +3,6 @@
 mod cost;
 mod placement;
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, ensure};
 use rollcall_harness::binaries::Binaries;
 use rollcall_jepsen::check::width;
@@ -15,14 +13,11 @@ use crate::report::Findings;
 use crate::rollout::{GROUP, Group, limits};
 use crate::row::{Row, number};
 use crate::turns::{as_outages, turns};
-use cost::{Cost, Reading};
+use cost::{Cost, Reading, idle_cores};
 use placement::Placement;
 
 /// A cost is flat if it grows by at most this factor.
 const FLAT: f64 = 1.5;
-
-/// How long the peers' CPU is measured without a rollout.
-const IDLE_TIME: Duration = Duration::from_secs(2);
 
 /// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {
@@ -124,9 +119,7 @@ async fn roll<const N: usize>(
         group.fleet.order(number, Instruction::JoinSets(names));
     }
     group.fleet.report_all("").await?;
-    let before = Reading::take(&group.rollcall)?;
-    tokio::time::sleep(IDLE_TIME).await;
-    let idle_cores = Reading::take(&group.rollcall)?.cores_since(&before);
+    let idle_cores = idle_cores(&group.rollcall).await?;
     let (mut found, rounds) = ([Rollouts::default(); N], steps.div_ceil(count));
     let marks = [0, count / 10, count / 2, count * 9 / 10, count];
     for (turn, release) in (0..rounds * N).zip([SECOND, FIRST].into_iter().cycle()) {
