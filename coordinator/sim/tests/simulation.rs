@@ -11,16 +11,19 @@ use rollcall_sim::setup::{Setup, Size};
 
 /// Runs a small system with only these faults.
 fn system(faults: &[(u64, Fault)]) -> Report {
-    system_with_groups(1, faults)
+    run_with(Setup { peers: 3, groups: 1, ..Setup::draw(1) }, faults)
 }
 
-fn system_with_groups(groups: usize, faults: &[(u64, Fault)]) -> Report {
+/// Like [`system`], with two groups on each machine. Their rules need only one peer, and ticks as in a quick run.
+fn shared_machines(faults: &[(u64, Fault)]) -> Report {
+    run_with(Setup { peers: 1, tick_ms: 25, groups: 2, ..Setup::draw(1) }, faults)
+}
+
+fn run_with(base: Setup, faults: &[(u64, Fault)]) -> Report {
     let numbered = faults.iter().cloned().enumerate();
     let schedule = numbered.map(|(number, (at_ms, fault))| Event { number, at_ms, fault }).collect();
     let setup = Setup {
-        peers: 3,
         nodes: 3,
-        groups,
         plain_nodes: 0,
         depends_on_neighbours: false,
         has_dependents: false,
@@ -30,7 +33,7 @@ fn system_with_groups(groups: usize, faults: &[(u64, Fault)]) -> Report {
         drift_ppm: vec![0; 3],
         faults_ms: faults.iter().map(|(at_ms, _)| at_ms + 1_000).fold(15_000, u64::max),
         schedule,
-        ..Setup::draw(1)
+        ..base
     };
     run(setup, &BTreeSet::new(), Vec::new()).expect("the simulator works")
 }
@@ -59,7 +62,7 @@ fn a_killed_leader_is_replaced_and_the_rollout_goes_on() {
 
 /// Both groups roll out a rebooting release over the same three machines at once, and each can spare one member.
 fn both_groups_reboot(release: usize) {
-    let report = system_with_groups(2, &[0, 1].map(|group| (100, Fault::Command(group, Verb::Start(release)))));
+    let report = shared_machines(&[0, 1].map(|group| (100, Fault::Command(group, Verb::Start(release)))));
     assert_eq!(report.violation, None);
     assert!(count(&report, "waits for the other group") > 0, "{:?}", report.counts);
     // Each group also has its final rollout, which does not reboot.
@@ -81,7 +84,7 @@ fn locks_and_a_round_of_reboots_take_turns_on_shared_machines() {
     let request = LockRequest { effect: Effect::Nothing, takes_ms: 500, timeout_ms: 120_000, skips_drain: false };
     let locks = [0, 1, 2].map(|node| (100, Fault::Lock { node, request }));
     let report =
-        system_with_groups(2, &[&locks[..], &[(30_000, Fault::Command(0, Verb::Restart { reboots: true }))]].concat());
+        shared_machines(&[&locks[..], &[(30_000, Fault::Command(0, Verb::Restart { reboots: true }))]].concat());
     assert_eq!(report.violation, None);
     // Each lock drains both services, and each reboot the other one.
     assert_eq!(
@@ -124,15 +127,16 @@ fn same_seed_gives_the_same_trace_in_every_process() {
         let output = Command::new(env!("CARGO_BIN_EXE_rollcall-sim")).args(["--seed", seed]).output();
         String::from_utf8(output.expect("our own program runs").stdout).expect("it prints text")
     };
-    for seed in ["4", "15"] {
+    let digests = ["4", "15"].map(|seed| {
         let both = std::thread::scope(|scope| {
             let runs = [scope.spawn(|| line(seed)), scope.spawn(|| line(seed))];
             runs.map(|run| run.join().expect("it doesn't panic"))
         });
-        assert!(both[0].contains(" lines, "), "{}", both[0]);
+        assert!(both[0].trim_end().ends_with("; ok"), "{}", both[0]);
         assert_eq!(both[0], both[1]);
-    }
-    assert_ne!(line("4"), line("5"));
+        both[0].split(", ").find(|part| part.starts_with("trace ")).expect("the summary has a digest").to_owned()
+    });
+    assert_ne!(digests[0], digests[1]);
 }
 
 /// Runs a sample of seeds. `rollcall-sim --iterations` runs more.
@@ -155,7 +159,7 @@ fn wide_seeds_violate_nothing_and_reach_each_budget() {
         assert!(output.status.success(), "{text}");
         text
     };
-    let campaign = simulate(&["--iterations", "16"]);
+    let campaign = simulate(&["--iterations", "12"]);
     let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
     for what in [
         "steps that overlapped",

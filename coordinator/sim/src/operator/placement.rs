@@ -66,6 +66,11 @@ impl Operator {
             self.control.absent.set(Some(node));
             // Without the waiver, a set of two or three could not spare another member.
             self.caller.issue_until_known(Verb::TakeOut { node, for_ms: None, waives_majority: true }).await;
+            // A lock or a catch-up may have begun just before the power cut. Its disruption would count.
+            if !self.is_calm() {
+                self.control.absent.set(None);
+                return self.caller.issue_until_known(Verb::BringIn(node)).await;
+            }
         }
         // A node's step in one group delays its step in the other, which no plan knows.
         if self.setup.groups == 1
