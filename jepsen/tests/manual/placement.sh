@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Gives the example nodes the labels that docs/budgets.md uses.
 
 # relabel NUMBER SHARD ZONE: restarts the node's agent with these labels.

@@ -95,6 +95,7 @@ fn sets_roll_side_by_side_and_limit_locks_too() {
     assert_eq!(waves(&plan, "/node_name"), json!([["node-2"], ["node-3", "node-5", "node-1"], ["node-4", "node-6"]]));
     assert_eq!(waves(&plan, "/sets/names/0"), json!([["a"], ["b", "c", "a"], ["b", "c"]]));
     assert!(plan["takes_ms"].is_u64(), "{plan}");
+    assert_mentions(&site.cli("group get web"), &["node-1 present healthy primary a", "node-6 present healthy - c"]);
 
     set_hook(&site, 3, "web", "drain", "until [ -e $SITE/go-on ]; do sleep 0.05; done");
     drain_awaits(&site, 5, "node-3 web drain");
