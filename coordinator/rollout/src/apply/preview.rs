@@ -8,7 +8,7 @@ use rollcall_ident::{GroupName, NodeId, RolloutId};
 use super::Transition;
 use crate::quorum;
 use crate::state::{DeadlineKey, Health, PeerStanding, Phase, Prefetch, Presence, RolloutStatus, Session};
-use crate::{Actor, State, WaitingOn};
+use crate::{Actor, Group, State, WaitingOn};
 
 impl State {
     /// Makes an assumed change to this copy of the state, then reconciles it.
@@ -93,7 +93,13 @@ impl Transition<'_> {
                     }
                 }
             }
-            WaitingOn::MajorityNeeded { .. } | WaitingOn::OutMajority { .. } | WaitingOn::SetsUnknown { .. } => {
+            WaitingOn::OutMajority { .. } | WaitingOn::SetsUnknown { .. } => {
+                let Group { disrupted, guarded, .. } = self.state.groups[&group].clone();
+                nodes.extend(disrupted.keys());
+                guarded.keys().filter(|_| disrupted.is_empty()).for_each(|node| self.assume_waived(*node));
+            }
+            // No waiver helps here, so the members that are out must return.
+            WaitingOn::MajorityNeeded { .. } => {
                 let named = on.nodes();
                 nodes.extend(named.iter().filter_map(|name| self.state.node_named(name)).map(|node| node.id));
                 nodes.extend(self.state.groups[&group].disrupted.keys());
@@ -107,6 +113,14 @@ impl Transition<'_> {
         for node in nodes {
             self.assume_available(&group, node);
         }
+    }
+
+    /// Assumes that an operator waives the majority for a node that is out.
+    fn assume_waived(&mut self, id: NodeId) {
+        if let Some(out) = self.state.nodes.get_mut(&id).and_then(|node| node.out.as_mut()) {
+            out.waives_majority = true;
+        }
+        self.touch_services(id);
     }
 
     /// Assumes that a node is connected and healthy, with no hold or token.
