@@ -8,7 +8,10 @@ pub const STATUS_LINE_BYTES: usize = 512 << 10;
 /// The keys that the agent reads. BOUND: it keeps no others.
 const KEYS: [&str; 8] = ["primary", "version", "drift", "sole_primary_of", "voters", "no_way_back", "sets", "set"];
 
-/// The last value of each key.
+/// The keys whose lines add up. If only the last one counted, a member would lose sets.
+const LIST_KEYS: [&str; 2] = ["sets", "set"];
+
+/// The last value of each key, or all values of a list.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StatusLines {
     /// Each value, and whether its end is missing.
@@ -18,14 +21,14 @@ pub struct StatusLines {
 }
 
 impl StatusLines {
-    /// The value in the last line of this key.
+    /// The value in the last line of this key. For a list, the values of all its lines, each on a line.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&str> {
         debug_assert!(KEYS.contains(&key), "{key} is not collected");
         self.values.get(key).map(|(value, _)| value.as_str())
     }
 
-    /// Whether that line was longer than [`STATUS_LINE_BYTES`], so that the end of its value is missing.
+    /// Whether those lines were longer than [`STATUS_LINE_BYTES`], so that the end of its value is missing.
     #[must_use]
     pub fn is_cut_off(&self, key: &str) -> bool {
         self.values.get(key).is_some_and(|(_, is_cut_off)| *is_cut_off)
@@ -49,7 +52,14 @@ impl StatusLines {
                 Some((KEYS.into_iter().find(|known| *known == key.trim())?, value.trim().to_owned()))
             });
             if let Some((key, value)) = known {
-                self.values.insert(key, (value, self.line.len() > STATUS_LINE_BYTES));
+                let is_too_long = self.line.len() > STATUS_LINE_BYTES;
+                match self.values.get_mut(key).filter(|_| LIST_KEYS.contains(&key)) {
+                    Some((list, is_cut_off)) if is_too_long || list.len() + value.len() >= STATUS_LINE_BYTES => {
+                        *is_cut_off = true;
+                    }
+                    Some((list, _)) => list.extend(["\n", &value]),
+                    None => drop(self.values.insert(key, (value, is_too_long))),
+                }
             }
         }
         self.line.clear();

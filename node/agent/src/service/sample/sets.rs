@@ -69,8 +69,17 @@ fn is_key(key: &str) -> bool {
 fn in_lines(lines: &StatusLines) -> Option<Sets> {
     united(KEYS.into_iter().filter_map(|key| {
         let too_long = || Err(format!("its line `status {key}=` has more than {STATUS_LINE_BYTES} bytes"));
-        lines.get(key).map(|list| if lines.is_cut_off(key) { too_long() } else { in_list(list) })
+        lines.get(key).map(|list| if lines.is_cut_off(key) { too_long() } else { in_line_values(list) })
     }))
+}
+
+fn in_line_values(values: &str) -> Sets {
+    let in_line = |value: &str| match value.split_whitespace().skip(1).find(|word| word.contains('=')) {
+        Some(word) => Err(format!("{word:.40} follows the sets, and needs a `status` line of its own")),
+        None => in_list(value),
+    };
+    let lists = values.split('\n').map(in_line).collect::<Result<Vec<_>, _>>()?;
+    SetNames::new(lists.iter().flat_map(SetNames::as_slice)).map_err(|problem| problem.to_string())
 }
 
 /// A file that `has_named_sets` and now lacks them may be half-written, unless it is valid.
@@ -133,7 +142,12 @@ fn in_list(list: &str) -> Sets {
     if has_open_quote || (list.starts_with('[') && !list.ends_with(']')) {
         return Err(INCOMPLETE.to_owned());
     }
-    SetNames::from_list(list).map_err(|problem| problem.to_string())
+    let names = SetNames::from_list(list).map_err(|problem| problem.to_string())?;
+    // A script whose query has failed prints an empty value.
+    if names.as_slice().is_empty() && !list.starts_with('[') {
+        return Err("its list of sets is blank; a member that is in no set reports []".to_owned());
+    }
+    Ok(names)
 }
 
 #[cfg(test)]
@@ -188,6 +202,21 @@ mod tests {
                 assert!(!matches!(read, Some(Ok(_))) || read == of_file(text), "{:?}: {read:?}", &text[..end]);
             }
         }
+    }
+
+    #[test]
+    fn lines_add_up_and_a_blank_list_is_unreadable() {
+        let read = |stdout| {
+            let end = HookEnd { exit: Exit::Code(0), output: HookOutput::of(stdout), took: Duration::ZERO };
+            Known::default().update(Some(&end), &StatusFile::of("")).unwrap()
+        };
+        assert_eq!(read("status sets=a,b\nstatus sets=c\nstatus set=d"), named(&["a", "b", "c", "d"]));
+        assert_eq!(read("status sets=[]"), named(&[]));
+        for stdout in ["status sets=", "status sets=\"\"", "status sets=a\nstatus sets=", "status sets=a primary=true"]
+        {
+            assert!(read(stdout).is_err(), "{stdout:?}");
+        }
+        assert!(of_file("sets = \"\"").unwrap().is_err());
     }
 
     #[test]
