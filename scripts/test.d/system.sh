@@ -18,7 +18,7 @@ print_left_out() {
     echo "Left out; scripts/test --system runs these:"
     ignored_tests | sort | uniq -c | sed -E 's/^ *([0-9]+) (.*)/- tests that need \2 (\1)/'
     printf -- '- %s\n' "the demos (Redis)" "power cuts and Jepsen (root, FUSE)" "the lints (clippy, shellcheck, ruff, mypy)" \
-        "50 seeds of the simulator, and the scripts that build releases (further builds)"
+        "more seeds of the simulator, and the scripts that build releases (further builds)"
 }
 
 # These two compile in other folders than the tests, so they hold no lock that the tests need.
@@ -31,21 +31,23 @@ fuzz_suite() {
 }
 
 seed_suites() {
-    local last_full=7 last_quick=43 new=$((100000 + RANDOM * 32768 + RANDOM)) simulator=$TARGET/light/rollcall-sim
+    local last_full=7 last_quick=30 last_wide=40 new=$((100000 + RANDOM * 32768 + RANDOM)) simulator=$TARGET/light/rollcall-sim
     if [ -n "${ROLLCALL_FULL:-}" ]; then
-        last_full=10000 last_quick=10000 simulator=$TARGET/checked/rollcall-sim
+        last_full=10000 last_quick=10000 last_wide=10000 simulator=$TARGET/checked/rollcall-sim
         suite "optimised simulator" build_programs checked rollcall-sim
     fi
-    # The simulator's own tests run the first 3 full seeds and the first 12 quick ones.
+    # The simulator's own tests run the first 3 full seeds, and the first 12 quick and wide ones.
     suite "seeds 4 to $last_full" "$simulator" --seed 4 --iterations $((last_full - 3))
     suite "quick seeds 13 to $last_quick" "$simulator" --size quick --seed 13 --iterations $((last_quick - 12))
+    suite "wide seeds 13 to $last_wide" "$simulator" --size wide --seed 13 --iterations $((last_wide - 12))
     suite "new seeds $new to $((new + 2))" "$simulator" --seed "$new" --iterations 3
 }
 
 system_suites() {
     local demo demos=("" --failing-release --on-peers) plant cluster clusters=("" --secure) jepsen=(--full) runner=()
     local plants=(stale-reads no-request-ids lost-writes silence_counts
-        drained_is_free veto_ignored passive_soak_skipped unhealthy_is_free command_not_awaited)
+        drained_is_free veto_ignored passive_soak_skipped unhealthy_is_free command_not_awaited
+        sets_ignored domains_ignored out_majority_ignored)
     # The crash test starts child_process itself.
     local skipped=(--skip storage_crash::child_process)
     if [ -z "${ROLLCALL_FULL:-}" ]; then
@@ -67,6 +69,8 @@ system_suites() {
     suite "power cuts" as_root "$TARGET/light/rollcall-powercut" ${ROLLCALL_FULL:+--full}
     for cluster in "${clusters[@]}"; do
         suite "jepsen${cluster:+ $cluster}" scripts/jepsen run "${jepsen[@]}" ${cluster:+"$cluster"} --out "$TARGET/jepsen"
+        [ -z "${ROLLCALL_FULL:-}" ] || suite "jepsen budgets${cluster:+ $cluster}" \
+            scripts/jepsen run --workload budgets --nemesis all --time-limit 600 ${cluster:+"$cluster"} --out "$TARGET/jepsen"
     done
     for plant in "${plants[@]}"; do
         suite "jepsen detects $plant" detects "$plant"
@@ -81,6 +85,9 @@ detects() {
         # Stale reads are reliably visible only on a partitioned peer.
         stale-reads | no-request-ids | lost-writes) options=(--nemesis "kill,partition" --time-limit 15 --plant "$1") ;;
         silence_counts) options+=(--workload rollout) ;;
+        sets_ignored | domains_ignored | out_majority_ignored)
+            options=(--workload budgets --nemesis none --time-limit 0 --clients 2 --plant-in-peers "$1")
+            ;;
         *) options+=(--workload maintenance --nodes 2 --clients 2) ;;
     esac
     as_root "$TARGET/light/rollcall-jepsen" run "${options[@]}" --out "$TARGET/jepsen" || code=$?

@@ -83,6 +83,11 @@ adopt_unequal_members() {
     expect "$before" process_of redis-server m2 m4
     expect $'m1\nm3' cat "$SITE/shared/drained"
     answers 0 "is up to date" upgrade cache --yes
+    stop_agent m3
+    rollcall node out m3 --until 1h
+    answers 0 "m3 is out*is up to date" upgrade cache --yes
+    start_agent m3
+    rollcall node in m3
     answers 1 nothing_to_undo rollout undo cache
     answers 1 "redis-server.service already belongs to cache.default" adopt twin --nodes m1 --package redis-server --yes
     adopt_with_approval
