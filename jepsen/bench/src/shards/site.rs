@@ -93,6 +93,7 @@ impl Site {
         let (plan, from) = (self.rollcall.plan(GROUP, release).await?, self.clock.now());
         let rollout = self.rollcall.roll(GROUP, release, STEP_WITHIN * u32::try_from(member_count)?).await?;
         let to = self.clock.now();
+        eprintln!("         rollout {number} of 2 took {:.1?}", to - from);
         wait_until_healthy(&self.redis.seen, member_count).await?;
         self.rollcall.cluster.ensure_alive()?;
         let down = self.redis.down.snapshot();
