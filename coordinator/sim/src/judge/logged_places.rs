@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{GroupName, NodeId};
+use rollcall_ident::{GroupName, NodeId, RolloutId};
 use rollcall_rollout::{Health, Node, Phase, Service, SetReport, State};
 
 use super::budgets::Standing;
@@ -125,6 +125,18 @@ impl LoggedPlaces {
         };
         let (node, _) = self.members(state).find(is_free)?;
         Some(format!("{} waits for a set, although the sets of {} are whole", rollout.id, node.name))
+    }
+
+    /// Whether the node's step is queued before and after the entry, with no attempt in between. The steps with which a
+    /// rollout starts have no event.
+    pub fn stays_queued(&self, revision: u64, rollout: RolloutId, node: &str) -> bool {
+        let queued_with = |state: &State| {
+            let (node, _) = self.members(state).find(|(it, _)| it.name.as_str() == node)?;
+            let step = state.rollouts().get(&rollout)?.steps.get(&node.id)?;
+            (step.phase == Phase::Queued).then_some(step.fence)
+        };
+        self.around(revision)
+            .is_some_and(|states| matches!(states.map(queued_with), [Some(old), Some(new)] if old == new))
     }
 
     /// Joins what the events so far say of each member with the states around the entry.

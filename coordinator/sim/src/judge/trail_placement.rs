@@ -211,10 +211,9 @@ impl PlacementTrail {
             } else if member.is_broken() {
                 None
             } else {
-                admission.broken().or_else(|| self.check_primary(admission, step?, members))
+                admission.broken().or_else(|| self.check_primary(revision, admission, step?, members))
             };
-            let is_queued =
-                |name| step.and_then(|(_, it)| it.steps.get(name)).is_some_and(|it| it.phase == Phase::Queued);
+            let is_queued = |name| step.is_some_and(|(id, _)| self.places.stays_queued(revision, id, name));
             let mut queued = admission.all.iter().filter(|it| it.name != node && is_queued(it.name));
             let counters = [
                 queued
@@ -232,6 +231,7 @@ impl PlacementTrail {
     /// Checks that a primary waits for the queued replicas of its sets, or of its group if that limits no sets.
     fn check_primary(
         &self,
+        revision: u64,
         admission: &Admission<'_>,
         (id, logged): (RolloutId, &LoggedRollout),
         members: &Members,
@@ -239,8 +239,7 @@ impl PlacementTrail {
         (self.primaries.contains(admission.own.name) && !logged.goes_back).then_some(())?;
         let ahead = admission.others(|other| {
             let member = &members[other.name];
-            let is_queued = logged.steps.get(other.name).is_some_and(|step| step.phase == Phase::Queued)
-                && (self.is_restart(id) || member.release != logged.target);
+            let is_queued = self.places.stays_queued(revision, id, other.name);
             let is_sound = !member.is_unavailable() && !member.is_broken() && !self.primaries.contains(other.name);
             is_queued && is_sound && (self.budgets.per_set.is_none() || !other.sets.is_disjoint(&admission.own.sets))
         });
