@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use rollcall_ident::Millis;
 
 const EXPECTED: &str = "expected a future time, like 2026-12-01T02:00:00Z or 2026-12-01T02:00:00+01:00, \
-                        or a duration from now, like 90m or 2h";
+                        or a duration from now, like 90m, 2h or 7d";
 
 /// A future time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

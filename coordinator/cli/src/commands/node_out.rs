@@ -8,7 +8,8 @@ use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::client::nodes;
 use crate::commands::node;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{At, OutMemberView, TakenOutView};
+use crate::table::out::out_text;
+use crate::view::{At, OutMemberView, OutView, TakenOutView};
 use crate::when::When;
 
 /// The arguments of `node out`.
@@ -17,7 +18,7 @@ pub struct OutArgs {
     /// The node's name or id
     #[arg(value_name = "NODE")]
     node: String,
-    /// Bring it in at this time: 2026-12-01T02:00:00Z, or a duration from now like 7d [default: never]
+    /// Bring it in after a duration like 7d, or at a time like 2026-12-01T02:00:00Z [default: never]
     #[arg(long, value_name = "T")]
     until: Option<When>,
     /// Let other members go down even if no majority of their group or set stays up
@@ -30,6 +31,7 @@ pub struct OutArgs {
 /// Runs `node out`.
 pub async fn take_out(OutArgs { node, until, waive_majority, write }: OutArgs, app: &App) -> Outcome {
     let (until, options) = (until.map(When::into_wire), Some(write.into_wire()));
+    let earlier = terms_of(&node, app).await.map_err(|failure| naming_version(failure, "node out"))?;
     let request = v1::TakeNodeOutRequest { node, until, waive_majority, options };
     let call = app.client.call(request, async |channel, request| nodes(channel).take_out(request).await);
     let v1::TakeNodeOutResponse { revision, node, remaining, more_sets, disruption_open } =
@@ -37,8 +39,18 @@ pub async fn take_out(OutArgs { node, until, waive_majority, write }: OutArgs, a
     let node = node.ok_or_else(|| Failure::incomplete_answer("the node"))?.into();
     let item =
         TakenOutView { node, remaining: remaining.into_iter().map(Into::into).collect(), more_sets, disruption_open };
+    if let Some(earlier) = earlier.filter(|earlier| Some(earlier) != item.node.out.as_ref()) {
+        app.output.note(&format!("this replaces the earlier terms: {}", out_text(&earlier)));
+    }
     app.output.show(&At { revision, item })?;
     Ok(Exit::Done)
+}
+
+/// The terms on which the node is out now.
+async fn terms_of(node: &str, app: &App) -> Result<Option<OutView>, Failure> {
+    let request = v1::GetNodeRequest { node: node.to_owned(), options: None };
+    let answer = app.client.call(request, async |channel, request| nodes(channel).get(request).await).await;
+    Ok(answer?.node.and_then(|node| node.out).map(Into::into))
 }
 
 /// Runs `node in`.

@@ -208,8 +208,11 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
             app.output.note(&format!("warning: {}: {}", step.node_name, step_note(step)));
         }
         for step in rollout.steps.iter().filter(|step| step.skipped.as_deref() == Some("out")) {
-            app.output
-                .note(&format!("{} was skipped because it is out; it catches up when it returns", step.node_name));
+            let later = match rollout.kind.as_str() {
+                "restart" | "reboot" => "nothing repeats this for it later",
+                _ => "it catches up when it returns, unless catch_up is manual",
+            };
+            app.output.note(&format!("{} was skipped because it is out; {later}", step.node_name));
         }
         return Ok(Exit::Done);
     }

@@ -10,7 +10,7 @@ mod explain;
 mod freeze;
 mod group;
 mod node;
-mod out;
+pub mod out;
 mod package;
 mod plan;
 mod quarantine;

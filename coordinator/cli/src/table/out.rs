@@ -10,7 +10,7 @@ impl View for At<TakenOutView> {
     fn to_table(&self, page: &Page) -> String {
         let TakenOutView { node, remaining, .. } = &self.item;
         // The answer to a repeated request shows the node as it is now.
-        let state = node.out.as_ref().map_or("is in again".to_owned(), |out| format!("is out {}", until_text(out)));
+        let state = node.out.as_ref().map_or("is in again".to_owned(), |out| format!("is out {}", terms_text(out)));
         let paragraph = |text: String| wrap(&escape_controls(&text), page.width).join("\n");
         let mut blocks = vec![paragraph(format!("node {} {state}, at revision {}", node.name, self.revision))];
         if !remaining.is_empty() {
@@ -24,18 +24,18 @@ impl View for At<TakenOutView> {
 
 /// `until 2026-12-07 14:04 UTC, by ann@desk since 2026-11-30 14:04 UTC: new disk`.
 pub fn out_text(out: &OutView) -> String {
-    let waiver = if out.majority_waived { ", with the majority waived" } else { "" };
     let by = attribution(&out.by, out.since_at.as_deref(), out.reason.as_deref());
-    escape_controls(&format!("{}{waiver}, {by}", until_text(out))).into_owned()
+    escape_controls(&format!("{}, {by}", terms_text(out))).into_owned()
 }
 
-fn until_text(out: &OutView) -> String {
-    format!("until {}", out.until_at.as_deref().map_or("it is brought in".to_owned(), minute_utc))
+fn terms_text(out: &OutView) -> String {
+    let waiver = if out.majority_waived { ", with the majority waived" } else { "" };
+    format!("until {}{waiver}", out.until_at.as_deref().map_or("it is brought in".to_owned(), minute_utc))
 }
 
 fn redundancy_table(page: &Page, remaining: &[RedundancyView]) -> String {
     let rows = remaining.iter().map(|entry| {
-        let part = entry.set.as_ref().map_or_else(|| entry.kind.clone(), |set| format!("set {set}"));
+        let part = entry.set.as_ref().map_or_else(|| entry.kind.replace('_', " "), |set| format!("set {set}"));
         [
             cell(or_none(entry.group.as_deref()), Tone::Plain),
             cell(entry.members, Tone::Plain),
@@ -62,7 +62,7 @@ fn consequences(view: &TakenOutView) -> Vec<String> {
     if *disruption_open {
         sentences.push(format!(
             "A step or lock on {0} has not ended, so it still uses the budgets. `rollcall explain {0}` shows its state, \
-             and `rollcall token revoke {0} --force` ends it.",
+             and `rollcall token revoke {0} --force` ends it. `rollcall rollout skip` then lets a paused rollout go on.",
             node.name
         ));
     } else {
@@ -72,7 +72,10 @@ fn consequences(view: &TakenOutView) -> Vec<String> {
 }
 
 fn can_be_waived(entry: &RedundancyView) -> bool {
-    matches!(entry.kind.as_str(), "group" | "set") && entry.members > 1 && entry.needed > 0 && entry.up <= entry.needed
+    matches!(entry.kind.as_str(), "group" | "set" | "unknown_sets")
+        && entry.members > 1
+        && entry.needed > 0
+        && entry.up <= entry.needed
 }
 
 /// Says what happens to a part that has no member to spare.
@@ -84,6 +87,7 @@ fn shortage(entry: &RedundancyView, is_waived: bool) -> Option<String> {
         "voters" => {
             format!("The voters of {group} have none to spare, so the other voters wait. This can't be waived.")
         }
+        "unknown_sets" => format!("Its sets in {group} are unknown, so all other members wait while it is down."),
         "peers" => {
             "The peers have none to spare, so the other nodes that host a peer wait. This can't be waived.".to_owned()
         }
@@ -108,7 +112,8 @@ fn budget_use(node: &NodeView) -> Vec<String> {
     let name = &node.name;
     let discounted = groups(true).map(|groups| {
         format!(
-            "{name} does not use the budgets of {groups}. Rollouts end without it, and it catches up when it returns."
+            "{name} does not use the budgets of {groups}. Rollouts skip it. When it returns it gets the updates that it \
+             missed, unless catch_up is manual."
         )
     });
     let counted = groups(false).map(|groups| match node.presence.as_str() {

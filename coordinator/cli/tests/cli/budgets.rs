@@ -154,5 +154,8 @@ fn watch_succeeds_and_names_a_member_that_was_out() {
     let output = run(&fake.endpoint(), "rollout status r1000 --watch --fail-on-pause");
     assert_eq!(code(&output), 0);
     assert!(stdout(&output).contains("redis-3  skipped: its node is out"), "{}", stdout(&output));
-    assert_eq!(stderr(&output), "redis-3 was skipped because it is out; it catches up when it returns\n");
+    assert_eq!(
+        stderr(&output),
+        "redis-3 was skipped because it is out; it catches up when it returns, unless catch_up is manual\n"
+    );
 }

@@ -29,8 +29,8 @@ impl Transition<'_> {
         self.touch_groups_of(id);
         for group in self.state.group_names_of(id) {
             self.sort_lanes(&group);
-            let is_away = !self.is_connected(id);
-            if let Some(rollout) = self.state.active_rollout(&group).filter(|_| is_away).map(|rollout| rollout.id) {
+            let is_freed = !self.is_connected(id) && !self.state.is_disrupted(id, &group);
+            if let Some(rollout) = self.state.active_rollout(&group).filter(|_| is_freed).map(|rollout| rollout.id) {
                 self.end_pause_if_resolved(rollout, PauseCause::NodeAway);
             }
         }

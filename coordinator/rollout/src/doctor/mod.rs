@@ -57,7 +57,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 49] = [
+const CHECKS: [(&str, Check); 51] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
@@ -73,6 +73,8 @@ const CHECKS: [(&str, Check); 49] = [
     ("label_missing", placement::label_missing),
     ("sets_unknown", placement::sets_unknown),
     ("set_of_one", placement::set_of_one),
+    ("set_not_limited", placement::set_not_limited),
+    ("set_names_alike", placement::set_names_alike),
     ("set_in_one_domain", placement::set_in_one_domain),
     ("window_never_opens", groups::window_never_opens),
     ("endless_freeze", groups::endless_freeze),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Context, Findings, Severity, because, few, of_group, of_node};
+use crate::gate::member_count;
 use crate::placement::{label_of, sets_of};
 use crate::plan::notes_on_members;
 use crate::schedule::in_words;
@@ -50,6 +51,47 @@ pub(super) fn set_of_one(context: &Context<'_>, found: &mut Findings) {
         let severity = if lone.len() == sets.len() { Severity::Note } else { Severity::Warning };
         let text = format!("sets with one member are down during each of its steps: {names}");
         found.add(severity, of_group(group), text, "add a replica to each".to_owned());
+    }
+}
+
+pub(super) fn set_not_limited(context: &Context<'_>, found: &mut Findings) {
+    for (group, _) in context.groups() {
+        let text = match group.policy.max_unavailable_per_set.0 {
+            None if group.policy.set_label.is_empty() => continue,
+            None => "it has a set_label but no max_unavailable_per_set, so a whole set may go down".to_owned(),
+            Some(limit) => {
+                let fits = |size: u32| {
+                    size > 1 && size <= limit.of(size).min(group.policy.max_unavailable.of(member_count(group)))
+                };
+                let sets = members_by_set(context.state, group);
+                let whole = sets.iter().filter(|(_, nodes)| u32::try_from(nodes.len()).is_ok_and(fits));
+                let Some(names) = few(whole.map(|(set, _)| *set)) else { continue };
+                format!(
+                    "max_unavailable_per_set is {limit}, so all members of these sets may go down together: {names}"
+                )
+            }
+        };
+        let advice =
+            "set `max_unavailable_per_set = 1` in the group file, and run `rollcall group apply -f FILE`".to_owned();
+        found.add(Severity::Warning, of_group(group), text, advice);
+    }
+}
+
+pub(super) fn set_names_alike(context: &Context<'_>, found: &mut Findings) {
+    for group in groups_with_sets(context) {
+        let mut spellings = BTreeMap::<String, Vec<&str>>::new();
+        for set in members_by_set(context.state, group).into_keys() {
+            spellings.entry(set.to_lowercase()).or_default().push(set);
+        }
+        if let Some(names) = few(spellings.into_values().filter(|names| names.len() > 1).flatten()) {
+            let text = format!("these sets differ only in case, and count as separate sets: {names}");
+            found.add(
+                Severity::Warning,
+                of_group(group),
+                text,
+                "if they are one set, spell its name in one way".to_owned(),
+            );
+        }
     }
 }
 

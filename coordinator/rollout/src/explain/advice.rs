@@ -159,9 +159,7 @@ pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
         | WaitingOn::OtherDomain { .. }
         | WaitingOn::OutMajority { .. } => budget_advice(state, on),
         WaitingOn::NodeOut { node } => {
-            format!(
-                "repair it, or run `rollcall node in {node}`; the rollout ends without it, and it is caught up later"
-            )
+            format!("repair it, or run `rollcall node in {node}`; otherwise the rollout skips it")
         }
         WaitingOn::StepRuns { phase: Phase::Preparing, .. } => hook("ready-to-update", "ready_timeout"),
         WaitingOn::StepRuns { phase: Phase::Draining, .. } => hook("drain", "drain_timeout"),

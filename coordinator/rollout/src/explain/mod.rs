@@ -419,7 +419,7 @@ impl Chain<'_> {
             crate::Health::Warning | crate::Health::Critical => {
                 format!("repair the service, or wait until its health check passes{}", offer_out(self.state, node))
             }
-            crate::Health::Unknown => "wait for a report from its agent".to_owned(),
+            crate::Health::Unknown => format!("wait for a report from its agent{}", offer_out(self.state, node)),
         };
         self.link(depth, format!("node {}", node.name), health.into(), text, service.health_since, by);
     }

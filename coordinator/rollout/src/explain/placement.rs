@@ -6,7 +6,7 @@ use super::{Chain, MAX_STEPS, with_detail};
 use crate::gate::Candidate;
 use crate::placement::obstacle;
 use crate::schedule::in_words;
-use crate::{NameList, Node, Rollout, State, WaitingOn};
+use crate::{NameList, Node, Rollout, State, Time, WaitingOn};
 
 /// BOUND: blocked lanes that are searched for sets with a problem.
 const MAX_LANES: usize = 1_000;
@@ -29,9 +29,12 @@ pub(super) fn budget_advice(state: &State, on: &WaitingOn) -> String {
     match (on, guarded) {
         // A service's own majority counts the members that are out.
         (WaitingOn::MajorityNeeded { .. }, _) => wait.to_owned(),
-        (WaitingOn::OutMajority { .. } | WaitingOn::SetsUnknown { .. }, Some(Node { name, .. })) => format!(
-            "{wait}; to accept the loss of the majority, run `rollcall node out {name} --until 7d --waive-majority --reason WHY`"
-        ),
+        (WaitingOn::OutMajority { .. } | WaitingOn::SetsUnknown { .. }, Some(Node { name, out, .. })) => {
+            let until = out.as_ref().and_then(|out| out.until).map(|at| format!(" --until {}", Time(at)));
+            let command =
+                format!("rollcall node out {name}{} --waive-majority --reason WHY", until.unwrap_or_default());
+            format!("{wait}; to accept the loss of the majority, run `{command}`")
+        }
         (WaitingOn::SetsUnknown { node, .. }, None) => {
             format!("{wait}; `rollcall doctor` says why the sets of {node} are unknown")
         }

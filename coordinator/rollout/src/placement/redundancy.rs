@@ -11,7 +11,8 @@ const MAX_SETS_LISTED: usize = 8;
 /// The members of a group, of a set, of a service's voters, or the peers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Redundancy {
-    /// `group`, `set`, `voters` or `peers`.
+    /// `group`, `set`, `voters` or `peers`. `unknown_sets` stands for the sets of a member that has not named them, and needs
+    /// all members of the group.
     pub kind: &'static str,
     /// `None` for the peers.
     pub group: Option<GroupName>,
@@ -45,6 +46,10 @@ pub fn redundancy_without(state: &State, node: &Node) -> (Vec<Redundancy>, usize
             }
         };
         all.push(entry("group", None, provisioned_in(group, None), &|_| true));
+        if group.policy.limits_sets() && group.layout.sets_of(node.id).is_none() && !is_waived {
+            let members = provisioned_in(group, None);
+            all.push(Redundancy { needed: members, ..entry("unknown_sets", None, members, &|_| true) });
+        }
         let of_set = |set| entry("set", Some(set), provisioned_in(group, Some(set)), &|id| is_in_set(group, id, set));
         let mut sets: Vec<_> =
             group.layout.sets_of(node.id).into_iter().flat_map(|it| it.as_slice()).map(of_set).collect();

@@ -34,8 +34,9 @@ pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
         problem.map(|problem| format!("it goes alone, because its sets are unknown: {problem}")).unwrap_or_default()
     };
     let out = |node: &Node, _: &Service| {
-        let text = "it is out, so the rollout ends without it unless it returns; it is caught up later";
-        if state.is_set_aside(group, node) { text.to_owned() } else { String::new() }
+        let later = if group.policy.catch_up { "and is caught up later" } else { "and needs another rollout later" };
+        let text = || format!("it is out, so it is skipped unless it returns in time, {later}");
+        if state.is_set_aside(group, node) { text() } else { String::new() }
     };
     [
         on_members(state, group, "sets_unknown", sets_unknown),
