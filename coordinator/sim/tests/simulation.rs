@@ -159,6 +159,8 @@ fn wide_seeds_violate_nothing_and_reach_each_budget() {
         assert!(output.status.success(), "{text}");
         text
     };
+    // One service of this seed is broken before the faults begin.
+    simulate(&["--seed", "306"]);
     let campaign = simulate(&["--iterations", "12"]);
     let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
     for what in [

@@ -13,6 +13,9 @@ use crate::schedule::{Fault, Verb};
 /// BOUND: polls in which the cluster may come to rest before the final rollout. A broken service never does.
 const RESTING_POLLS: u32 = 30;
 
+/// BOUND: the same before the faults begin. A service can be broken from its start.
+const SETUP_POLLS: u32 = 200;
+
 impl Operator {
     /// The policy's keys for sets and domains.
     pub(super) fn placement_policy(&self) -> v1::Policy {
@@ -30,7 +33,7 @@ impl Operator {
 
     /// Waits until the log has what each member says about its sets.
     pub(super) async fn wait_for_sets(&self) {
-        while self.setup.placement.is_some() && !self.is_calm() {
+        for _ in (0..SETUP_POLLS).take_while(|_| self.setup.placement.is_some() && !self.is_calm()) {
             sleep(POLL_INTERVAL).await;
         }
     }
