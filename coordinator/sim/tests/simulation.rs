@@ -161,6 +161,8 @@ fn wide_seeds_violate_nothing_and_reach_each_budget() {
     };
     // One service of this seed is broken before the faults begin.
     simulate(&["--seed", "306"]);
+    // A member names no sets while it is critical, reconnects in good health, and its step ends before its next status.
+    simulate(&["--seed", "6207"]);
     let campaign = simulate(&["--iterations", "12"]);
     let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
     for what in [

@@ -72,6 +72,7 @@ impl Transition<'_> {
                 // A process that has just started may not have joined all its sets again.
                 _ => health.is_good(WarningPolicy::Pass) && !is_disrupted,
             };
+            service.has_doubtful_sets = facts.sets != SetReport::Missing && !health.is_good(WarningPolicy::Pass);
             service.sets = facts.sets.known(service.sets.as_ref().filter(|_| !is_complete));
         }
         let from = std::mem::replace(&mut service.release, status.release.clone());
@@ -97,6 +98,7 @@ impl Transition<'_> {
         let Some(service) = self.state.nodes.get(&id).and_then(|node| node.services.get(group)) else { return };
         if let SetReport::Named(named) = &service.facts.sets
             && service.health.is_good(WarningPolicy::Pass)
+            && !service.has_doubtful_sets
             && service.sets.as_ref() != Some(named)
         {
             self.service_mut(id, group).sets = Some(named.clone());

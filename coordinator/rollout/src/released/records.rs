@@ -218,7 +218,7 @@ released! {
         priority: Option<u64>,
         prefetch: Option<Prefetch>,
     }
-    lacks [fetched, facts, overruled, sets]
+    lacks [fetched, facts, overruled, sets, has_doubtful_sets]
 }
 
 released! {

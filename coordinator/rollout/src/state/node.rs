@@ -226,6 +226,8 @@ pub struct Service {
     pub facts: ServiceFacts,
     /// The replica sets that it has reported. While it is down or disrupted, it also keeps the earlier ones.
     pub sets: Option<SetNames>,
+    /// It was not running well when it last named its sets, so that list may be incomplete.
+    pub(crate) has_doubtful_sets: bool,
     /// The health and the message of its check, while a second primary makes it critical.
     pub(crate) overruled: Option<Box<(Health, Reason)>>,
 }
@@ -256,6 +258,7 @@ impl Service {
             fetched: FetchFacts::default(),
             facts: ServiceFacts::default(),
             sets: None,
+            has_doubtful_sets: false,
             overruled: None,
         }
     }

@@ -69,7 +69,7 @@ record! { Service {
     required: [health, health_since],
     optional: [
         1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch, 7 fetched, 8 facts, 9 overruled,
-        10 sets,
+        10 sets, 11 has_doubtful_sets,
     ],
 }}
 
