@@ -25,6 +25,7 @@ for name in rollcall $daemons; do
     expect '*no symbols' nm "$SITE/m1/usr/bin/$name"
 done
 on m1 test -x /usr/share/rollcall/packs/redis-cluster/hooks/drain
+on m1 ls /usr/share/rollcall-coordinator/monitoring/{alerts.yml,grafana.json}
 for name in $daemons; do
     expect '' on m1 systemd-analyze verify --man=no "$name.service"
     expect enabled on m1 systemctl is-enabled "$name"

@@ -33,6 +33,7 @@ for name in $names; do
 done
 ls "$empty"/usr/lib/systemd/system/rollcall-{coordinator.service,node.service,node.service.d/10-keep-services.conf}
 ls "$empty"/usr/share/rollcall{-coordinator/coordinator.toml,-node/node.toml,/packs/redis-cluster}
+ls "$empty"/usr/share/rollcall-coordinator/monitoring/{alerts.yml,grafana.json}
 
 echo "== removal"
 rpm --erase --nodeps --noscripts $names

@@ -1,0 +1,205 @@
+# Prometheus alert rules for Rollcall. Add this file to `rule_files`.
+#
+# Scrape each cluster's peers in a job of their own, with any name. The rules tell clusters apart by `job`.
+# They know a peer by the metrics that it has reported in the last seven days.
+groups:
+  - name: rollcall-peers
+    rules:
+      - alert: RollcallNoLeader
+        expr: max by (job) (rollcall_is_leader) == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.job }} has no leader.
+          description: >-
+            Services keep running, but no rollout moves. Run `rollcall doctor`, and start peers until a majority is up.
+
+      # This also fires if the targets disappear. Silence it for a week after you retire a cluster or rename its job.
+      - alert: RollcallAllPeersDown
+        expr: group by (job) (present_over_time(rollcall_is_leader[7d])) unless on (job) rollcall_is_leader
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: No peer of {{ $labels.job }} answers Prometheus.
+          description: Run `rollcall doctor`. If the cluster works, check the scrape job's targets and key.
+
+      - alert: RollcallNoMetrics
+        expr: absent_over_time(rollcall_is_leader[7d])
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Prometheus has no metrics of any Rollcall cluster.
+          description: >-
+            The other alerts can't fire. Check the scrape job's targets and key, and run `rollcall cluster status`.
+
+      - alert: RollcallQuorumAtRisk
+        expr: min by (job) (rollcall_quorum_margin) < 1
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: One more peer failure stops cluster {{ $labels.job }}.
+          description: >-
+            Run `rollcall cluster status`. Start or replace the missing peers, or add peers if there are fewer than
+            three.
+
+      - alert: RollcallPeerDown
+        expr: up == 0 and on (job, instance) present_over_time(rollcall_is_leader[7d])
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Peer {{ $labels.instance }} of {{ $labels.job }} does not answer Prometheus.
+          description: Run `rollcall cluster status`, and `journalctl -u rollcall-coordinator` on that machine.
+
+      - alert: RollcallSlowDisk
+        expr: |
+          histogram_quantile(0.5, sum by (job, instance, le) (rate(rollcall_fsync_duration_seconds_bucket[10m]))) > 0.1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Peer {{ $labels.instance }} of {{ $labels.job }} takes over 100 ms for most disk syncs.
+          description: >-
+            A slow disk delays writes and can cause elections. Run `rollcall doctor`, and give the peer a faster disk.
+
+  - name: rollcall-rollouts
+    rules:
+      - alert: RollcallRolloutPaused
+        expr: max by (job, group) (rollcall_rollout_state{state="paused"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The rollout of {{ $labels.group }} in {{ $labels.job }} is paused.
+          description: Run `rollcall explain {{ $labels.group }}`. Then resume, retry or abort the rollout.
+
+      - alert: RollcallRolloutBlocked
+        expr: max by (job, group) (rollcall_rollout_blocked) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The rollout of {{ $labels.group }} in {{ $labels.job }} is blocked.
+          description: It can't continue without a person. Run `rollcall explain {{ $labels.group }}`.
+
+      - alert: RollcallRolloutAwaitsDecision
+        expr: max by (job, group, reason) (rollcall_waiting_on{reason=~"approval|promotion|next"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The rollout of {{ $labels.group }} in {{ $labels.job }} has waited an hour for a decision.
+          description: >-
+            It waits on `{{ $labels.reason }}`. Run `rollcall explain {{ $labels.group }}` for the command that
+            continues it.
+
+  - name: rollcall-members
+    rules:
+      - alert: RollcallTokenHeldLong
+        expr: max by (job, node) (rollcall_token_held_seconds) > 1800
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.node }} in {{ $labels.job }} has held its token or lock for over 30 minutes.
+          description: It uses the budget of its groups. Run `rollcall explain {{ $labels.node }}`.
+
+      # Each node in a step or under a lock accounts for one unhealthy member.
+      - alert: RollcallMemberUnhealthy
+        expr: |
+          sum by (job, group) (max by (job, group, health) (rollcall_node_health{health=~"critical|unknown"}))
+          unless
+          sum by (job, group) (max by (job, group, health) (rollcall_node_health{health=~"critical|unknown"}))
+            <= count by (job, group) (max by (job, group, node) (rollcall_token_held_seconds))
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Group {{ $labels.group }} in {{ $labels.job }} has members that are critical or of unknown health.
+          description: They use the budget, so rollouts may wait. Run `rollcall group get {{ $labels.group }}`.
+
+      - alert: RollcallAgentWithoutSession
+        expr: rollcall_agent_session_up == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Agent {{ $labels.instance }} of {{ $labels.job }} has no session with a peer.
+          description: The node uses the budget of its groups. Run `journalctl -u rollcall-node` on that machine.
+
+  - name: rollcall-notifications
+    rules:
+      - alert: RollcallReceiverFailing
+        expr: max by (job, receiver) (rollcall_receiver_failing) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.job }} can't deliver notifications to {{ $labels.receiver }}.
+          description: Run `rollcall doctor`, and check that the peers can reach the receiver.
+
+      - alert: RollcallReceiverMissedMessages
+        expr: |
+          max by (job, receiver) (rollcall_receiver_missed_messages)
+            > min_over_time(max by (job, receiver) (rollcall_receiver_missed_messages)[1h:1m])
+        labels:
+          severity: warning
+        annotations:
+          summary: Receiver {{ $labels.receiver }} of {{ $labels.job }} has missed messages in the last hour.
+          description: Run `rollcall events` to see what happened, and `rollcall doctor` for open problems.
+
+  - name: rollcall-store
+    rules:
+      - alert: RollcallReleaseMissing
+        expr: rollcall_store_missing_releases > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Peer {{ $labels.instance }} of {{ $labels.job }} lacks stored releases.
+          description: Run `rollcall doctor`, and check that peer's free disk space.
+
+      - alert: RollcallStoreNearlyFull
+        expr: max by (job) (rollcall_store_bytes / rollcall_store_quota_bytes) > 0.9
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The release store of {{ $labels.job }} uses over 90% of its quota.
+          description: >-
+            Uploads may be refused. Run `rollcall package list --stored`. Remove releases, or raise the quota with
+            `rollcall package limits --quota SIZE`.
+
+  - name: rollcall-security
+    rules:
+      - alert: RollcallCaExpiring
+        expr: max by (job) (rollcall_ca_expiry_timestamp_seconds) - time() < 90 * 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The CA certificate of {{ $labels.job }} has less than 90 days left.
+          description: Run `rollcall cluster rotate-ca`, and then `rollcall cluster export-ca-key FILE`.
+
+      - alert: RollcallRevokedKeyInUse
+        expr: sum by (job) (increase(rollcall_refused_calls_total{reason="key_revoked"}[15m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Somebody still calls {{ $labels.job }} with a revoked key.
+          description: >-
+            The calls are refused. Run `rollcall audit` to see which keys were revoked, and find their holders.
+
+      - alert: RollcallClusterOpen
+        expr: max by (job) (rollcall_security_mode{mode!="secure"}) == 1
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: Cluster {{ $labels.job }} serves callers without a key.
+          description: >-
+            Run `sudo rollcall cluster secure --admin NAME` on a peer's machine, and follow its steps up to `--finish`.
