@@ -163,6 +163,8 @@ fn wide_seeds_violate_nothing_and_reach_each_budget() {
     simulate(&["--seed", "306"]);
     // A member names no sets while it is critical, reconnects in good health, and its step ends before its next status.
     simulate(&["--seed", "6207"]);
+    // A service starts after its lock's ready stage, and begins to drain just before commit point B is answered.
+    simulate(&["--seed", "5638"]);
     let campaign = simulate(&["--iterations", "12"]);
     let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
     for what in [

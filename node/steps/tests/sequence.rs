@@ -144,6 +144,23 @@ fn services_drain_in_order_and_undrain_in_reverse_at_levels_5_and_6() {
 }
 
 #[test]
+fn command_waits_for_the_drain_of_a_service_that_started_late() {
+    let mut node = Node::new(true);
+    node.sequence.members[DB].is_up = false;
+    node.order(Stage::Ready);
+    assert_eq!(node.order(Stage::Drain), ["web.main draining"]);
+    node.sequence.members[DB].is_up = true;
+    let opened = node.sequence.orders_for(DB).unwrap().step.unwrap().opened;
+    node.sequence.members[DB].state.apply(&Event::StepOpened(opened)).unwrap();
+    let machine = node.sequence.machine.as_mut().unwrap();
+    machine.lock.as_mut().unwrap().phase = LockPhase::Held(Stage::Act);
+    machine.services.as_mut().unwrap().values_mut().for_each(|order| order.stage = Stage::Act);
+    assert_eq!(node.sequence.answer(), None);
+    node.run();
+    assert_eq!(node.sequence.answer(), Some(LockAnswer::Run(Fence(7))));
+}
+
+#[test]
 fn failed_drain_refuses_the_command_and_level_5_keeps_the_claim_until_the_undrain() {
     let mut node = Node { failing: Some(WEB), ..Node::new(false) };
     node.order(Stage::Ready);

@@ -8,7 +8,7 @@
 //! # Invariants
 //! - Passive services take each stage in the order of the config, before the service that has its own step. They
 //!   undrain in reverse.
-//! - A service that is not running is not asked.
+//! - A service that is not running is not asked. If it starts in time for its `drain`, the work waits for that hook.
 
 mod legacy;
 mod orders;
@@ -165,7 +165,10 @@ impl Sequence {
         let Some(step) = &mut orders.step else { return Some(orders) };
         step.skip_hooks |= member.awaits_repair();
         let is_before_b = matches!(step.direction, Direction::Proceed(Go::Prepare | Go::Drain));
-        if is_before_b && self.ordered(before).any(|(it, order)| order.stage <= Stage::Drain && !it.is_done(order)) {
+        let is_behind = |(it, order): (&Member, ServiceOrder)| order.stage <= Stage::Drain && !it.is_done(order);
+        if (is_before_b && self.ordered(before).any(is_behind))
+            || (step.direction == Direction::Proceed(Go::Replace) && self.has_late_drain())
+        {
             // Without current orders, a step waits.
             (orders.step, orders.are_current) = (None, false);
         }
@@ -209,6 +212,13 @@ impl Sequence {
         let provisioned = || self.members.iter().filter(|member| member.state.current.is_some());
         let unhealthy = provisioned().find(|it| !it.is_healthy()).map(|it| format!("{} is not healthy", it.group));
         unhealthy.or_else(|| Some(format!("{} is drained", provisioned().find(|it| it.state.drained.is_some())?.group)))
+    }
+
+    /// Whether a service began its `drain` while the answer of commit point B was on its way, and has not ended it.
+    fn has_late_drain(&self) -> bool {
+        let is_draining = |step: &StepState| step.opened.reason.is_passive();
+        self.ordered(&self.members)
+            .any(|(it, order)| order.stage == Stage::Act && it.state.open_step().is_some_and(is_draining))
     }
 
     fn ordered<'a>(&'a self, members: &'a [Member]) -> impl Iterator<Item = (&'a Member, ServiceOrder)> {

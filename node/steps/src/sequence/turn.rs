@@ -135,7 +135,7 @@ impl Sequence {
         }
         match lock.phase {
             LockPhase::Waiting | LockPhase::Held(Stage::Ready | Stage::Drain) => None,
-            LockPhase::Held(Stage::Act) => Some(LockAnswer::Run(lock.fence)),
+            LockPhase::Held(Stage::Act) => (!self.has_late_drain()).then_some(LockAnswer::Run(lock.fence)),
             LockPhase::Revoked => refused("the lock was revoked"),
             LockPhase::TurningBack if lock.is_overdue => {
                 refused("a hook has waited for longer than ready_timeout or drain_timeout (--skip-drain skips it)")
