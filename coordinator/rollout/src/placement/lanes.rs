@@ -137,7 +137,10 @@ pub(crate) fn obstacle(step: &Candidate<'_>) -> Option<(Lane, WaitingOn)> {
         Some(Lane::Set(Some(set), _)) if sets.contains(set) => Some(set),
         _ => None,
     };
-    own.into_iter().chain(sets.as_slice()).find_map(|set| {
+    let mut all = sets.as_slice().iter();
+    let mut in_use = group.layout.sets_in_use(sets);
+    let may_block: &mut dyn Iterator<Item = &String> = if is_primary { &mut all } else { &mut in_use };
+    own.into_iter().chain(may_block).find_map(|set| {
         let replicas = is_primary.then(|| group.layout.has_no_queued_replica(set).err()).flatten();
         let budget = || BudgetKey::of_set(group, set).find_map(|key| key.has_room_for(state, node, cost).err());
         let (waiters, on) = replicas.map(|on| (Waiters::Primaries, on)).or_else(|| Some((waiters, budget()?)))?;

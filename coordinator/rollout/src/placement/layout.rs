@@ -1,5 +1,7 @@
 //! A group's index of its replica sets and failure domains. A change to one member costs one update for each of its sets.
 
+use std::sync::Arc;
+
 use bincode::{Decode, Encode};
 use rollcall_ident::{NodeId, SetNames};
 
@@ -13,41 +15,54 @@ pub(crate) struct Placed {
     /// `None` if they are unknown.
     pub sets: Option<SetNames>,
     domain: Option<String>,
-    share: Share,
-    /// Repairs wait only for open disruptions, or for those that are at work. A change must wake their lanes.
-    is_open: bool,
+    /// `None` if it is healthy and has no open disruption.
+    share: Option<Share>,
+    is_queued_replica: bool,
+    /// Repairs wait only for the disruptions that are at work. A change must wake their lanes.
     is_at_work: bool,
 }
 
 /// What a member adds to the [`Usage`] of each of its sets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 struct Share {
     is_down: bool,
     is_discounted: bool,
     is_guarded: bool,
-    is_queued_replica: bool,
+    is_open: bool,
 }
 
-/// The members of one set or domain.
+/// The members that use the budgets of one set or domain.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub(crate) struct Usage {
-    pub members: u32,
     /// Those in [`Group::disrupted`].
     pub down: Map<NodeId, ()>,
     pub discounted: u32,
     pub guarded: u32,
-    /// Those with a queued step that primaries wait for.
-    pub queued_replicas: u32,
+    open: u32,
 }
+
+/// All members of one set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
+struct Size {
+    members: u32,
+    /// Those with a queued step that primaries wait for.
+    queued_replicas: u32,
+}
+
+/// A change copies the keys beside its own, so they must be cheap to clone.
+type ByName<T> = Map<Arc<str>, T>;
 
 /// It holds the members that have sets, and all members of a group whose policy has budgets for sets or domains.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub(crate) struct Layout {
     members: Map<NodeId, Placed>,
-    sets: Map<String, Usage>,
-    domains: Map<String, Usage>,
+    sizes: ByName<Size>,
+    /// Only the sets and domains that are in use, so that these maps don't grow with the group.
+    sets: ByName<Usage>,
+    domains: ByName<Usage>,
     /// The members whose sets are unknown.
     pub unknown: Usage,
+    unknown_size: Size,
 }
 
 impl Placed {
@@ -61,61 +76,76 @@ impl Placed {
         }
         let step = state.active_rollout(&group.name).filter(|_| policy.limits_sets()).and_then(|it| it.steps.get(&id));
         let is_open = group.open.contains_key(&id);
+        let share = Share {
+            is_down: group.disrupted.contains_key(&id),
+            is_discounted: group.discounted.contains_key(&id),
+            is_guarded: group.guarded.contains_key(&id),
+            is_open,
+        };
         Some(Self {
             sets: sets_of(policy, node, service).ok(),
             domain: domain_of(policy, node).map(str::to_owned),
-            share: Share {
-                is_down: group.disrupted.contains_key(&id),
-                is_discounted: group.discounted.contains_key(&id),
-                is_guarded: group.guarded.contains_key(&id),
-                is_queued_replica: step.and_then(|step| step.rank.as_ref()).is_some_and(|rank| rank.is_replica()),
-            },
-            is_open,
+            share: Some(share).filter(|share| *share != Share::default()),
+            is_queued_replica: step.and_then(|step| step.rank.as_ref()).is_some_and(|rank| rank.is_replica()),
             is_at_work: is_open && state.disruptions.get(&id).is_some_and(|open| !open.is_work_over()),
         })
     }
 }
 
-impl Usage {
-    /// Replaces a member's share. `None` means that it is not a member.
-    fn change(&mut self, id: NodeId, before: Option<Share>, now: Option<Share>) {
-        let count = |count: &mut u32, counts: fn(Share) -> bool| {
-            *count = *count + u32::from(now.is_some_and(counts)) - u32::from(before.is_some_and(counts));
-        };
-        count(&mut self.members, |_| true);
-        count(&mut self.discounted, |share| share.is_discounted);
-        count(&mut self.guarded, |share| share.is_guarded);
-        count(&mut self.queued_replicas, |share| share.is_queued_replica);
-        self.down.put(id, now.is_some_and(|share| share.is_down).then_some(()));
-    }
+fn recount(count: &mut u32, counted_before: bool, counts_now: bool) {
+    *count = *count + u32::from(counts_now) - u32::from(counted_before);
+}
 
-    /// Moves a member from the units `before` to the units `now`. Both lists of names are sorted.
-    fn move_member(
-        units: &mut Map<String, Self>,
-        id: NodeId,
-        before: Option<(&[String], Share)>,
-        now: Option<(&[String], Share)>,
-    ) {
-        let mut change = |name: &String, before: Option<Share>, now: Option<Share>| match units.get_mut(name) {
-            Some(usage) if now.is_some() || usage.members > 1 => usage.change(id, before, now),
-            Some(_) => drop(units.remove(name)),
-            None => {
-                let mut usage = Self::default();
-                usage.change(id, None, now);
-                units.insert(name.clone(), usage);
+impl Usage {
+    /// Replaces a member's share.
+    fn change(&mut self, id: NodeId, before: Option<Share>, now: Option<Share>) {
+        let (before, now) = (before.unwrap_or_default(), now.unwrap_or_default());
+        recount(&mut self.discounted, before.is_discounted, now.is_discounted);
+        recount(&mut self.guarded, before.is_guarded, now.is_guarded);
+        recount(&mut self.open, before.is_open, now.is_open);
+        self.down.put(id, now.is_down.then_some(()));
+    }
+}
+
+impl Size {
+    /// Replaces whether a member is a queued replica. `None` means that it is not a member.
+    fn change(&mut self, before: Option<bool>, now: Option<bool>) {
+        recount(&mut self.members, before.is_some(), now.is_some());
+        recount(&mut self.queued_replicas, before == Some(true), now == Some(true));
+    }
+}
+
+/// Moves a member's part from the entries `before` to the entries `now`, and removes those that become empty. Both
+/// lists of names are sorted.
+fn move_member<Total: Clone + Default + PartialEq, Part: Copy + PartialEq>(
+    totals: &mut ByName<Total>,
+    [before, now]: [Option<(&[String], Part)>; 2],
+    replace: impl Fn(&mut Total, Option<Part>, Option<Part>),
+) {
+    let empty = Total::default();
+    let mut change = |name: &str, before: Option<Part>, now: Option<Part>| match totals.named_mut(name) {
+        Some(total) => {
+            replace(total, before, now);
+            if *total == empty {
+                totals.remove(&name.into());
             }
-        };
-        let [old, new] = [before, now].map(|side| side.map_or(&[][..], |(names, _)| names));
-        let [before, now] = [before, now].map(|side| side.map(|(_, share)| share));
-        if std::ptr::eq(old, new) {
-            return new.iter().take_while(|_| before != now).for_each(|name| change(name, before, now));
         }
-        old.iter().filter(|name| new.binary_search(name).is_err()).for_each(|name| change(name, before, None));
-        for name in new {
-            let before = before.filter(|_| old.binary_search(name).is_ok());
-            if before != now {
-                change(name, before, now);
-            }
+        None => {
+            let mut total = Total::default();
+            replace(&mut total, None, now);
+            totals.insert(name.into(), total);
+        }
+    };
+    let [old, new] = [before, now].map(|side| side.map_or(&[][..], |(names, _)| names));
+    let [before, now] = [before, now].map(|side| side.map(|(_, part)| part));
+    if std::ptr::eq(old, new) {
+        return new.iter().take_while(|_| before != now).for_each(|name| change(name, before, now));
+    }
+    old.iter().filter(|name| new.binary_search(name).is_err()).for_each(|name| change(name, before, None));
+    for name in new {
+        let before = before.filter(|_| old.binary_search(name).is_ok());
+        if before != now {
+            change(name, before, now);
         }
     }
 }
@@ -133,31 +163,61 @@ impl Layout {
         self.of(id)?.sets.as_ref()
     }
 
-    /// # Panics
-    /// If no member is in the set.
-    pub fn set(&self, name: &String) -> &Usage {
-        self.sets.get(name).expect("the name is from a member's sets")
+    /// Those of `names` whose budgets a member uses. No other set can refuse a disruption.
+    pub fn sets_in_use<'a>(&'a self, names: &'a SetNames) -> impl Iterator<Item = &'a String> + use<'a> {
+        // Walking both sorted lists is faster than a search for each name, unless this list is much shorter.
+        let is_walked = self.sets.len() <= 4 * names.as_slice().len();
+        let mut used = is_walked.then(|| self.sets.keys().peekable());
+        names.as_slice().iter().filter(move |name| match &mut used {
+            Some(used) => {
+                while used.next_if(|used| ***used < ***name).is_some() {}
+                used.peek().is_some_and(|used| ***used == ***name)
+            }
+            None => self.set(name).is_some(),
+        })
     }
 
+    /// `None` if no member uses the set's budgets.
+    pub fn set(&self, name: &str) -> Option<&Usage> {
+        self.sets.named(name)
+    }
+
+    /// `None` if no member uses the domain's budget.
     pub fn domain(&self, name: &str) -> Option<&Usage> {
-        self.domains.get(&name.to_owned())
+        self.domains.named(name)
+    }
+
+    pub fn member_count(&self, set: &str) -> u32 {
+        self.sizes.named(set).map_or(0, |size| size.members)
+    }
+
+    pub fn has_queued_replica_of_unknown_sets(&self) -> bool {
+        self.unknown_size.queued_replicas > 0
     }
 
     /// Checks that the set's primary may go.
-    pub fn has_no_queued_replica(&self, set: &String) -> Result<(), WaitingOn> {
-        if self.set(set).queued_replicas == 0 { Ok(()) } else { Err(WaitingOn::PrimaryLastInSet { set: set.clone() }) }
+    pub fn has_no_queued_replica(&self, set: &str) -> Result<(), WaitingOn> {
+        match self.sizes.named(set) {
+            Some(size) if size.queued_replicas > 0 => Err(WaitingOn::PrimaryLastInSet { set: set.to_owned() }),
+            _ => Ok(()),
+        }
     }
 
     /// Sets or removes a member's entry.
     pub fn put(&mut self, id: NodeId, now: Option<Placed>) {
         let before = self.members.remove(&id);
         let sides = [before.as_ref(), now.as_ref()];
-        let [old, new] = sides.map(|side| side.and_then(|it| Some((it.sets.as_ref()?.as_slice(), it.share))));
-        Usage::move_member(&mut self.sets, id, old, new);
-        let [old, new] = sides.map(|side| side.map(|it| (it.domain.as_slice(), it.share)));
-        Usage::move_member(&mut self.domains, id, old, new);
-        let [old, new] = sides.map(|side| side.filter(|it| it.sets.is_none()).map(|it| it.share));
-        self.unknown.change(id, old, new);
+        let of_sets = sides.map(|side| side.and_then(|it| Some((it.sets.as_ref()?.as_slice(), it))));
+        let use_budget = |usage: &mut Usage, before, now| usage.change(id, before, now);
+        let sizes = of_sets.map(|side| side.map(|(names, it)| (names, it.is_queued_replica)));
+        move_member(&mut self.sizes, sizes, Size::change);
+        let shares = of_sets.map(|side| side.and_then(|(names, it)| Some((names, it.share?))));
+        move_member(&mut self.sets, shares, use_budget);
+        let shares = sides.map(|side| side.and_then(|it| Some((it.domain.as_slice(), it.share?))));
+        move_member(&mut self.domains, shares, use_budget);
+        let [old, new] = sides.map(|side| side.filter(|it| it.sets.is_none()));
+        self.unknown.change(id, old.and_then(|it| it.share), new.and_then(|it| it.share));
+        self.unknown_size.change(old.map(|it| it.is_queued_replica), new.map(|it| it.is_queued_replica));
         self.members.put(id, now);
     }
 }
