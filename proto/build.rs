@@ -17,9 +17,11 @@ fn main() -> Result<(), Box<dyn Error>> {
         "group",
         "inventory",
         "node",
+        "notification",
         "package",
         "rollout",
         "store",
+        "view",
         "window",
     ]
     .map(|name| format!("rollcall/v1/{name}.proto"));

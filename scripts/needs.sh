@@ -5,6 +5,10 @@
 
 # shellcheck source=scripts/needs.d/apt.sh
 . scripts/needs.d/apt.sh
+# shellcheck source=scripts/needs.d/browser.sh
+. scripts/needs.d/browser.sh
+# shellcheck source=scripts/needs.d/prometheus.sh
+. scripts/needs.d/prometheus.sh
 
 TARGET=$(realpath -m "${CARGO_TARGET_DIR:-${CARGO_BUILD_TARGET_DIR:-target}}")
 TOOLS=$TARGET/tools
@@ -276,6 +280,7 @@ add_components() {
 need_linters() {
     need_components
     need_tool shellcheck shellcheck
+    need_node_modules
     has cargo-deny || plan_tool install_deny "cargo-deny"
     if ! cmp -s scripts/needs.d/requirements.txt "$TOOLS/python/requirements.txt"; then
         python3 -c 'import ensurepip' 2>/dev/null || want_package python3-venv

@@ -1,9 +1,12 @@
 //! Runs the `rollcall` CLI and prints each command with its output.
 
+use std::process::Stdio;
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use rollcall_harness::secure::Login;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::Child;
 
 use crate::screen::Screen;
 
@@ -26,6 +29,18 @@ impl Rollcall {
         let output = self.login.run(arguments).await?;
         self.screen.output(&output);
         Ok(output)
+    }
+
+    /// Starts `rollcall dashboard` and prints its link. The page is served until the process is dropped.
+    pub async fn show_page(&self) -> Result<Child> {
+        self.screen.command("rollcall dashboard &");
+        let mut command = self.login.command();
+        command.arg("dashboard").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+        let mut process = command.spawn()?;
+        let output = process.stdout.as_mut().context("the dashboard has no output")?;
+        self.screen
+            .output(&BufReader::new(output).lines().next_line().await?.context("the dashboard has printed no link")?);
+        Ok(process)
     }
 
     /// Runs a command silently with `-o json` and parses its output.

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 20] = [
+const ARROWS: [(&str, &[&str]); 21] = [
     ("rollcall-daemon", &["rollcall-ident"]),
     ("rollcall-tls", &["rollcall-proto"]),
     ("rollcall-toml", &[]),
@@ -22,6 +22,7 @@ const ARROWS: [(&str, &[&str]); 20] = [
             "rollcall-codec",
             "rollcall-daemon",
             "rollcall-ident",
+            "rollcall-page",
             "rollcall-proto",
             "rollcall-rollout",
             "rollcall-tls",
@@ -44,7 +45,11 @@ const ARROWS: [(&str, &[&str]); 20] = [
     ),
     ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
     ("rollcall-release", &["rollcall-ident", "rollcall-steps", "rollcall-toml"]),
-    ("rollcall-cli", &["rollcall-ident", "rollcall-proto", "rollcall-release", "rollcall-tls", "rollcall-toml"]),
+    ("rollcall-page", &["rollcall-ident", "rollcall-proto"]),
+    (
+        "rollcall-cli",
+        &["rollcall-ident", "rollcall-page", "rollcall-proto", "rollcall-release", "rollcall-tls", "rollcall-toml"],
+    ),
     ("rollcall-harness", &["rollcall-proto", "rollcall-tls"]),
     ("rollcall-jepsen", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
     (
@@ -142,7 +147,7 @@ fn source_files(extensions: &[&str]) -> Vec<PathBuf> {
         for entry in entries.flatten() {
             let path = entry.path();
             if path.is_dir() {
-                folders.push(path);
+                folders.extend(Some(path).filter(|path| !path.ends_with("node_modules")));
             } else if extensions.is_empty()
                 || path.extension().and_then(|extension| extension.to_str()).is_some_and(|e| extensions.contains(&e))
             {

@@ -6,6 +6,9 @@ need_system_tools() {
     need_fault_injection
     need_systemd_machines
     need_linters
+    need_browser
+    need_prometheus
+    need_tool python3 python3
     # Only the benchmark's own run may have its etcd on the PATH.
     PATH=$PATH need_etcd
     [ -n "${ROLLCALL_FULL:-}" ] || return 0
@@ -17,7 +20,8 @@ need_system_tools() {
 print_left_out() {
     echo "Left out; scripts/test --system runs these:"
     ignored_tests | sort | uniq -c | sed -E 's/^ *([0-9]+) (.*)/- tests that need \2 (\1)/'
-    printf -- '- %s\n' "the demos (Redis)" "power cuts and Jepsen (root, FUSE)" "the lints (clippy, shellcheck, ruff, mypy)" \
+    printf -- '- %s\n' "the demos (Redis)" "power cuts and Jepsen (root, FUSE)" "the alerts and the dashboard (Prometheus)" \
+        "the lints (clippy, shellcheck, ruff, mypy, Biome, TypeScript)" \
         "more seeds of the simulator, and the scripts that build releases (further builds)"
 }
 
@@ -61,6 +65,7 @@ system_suites() {
     fi
     [ "$(id -u)" = 0 ] || runner=(--config "target.'cfg(all())'.runner=['sudo', '-E', 'env', '''PATH=$PATH''']")
     suite "system tests" cargo_test "${runner[@]}" --lib --bins --tests -- --ignored "${skipped[@]}"
+    suite "alerts and dashboard" jepsen/monitoring/check.py "$TARGET/light"
     for demo in "${demos[@]}"; do
         suite "scripts/demo${demo:+ $demo}" env ROLLCALL_PROFILE=light scripts/demo ${demo:+"$demo"}
     done

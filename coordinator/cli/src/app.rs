@@ -122,6 +122,7 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Quarantine(command) => commands::quarantine::run(command, app).await,
         Command::Window(command) => commands::window::run(command, app).await,
         Command::Freeze(command) => commands::freeze::run(command, app).await,
+        Command::Notify(command) => commands::notify::run(command, app).await,
         Command::Explain(args) => commands::explain::run(args, app).await,
         Command::Events(args) => commands::events::run(args, app).await,
         Command::Audit(args) => commands::audit::run(args, app).await,

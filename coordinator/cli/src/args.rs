@@ -156,6 +156,9 @@ pub enum Command {
     /// Manage change freezes, which block updates for a period
     #[command(subcommand)]
     Freeze(commands::freeze::FreezeCommand),
+    /// Send a webhook or a Slack message when a rollout needs a person
+    #[command(subcommand)]
+    Notify(commands::notify::NotifyCommand),
     Explain(commands::explain::ExplainArgs),
     Events(commands::events::EventsArgs),
     Audit(commands::audit::AuditArgs),

@@ -46,6 +46,7 @@ pub fn check(state: &State) -> Vec<Violation> {
     check_access(state, &mut found);
     check_locks(state, &mut found);
     check_store(state, &mut found);
+    crate::notify::check_receivers(state, &mut found);
     found.0
 }
 
@@ -293,7 +294,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
     for (at, key) in state.deadlines.iter() {
         let subject_exists = match *key {
             DeadlineKey::StaleAfter(node) | DeadlineKey::LostAfter(node) => state.nodes.contains_key(&node),
-            DeadlineKey::LockTimeout(node) => state.locks.contains_key(&node),
+            DeadlineKey::LockTimeout(node) | DeadlineKey::LongLock(node) => state.locks.contains_key(&node),
             DeadlineKey::Soak(node) => state.disruptions.contains_key(&node),
             DeadlineKey::ProgressDeadline(rollout) | DeadlineKey::Delay(rollout) => {
                 state.rollouts.get(&rollout).is_some_and(|it| it.is_active())

@@ -299,6 +299,8 @@ pub enum Command {
         /// The node.
         node: NodeId,
     },
+    /// Changes the receivers of notifications or their queues. Since feature level 6.
+    Notify(Box<crate::NotifyCommand>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::NewLevel),

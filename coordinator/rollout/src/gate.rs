@@ -356,7 +356,7 @@ fn primaries_go_last(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let layout = &candidate.group.layout;
     let sets = layout.of(candidate.node.id).and_then(|placed| placed.sets.as_ref());
     // A replica with unknown sets, or one of another group, may be in any set.
-    let is_by_set = candidate.group.policy.limits_sets() && layout.unknown.queued_replicas == 0;
+    let is_by_set = candidate.group.policy.limits_sets() && !layout.has_queued_replica_of_unknown_sets();
     if let Some(sets) = sets.filter(|_| is_by_set && !candidate.takes_another_primary()) {
         return sets.as_slice().iter().try_for_each(|set| layout.has_no_queued_replica(set));
     }

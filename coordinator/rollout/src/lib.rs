@@ -43,6 +43,7 @@ mod map;
 mod name_list;
 #[cfg(debug_assertions)]
 mod next_release;
+mod notify;
 mod orders;
 mod placement;
 mod plan;
@@ -73,7 +74,7 @@ pub use command::{Command, RolloutVerb};
 pub use disruption::{Disruption, Scope, SequenceOrder, ServiceOrder, ServiceProgress, Stage, Work};
 pub use doctor::{Finding, STATE_CHECKS, Severity, diagnose};
 pub use event::{Event, EventCause, HistoryRecord};
-pub use explain::{Explanation, Subject, explain, turns};
+pub use explain::{Explanation, Subject, explain, step_waits_on, turns};
 pub use follow::{PromotionEffect, StayReason, promotion_effects};
 pub use inner_wait::InnerWait;
 pub use level::{TooOld, check_level, first_of_level, known_level, next_level};
@@ -84,12 +85,18 @@ pub use map::Map;
 pub use name_list::NameList;
 #[cfg(debug_assertions)]
 pub use next_release::{NewLevel, play_next_release};
+pub use notify::{
+    MAX_RECEIVERS, Message, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection,
+    Queued, Receiver, RolloutFacts, SealingKeyId, Subscription, Topic,
+};
 pub use orders::{
     Go, GroupOrders, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, orders_changed, orders_for,
     sessions_opened,
 };
 pub use placement::{Redundancy, SetReport, redundancy_without};
-pub use plan::{PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview};
+pub use plan::{
+    PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview, time_left,
+};
 pub use planted::{Planted, is_planted};
 #[cfg(debug_assertions)]
 pub use planted::{disable_linter, plant};

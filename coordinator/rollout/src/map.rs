@@ -121,6 +121,19 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     }
 }
 
+impl<V: Clone> Map<Arc<str>, V> {
+    /// [`Self::get`] without allocating a key.
+    pub(crate) fn named(&self, name: &str) -> Option<&V> {
+        count_read();
+        self.0.get(name).map(|value| &**value)
+    }
+
+    /// [`Self::get_mut`] without allocating a key.
+    pub(crate) fn named_mut(&mut self, name: &str) -> Option<&mut V> {
+        self.0.get_mut(name).map(Arc::make_mut)
+    }
+}
+
 /// Panics if the key is absent.
 impl<K: Ord + Clone, V: Clone> Index<&K> for Map<K, V> {
     type Output = V;

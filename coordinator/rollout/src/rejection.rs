@@ -463,6 +463,9 @@ pub enum Rejection {
     /// An assignment is refused. Since feature level 6.
     #[error(transparent)]
     Assignment(#[from] crate::AssignmentRejection),
+    /// A change of the receivers is refused. Since feature level 6.
+    #[error(transparent)]
+    Notify(#[from] crate::NotifyRejection),
 }
 
 impl Rejection {
@@ -490,6 +493,7 @@ impl Rejection {
             Self::Maintenance(rejection) => rejection.into(),
             Self::Store(rejection) => rejection.into(),
             Self::Assignment(rejection) => rejection.into(),
+            Self::Notify(rejection) => rejection.into(),
             other => other.into(),
         }
     }

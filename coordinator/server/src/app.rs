@@ -12,9 +12,10 @@ use rollcall_proto::v1::{
     assignment_service_server::AssignmentServiceServer, channel_service_server::ChannelServiceServer,
     cluster_service_server::ClusterServiceServer, enrolment_service_server::EnrolmentServiceServer,
     event_service_server::EventServiceServer, group_service_server::GroupServiceServer,
-    node_service_server::NodeServiceServer, package_service_server::PackageServiceServer,
-    rollout_service_server::RolloutServiceServer, store_service_server::StoreServiceServer,
-    token_service_server::TokenServiceServer, window_service_server::WindowServiceServer,
+    node_service_server::NodeServiceServer, notification_service_server::NotificationServiceServer,
+    package_service_server::PackageServiceServer, rollout_service_server::RolloutServiceServer,
+    store_service_server::StoreServiceServer, token_service_server::TokenServiceServer,
+    view_service_server::ViewServiceServer, window_service_server::WindowServiceServer,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -33,15 +34,17 @@ use crate::advertise::{self, AdvertiseError};
 use crate::announce::announce;
 use crate::authority::{self, Authorities};
 use crate::config::Config;
-use crate::http::{self, Page};
+use crate::http::{self, Page, ViewClients};
 use crate::leader;
 use crate::listener::{self, LimitedListener, LocalSocket, Port};
 use crate::metrics::Metrics;
+use crate::notify;
 use crate::open_files::{self, FileBudget};
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::services::{
     AccessControl, Agents, Api, Assignments, Channels, ClusterClock, Clusters, Enrolments, Events, Groups,
-    MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes, Packages, Rollouts, Stores, Tokens, Windows, report_health,
+    MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes, Notifications, Packages, Rollouts, Stores, Tokens, Views, Windows,
+    report_health,
 };
 use crate::sessions::{LeaderContact, Sessions};
 use crate::store;
@@ -188,7 +191,8 @@ impl App {
         let guard = Guard::start(peer.clone(), clock.clone(), contact.clone(), stopping.clone());
         let sessions = Sessions::start(peer.running(), contact, stopping.clone());
         spawn(once_running(peer.running(), config.machine_id, stopping.clone(), clock.clone()));
-        let router = services(&peer, &api, &sessions, &guard)?;
+        let views = Views::new(api.clone());
+        let router = services(&peer, &api, &sessions, &guard, &views)?;
         let closed = closing.clone().cancelled_owned();
         let grpc_server = spawn(async move {
             if let Err(error) = router.serve_with_incoming_shutdown(incoming, closed).await {
@@ -197,7 +201,8 @@ impl App {
         });
         let mut registry = metrics.registry(peer.clone(), sessions, clock);
         registry.register_collector(Box::new(guard.clone()));
-        let page = Page { peer: peer.clone(), guard, metrics: Arc::new(registry) };
+        let page =
+            Page { peer: peer.clone(), views: ViewClients::new(&guard, views), guard, metrics: Arc::new(registry) };
         Ok((Self { peer, grpc, http: None, stopping, closing, servers: vec![grpc_server] }, page))
     }
 
@@ -291,6 +296,7 @@ async fn once_running(
     if let Some(consensus) = running {
         spawn(stopping.clone().run_until_cancelled_owned(authority::keep_up(consensus.clone())));
         spawn(stopping.clone().run_until_cancelled_owned(store::keep_up(consensus.clone())));
+        spawn(stopping.clone().run_until_cancelled_owned(notify::keep_keys(consensus.clone())));
         spawn(clock.follow(consensus.clone()));
         spawn(announce(consensus.clone(), machine, stopping.clone()));
         leader::lead(consensus, stopping).await;
@@ -303,6 +309,7 @@ fn services(
     api: &Api,
     sessions: &Sessions,
     guard: &Guard,
+    views: &Views,
 ) -> Result<Router<Stack<Guard, Identity>>, AppError> {
     macro_rules! limited {
         ($service:expr) => {
@@ -341,7 +348,13 @@ fn services(
         .add_service(limited!(WindowServiceServer::new(Windows(api.clone()))))
         .add_service(limited!(EventServiceServer::new(Events(api.clone()))))
         .add_service(limited!(ClusterServiceServer::new(Clusters(api.clone()))))
-        .add_service(limited!(AccessServiceServer::new(AccessControl { api: api.clone(), guard: guard.clone() })))
+        .add_service(limited!(AccessServiceServer::new(AccessControl {
+            api: api.clone(),
+            guard: guard.clone(),
+            views: views.clone()
+        })))
+        .add_service(limited!(NotificationServiceServer::new(Notifications(api.clone()))))
+        .add_service(limited!(ViewServiceServer::new(views.clone())))
         .add_service(enrolment.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
         .add_service(health.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
         .add_service(limited!(AuthorityServiceServer::new(Authorities::new(api.clone()))))
@@ -366,5 +379,7 @@ fn names() -> Vec<&'static str> {
         WindowServiceServer::<Windows>::NAME,
         EventServiceServer::<Events>::NAME,
         ClusterServiceServer::<Clusters>::NAME,
+        NotificationServiceServer::<Notifications>::NAME,
+        ViewServiceServer::<Views>::NAME,
     ]
 }

@@ -26,7 +26,7 @@ const DEFAULT_HTTP: &str = "127.0.0.1:7480";
 #[command(name = "rollcall-coordinator", version = rollcall_ident::version_text(), about, long_about = None, after_help = EXAMPLE)]
 pub struct Args {
     /// TOML file with any of: data_dir, grpc, advertise, http, machine_id, history_revisions, snapshot_every,
-    /// heartbeat_interval, leader_timeout, election_timeout, adopt, san, http_cert, http_key.
+    /// heartbeat_interval, leader_timeout, election_timeout, adopt, san, http_cert, http_key, notify_key_file.
     #[arg(long, global = true, value_name = "FILE", env = "ROLLCALL_CONFIG")]
     pub config: Option<PathBuf>,
     /// This peer's own folder: its log, its snapshots, its identity [default: /var/lib/rollcall-coordinator].
@@ -53,6 +53,9 @@ pub struct Args {
     /// The private key for --http-cert.
     #[arg(long, value_name = "FILE", env = "ROLLCALL_HTTP_KEY")]
     pub http_key: Option<PathBuf>,
+    /// In an open cluster: a file with random text that encrypts the URLs of `rollcall notify`; the same on every peer.
+    #[arg(long, value_name = "FILE", env = "ROLLCALL_NOTIFY_KEY_FILE")]
+    pub notify_key_file: Option<PathBuf>,
     /// The machine's id; an agent on the same machine must use the same [default: from /etc/machine-id].
     #[arg(long, value_name = "ID", env = "ROLLCALL_MACHINE_ID")]
     pub machine_id: Option<String>,
@@ -133,6 +136,7 @@ struct File {
     san: Vec<String>,
     http_cert: Option<PathBuf>,
     http_key: Option<PathBuf>,
+    notify_key_file: Option<PathBuf>,
     machine_id: Option<String>,
     history_revisions: Option<NonZeroU64>,
     snapshot_every: Option<NonZeroU64>,
@@ -231,7 +235,12 @@ fn security(args: &Args, file: &File) -> Result<SecurityConfig, ConfigError> {
     if certificate.is_some() != key.is_some() {
         return invalid("http_cert and http_key", String::from("only one is set; set both or neither"));
     }
-    Ok(SecurityConfig { adopt: args.adopt.or(file.adopt).unwrap_or_default(), san, http_files: certificate.zip(key) })
+    let notify_key_file = args.notify_key_file.clone().or_else(|| file.notify_key_file.clone());
+    if let Some(Err(what)) = notify_key_file.as_ref().map(|path| refuse_shell_words(path, env::home_dir().as_deref())) {
+        return invalid("notify_key_file", what);
+    }
+    let adopt = args.adopt.or(file.adopt).unwrap_or_default();
+    Ok(SecurityConfig { adopt, san, http_files: certificate.zip(key), notify_key_file })
 }
 
 /// BOUND: the leader must hear from a follower well within the 2 s after which it counts as silent.

@@ -19,6 +19,7 @@ mod leader;
 mod listener;
 pub mod logging;
 mod metrics;
+mod notify;
 pub mod open_files;
 pub mod raft;
 pub mod refound;
@@ -31,6 +32,7 @@ pub mod storage;
 mod store;
 mod subcommands;
 mod task;
+mod view;
 
 /// The parsers of session messages, for fuzzing.
 #[doc(hidden)]

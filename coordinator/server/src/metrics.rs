@@ -1,4 +1,4 @@
-//! The peer's metrics. Their names are a contract (`docs/monitoring.md`).
+//! The peer's metrics. Their names are a contract (`coordinator/monitoring/README.md`).
 //!
 //! Gauges are computed from the applied state at each scrape, so deleted groups and nodes disappear from them. BOUND:
 //! labels are names of groups, nodes and enums, never free text.
@@ -12,8 +12,8 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _, NoLabelS
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
-use rollcall_ident::{ClusterTime, Millis};
-use rollcall_rollout::{RolloutStatus, State};
+use rollcall_ident::{ClusterTime, Millis, UserName};
+use rollcall_rollout::{Receiver, RolloutStatus, State};
 use strum::IntoEnumIterator as _;
 
 use crate::convert;
@@ -173,6 +173,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
     let mut durations = family("rollcall_rollout_duration_seconds", "How long that rollout has run, or ran");
     let mut paused = family("rollcall_rollout_paused_seconds", "How long the current pause has lasted");
     let mut waiting = family("rollcall_waiting_on", "1 for the reason why the group's active rollout doesn't move");
+    let mut blocked = family("rollcall_rollout_blocked", "1 if that rollout needs a person although it is not paused");
     let mut health = family("rollcall_node_health", "Members by their health");
     let mut tokens = family("rollcall_token_held_seconds", "How long a node has held its token");
     for group in state.groups().values() {
@@ -194,6 +195,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
         durations.values.push((vec![name()], seconds(until.since(rollout.started_at.cluster_time))));
         let Some(on) = rollout.waiting.as_ref().filter(|_| rollout.is_active()) else { continue };
         waiting.values.push((vec![name(), ("reason", on.on.name().to_owned())], 1));
+        blocked.values.push((vec![name()], i64::from(on.on.is_blocked())));
         if rollout.status == RolloutStatus::Paused {
             paused.values.push((vec![name()], seconds(now.since(on.since.cluster_time))));
         }
@@ -210,7 +212,26 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
             tokens.values.push((labels, seconds(now.since(granted_at.cluster_time))));
         }
     }
-    vec![states, steps, durations, paused, waiting, health, tokens]
+    [states, steps, durations, paused, waiting, blocked, health, tokens]
+        .into_iter()
+        .chain(of_receivers(state))
+        .collect()
+}
+
+fn of_receivers(state: &State) -> [Family; 3] {
+    let family = |name, help, value: fn(&Receiver) -> u64| {
+        let of = |(receiver, it): (&UserName, _)| {
+            (vec![("receiver", receiver.to_string())], i64::try_from(value(it)).unwrap_or(i64::MAX))
+        };
+        Family { name, help, values: state.receivers().iter().map(of).collect() }
+    };
+    [
+        family("rollcall_receiver_pending_messages", "Messages that a receiver has yet to get", |it| {
+            it.queue.len() as u64
+        }),
+        family("rollcall_receiver_failing", "1 while deliveries to it fail", |it| it.failure.is_some().into()),
+        family("rollcall_receiver_missed_messages", "Messages that it will never get", |it| it.missed_count),
+    ]
 }
 
 fn seconds(duration: Millis) -> i64 {

@@ -116,8 +116,19 @@ fn refounding(args: RefoundArgs) -> Result<Refounding, RefoundCommandError> {
 
 /// Adds the releases, and describes the result. The JSON field names are a public interface.
 fn described(path: &Path, refounded: Refounded, releases: &SavedReleases) -> Value {
-    let Refounded { identity, address, revision, remains, given_up, freeze, former_files, access, has_new_ca, store } =
-        refounded;
+    let Refounded {
+        identity,
+        address,
+        revision,
+        remains,
+        given_up,
+        freeze,
+        former_files,
+        access,
+        has_new_ca,
+        store,
+        receivers,
+    } = refounded;
     let security = access.map(|access| {
         json!({
             "ca_replaced": has_new_ca,
@@ -126,6 +137,14 @@ fn described(path: &Path, refounded: Refounded, releases: &SavedReleases) -> Val
             "suspended_users": access.suspended.iter().map(ToString::to_string).collect::<Vec<_>>(),
             "voided_invitation_count": access.voided_invitations,
             "voided_key_count": access.voided_keys,
+        })
+    });
+    let receivers = receivers.iter().map(|(name, subscription)| {
+        json!({
+            "name": name.as_str(),
+            "format": subscription.format.to_string(),
+            "groups": subscription.groups.0.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "kinds": subscription.kinds.iter().map(ToString::to_string).collect::<Vec<_>>(),
         })
     });
     json!({
@@ -141,6 +160,7 @@ fn described(path: &Path, refounded: Refounded, releases: &SavedReleases) -> Val
         "freeze_id": freeze.to_string(),
         "former_files": former_files,
         "security": security,
+        "removed_receivers": receivers.collect::<Vec<_>>(),
         "release_count": store.releases().len(),
         "missing_releases": complete_releases(path, &store, releases),
     })

@@ -71,6 +71,9 @@ pub enum Part {
     /// Cost of a step with budgets for replica sets, by the number of members and of sets.
     #[value(name = "P11", alias = "sets")]
     Sets,
+    /// Size, speed and cost of the web page, and the number of notifications, in a rollout over many nodes.
+    #[value(name = "P12", alias = "web")]
+    Web,
     /// An agent with ten services, and a step through systemd. Needs root.
     Drivers,
 }

@@ -32,6 +32,7 @@ mod store;
 mod system;
 mod times;
 mod turns;
+mod web;
 mod writes;
 
 use std::process::ExitCode;
@@ -124,5 +125,6 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::Store => store::measure(quick).await,
         Part::Shards => shards::measure(quick).await,
         Part::Sets => sets::measure(quick).await,
+        Part::Web => web::measure(quick).await,
     }
 }

@@ -62,6 +62,13 @@ impl Row {
         self
     }
 
+    /// Sets a lower and an upper limit for the value.
+    pub fn between(mut self, least: f64, most: f64) -> Self {
+        self.goal = format!("{} to {} {}", number(least), number(most), self.unit);
+        self.met = Some((least..=most).contains(&self.value));
+        self
+    }
+
     /// Sets an upper limit for the ratio. Without a baseline the goal is missed.
     pub fn at_most_times(mut self, goal: f64) -> Self {
         self.goal = format!("≤ {} ×", number(goal));
@@ -114,6 +121,7 @@ mod tests {
         assert_eq!(row(2.0).at_most(2.0).met, Some(true));
         assert_eq!(row(2.1).at_most(2.0).met, Some(false));
         assert_eq!(row(1.9).at_least(2.0).met, Some(false));
+        assert_eq!([0.0, 1.0, 5.0, 6.0].map(|it| row(it).between(1.0, 5.0).meets_goal()), [false, true, true, false]);
         assert_eq!(row(30.0).beside(10.0).at_least_times(3.0).met, Some(true));
         assert_eq!(row(29.0).beside(10.0).at_least_times(3.0).met, Some(false));
         assert_eq!(row(6.0).beside(10.0).at_most_times(0.5).met, Some(false));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::Output;
+use std::process::{Command, Output};
 
 use rollcall_jepsen::agent::{Agent, AgentConfig, ServiceConfig};
 use rollcall_tls::InvitationKind;
@@ -64,7 +64,8 @@ impl Site {
         Self::on(peers, true)
     }
 
-    fn on(peers: Peers, is_secure: bool) -> Self {
+    /// A site on a running cluster.
+    pub fn on(peers: Peers, is_secure: bool) -> Self {
         let site = Self { agents: Vec::new(), peers, is_secure };
         eventually("the peer's highest feature level", || {
             let status: Value = serde_json::from_slice(&site.run(&["-o", "json", "cluster", "status"]).stdout).ok()?;
@@ -204,6 +205,22 @@ impl Site {
 
     pub fn run(&self, arguments: &[&str]) -> Output {
         if self.is_secure { self.peers.as_admin(arguments) } else { self.peers.rollcall(arguments) }
+    }
+
+    /// The CLI with the rights of [`Self::run`].
+    pub fn command(&self) -> Command {
+        let mut command = self.peers.admin_command();
+        command.envs((!self.is_secure).then(|| ("ROLLCALL_ENDPOINTS", self.peers.endpoints())));
+        command
+    }
+
+    /// The index of the peer that leads.
+    pub fn leader(&self) -> usize {
+        eventually("a peer leads", || {
+            let status: Value = serde_json::from_slice(&self.run(&["-o", "json", "cluster", "status"]).stdout).ok()?;
+            let leader = status["peers"].as_array()?.iter().find(|peer| peer["leader"] == true)?;
+            self.peers.machines.iter().position(|machine| machine.is_running() && leader["address"] == machine.grpc)
+        })
     }
 
     /// Runs a `rollcall` command line that must succeed, and returns its output.

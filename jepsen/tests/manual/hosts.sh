@@ -36,6 +36,12 @@ on() {
     HOME=$HOSTS/$1 nsenter --target "$(cat "$HOSTS/$1/pid")" --mount --net --uts bash -eo pipefail -c "cd; ${*:2}"
 }
 
+# start_receiver: accepts every message from the machines, and writes its URL to url.txt.
+start_receiver() {
+    python3 "$MANUAL/receiver.py" 10.0.0.254 >url.txt &
+    eventually test -s url.txt
+}
+
 ssh() { on "$@"; }
 
 sudo() { "$@"; }

@@ -85,7 +85,7 @@ fn key_tables_list_the_keys_that_the_programs_accept() {
 /// Reads the source, because a scrape shows only the metrics that have a value at that moment.
 #[test]
 fn metric_tables_list_every_metric() {
-    let page = Page::load("docs/monitoring.md");
+    let page = Page::load("coordinator/monitoring/README.md");
     for (folder, heading) in [("coordinator/server/src", "Peer metrics"), ("node/agent/src", "Agent metrics")] {
         let source = sources(folder, "metrics");
         let names =

@@ -113,6 +113,10 @@ features! {
         Placement,
         /// An operator takes a node under repair out of the budgets.
         NodesOut,
+        /// Receivers get a message when a rollout or a lock needs a person.
+        Notifications,
+        /// A rollout records the commands of its operators.
+        Decisions,
     }
 }
 

@@ -32,23 +32,29 @@ pub fn read_invitation(
     file: Option<&Path>,
 ) -> Result<Invitation, InputError> {
     let argument = argument.filter(|argument| *argument != "-");
-    let unreadable = |error: &dyn std::fmt::Display| InputError::Unreadable(redact(&error.to_string()));
-    let text = match (argument, file.filter(|file| *file != Path::new("-"))) {
-        (Some(argument), _) => argument.to_owned(),
-        (None, Some(file)) => files::read_private(file)
-            .map_err(|error| unreadable(&error))?
-            .ok_or_else(|| unreadable(&format!("{} doesn't exist", file.display())))?,
-        (None, None) if io::stdin().is_terminal() => {
-            rpassword::prompt_password("Paste the invitation (it stays hidden): ")
-                .map_err(|error| unreadable(&error))?
-        }
-        (None, None) => files::read_text(io::stdin()).map_err(|error| unreadable(&error))?,
+    let text = match argument {
+        Some(argument) => argument.to_owned(),
+        None => read_secret("invitation", file).map_err(|error| InputError::Unreadable(error.to_string()))?,
     };
     let invitation = Invitation::parse_as(kind, &text)?;
     if argument.is_some() && !invitation.is_single_use {
         return Err(InputError::ReusableArgument);
     }
     Ok(invitation)
+}
+
+/// Reads a secret from a private file, else from standard input. On a terminal, it asks for `what` without echo.
+pub fn read_secret(what: &str, file: Option<&Path>) -> io::Result<String> {
+    let unreadable = |error: &dyn std::fmt::Display| io::Error::other(redact(&error.to_string()));
+    match file.filter(|file| *file != Path::new("-")) {
+        Some(file) => files::read_private(file)
+            .map_err(|error| unreadable(&error))?
+            .ok_or_else(|| unreadable(&format!("{} doesn't exist", file.display()))),
+        None if io::stdin().is_terminal() => {
+            rpassword::prompt_password(format!("Paste the {what} (it stays hidden): "))
+        }
+        None => files::read_text(io::stdin()),
+    }
 }
 
 /// Replaces the payload of every invitation and bearer key in a text, such as a usage error that quotes an argument.

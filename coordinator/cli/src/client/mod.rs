@@ -22,8 +22,8 @@ use tonic::{Request, Response, Status};
 use tracing::debug;
 
 pub use services::{
-    access, assignments, authority, channels, clusters, events, groups, nodes, packages, rollouts, stores, tokens,
-    windows,
+    access, assignments, authority, channels, clusters, events, groups, nodes, notifications, packages, rollouts,
+    stores, tokens, views, windows,
 };
 pub use transport::{Transport, TransportOptions, inline_secret};
 pub use write::operator;

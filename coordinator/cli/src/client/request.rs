@@ -64,6 +64,16 @@ reads! {
     WatchRolloutRequest,
 }
 
+reads! { ListReceiversRequest, ViewRequest }
+writes! { AddReceiverRequest, RemoveReceiverRequest }
+
+/// The peer waits for the receiver's answer.
+impl ApiRequest for v1::TestReceiverRequest {
+    fn is_slow(&self) -> bool {
+        true
+    }
+}
+
 reads! { CheckUploadRequest, DownloadRequest, ListStoredRequest }
 writes! { RemoveStoredRequest, SetStoreLimitsRequest }
 

@@ -8,10 +8,12 @@ use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::event_service_client::EventServiceClient;
 use rollcall_proto::v1::group_service_client::GroupServiceClient;
 use rollcall_proto::v1::node_service_client::NodeServiceClient;
+use rollcall_proto::v1::notification_service_client::NotificationServiceClient;
 use rollcall_proto::v1::package_service_client::PackageServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_proto::v1::store_service_client::StoreServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
+use rollcall_proto::v1::view_service_client::ViewServiceClient;
 use rollcall_proto::v1::window_service_client::WindowServiceClient;
 use tonic::transport::Channel;
 
@@ -52,6 +54,10 @@ services! {
     access: AccessServiceClient,
     /// The CA key.
     authority: AuthorityServiceClient,
+    /// Receivers of notifications.
+    notifications: NotificationServiceClient,
+    /// Summaries for the page.
+    views: ViewServiceClient,
     /// The peers.
     clusters: ClusterServiceClient,
 }

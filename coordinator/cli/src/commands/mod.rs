@@ -19,6 +19,7 @@ pub mod man;
 pub mod node;
 mod node_out;
 mod node_replace;
+pub mod notify;
 pub mod pack;
 pub mod package;
 mod package_init;

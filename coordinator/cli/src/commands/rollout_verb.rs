@@ -61,7 +61,8 @@ impl Verb {
         Ok(Exit::Done)
     }
 
-    async fn send(
+    /// Calls the verb's method.
+    pub async fn send(
         &self,
         channel: Channel,
         request: Request<v1::RolloutVerbRequest>,

@@ -104,11 +104,15 @@ impl Folder {
     }
 
     fn write_configs(&self) -> Result<(), Failure> {
+        let notify_key = self.path.join("config/notify.key");
+        if !notify_key.exists() {
+            write_file(&notify_key, data_encoding::HEXLOWER.encode(&rand::random::<[u8; 32]>()).as_bytes())?;
+        }
         for process in self.peers.iter().chain(&self.nodes) {
             let data = self.path.join("data").join(&process.name);
             fs::create_dir_all(&data).map_err(|error| io_failure(&data, error))?;
             let text = match process.ports.grpc {
-                Some(grpc) => sample::peer_config(&data, grpc, process.ports.http),
+                Some(grpc) => sample::peer_config(&data, grpc, process.ports.http, &notify_key),
                 None => sample::node_config(&process.name, &data, process.ports.http, &self.endpoints(), &self.path),
             };
             write_file(&process.config, text.as_bytes())?;

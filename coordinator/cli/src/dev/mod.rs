@@ -23,7 +23,8 @@ use clap::Args;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::app::App;
-use crate::client::Client;
+use crate::client::{Client, operator};
+use crate::commands::dashboard::Dashboard;
 use crate::commands::events;
 use crate::failure::{Exit, Failure, Outcome};
 use binaries::Binaries;
@@ -107,13 +108,15 @@ async fn start_and_follow(folder: &Folder, binaries: &Binaries, children: &mut C
         children.start(&node.name, &binaries.node, &node.config, &node.log)?;
     }
     children.while_alive(bring_up::provide_service(folder, &dev)).await?;
-    report::show(folder, &dev)?;
+    let dashboard = Dashboard::bind(0, Client::with_endpoints(&folder.endpoints(), CALL_TIMEOUT), operator()).await?;
+    report::show(folder, dashboard.link(), &dev)?;
     if !app.client.is_plain() {
         dev.output.note("You are logged in elsewhere: commands reach this cluster only with ROLLCALL_ENDPOINTS set.");
     }
     let follow = events::follow(bring_up::revision(&dev).await?, events::Filter::default(), &dev);
     tokio::select! {
         outcome = follow => outcome,
+        outcome = dashboard.serve() => outcome,
         () = children.report_deaths(&dev.output) => Ok(Exit::Done),
     }
 }

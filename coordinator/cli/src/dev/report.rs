@@ -13,8 +13,11 @@ use crate::output::{Page, Tone, View, key_values};
 #[derive(Debug, Serialize)]
 struct DevView {
     endpoints: Vec<String>,
-    /// The peers' HTTP: dashboard, metrics, depot.
+    /// The peers' HTTP ports: the read-only page, and metrics.
     http: Vec<String>,
+    /// The link to the page with actions. It is a secret, so JSON lacks it.
+    #[serde(skip)]
+    link: String,
     data_dir: String,
     group: String,
     channel: String,
@@ -34,12 +37,13 @@ impl View for DevView {
         );
         let hint = |text: &str| Tone::Dim.paint(&format!("# {text}"));
         format!(
-            "\n{head}\n\nIn another shell:\n\
+            "\n{head}\n\nIn a browser (the link works once):\n\n  {}\n\nIn another shell:\n\
              \n  export ROLLCALL_ENDPOINTS={}\n\
              \n  {}\n  rollcall cluster status\n  rollcall group get {GROUP}\n\
              \n  {}\n  rollcall package promote {SECOND} {CHANNEL}\n  rollcall rollout status {GROUP} --watch\n\
              \n  {}\n  rollcall rollout start {GROUP} --to {BROKEN}\n  rollcall explain {GROUP}\n\
              \nCtrl-C stops everything. New events:\n",
+            self.link,
             self.endpoints.join(","),
             hint("show the cluster and the group"),
             hint("roll release 1.1.0 out"),
@@ -49,10 +53,11 @@ impl View for DevView {
 }
 
 /// Prints it.
-pub fn show(folder: &Folder, dev: &App) -> Result<(), Failure> {
+pub fn show(folder: &Folder, link: String, dev: &App) -> Result<(), Failure> {
     let view = DevView {
         endpoints: folder.endpoints().iter().map(ToString::to_string).collect(),
         http: folder.peers.iter().map(|peer| format!("http://{}", peer.ports.http)).collect(),
+        link,
         data_dir: folder.path().display().to_string(),
         group: GROUP.to_owned(),
         channel: CHANNEL.to_owned(),

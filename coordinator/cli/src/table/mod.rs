@@ -14,6 +14,7 @@ pub mod out;
 mod package;
 mod plan;
 mod quarantine;
+mod receiver;
 mod rollout;
 mod snapshot;
 mod step;

@@ -107,6 +107,15 @@ impl View for RefoundedView {
         ));
         lines.extend(self.access_lines());
         lines.extend(self.release_lines());
+        lines.extend(self.removed_receivers.iter().map(|receiver| {
+            let (name, format, kinds) = (&receiver.name, &receiver.format, receiver.kinds.join(","));
+            let groups = if receiver.groups.is_empty() {
+                String::new()
+            } else {
+                format!(" --groups '{}'", receiver.groups.join(","))
+            };
+            ("add again", format!("`rollcall notify add {name} --format {format}{groups} --kinds {kinds}`"))
+        }));
         let add = if self.security.is_some() { "invite peer" } else { "cluster add-peer" };
         lines.push(("next", format!("start the peer, then `rollcall {add}` for each new, blank peer")));
         key_values(page, lines)

@@ -129,6 +129,18 @@ pub struct RefoundedView {
     /// Those whose file the peer lacks.
     #[serde(default)]
     pub missing_releases: Vec<MissingReleaseView>,
+    /// The receivers of notifications that must be added again.
+    #[serde(default)]
+    pub removed_receivers: Vec<RemovedReceiverView>,
+}
+
+/// What a receiver had subscribed to.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RemovedReceiverView {
+    pub name: String,
+    pub format: String,
+    pub groups: Vec<String>,
+    pub kinds: Vec<String>,
 }
 
 /// A stored release without its file.

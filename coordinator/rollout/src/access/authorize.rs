@@ -7,7 +7,7 @@ use rollcall_ident::{Feature, GroupName, RolloutId};
 use super::{AccessCommand, AccessRejection, Identity, Proof, Role, SecurityMode};
 use crate::gate::Candidate;
 use crate::planted::{Planted, is_planted};
-use crate::{Command, GroupPatch, Hello, Proposal, Rejection, RolloutKind, RolloutVerb, Stamp, State};
+use crate::{Command, GroupPatch, Hello, NotifyCommand, Proposal, Rejection, RolloutKind, RolloutVerb, Stamp, State};
 
 pub(super) type Verdict = Result<(), Rejection>;
 
@@ -71,6 +71,12 @@ impl Rules<'_> {
             Command::OpenSession { hello, .. } => self.may_open_session(hello),
             Command::Access(command) => self.may_change_access(command),
             Command::Store(command) => self.may_change_store(command),
+            Command::Notify(command) => match **command {
+                NotifyCommand::Add { .. } | NotifyCommand::Remove { .. } => self.is_proved_admin(),
+                NotifyCommand::NoteDelivered { .. }
+                | NotifyCommand::NoteMissed { .. }
+                | NotifyCommand::NoteFailure { .. } => Err(AccessRejection::CoordinatorOnly.into()),
+            },
 
             Command::AddPeer { .. } | Command::ConfirmPeerHost { .. } | Command::Assign { .. } => {
                 self.is_proved_admin()

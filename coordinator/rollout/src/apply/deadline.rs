@@ -49,6 +49,7 @@ impl Transition<'_> {
                 self.time_out_passive_hook(node)
             }
             DeadlineKey::LockTimeout(node) => self.time_out_lock(node),
+            DeadlineKey::LongLock(node) => self.announce_long_lock(node),
             DeadlineKey::StaleAfter(node) => self.forget_health(node),
             DeadlineKey::LostAfter(node) => self.note_departed(node),
             DeadlineKey::Soak(node) | DeadlineKey::MinHealthyTime(_, node) | DeadlineKey::HealthyDeadline(_, node) => {

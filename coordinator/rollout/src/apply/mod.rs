@@ -13,6 +13,7 @@
 //! Choosing the next node. The planner does that, and `apply` never calls it.
 
 mod access;
+mod announce;
 mod assignment;
 mod batch;
 mod channel;
@@ -24,6 +25,7 @@ mod index;
 mod lock;
 mod machine;
 mod member;
+mod offers;
 mod operator;
 mod out;
 mod peers;
@@ -32,6 +34,7 @@ mod prefetch;
 mod preview;
 mod primaries;
 mod quarantine;
+mod receivers;
 mod reconcile;
 mod recovery;
 mod replace;
@@ -60,8 +63,8 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, Revision};
 
 use crate::{
-    AccessCommand, Actor, Command, Event, HistoryRecord, LogEntry, Patterns, Proof, Reason, Rejection, Reply, Stamp,
-    State, legacy, released,
+    AccessCommand, Actor, Command, Event, HistoryRecord, LogEntry, NotifyCommand, Patterns, Proof, Reason, Rejection,
+    Reply, Stamp, State, legacy, released,
 };
 
 /// The result of applying an entry.
@@ -132,6 +135,7 @@ impl State {
             // Deadlines may fire in this entry. Their record must not carry a refused caller's name or text.
             Err(_) => (&Actor::coordinator(), None, None),
         };
+        let watched = announce::Watched::of(self);
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
         (transition.proof, transition.limit) = (proof, limit.unwrap_or_default());
         transition.fire_deadlines();
@@ -141,6 +145,7 @@ impl State {
         };
         transition.fire_deadlines();
         transition.reconcile();
+        transition.announce(&watched);
         transition.note_proof();
         let record = transition.into_record();
         self.chain(&record);
@@ -266,6 +271,7 @@ impl Transition<'_> {
             Command::Proved(_) => self.run(command.without_proof()),
             Command::Access(command) => self.change_access(command),
             Command::Store(command) => self.change_store(command),
+            Command::Notify(command) => self.change_receivers(command),
         }
     }
 
@@ -291,6 +297,9 @@ impl Transition<'_> {
 fn may_emit_no_event(command: &Command) -> bool {
     if let Command::Access(command) = command {
         return matches!(**command, AccessCommand::Enrol(_) | AccessCommand::NoteCaFollowed { .. });
+    }
+    if let Command::Notify(command) = command {
+        return !matches!(**command, NotifyCommand::Add { .. } | NotifyCommand::Remove { .. });
     }
     matches!(
         command,

@@ -9,11 +9,11 @@
 //! - All groups are frozen until an operator lifts the freeze. Lost entries may have updated members, which would
 //!   otherwise count as drifted and be moved back.
 
-use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, WallTime};
+use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, UserName, WallTime};
 
-use super::{NewCa, RecoveredAccess, Transition};
+use super::{NewCa, RecoveredAccess, Transition, announce::Watched};
 use crate::state::Peer;
-use crate::{Actor, Event, HistoryRecord, Stamp, State};
+use crate::{Actor, Event, HistoryRecord, Stamp, State, Subscription};
 
 /// A recovered cluster starts at a multiple of this. It is 31 years at 1,000 entries per second, so no lost majority
 /// can be that far ahead. An id such as `r2000000000042` also shows that there were two recoveries.
@@ -48,6 +48,8 @@ pub struct Recovered {
     pub record: HistoryRecord,
     /// What happened to credentials.
     pub access: RecoveredAccess,
+    /// The receivers that were removed. Their keys are not in a snapshot, and a trial restore must alert nobody.
+    pub receivers: Vec<(UserName, Subscription)>,
 }
 
 /// The first revision of a cluster recovered from one that had reached `last`.
@@ -100,6 +102,9 @@ impl State {
             Some(reason) => format!("cluster recovered: {reason}"),
             None => "cluster recovered: look at the machines, then lift this".to_owned(),
         };
+        let watched = Watched::of(self);
+        let receivers =
+            Vec::from_iter(self.receivers().iter().map(|(name, it)| (name.clone(), it.subscription.clone())));
         let mut transition = Transition::begin(self, revision, now, actor, Some(&why), None);
         transition.emit(Event::ClusterRecovered {
             cluster_id: recovery.cluster_id,
@@ -112,12 +117,16 @@ impl State {
         // The freeze starts at time 0, because the next leader's clock may be behind this machine's.
         let frozen = transition.create_freeze(&[], Some(WallTime(0)), None);
         assert!(frozen.is_ok(), "a freeze of all groups without an end is never refused: {frozen:?}");
+        for (name, _) in &receivers {
+            transition.remove_receiver(name).expect("the name is from the state");
+        }
         transition.reconcile();
+        transition.announce(&watched);
         let record = transition.into_record();
         self.chain(&record);
         let violations = if cfg!(debug_assertions) { crate::check(self) } else { Vec::new() };
         assert!(violations.is_empty(), "a recovery at {revision} breaks invariants: {violations:?}");
-        Recovered { revision, peer, given_up, freeze: FreezeId(revision.0), record, access }
+        Recovered { revision, peer, given_up, freeze: FreezeId(revision.0), record, access, receivers }
     }
 }
 

@@ -21,7 +21,7 @@ impl Transition<'_> {
         let (now, revision, why) = (self.now, self.revision, self.stored(why));
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return Err(Rejection::UnknownRollout(id)) };
         assert!(rollout.is_active() && rollout.going_back.is_none(), "{id} is {} and can't go back", rollout.status);
-        if rollout.is_one_way && rollout.steps.values().any(|step| step.is_disturbed) {
+        if !rollout.can_go_back() {
             return Err(Rejection::RollbackForbidden { release: rollout.target.clone(), rollout: id });
         }
         rollout.going_back = Some(GoingBack { at: now, why: why.clone() });

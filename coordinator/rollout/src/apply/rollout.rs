@@ -212,6 +212,7 @@ impl Transition<'_> {
             started_at: self.now,
             ended: None,
             end_request: None,
+            decisions: Vec::new(),
             progress_at: self.now,
             waiting: None,
             modified_revision: self.revision,

@@ -67,17 +67,27 @@ fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), Reason> {
 }
 
 impl Transition<'_> {
-    pub(super) fn steer(&mut self, id: RolloutId, verb: &RolloutVerb) -> Result<Reply, Rejection> {
+    /// Checks that the rollout is as the caller expects, and that its status allows the command.
+    pub(super) fn check_steering(&self, id: RolloutId, verb: &RolloutVerb) -> Result<(), Rejection> {
         let rollout = self.state.rollouts.get(&id).ok_or(Rejection::UnknownRollout(id))?;
         self.expect_unchanged_since(rollout.modified_revision)?;
-        let status = rollout.status;
         if let Some(cause) = already_done(verb, rollout) {
             return Err(Rejection::AlreadySo(cause.into()));
         }
         if !rollout.is_active() {
-            return Err(Rejection::RolloutEnded { rollout: id, status });
+            return Err(Rejection::RolloutEnded { rollout: id, status: rollout.status });
         }
-        check_allowed(verb, rollout).map_err(|instead| self.not_in_this_state(id, verb, instead))?;
+        check_allowed(verb, rollout).map_err(|instead| self.not_in_this_state(id, verb, instead))
+    }
+
+    pub(super) fn steer(&mut self, id: RolloutId, verb: &RolloutVerb) -> Result<Reply, Rejection> {
+        self.check_steering(id, verb)?;
+        let status = self.state.rollouts[&id].status;
+        if self.state.has(Feature::Decisions) {
+            let (by, reason) = (self.actor.clone(), self.reason.map(str::to_owned));
+            let decision = EndRequest { verb: verb.clone(), by, at: self.now, reason };
+            self.rollout_mut(id).note_decision(decision);
+        }
         if matches!(verb, RolloutVerb::Deny | RolloutVerb::Stop | RolloutVerb::Abort)
             && self.state.has(Feature::RecordedOperators)
         {
@@ -124,13 +134,18 @@ impl Transition<'_> {
         Rejection::NotInThisState { rollout: id, status, verb: verb.name().to_owned(), instead }
     }
 
-    fn approve(&mut self, id: RolloutId) -> Result<(), Rejection> {
+    pub(super) fn check_approver(&self, id: RolloutId) -> Result<(), Rejection> {
         self.expect_second_person(id)?;
+        if self.state.rollouts.get(&id).is_some_and(|rollout| rollout.started_by == *self.actor) {
+            return Err(Rejection::ApprovalBySamePerson { rollout: id, actor: self.actor.0.clone() });
+        }
+        Ok(())
+    }
+
+    fn approve(&mut self, id: RolloutId) -> Result<(), Rejection> {
+        self.check_approver(id)?;
         let (now, actor) = (self.now, self.actor.clone());
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return Err(Rejection::UnknownRollout(id)) };
-        if rollout.started_by == actor {
-            return Err(Rejection::ApprovalBySamePerson { rollout: id, actor: actor.0 });
-        }
         rollout.approved_by = Some(actor);
         rollout.status = rollout.unpaused();
         rollout.progress_at = now;

@@ -1,7 +1,7 @@
 //! Budgets, which limit how many nodes with the same key may be down.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Feature, NodeId, SetNames};
+use rollcall_ident::{Feature, NodeId};
 
 use crate::gate::member_count;
 use crate::placement::domain_of;
@@ -60,10 +60,9 @@ impl Cost {
 }
 
 impl<'a> BudgetKey<'a> {
-    /// The budgets that a member of `group` uses.
+    /// The budgets that may refuse a member of `group`.
     pub fn of_member(group: &'a Group, node: &Node) -> impl Iterator<Item = Self> + use<'a> {
-        let placed = group.layout.of(node.id);
-        let sets = placed.and_then(|placed| placed.sets.as_ref()).into_iter().flat_map(SetNames::as_slice);
+        let sets = group.layout.sets_of(node.id).into_iter().flat_map(|sets| group.layout.sets_in_use(sets));
         let votes = group.voters.contains_key(&node.id) && !is_planted(Planted::MajorityIgnored);
         let has_domains = !group.policy.failure_domain.is_empty() && !is_planted(Planted::DomainsIgnored);
         let of_group = [
@@ -87,7 +86,8 @@ impl<'a> BudgetKey<'a> {
 
     /// The key that protects a majority, while a member is out without a waiver.
     fn majority(group: &'a Group, set: Option<&'a String>) -> Option<Self> {
-        let is_guarded = !group.guarded.is_empty() && set.is_none_or(|set| group.layout.set(set).guarded > 0);
+        let has_guarded = |set: &String| group.layout.set(set).is_some_and(|usage| usage.guarded > 0);
+        let is_guarded = !group.guarded.is_empty() && set.is_none_or(has_guarded);
         (is_guarded && !is_planted(Planted::OutMajorityIgnored)).then_some(Self::Majority(group, set))
     }
 
@@ -145,7 +145,7 @@ impl<'a> BudgetKey<'a> {
             Self::Voters(group) => minority(voter_count(group, node)),
             Self::Set(group, set) => match group.policy.max_unavailable_per_set.0 {
                 Some(Amount::Count(count)) => count,
-                limit => limit.map_or(u32::MAX, |limit| limit.of(group.layout.set(set).members)),
+                limit => limit.map_or(u32::MAX, |limit| limit.of(group.layout.member_count(set))),
             },
             Self::Majority(group, set) => minority(provisioned_in(group, set)),
             Self::UnknownSets(_) | Self::OtherDomains(_) | Self::Uncovered => 1,
@@ -172,14 +172,14 @@ impl<'a> BudgetKey<'a> {
     /// The members that are not known to be healthy, before [`Self::counts`] selects among them.
     fn not_healthy(self, state: &'a State) -> impl Iterator<Item = &'a NodeId> {
         let (counted, out) = match self {
-            Self::Group(group) | Self::OtherDomains(group) => (&group.disrupted, None),
-            Self::Voters(group) | Self::Majority(group, _) => (&group.disrupted, Some(&group.discounted)),
-            Self::Set(group, set) => (&group.layout.set(set).down, None),
+            Self::Group(group) | Self::OtherDomains(group) => (Some(&group.disrupted), None),
+            Self::Voters(group) | Self::Majority(group, _) => (Some(&group.disrupted), Some(&group.discounted)),
+            Self::Set(group, set) => (group.layout.set(set).map(|usage| &usage.down), None),
             // Nobody can tell whether a set of such a member keeps its majority.
-            Self::UnknownSets(group) => (&group.disrupted, Some(&group.guarded)),
-            Self::Uncovered => (&state.uncovered, None),
+            Self::UnknownSets(group) => (Some(&group.disrupted), Some(&group.guarded)),
+            Self::Uncovered => (Some(&state.uncovered), None),
         };
-        out.into_iter().flat_map(Map::keys).chain(counted.keys())
+        out.into_iter().chain(counted).flat_map(Map::keys)
     }
 
     /// The number of users other than `node`, which is healthy or away. Only the voters are not indexed.
@@ -191,7 +191,7 @@ impl<'a> BudgetKey<'a> {
                 let missing = self.not_healthy(state).filter(|id| **id != node.id && self.counts(state, node, **id));
                 missing.count().min(unfilled_votes(state, group, node).unwrap_or(usize::MAX))
             }
-            Self::Set(group, set) => others(&group.layout.set(set).down),
+            Self::Set(group, set) => group.layout.set(set).map_or(0, |usage| others(&usage.down)),
             Self::UnknownSets(group) => match group.layout.sets_of(node.id) {
                 Some(_) => group.layout.unknown.down.len() + group.layout.unknown.guarded as usize,
                 None => others(&group.disrupted) + others(&group.guarded),
@@ -202,8 +202,7 @@ impl<'a> BudgetKey<'a> {
             }
             Self::Majority(group, None) => others(&group.disrupted) + others(&group.discounted),
             Self::Majority(group, Some(set)) => {
-                let usage = group.layout.set(set);
-                others(&usage.down) + usage.discounted as usize
+                group.layout.set(set).map_or(0, |usage| others(&usage.down) + usage.discounted as usize)
             }
             Self::Uncovered => others(&state.uncovered),
         }
@@ -244,7 +243,7 @@ fn others_in(members: &Map<NodeId, ()>, node: &Node) -> usize {
 /// The provisioned members of the group, or of one of its sets.
 pub(crate) fn provisioned_in(group: &Group, set: Option<&String>) -> u32 {
     let of_group = || u32::try_from(group.members.len() - group.unprovisioned.len()).unwrap_or(u32::MAX);
-    set.map_or_else(of_group, |set| group.layout.set(set).members)
+    set.map_or_else(of_group, |set| group.layout.member_count(set))
 }
 
 /// How many votes no available member holds, if more members claim a vote than the service has. That happens when a

@@ -1,13 +1,11 @@
 //! Checks of locks and open disruptions.
 
-use rollcall_ident::{Feature, Millis};
+use rollcall_ident::Feature;
 
 use super::{Context, Findings, Severity, few, of_node};
 use crate::explain::{RepairCycle, recovery_advice};
+use crate::lock::LONG_LOCK;
 use crate::{Stage, lock_waits_for};
-
-/// How long a node may hold a lock before that is a finding.
-const LONG_LOCK: Millis = Millis(3_600_000);
 
 pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
     for (id, lock) in context.state.locks().iter().filter(|(_, lock)| lock.phase.is_held()) {

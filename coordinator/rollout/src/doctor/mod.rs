@@ -13,6 +13,7 @@ mod groups;
 mod nodes;
 mod peers;
 mod placement;
+mod receivers;
 mod releases;
 mod rollouts;
 
@@ -57,7 +58,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 51] = [
+const CHECKS: [(&str, Check); 53] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
@@ -99,6 +100,8 @@ const CHECKS: [(&str, Check); 51] = [
     ("hosts_peer_unconfirmed", peers::hosts_peer_unconfirmed),
     ("peers_share_a_machine", peers::peers_share_a_machine),
     ("peers_are_clones", peers::peers_are_clones),
+    ("receiver_failing", receivers::receiver_failing),
+    ("receiver_missed", receivers::receiver_missed),
     ("second_key", access::second_key),
     ("cluster_open", access::cluster_open),
     ("key_missing", access::key_missing),

@@ -51,6 +51,7 @@ impl Event {
             | Self::ReleasePrefetched { group, .. }
             | Self::PrefetchFailed { group, .. } => Some(group),
             Self::Access(event) => event.group(),
+            Self::Notify(_) => self.notice()?.groups.first(),
             Self::ClusterInitialized { .. }
             | Self::ClusterRecovered { .. }
             | Self::PeerAdded { .. }
@@ -116,7 +117,7 @@ impl Event {
             | Self::StepRebooted { rollout, .. }
             | Self::TokenGranted { rollout, .. }
             | Self::TokenEnded { rollout, .. } => Some(*rollout),
-            _ => None,
+            _ => Some(self.notice()?.rollout()?.id),
         }
     }
 
@@ -161,6 +162,15 @@ impl Event {
             | Self::ReleasePrefetched { node, name, .. }
             | Self::PrefetchFailed { node, name, .. } => Some((*node, name)),
             Self::Access(event) => event.node(),
+            _ => None,
+        }
+    }
+
+    /// What it tells receivers.
+    #[must_use]
+    pub fn notice(&self) -> Option<&crate::Notice> {
+        match self {
+            Self::Notify(crate::NotifyEvent::MessageQueued(notice)) => Some(notice),
             _ => None,
         }
     }

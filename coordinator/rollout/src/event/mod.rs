@@ -414,6 +414,8 @@ pub enum Event {
         node: NodeId,
         name: NodeName,
     },
+    /// Since feature level 6.
+    Notify(crate::NotifyEvent),
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
@@ -439,6 +441,7 @@ impl Event {
         match self {
             Self::Access(event) => event.into(),
             Self::Store(event) => event.into(),
+            Self::Notify(event) => event.into(),
             Self::Lock { change, .. } => change.name(),
             other => other.into(),
         }

@@ -34,7 +34,7 @@ fn wait_or_start(state: &State, node: Option<&Node>) -> &'static str {
 }
 
 /// The disconnected nodes that keep a rollout paused: those in flight and the first in the queue.
-pub(super) fn away_members(state: &State, rollout: &Rollout) -> Vec<NodeId> {
+pub(crate) fn away_members(state: &State, rollout: &Rollout) -> Vec<NodeId> {
     let first = Candidate::first(state, rollout).filter(|first| !first.is_set_aside()).map(|first| first.node.id);
     let away = |node: &NodeId| state.nodes.get(node).is_some_and(|node| node.session().is_none());
     rollout.in_flight.values().copied().chain(first).filter(away).collect()
@@ -62,6 +62,11 @@ pub(crate) fn drift_advice(group: &Group) -> String {
         "roll out a release with the version that you want; `rollcall rollout start {} --to {release}` installs this one again",
         group.name
     )
+}
+
+/// What to do about an adoption that waits for its approval.
+pub(crate) fn adoption_advice(group: &str) -> String {
+    format!("another person runs `rollcall adopt {group} --approve`")
 }
 
 /// What to do about a `hosts_peer` that no admin has confirmed.
@@ -115,7 +120,7 @@ fn advice_on_pause(state: &State, cause: PauseCause, rollout: &Rollout) -> Strin
 }
 
 /// What to do about the wait for `on`, as an instruction.
-pub(super) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> String {
+pub(crate) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> String {
     let id = rollout.id;
     let skip = |node| format!("`rollcall rollout skip {id} --node {node}`");
     let hook = |name: &str, timeout: &str| {

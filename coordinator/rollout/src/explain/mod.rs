@@ -7,8 +7,10 @@ mod cycle;
 mod disruption;
 mod placement;
 
-use advice::{AVOID_KILLS, NO_ACTION, away_advice, away_members, released_by};
-pub(crate) use advice::{confirmation_advice, drift_advice, prefetch_advice, removal};
+use advice::{AVOID_KILLS, NO_ACTION, away_advice};
+pub(crate) use advice::{
+    adoption_advice, away_members, confirmation_advice, drift_advice, prefetch_advice, released_by, removal,
+};
 pub(crate) use cycle::RepairCycle;
 pub(crate) use disruption::recovery_advice;
 pub(crate) use placement::offer_out;
@@ -116,10 +118,13 @@ pub fn turns<'a>(state: &'a State, rollout: &'a Rollout) -> Vec<(&'a Step, Waiti
         rollout.steps.values().filter(|step| step.rank.is_none()).partition(|step| step.fence.is_some());
     begun.sort_by_key(|step| step.fence);
     let queued = rollout.queue.values().filter_map(|node| rollout.steps.get(node));
-    let waits = |step: &Step| {
-        Candidate::with_step(state, rollout, step).map_or(WaitingOn::Ended, |candidate| step_waiting_on(&candidate))
-    };
-    begun.into_iter().chain(queued).chain(rest).map(|step| (step, waits(step))).collect()
+    begun.into_iter().chain(queued).chain(rest).map(|step| (step, step_waits_on(state, rollout, step))).collect()
+}
+
+/// What one step of a rollout waits for.
+#[must_use]
+pub fn step_waits_on(state: &State, rollout: &Rollout, step: &Step) -> WaitingOn {
+    Candidate::with_step(state, rollout, step).map_or(WaitingOn::Ended, |candidate| step_waiting_on(&candidate))
 }
 
 /// Members that were updated by a rollout, and aren't healthy any more.

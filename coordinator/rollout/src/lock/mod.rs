@@ -14,13 +14,16 @@ mod status;
 use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{ClusterTime, Fence, GroupName};
+use rollcall_ident::{ClusterTime, Fence, GroupName, Millis};
 
 pub(crate) use queue::{QueuePlace, first_in_queues};
 pub(crate) use status::order_for;
 pub use status::{LockOrder, lock_waits_for};
 
 use crate::{Reason, Stamp, legacy};
+
+/// How long a node may hold a lock before `doctor` and the receivers hear of it.
+pub(crate) const LONG_LOCK: Millis = Millis(3_600_000);
 
 /// A node's lock, from the request to the release.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -149,6 +149,23 @@ pub(super) fn propose(state: &mut State, command: Command) -> Result<(), Rejecti
     state.apply_without_lint(revision, &LogEntry::new(state.now, proposal)).outcome.map(|_| ())
 }
 
+/// Estimates how long the rest of an active rollout takes once it moves, if all of the group's limits can be used.
+#[must_use]
+pub fn time_left(state: &State, rollout: &crate::Rollout) -> Option<Millis> {
+    let group = state.groups.get(&rollout.group).filter(|_| rollout.is_active())?;
+    let (policy, members) = (&group.policy, crate::gate::member_count(group));
+    let width = policy.max_parallel.of(members).min(policy.max_unavailable.of(members)).max(1);
+    let open = rollout.queue.len() + rollout.in_flight.len() + rollout.failed.len();
+    let waves = (open as u64).div_ceil(u64::from(width));
+    let batch = policy.batches.last().map(|size| size.of(members).max(1));
+    let pauses = match batch {
+        Some(size) => (open as u64).div_ceil(u64::from(size)),
+        None if policy.canary > 0 || policy.batch_per_domain => 0,
+        None => waves,
+    };
+    Some(Millis(group.typical_step?.0 * waves + policy.delay.0 * pauses.saturating_sub(1)))
+}
+
 /// Estimates the duration of the rounds from the group's typical step.
 fn takes(group: &Group, rounds: &[PlannedRound]) -> Option<Millis> {
     let step = group.typical_step?;

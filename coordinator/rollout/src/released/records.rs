@@ -255,7 +255,7 @@ released! {
         waiting: Option<Waiting>,
         modified_revision: Revision,
     }
-    lacks [left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain]
+    lacks [left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions]
 }
 
 released! {

@@ -29,6 +29,8 @@ pub enum DeadlineKey {
     LockTimeout(NodeId),
     /// Like `MinHealthyTime`, on a node without a step in flight.
     Soak(NodeId),
+    /// The node has held its lock for so long that receivers hear of it. Since feature level 6.
+    LongLock(NodeId),
 }
 
 impl DeadlineKey {

@@ -95,6 +95,7 @@ pub struct State {
     /// The clusters that this one was recovered from, oldest first.
     pub(crate) former_clusters: Vec<ClusterId>,
     pub(crate) store: crate::Store,
+    pub(crate) notifications: crate::notify::Notifications,
     pub(crate) legacy: legacy::Tables,
 }
 

@@ -6,7 +6,7 @@ use super::{
     ChannelRelease, FetchFacts, Group, GroupPatch, Node, Quarantine, Rollout, Service, ServiceFacts, State, Step,
 };
 use crate::disruption::Affected;
-use crate::{Assignment, AssignmentPatch, Disruption, Lock, SequenceReport, ServiceProgress};
+use crate::{Assignment, AssignmentPatch, Disruption, Lock, Receiver, SequenceReport, ServiceProgress};
 
 record! { State {
     required: [revision, now, audit],
@@ -15,6 +15,7 @@ record! { State {
         10 channels, 11 rollouts, 12 disruptions, 13 locks, 14 lock_queues, 15 rebooting_releases, 16 blocked_reboots,
         17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
+        31 notifications,
     ],
 }}
 
@@ -91,7 +92,7 @@ record! { Rollout {
         1 digest, 2 reason, 3 previous, 4 was_settled, 5 left_out_before, 6 approved_by, 7 going_back,
         8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
         16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
-        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain,
+        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions,
     ],
 }}
 
@@ -128,4 +129,9 @@ record! { SequenceReport {
 record! { ServiceProgress {
     required: [group, stage],
     optional: [1 is_done, 2 says, 3 failure],
+}}
+
+record! { Receiver {
+    required: [subscription, added_by, added_at],
+    optional: [1 queue, 2 queued_count, 3 delivered_count, 4 missed_count, 5 missed, 6 missed_at, 7 failure],
 }}

@@ -12,6 +12,9 @@ use crate::queue::Rank;
 use crate::state::{Copies, Instance, Phase, Service, Step, StepIndex, Tally, Way};
 use crate::{Actor, Map, Patterns, Reason, RolloutVerb, Stamp, Waiting};
 
+/// BOUND: the commands that a rollout remembers. The history has the older ones.
+const MAX_DECISIONS: usize = 20;
+
 /// Moves a group to one release. Its target and id never change, and an ended rollout never restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rollout {
@@ -87,6 +90,8 @@ pub struct Rollout {
     pub ended: Option<EndedBy>,
     /// Who denied, stopped or aborted it, and why.
     pub end_request: Option<EndRequest>,
+    /// The latest commands of its operators, oldest first.
+    pub decisions: Vec<EndRequest>,
     /// When it made progress last.
     pub progress_at: Stamp,
     /// What it is waiting for.
@@ -104,10 +109,10 @@ pub struct EndedBy {
     pub why: Reason,
 }
 
-/// An operator's command to end a rollout.
+/// An operator's command for a rollout.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct EndRequest {
-    /// `deny`, `stop` or `abort`.
+    /// The command.
     pub verb: RolloutVerb,
     /// The operator.
     pub by: Actor,
@@ -122,6 +127,16 @@ impl Rollout {
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.status.is_active()
+    }
+
+    /// Whether its release allows a rollback, or no member has taken it yet.
+    pub(crate) fn can_go_back(&self) -> bool {
+        !self.is_one_way || !self.steps.values().any(|step| step.is_disturbed)
+    }
+
+    pub(crate) fn note_decision(&mut self, decision: EndRequest) {
+        self.decisions.push(decision);
+        self.decisions.drain(..self.decisions.len().saturating_sub(MAX_DECISIONS));
     }
 
     /// The queued step whose turn it is: the first that no replica set blocks, or else the first of all.

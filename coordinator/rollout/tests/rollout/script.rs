@@ -16,6 +16,9 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     if let Some(verb) = verb(world, words) {
         return Some(world.steer(verb));
     }
+    if let Some(command) = crate::maintenance::notify::command(world, words) {
+        return Some(world.propose(command));
+    }
     let group = world.group.clone();
     Some(world.propose(match *words {
         ["group", ref settings @ ..] => {

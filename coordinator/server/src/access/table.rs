@@ -88,6 +88,8 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Node", "List" | "Get") => (Viewer, UntilFinished),
         ("Node", "Hold" | "Release" | "TakeOut" | "BringIn" | "SetHealth") => (Operator, UntilFinished),
         ("Node", "Remove" | "Replace" | "ConfirmPeer") => (Admin, UntilFinished),
+        // A receiver learns of every group, and makes the leader send requests.
+        ("Notification", "Add" | "List" | "Test" | "Remove") => (Admin, WhileOpen),
         ("Package", "List") => (Viewer, UntilFinished),
         ("Rollout", "Plan" | "Get" | "List" | "Watch" | "Explain") => (Viewer, UntilFinished),
         ("Rollout", "Start" | "Undo" | "Pause" | "Resume" | "Promote" | "Next") => (Operator, UntilFinished),
@@ -100,6 +102,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Store", "SetLimits") => (Admin, WhileOpen),
         ("Token", "List") => (Viewer, UntilFinished),
         ("Token", "Revoke") => (Operator, UntilFinished),
+        ("View", "Get" | "Watch") => (Viewer, UntilFinished),
         ("Window", "List" | "ListFreezes") => (Viewer, UntilFinished),
         ("Window", "Add" | "Remove" | "CreateFreeze" | "LiftFreeze") => (Operator, UntilFinished),
         _ => return None,
@@ -112,7 +115,7 @@ pub fn http_rule(path: &str) -> Option<Rule> {
         "/healthz" | "/readyz" => Anyone,
         "/metrics" => Viewer,
         // The local socket serves no HTTP, so a secure cluster shows this page only through `rollcall dashboard`.
-        "/" => Local,
+        _ if rollcall_page::serves(path) => Local,
         _ => return None,
     };
     Some(Rule { audience, keyless: UntilFinished })

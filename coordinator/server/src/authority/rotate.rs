@@ -8,7 +8,7 @@ use tonic::Status;
 
 use super::{STEP_TIMEOUT, certificates_of, current, read, refusal, signing_time, write};
 use crate::raft::{Consensus, Origin};
-use crate::security::{KeyError, to_state};
+use crate::security::{KeyError, KeyUse, to_state};
 
 /// BOUND: the back-off after a failed rotation. Each attempt may leave an unused key file.
 const RETRY_FIRST: Duration = Duration::from_secs(1);
@@ -22,7 +22,7 @@ pub async fn rotate(consensus: &Consensus, origin: &Origin) -> Result<(), Status
         let previous = current(consensus).await?;
         let next = previous.rotate(signing_time(consensus).await?).map_err(KeyError::from)?;
         security.store_ca_key(next.key().clone()).await?;
-        if timeout(STEP_TIMEOUT, consensus.spread_ca_key(next.pin(), before.revision)).await != Ok(true) {
+        if timeout(STEP_TIMEOUT, consensus.spread_key(KeyUse::Ca, next.pin(), before.revision)).await != Ok(true) {
             let message = "the CA is unchanged, because no majority of the peers stored the new key; each peer must be \
                            running and have run `rollcall-coordinator join` (see `rollcall doctor`)";
             return Err(refusal("ca_key_not_stored", message));

@@ -9,25 +9,26 @@ use super::moment;
 /// The events of one revision: of `group`, or all.
 pub fn events(record: &HistoryRecord, group: Option<&GroupName>) -> Vec<v1::Event> {
     let wanted = record.events.iter().filter(|event| group.is_none() || event.group() == group);
-    let wanted = wanted.filter(|event| !event.is_proof());
-    let one = |event: &Event| {
-        let node = event.node();
-        v1::Event {
-            revision: record.revision.0,
-            at: Some(moment(record.stamp)),
-            kind: kind(event).to_owned(),
-            group: event.group().map(ToString::to_string).unwrap_or_default(),
-            rollout_id: event.rollout().map(|id| id.to_string()).unwrap_or_default(),
-            node_id: node.map(|(id, _)| id.to_string()).unwrap_or_default(),
-            node_name: node.map(|(_, name)| name.to_string()).unwrap_or_default(),
-            actor: record.actor.0.clone(),
-            reason: record.reason.clone().unwrap_or_default(),
-            message: escape_controls(&event.to_string()).into_owned(),
-            output: event.output().to_owned(),
-            causes: event.clone().into_causes().into_iter().map(cause).collect(),
-        }
-    };
-    wanted.map(one).collect()
+    wanted.filter(|event| !event.is_proof()).map(|it| event(record, it)).collect()
+}
+
+/// One event of `record`.
+pub fn event(record: &HistoryRecord, event: &Event) -> v1::Event {
+    let node = event.node();
+    v1::Event {
+        revision: record.revision.0,
+        at: Some(moment(record.stamp)),
+        kind: kind(event).to_owned(),
+        group: event.group().map(ToString::to_string).unwrap_or_default(),
+        rollout_id: event.rollout().map(|id| id.to_string()).unwrap_or_default(),
+        node_id: node.map(|(id, _)| id.to_string()).unwrap_or_default(),
+        node_name: node.map(|(_, name)| name.to_string()).unwrap_or_default(),
+        actor: record.actor.0.clone(),
+        reason: record.reason.clone().unwrap_or_default(),
+        message: escape_controls(&event.to_string()).into_owned(),
+        output: event.output().to_owned(),
+        causes: event.clone().into_causes().into_iter().map(cause).collect(),
+    }
 }
 
 fn cause(EventCause { code, values }: EventCause) -> v1::Cause {
@@ -35,7 +36,7 @@ fn cause(EventCause { code, values }: EventCause) -> v1::Cause {
 }
 
 /// A step's success has its own event kind, because programs wait for it.
-fn kind(event: &Event) -> &'static str {
+pub fn kind(event: &Event) -> &'static str {
     match event {
         Event::StepEntered { phase: Phase::Succeeded, .. } => "step_succeeded",
         event => event.name(),

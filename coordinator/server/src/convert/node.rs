@@ -151,7 +151,7 @@ fn health(health: Health) -> v1::Health {
 }
 
 /// A phase.
-pub(super) fn phase(phase: Phase) -> v1::Phase {
+pub fn phase(phase: Phase) -> v1::Phase {
     match phase {
         Phase::Queued => v1::Phase::Queued,
         Phase::Granted => v1::Phase::Granted,

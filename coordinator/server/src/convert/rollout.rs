@@ -12,6 +12,15 @@ use super::{member, moment, timestamp};
 /// Converts a rollout, with its steps in update order. `now` is used for soak progress.
 pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollout {
     let name = |id| state.nodes().get(id).map(|node| node.name.to_string());
+    v1::Rollout {
+        steps: turns(state, rollout).into_iter().map(|(each, on)| step(state, rollout, each, on, now)).collect(),
+        unchanged_nodes: rollout.unchanged.keys().filter_map(name).collect(),
+        ..rollout_head(state, rollout)
+    }
+}
+
+/// Converts a rollout without the lists that grow with its group.
+pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
     let back = rollout.going_back.as_ref();
     let pause = rollout.paused_by.as_ref().filter(|_| rollout.status == RolloutStatus::Paused);
     let alarm = |key| state.alarm(&key).map(timestamp);
@@ -31,8 +40,8 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
         reason: rollout.reason.clone().unwrap_or_default(),
         started_at: Some(moment(rollout.started_at)),
         ended_at: rollout.ended.as_ref().map(|ended| moment(ended.at)),
-        steps: turns(state, rollout).into_iter().map(|(each, on)| step(state, rollout, each, on, now)).collect(),
-        unchanged_nodes: rollout.unchanged.keys().filter_map(name).collect(),
+        steps: Vec::new(),
+        unchanged_nodes: Vec::new(),
         waiting_on: rollout.waiting.as_ref().map(waiting_on),
         modified_revision: rollout.modified_revision.0,
         approved_by: rollout.approved_by.as_ref().map(|actor| actor.0.clone()).unwrap_or_default(),
@@ -66,7 +75,8 @@ pub(super) fn reason(on: &WaitingOn, since: Option<v1::Moment>) -> v1::WaitingOn
     }
 }
 
-fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: ClusterTime) -> v1::Step {
+/// Converts a step that waits for `on`.
+pub fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: ClusterTime) -> v1::Step {
     let node = state.nodes().get(&step.node);
     let service = node.and_then(|node| Some((node, node.services.get(&rollout.group)?)));
     let (soaked_ms, soak_needed_ms) = soak(state, rollout, step, now);

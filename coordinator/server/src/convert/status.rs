@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use rollcall_rollout::{AccessRejection, Rejection, StoreRejection};
+use rollcall_rollout::{AccessRejection, NotifyRejection, Rejection, StoreRejection};
 use rollcall_tls::secret_input::redact;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
@@ -82,6 +82,10 @@ pub fn refused(rejection: &Rejection) -> Status {
         Rejection::Access(rejection) => access_code(rejection),
         Rejection::Maintenance(_) | Rejection::Assignment(_) => Code::FailedPrecondition,
         Rejection::Store(rejection) => store_code(rejection),
+        Rejection::Notify(NotifyRejection::LevelTooLow) => Code::FailedPrecondition,
+        Rejection::Notify(NotifyRejection::ReceiverExists(_)) => Code::AlreadyExists,
+        Rejection::Notify(NotifyRejection::UnknownReceiver(_)) => Code::NotFound,
+        Rejection::Notify(NotifyRejection::TooManyReceivers) => Code::ResourceExhausted,
         Rejection::RevisionMoved { .. } => Code::Aborted,
         Rejection::Busy { .. } => Code::ResourceExhausted,
         Rejection::GroupBusy { .. }

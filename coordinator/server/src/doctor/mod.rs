@@ -6,6 +6,7 @@
 
 mod keys;
 mod peers;
+mod receivers;
 mod releases;
 
 use std::collections::BTreeMap;
@@ -46,8 +47,11 @@ pub async fn examine(
 ) -> Result<Diagnosis, tokio::task::JoinError> {
     let (read, members) = tokio::join!(confirmed(consensus, stale), consensus.members());
     let (view, is_confirmed) = read.map_or_else(|| (consensus.state(), stale), |view| (view, true));
-    let (peers, of_releases) =
-        tokio::join!(consensus.examine(&members), releases::examine(consensus, view.state.store()));
+    let (peers, of_releases, of_receivers) = tokio::join!(
+        consensus.examine(&members),
+        releases::examine(consensus, view.state.store()),
+        receivers::examine(consensus, &view.state)
+    );
     let peers_asked = peers.len();
     let leader = if stale { consensus.active_leader() } else { *consensus.leadership().borrow() }
         .map(|leadership| leadership.peer);
@@ -63,6 +67,7 @@ pub async fn examine(
         let of_keys = keys::KeyEvidence { state: &view.state, members: &evidence.peers, now: now.wall_time };
         keys::CHECKS.iter().for_each(|check| check(&of_keys, &mut findings));
         findings.extend(of_releases);
+        findings.extend(of_receivers);
         findings.extend(diagnose(&view.state, now));
         findings.sort_by_key(|finding| finding.severity);
         findings
@@ -70,7 +75,11 @@ pub async fn examine(
     Ok(Diagnosis {
         revision,
         findings: looked.await?,
-        checks: STATE_CHECKS + keys::CHECKS.len() + peers::CHECKS.len() + releases::CHECK_COUNT,
+        checks: STATE_CHECKS
+            + keys::CHECKS.len()
+            + peers::CHECKS.len()
+            + releases::CHECK_COUNT
+            + receivers::CHECK_COUNT,
         peers_asked,
     })
 }

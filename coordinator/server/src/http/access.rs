@@ -17,7 +17,7 @@ const USE_DASHBOARD: &str = "this cluster is secure; run `rollcall dashboard` to
 const USE_BEARER_KEY: &str = "this cluster is secure; create a key with `rollcall key create NAME --role viewer`, and send \
                               it by HTTPS as `Authorization: Bearer KEY`";
 
-/// The pages run no script and load nothing.
+/// For answers without a policy of their own.
 const CONTENT_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'";
 
 /// Serves `request` if the table allows it.
@@ -52,7 +52,7 @@ pub async fn check(
     if rule.audience == Audience::Viewer && response.status().is_success() {
         page.guard.note_read(CallerKind::Scraper, &caller);
     }
-    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(CONTENT_POLICY));
+    response.headers_mut().entry(header::CONTENT_SECURITY_POLICY).or_insert(HeaderValue::from_static(CONTENT_POLICY));
     response
 }
 

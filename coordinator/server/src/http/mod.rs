@@ -1,13 +1,13 @@
-//! The HTTP port: probes, metrics, a status page.
+//! The HTTP port: probes, metrics, and the page without its actions.
 
 mod access;
+mod page_api;
 mod probes;
-pub mod status_page;
 
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get};
@@ -17,6 +17,8 @@ use tokio_util::sync::CancellationToken;
 use crate::access::Guard;
 use crate::listener::LimitedListener;
 use crate::raft::Peer;
+use crate::security::ConnectionInfo;
+pub use page_api::ViewClients;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -29,27 +31,34 @@ pub struct Page {
     pub guard: Guard,
     /// Its metrics.
     pub metrics: Arc<Registry>,
+    /// The page's way to the API.
+    pub views: ViewClients,
 }
 
 fn routes() -> Vec<(&'static str, MethodRouter<Page>)> {
-    vec![
-        ("/", get(status_page::show)),
-        ("/healthz", get(probes::healthz)),
-        ("/readyz", get(probes::readyz)),
-        ("/metrics", get(metrics)),
-    ]
+    vec![("/healthz", get(probes::healthz)), ("/readyz", get(probes::readyz)), ("/metrics", get(metrics))]
 }
 
 /// Serves until `closing`.
 pub async fn serve(listener: LimitedListener, page: Page, closing: CancellationToken) {
     let router = routes().into_iter().fold(Router::new(), |router, (path, handler)| router.route(path, handler));
     let routes = router
+        .fallback(show_page)
         .layer(axum::middleware::from_fn_with_state(page.clone(), access::check))
         .with_state(page)
-        .into_make_service_with_connect_info::<crate::security::ConnectionInfo>();
+        .into_make_service_with_connect_info::<ConnectionInfo>();
     if let Err(error) = axum::serve(listener, routes).with_graceful_shutdown(closing.cancelled_owned()).await {
         tracing::error!(%error, "the HTTP listener has failed");
     }
+}
+
+async fn show_page(
+    State(page): State<Page>,
+    ConnectInfo(connection): ConnectInfo<ConnectionInfo>,
+    request: Request,
+) -> Response {
+    let path = request.uri().path().to_owned();
+    rollcall_page::Site::read_only(Arc::new(page.views.for_connection(connection))).respond(&path, request).await
 }
 
 async fn metrics(State(page): State<Page>) -> Response {

@@ -7,6 +7,7 @@
 //! - `level_watch` raises the feature level.
 //! - `rotate_after_removals` replaces the CA key that a removed peer has.
 //! - `hand_over` transfers leadership before the leader's machine is updated.
+//! - `send_all` sends notifications.
 //!
 //! # Invariants
 //! - These tasks only propose, and `apply` checks each proposal. A deposed leader that keeps running them can delay
@@ -53,6 +54,7 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
                 level_watch::run(consensus.clone()).boxed(),
                 rotate_after_removals(consensus.clone()).boxed(),
                 hand_over::run(consensus.clone()).boxed(),
+                crate::notify::send_all(consensus.clone()).boxed(),
             ];
             for task in tasks {
                 work.spawn(task);
@@ -70,7 +72,7 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
 }
 
 /// Proposes `command` and waits until the local state includes it. Returns `None`, after a delay, if either fails.
-async fn propose(consensus: &Consensus, command: Command) -> Option<(WriteOutcome, View)> {
+pub async fn propose(consensus: &Consensus, command: Command) -> Option<(WriteOutcome, View)> {
     match consensus.propose(Proposal::internal(command)).await {
         Ok(applied) => {
             let seen = consensus.applied().wait_for(applied.revision, Instant::now() + PUBLISH_TIMEOUT).await;

@@ -1,6 +1,6 @@
-//! Moves CA keys between peers, and makes an enrolled peer a voter.
+//! Moves CA keys and sealing keys between peers, and makes an enrolled peer a voter.
 //!
-//! A key is always pulled, never pushed, so [`Consensus::give_ca_key`] is the only place where one leaves for a peer.
+//! A key is always pulled, never pushed, so [`Consensus::give_key`] is the only place where one leaves for a peer.
 
 use std::time::Duration;
 
@@ -8,13 +8,14 @@ use futures::StreamExt as _;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use rollcall_ident::{PeerId, Revision};
+use rollcall_rollout::{MAX_RECEIVERS, SealingKeyId};
 use rollcall_tls::{KeyId, PrivateKey};
 use tokio::time::{Instant, sleep};
 
 use super::api::MembershipError;
 use super::consensus::Consensus;
 use super::wire::{self, BodyV1, IdentityV1, KeyPemV1, Lane, ReplyV1};
-use crate::security::{KeyError, Sender};
+use crate::security::{KeyError, KeyUse, Sender};
 use crate::task::spawn;
 
 /// BOUND: a call that at most reads a file.
@@ -59,35 +60,75 @@ impl Consensus {
     pub async fn fetch_current_ca_key(&self) -> Result<(), KeyError> {
         let security = self.security();
         let Some(pin) = security.pin().filter(|_| security.authority().is_none()) else { return Ok(()) };
+        self.fetch_key(KeyUse::Ca, pin).await
+    }
+
+    /// Asks the other peers for a key, and stores it.
+    ///
+    /// # Errors
+    /// The key can't be stored. It is no error if no peer has it.
+    pub async fn fetch_key(&self, purpose: KeyUse, id: KeyId) -> Result<(), KeyError> {
         let mut answers: FuturesUnordered<_> =
-            self.peers_with_keys().into_iter().map(|peer| self.ask_ca_key(peer, pin)).collect();
+            self.peers_with_keys().into_iter().map(|peer| self.ask_key(peer, purpose, id)).collect();
         while let Some(answer) = answers.next().await {
             if let Some(key) = answer {
-                return security.store_ca_key(key).await;
+                return self.security().store_shared_key(purpose, key).await;
             }
         }
         Ok(())
     }
 
-    async fn ask_ca_key(&self, peer: PeerId, pin: KeyId) -> Option<PrivateKey> {
-        let ReplyV1::CaKey(pem) = self.ask(peer, BodyV1::CaKey { pin: pin.0 }, QUERY_TIMEOUT).await? else {
-            return None;
+    async fn ask_key(&self, peer: PeerId, purpose: KeyUse, id: KeyId) -> Option<PrivateKey> {
+        let body = match purpose {
+            KeyUse::Ca => BodyV1::CaKey { pin: id.0 },
+            KeyUse::Sealing => BodyV1::SealingKey { id: id.0 },
         };
-        PrivateKey::from_pem(&pem?.0).ok().filter(|key| key.id() == pin)
+        let ReplyV1::CaKey(pem) = self.ask(peer, body, QUERY_TIMEOUT).await? else { return None };
+        PrivateKey::from_pem(&pem?.0).ok().filter(|key| key.id() == id)
     }
 
     /// INVARIANT: a certificate isn't enough, since a removed peer can sign one until the rotation.
-    pub(super) async fn give_ca_key(&self, to: Sender, pin: KeyId) -> Option<KeyPemV1> {
+    pub(super) async fn give_key(&self, to: Sender, purpose: KeyUse, id: KeyId) -> Option<KeyPemV1> {
         let Sender::Registered(_) = to else { return None };
-        Some(KeyPemV1(self.security().load_ca_key(pin).await.ok()??.to_pem()))
+        Some(KeyPemV1(self.security().load_shared_key(purpose, id).await.ok()??.to_pem()))
     }
 
-    /// Tells the other peers to fetch a new CA key from this one. Returns whether a majority of the voters has it.
-    pub async fn spread_ca_key(&self, pin: KeyId, revision: Revision) -> bool {
+    /// Those of the keys that this peer lacks.
+    pub async fn missing_sealing_keys(&self, ids: &[SealingKeyId]) -> Vec<SealingKeyId> {
+        let mut missing = Vec::new();
+        for id in ids.iter().take(MAX_RECEIVERS) {
+            if !matches!(self.security().sealing_key(*id).await, Ok(Some(_))) {
+                missing.push(*id);
+            }
+        }
+        missing
+    }
+
+    /// Those of the keys that each peer lacks. Peers that don't answer are left out.
+    pub async fn survey_sealing_keys(&self, ids: &[SealingKeyId]) -> Vec<(PeerId, Vec<SealingKeyId>)> {
+        let ask = |peer| async move {
+            if peer == self.peer_id() {
+                return Some((peer, self.missing_sealing_keys(ids).await));
+            }
+            match self.ask(peer, BodyV1::MissingSealingKeys(ids.to_vec()), QUERY_TIMEOUT).await? {
+                ReplyV1::MissingSealingKeys(missing) => Some((peer, missing)),
+                _ => None,
+            }
+        };
+        let peers: Vec<PeerId> = self.members_here().iter().map(|member| member.peer).collect();
+        join_all(peers.into_iter().map(ask)).await.into_iter().flatten().collect()
+    }
+
+    /// Tells the other peers to fetch a new key from this one. Returns whether a majority of the voters has it.
+    pub async fn spread_key(&self, purpose: KeyUse, id: KeyId, revision: Revision) -> bool {
         let voters: Vec<_> = self.inner.directory.membership().voter_ids().map(PeerId).collect();
+        let body = match purpose {
+            KeyUse::Ca => BodyV1::TakeCaKey { pin: id.0, revision },
+            KeyUse::Sealing => BodyV1::TakeSealingKey { id: id.0, revision },
+        };
         // Tasks, so that the slower peers get the key too.
         let offer = |peer| {
-            let (this, body) = (self.clone(), BodyV1::TakeCaKey { pin: pin.0, revision });
+            let (this, body) = (self.clone(), body.clone());
             spawn(async move { (peer, this.ask(peer, body, STORE_TIMEOUT).await) })
         };
         let mut answers: FuturesUnordered<_> = self.peers_with_keys().into_iter().map(offer).collect();
@@ -100,14 +141,14 @@ impl Consensus {
         true
     }
 
-    /// Fetches and stores a new CA key.
-    pub(super) async fn take_ca_key(&self, from: Sender, pin: KeyId, revision: Revision) -> Option<()> {
+    /// Fetches and stores a new key.
+    pub(super) async fn take_key(&self, from: Sender, purpose: KeyUse, id: KeyId, revision: Revision) -> Option<()> {
         let (Sender::Registered(from) | Sender::Certified(from)) = from else { return None };
         // ORDER: this peer must know of every removal first, or it could pass the key on to a removed peer.
         let view = self.applied().wait_for(revision, Instant::now() + STORE_TIMEOUT).await?;
         self.security().follow(&view).await.ok()?;
-        let stored = self.security().store_ca_key(self.ask_ca_key(from, pin).await?).await;
-        stored.inspect_err(|error| tracing::error!(%error, "could not store the new CA key")).ok()
+        let stored = self.security().store_shared_key(purpose, self.ask_key(from, purpose, id).await?).await;
+        stored.inspect_err(|error| tracing::error!(%error, ?purpose, "could not store a new key")).ok()
     }
 
     /// Asks the peers at `endpoints` to replicate to this enrolled peer and to make it a voter.

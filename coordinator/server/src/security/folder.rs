@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `peer.key` | this peer's private key |
 //! | `ca-PIN.key` | a CA key: the current one, and the next one during a rotation |
+//! | `sealing-ID.key` | the key that encrypts the secrets of one receiver |
 //! | `roster` | the [`Roster`] |
 //!
 //! Every function here blocks.
@@ -38,6 +39,15 @@ pub enum KeyError {
     /// The task that accesses the disk panicked.
     #[error("accessing the keys failed: {0}")]
     Task(#[from] tokio::task::JoinError),
+}
+
+/// What a key that all peers hold is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyUse {
+    /// It signs certificates.
+    Ca,
+    /// It encrypts secrets in the state.
+    Sealing,
 }
 
 /// The key files of one data directory. The folder is created with the first of them.
@@ -75,20 +85,32 @@ impl KeyFolder {
 
     /// The CA key with this pin, if it is here.
     pub fn load_ca_key(&self, pin: KeyId) -> Result<Option<PrivateKey>, KeyError> {
-        let (path, remedy) = (self.ca_key_path(pin), "delete it, and the peer fetches the key from another peer");
-        match load_key(&path, remedy)? {
-            Some(key) if key.id() != pin => Err(unusable(&path, "it isn't the key of this cluster's CA", remedy)),
-            key => Ok(key),
-        }
+        self.load_shared_key(KeyUse::Ca, pin)
     }
 
     /// Stores a CA key beside the others.
     pub fn store_ca_key(&self, key: &PrivateKey) -> Result<(), KeyError> {
-        self.store_key(&self.ca_key_path(key.id()), key)
+        self.store_shared_key(KeyUse::Ca, key)
     }
 
-    pub(super) fn remove_ca_key(&self, pin: KeyId) -> Result<(), KeyError> {
-        remove(self.ca_key_path(pin))
+    pub(super) fn load_shared_key(&self, purpose: KeyUse, id: KeyId) -> Result<Option<PrivateKey>, KeyError> {
+        let (path, remedy) =
+            (self.shared_key_path(purpose, id), "delete it, and the peer fetches the key from another peer");
+        match (load_key(&path, remedy)?, purpose) {
+            (Some(key), KeyUse::Ca) if key.id() != id => {
+                Err(unusable(&path, "it isn't the key of this cluster's CA", remedy))
+            }
+            (Some(key), KeyUse::Sealing) if key.id() != id => Err(unusable(&path, "it holds another key", remedy)),
+            (key, _) => Ok(key),
+        }
+    }
+
+    pub(super) fn store_shared_key(&self, purpose: KeyUse, key: &PrivateKey) -> Result<(), KeyError> {
+        self.store_key(&self.shared_key_path(purpose, key.id()), key)
+    }
+
+    pub(super) fn remove_shared_key(&self, purpose: KeyUse, id: KeyId) -> Result<(), KeyError> {
+        remove(self.shared_key_path(purpose, id))
     }
 
     pub(super) fn load_roster(&self) -> Result<Roster, KeyError> {
@@ -107,8 +129,12 @@ impl KeyFolder {
         Ok(write_atomic(&self.0.join(ROSTER_FILE), &bincode::seal(Kind::PEER_ROSTER, roster))?)
     }
 
-    fn ca_key_path(&self, pin: KeyId) -> PathBuf {
-        self.0.join(format!("ca-{:.16}.key", pin.to_string()))
+    fn shared_key_path(&self, purpose: KeyUse, id: KeyId) -> PathBuf {
+        let prefix = match purpose {
+            KeyUse::Ca => "ca",
+            KeyUse::Sealing => "sealing",
+        };
+        self.0.join(format!("{prefix}-{:.16}.key", id.to_string()))
     }
 
     fn store_key(&self, path: &Path, key: &PrivateKey) -> Result<(), KeyError> {

@@ -9,13 +9,14 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use arc_swap::ArcSwap;
 use rollcall_ident::PeerId;
+use rollcall_rollout::SealingKeyId;
 use rollcall_tls::{Authority, Chain, KeyId, PrivateKey};
 use tokio::sync::{Notify, watch};
 
 use super::http_certificate::HttpCertificate;
 use super::leader_clock::LeaderClock;
 use super::own_certificate::OwnCertificate;
-use super::{KeyError, KeyFolder, Roster, lock};
+use super::{KeyError, KeyFolder, KeyUse, Roster, SealingKey, lock};
 use crate::environment::{run_blocking, simulated};
 use crate::raft::View;
 use crate::storage::Identity;
@@ -40,6 +41,8 @@ pub struct SecurityConfig {
     pub san: Vec<String>,
     /// The operator's certificate file and key file for the HTTP port.
     pub http_files: Option<(PathBuf, PathBuf)>,
+    /// The file whose text encrypts the receivers' secrets in an open cluster.
+    pub notify_key_file: Option<PathBuf>,
 }
 
 /// This peer's keys, and what it trusts. Clones share their state.
@@ -49,6 +52,7 @@ pub struct Security(pub(super) Arc<Shared>);
 pub(super) struct Shared {
     folder: KeyFolder,
     adopt: Adopt,
+    notify_key_file: Option<PathBuf>,
     /// The names in this peer's certificate.
     pub hosts: Vec<String>,
     pub identity: OnceLock<Identity>,
@@ -113,6 +117,7 @@ impl Security {
         let this = Self(Arc::new(Shared {
             folder,
             adopt: config.adopt,
+            notify_key_file: config.notify_key_file.clone(),
             hosts: [&[host.to_owned()], &config.san[..]].concat(),
             identity: OnceLock::new(),
             keys: ArcSwap::default(),
@@ -222,13 +227,44 @@ impl Security {
 
     /// Reads a CA key from the disk.
     pub async fn load_ca_key(&self, pin: KeyId) -> Result<Option<PrivateKey>, KeyError> {
-        let folder = self.0.folder.clone();
-        run_blocking(move || folder.load_ca_key(pin)).await?
+        self.load_shared_key(KeyUse::Ca, pin).await
     }
 
     /// Stores the current CA key or a future one.
     pub async fn store_ca_key(&self, key: PrivateKey) -> Result<(), KeyError> {
-        self.change(move |folder, _| folder.store_ca_key(&key)).await
+        self.store_shared_key(KeyUse::Ca, key).await
+    }
+
+    /// Reads a key that all peers hold.
+    pub async fn load_shared_key(&self, purpose: KeyUse, id: KeyId) -> Result<Option<PrivateKey>, KeyError> {
+        let folder = self.0.folder.clone();
+        run_blocking(move || folder.load_shared_key(purpose, id)).await?
+    }
+
+    /// Stores a key that all peers hold.
+    pub async fn store_shared_key(&self, purpose: KeyUse, key: PrivateKey) -> Result<(), KeyError> {
+        self.change(move |folder, _| folder.store_shared_key(purpose, &key)).await
+    }
+
+    /// Deletes the key of a receiver that was removed, so that no snapshot gives its secrets away.
+    pub async fn remove_sealing_key(&self, id: KeyId) -> Result<(), KeyError> {
+        self.change(move |folder, _| folder.remove_shared_key(KeyUse::Sealing, id)).await
+    }
+
+    /// The key in `notify_key_file`, if the config names one. It is read for each use, so it can be put there later.
+    pub async fn file_sealing_key(&self) -> Result<Option<SealingKey>, KeyError> {
+        let Some(path) = self.0.notify_key_file.clone() else { return Ok(None) };
+        run_blocking(move || SealingKey::from_file(&path).map(Some)).await?
+    }
+
+    /// The sealing key with this id, if this peer has it.
+    pub async fn sealing_key(&self, id: SealingKeyId) -> Result<Option<SealingKey>, KeyError> {
+        Ok(match id {
+            SealingKeyId::Shared(id) => {
+                self.load_shared_key(KeyUse::Sealing, KeyId(id.0)).await?.as_ref().map(SealingKey::shared)
+            }
+            SealingKeyId::File(_) => self.file_sealing_key().await?.filter(|key| key.id == id),
+        })
     }
 
     /// Stores the roster that `next` derives from the current one, if it returns one.
@@ -285,7 +321,7 @@ impl Security {
         keys.load_signer(&self.0.folder)?;
         // CRASH: the stored roster already names the newer CA, so a restart doesn't need these keys.
         for replaced in keys.signer.iter().flat_map(|signer| signer.certificates().issuers()) {
-            self.0.folder.remove_ca_key(replaced.key_id)?;
+            self.0.folder.remove_shared_key(KeyUse::Ca, replaced.key_id)?;
         }
         let authority = keys.signer.clone().filter(|signer| Some(signer.pin()) == keys.pin());
         lock(&self.0.peer_addresses).retain(|peer, _| !keys.roster.was_removed(*peer));

@@ -16,15 +16,17 @@ mod http_certificate;
 mod leader_clock;
 mod own_certificate;
 mod roster;
+mod sealing_key;
 mod stream;
 
 pub use admission::{NotAdmitted, Route, Sender};
 pub use connection::{ConnectionInfo, Presented, Transport};
-pub use folder::{KeyError, KeyFolder, TLS_DIR};
+pub use folder::{KeyError, KeyFolder, KeyUse, TLS_DIR};
 pub use handle::{Adopt, Security, SecurityConfig};
 pub use own_certificate::is_clock_set;
 pub use rollcall_tls::KeyId;
 pub use roster::Roster;
+pub use sealing_key::SealingKey;
 pub use stream::Connection;
 
 /// The feature level from which a cluster can have a CA.

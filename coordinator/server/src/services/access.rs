@@ -5,6 +5,7 @@ use std::ops::Bound;
 use rollcall_ident::{Feature, KeyId, Millis, SecretHash, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::access_service_server::AccessService;
+use rollcall_proto::v1::view_service_server::ViewService;
 use rollcall_rollout::{AccessCommand, AccessRejection, Grant, Invitee, Proof, Role, SecurityMode, State};
 use tonic::{Request, Response, Status};
 
@@ -13,7 +14,6 @@ use super::{certificates, security_status};
 use crate::access::{Guard, refuse};
 use crate::convert::access::{parse_hash, parse_id_token, parse_patterns};
 use crate::convert::{self, FieldError};
-use crate::http::status_page;
 use crate::raft::View;
 
 /// How long an invitation is valid by default.
@@ -31,6 +31,8 @@ pub struct AccessControl {
     pub api: Api,
     /// Knows who has recently called without a key.
     pub guard: Guard,
+    /// For the status page.
+    pub views: super::Views,
 }
 
 #[tonic::async_trait]
@@ -223,8 +225,10 @@ impl AccessService for AccessControl {
         self.change(&caller, options, AccessCommand::FinishSecuring { force }).await
     }
 
-    async fn status_page(&self, _: Request<v1::StatusPageRequest>) -> Answer<v1::StatusPageResponse> {
-        Ok(Response::new(v1::StatusPageResponse { html: status_page::render(self.api.peer()).await }))
+    async fn status_page(&self, request: Request<v1::StatusPageRequest>) -> Answer<v1::StatusPageResponse> {
+        let overview = ViewService::get(&self.views, request.map(|_| v1::ViewRequest::default())).await;
+        let html = rollcall_page::standalone(overview.map(Response::into_inner).map_err(Into::into));
+        Ok(Response::new(v1::StatusPageResponse { html }))
     }
 }
 

@@ -95,6 +95,14 @@ impl Caller {
         if state.access().mode == SecurityMode::Open { Proof::Claimed } else { self.proof() }
     }
 
+    /// The proposal that this caller's write of `command` would be.
+    ///
+    /// # Errors
+    /// The claimed name is invalid.
+    pub fn proposal(&self, state: &State, actor: &str, command: Command) -> Result<Proposal, Status> {
+        proposal(self, state, v1::WriteOptions { actor: actor.to_owned(), ..Default::default() }, command)
+    }
+
     /// The node that an earlier try of this request removed. Its name can no longer be looked up.
     pub fn removed_before(&self, state: &State, options: Option<&v1::WriteOptions>) -> Result<Option<NodeId>, Status> {
         let Some(options) = options else { return Ok(None) };

@@ -24,6 +24,7 @@ mod group;
 mod health;
 mod inspection;
 mod node;
+mod notification;
 mod package;
 mod peer_removal;
 mod rollout;
@@ -34,6 +35,7 @@ mod snapshot_stream;
 mod store;
 mod token;
 mod upload;
+mod view;
 mod window;
 
 use std::pin::Pin;
@@ -43,7 +45,7 @@ use tonic::Status;
 
 pub use access::AccessControl;
 pub use agent::Agents;
-pub use api::{Api, Caller, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES};
+pub use api::{Api, Caller, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, find_node};
 pub use assignment::Assignments;
 pub use channel::Channels;
 pub use cluster::Clusters;
@@ -53,11 +55,13 @@ pub use event::Events;
 pub use group::Groups;
 pub use health::report_health;
 pub use node::Nodes;
+pub use notification::Notifications;
 pub use package::Packages;
 pub use rollout::Rollouts;
 pub use serving::serves;
 pub use store::Stores;
 pub use token::Tokens;
+pub use view::Views;
 pub use window::Windows;
 
 /// The response of a streaming call.

@@ -19,8 +19,8 @@ use std::path::{Path, PathBuf};
 
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _};
-use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, WallTime};
-use rollcall_rollout::{Actor, ChainedRecord, NewCa, Recovered, RecoveredAccess, Recovery, State, Store};
+use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, UserName, WallTime};
+use rollcall_rollout::{Actor, ChainedRecord, NewCa, Recovered, RecoveredAccess, Recovery, State, Store, Subscription};
 
 use super::disk::VoteV1;
 use super::error::{IoContext as _, StorageError};
@@ -93,6 +93,8 @@ pub struct Refounded {
     pub has_new_ca: bool,
     /// The records of the stored releases. A snapshot does not hold their files.
     pub store: Store,
+    /// The receivers of notifications that must be added again.
+    pub receivers: Vec<(UserName, Subscription)>,
 }
 
 /// Why a recovery failed. The data directory is unchanged.
@@ -297,7 +299,7 @@ impl Source {
         let before = state.audit_head();
         let recovery = Recovery { cluster_id: *cluster, peer, address: address.clone() };
         let new_ca = refound_keys::store_ca(&state, data_dir, target, &address, refounding)?;
-        let Recovered { revision, peer, given_up, freeze, record, access } = state.recover_with(
+        let Recovered { revision, peer, given_up, freeze, record, access, receivers } = state.recover_with(
             Revision(self.last.index),
             *wall_time,
             actor,
@@ -336,6 +338,7 @@ impl Source {
             freeze,
             former_files: None,
             store,
+            receivers,
             access,
             has_new_ca: matches!(new_ca, Some(NewCa::Unrelated { .. })),
         })

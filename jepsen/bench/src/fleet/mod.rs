@@ -146,6 +146,11 @@ impl Fleet {
         Ok(self.shared.finished_at.load(Ordering::SeqCst))
     }
 
+    /// Follows the number of finished steps.
+    pub fn watch_finished(&self) -> watch::Receiver<usize> {
+        self.shared.finished.subscribe()
+    }
+
     /// The number of answered reports.
     pub fn answered(&self) -> u64 {
         self.shared.answered.load(Ordering::SeqCst)

@@ -14,7 +14,7 @@ use crate::rollout::{GROUP, Group, limits};
 use crate::row::{Row, number};
 use crate::turns::{as_outages, turns};
 use cost::{Cost, Reading, idle_cores};
-use placement::Placement;
+pub use placement::Placement;
 
 /// A cost is flat if it grows by at most this factor.
 const FLAT: f64 = 1.5;
@@ -114,18 +114,13 @@ async fn roll<const N: usize>(
     steps: usize,
 ) -> Result<[Rollouts; N]> {
     let count = placement.member_count;
-    let mut group = Group::start(Binaries::find()?, count, "1").await?;
-    for (number, names) in placement.names().into_iter().enumerate() {
-        group.fleet.order(number, Instruction::JoinSets(names));
-    }
-    group.fleet.report_all("").await?;
+    let mut group = start_group(placement).await?;
     let idle_cores = idle_cores(&group.rollcall).await?;
     let (mut found, rounds) = ([Rollouts::default(); N], steps.div_ceil(count));
     let marks = [0, count / 10, count / 2, count * 9 / 10, count];
     for (turn, release) in (0..rounds * N).zip([SECOND, FIRST].into_iter().cycle()) {
         let ((limit, per_set), found) = (budgets[turn % N], &mut found[turn % N]);
-        let policy = v1::Policy { max_unavailable_per_set: Some(per_set.to_owned()), ..limits(limit) };
-        group.rollcall.apply_policy(GROUP, PACKAGE, policy).await?;
+        apply_budget(&group, limit, per_set).await?;
         let readings = group.roll(release, marks, Reading::take).await.with_context(|| format!("{count} members"))?;
         for (cost, from, to) in [(&mut found.whole, 0, 4), (&mut found.early, 1, 2), (&mut found.late, 2, 3)] {
             cost.add(marks[to] - marks[from], &readings[from], &readings[to], idle_cores);
@@ -135,6 +130,22 @@ async fn roll<const N: usize>(
         }
     }
     Ok(found)
+}
+
+/// Starts a group whose members have reported their sets.
+pub async fn start_group(placement: &Placement) -> Result<Group> {
+    let group = Group::start(Binaries::find()?, placement.member_count, "1").await?;
+    for (number, names) in placement.names().into_iter().enumerate() {
+        group.fleet.order(number, Instruction::JoinSets(names));
+    }
+    group.fleet.report_all("").await?;
+    Ok(group)
+}
+
+/// Sets both group limits to `limit`, and `max_unavailable_per_set` to `per_set`.
+pub async fn apply_budget(group: &Group, limit: usize, per_set: &str) -> Result<()> {
+    let policy = v1::Policy { max_unavailable_per_set: Some(per_set.to_owned()), ..limits(limit) };
+    group.rollcall.apply_policy(GROUP, PACKAGE, policy).await
 }
 
 /// Fails unless the peers know all sets, and the latest rollout has kept to them. Returns its most steps at once.

@@ -33,6 +33,7 @@ pub struct Scene {
     pub rollcall: Rollcall,
     /// A gRPC client of the cluster.
     pub api: Api,
+    _dashboard: tokio::process::Child,
     /// The Redis Cluster and its observers.
     pub redis: Deployment,
     /// The address of the peer on each node that hosts one.
@@ -69,18 +70,11 @@ impl Scene {
         for (node, peer) in &hosts {
             screen.say(&format!("{node} hosts the peer at {peer}, so they go down together"));
         }
-        let scene = Self {
-            api: Api::with_tls(&endpoints, Some(&admin.connector()?))?,
-            rollcall: Rollcall::new(admin, screen.clone()),
-            hosts,
-            screen,
-            clock,
-            redis,
-            cluster,
-            run,
-        };
-        scene.rollcall.show(&["whoami"]).await?;
-        Ok(scene)
+        let api = Api::with_tls(&endpoints, Some(&admin.connector()?))?;
+        let rollcall = Rollcall::new(admin, screen.clone());
+        rollcall.show(&["whoami"]).await?;
+        let _dashboard = rollcall.show_page().await?;
+        Ok(Self { screen, clock, rollcall, api, _dashboard, redis, hosts, cluster, run })
     }
 
     /// Declares the group, installs release 1 on all nodes, and forms the Redis Cluster.

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::{Peers, done, eventually};
 
 /// Runs a command with `input` on its standard input.
-fn run_with_input(command: &mut Command, input: &str) -> Output {
+pub fn run_with_input(command: &mut Command, input: &str) -> Output {
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     // A command that fails early closes its input.
     let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
@@ -67,9 +67,14 @@ impl Peers {
 
     /// Runs the CLI with the first admin's login.
     pub fn as_admin(&self, arguments: &[&str]) -> Output {
+        self.admin_command().args(arguments).output().unwrap()
+    }
+
+    /// The CLI with the first admin's logins.
+    pub fn admin_command(&self) -> Command {
         let mut command = Command::new(self.programs.cli().unwrap());
         command.env_clear().env("XDG_CONFIG_HOME", self.path().join("admin")).env("ROLLCALL_TIMEOUT", "60s");
-        command.args(arguments).output().unwrap()
+        command
     }
 
     /// Runs the CLI through a peer's local socket, once the cluster serves there. Returns its output.

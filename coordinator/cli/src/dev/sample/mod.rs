@@ -52,8 +52,9 @@ pub fn write(path: &Path) -> Result<(), Failure> {
 }
 
 /// A peer's config.
-pub fn peer_config(data: &Path, grpc: SocketAddr, http: SocketAddr) -> String {
-    format!("data_dir = {}\ngrpc = \"{grpc}\"\nhttp = \"{http}\"\n", quoted(data))
+pub fn peer_config(data: &Path, grpc: SocketAddr, http: SocketAddr, notify_key: &Path) -> String {
+    let (data, notify_key) = (quoted(data), quoted(notify_key));
+    format!("data_dir = {data}\ngrpc = \"{grpc}\"\nhttp = \"{http}\"\nnotify_key_file = {notify_key}\n")
 }
 
 /// Builds an agent's config. Each agent gets its own machine id, and a reboot command that only fails.
@@ -110,7 +111,7 @@ mod tests {
     fn configs_are_valid_toml_for_any_path() {
         let address = "127.0.0.1:1".parse().unwrap();
         let odd = Path::new("/tmp/a \"quoted\" \\ path");
-        toml::from_str::<toml::Table>(&peer_config(odd, address, address)).unwrap();
+        toml::from_str::<toml::Table>(&peer_config(odd, address, address, odd)).unwrap();
         toml::from_str::<toml::Table>(&node_config("node-1", odd, address, &[address.into()], odd)).unwrap();
     }
 }

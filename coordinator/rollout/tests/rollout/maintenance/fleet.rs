@@ -238,6 +238,8 @@ impl Fleet {
                 own.filter_map(|it| it.steps.get(&world.id(name))).map(|step| step.attempt).sum::<u32>().to_string()
             }
             ("blocked", _) => rollout().waiting.as_ref().is_some_and(|waiting| waiting.on.is_blocked()).to_string(),
+            ("queue", name) => super::notify::queue(world, name),
+            ("message", name) => super::notify::last_message(world, name),
             ("digest", _) => rollout().digest.map_or("none".to_owned(), |digest| digest.to_string()),
             ("quarantined", _) => state.quarantine().len().to_string(),
             ("alarm", _) => format!("{:?}", state.next_alarm().map(|at| at.0 - world.wall_time().0)),

@@ -3,6 +3,7 @@
 mod facts;
 mod fleet;
 mod level_change;
+pub mod notify;
 mod properties;
 mod waves;
 
@@ -24,9 +25,13 @@ const FACTS: &str = include_str!("../../maintenance/facts.txt");
 const SETS: &str = include_str!("../../maintenance/sets.txt");
 const DOMAINS: &str = include_str!("../../maintenance/domains.txt");
 const OUT: &str = include_str!("../../maintenance/out.txt");
+const NOTIFY: &str = include_str!("../../maintenance/notify.txt");
 
 /// Replaces every agent with one that runs sequences.
 const UPGRADE: &str = "upgrade a b c d";
+
+/// Also adds a receiver of all messages.
+const SUBSCRIBED: &str = "upgrade a b c d; receiver ops";
 
 /// Also lifts both groups' limits, so that only the further budgets keep members up.
 const UNLIMITED: &str = "upgrade a b c d; in etcd.main; group max_unavailable=4
@@ -47,7 +52,8 @@ fn run(setup: &str, scenarios: &str) -> Vec<Log> {
 pub fn logs() -> Vec<Log> {
     let older = [run("", RESTARTS), run("", LOCKS), vec![rights()]].concat();
     let budgets = [run(UNLIMITED, SETS), run(UNLIMITED, DOMAINS), run(UPGRADE, OUT)].concat();
-    [older, run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS), level_change::logs(), budgets].concat()
+    let sequences = [run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS)].concat();
+    [older, sequences, level_change::logs(), budgets, run(SUBSCRIBED, NOTIFY)].concat()
 }
 
 #[test]
@@ -91,6 +97,24 @@ fn scenarios_with_nodes_out_hold() {
 }
 
 #[test]
+fn notification_scenarios_hold() {
+    run(SUBSCRIBED, NOTIFY);
+}
+
+#[test]
+fn only_admins_change_receivers_and_only_the_leader_their_queues() {
+    Scenario::run(
+        "secure-cluster
+         person ona operator
+         ona receiver ops => role_missing
+         ada receiver ops
+         ada delivered ops => coordinator_only
+         ona unsubscribe ops => role_missing
+         ada unsubscribe ops",
+    );
+}
+
+#[test]
 fn starting_a_rollout_needs_rights_for_the_groups_that_stop_with_it() {
     let mut scenario = Scenario::run(
         "secure-cluster
@@ -125,6 +149,7 @@ fn nothing_new_is_accepted_or_ordered_below_level_5() {
     assert_eq!(script::run(&mut world, "rollout restart").outcome.unwrap_err().name(), "level_too_low");
     assert_eq!(world.report("a", request()).unwrap_err().name(), "level_too_low");
     assert_eq!(script::run(&mut world, "node-out a").outcome.unwrap_err().name(), "level_too_low");
+    assert_eq!(script::run(&mut world, "receiver ops").outcome.unwrap_err().name(), "level_too_low");
     assert_eq!(orders_for(&world.state, world.id("a")).unwrap().machine, None);
     let before = world.state.clone();
     world.raise_level();

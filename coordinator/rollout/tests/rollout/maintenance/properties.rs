@@ -10,7 +10,7 @@ use crate::level_change::restored;
 use crate::support::shared_machines::NAMES;
 
 /// Commands that take nothing down by themselves. `N` stands for a node.
-const HARMLESS: &[&str] = &[
+pub const HARMLESS: &[&str] = &[
     "lock N",
     "lock N",
     "end N",
@@ -40,7 +40,7 @@ const HARMLESS: &[&str] = &[
     "hook N passes",
 ];
 
-const FAULTS: &[&str] = &[
+pub const FAULTS: &[&str] = &[
     "sick N",
     "well N",
     "reboot N;end N",
@@ -62,7 +62,7 @@ const FAULTS: &[&str] = &[
 ];
 
 /// What agents of version 0.3 find out.
-const FACTS: &[&str] = &[
+pub const FACTS: &[&str] = &[
     "says N sole_primary_of 7",
     "says N sole_primary_of",
     "says N voters 1",
@@ -95,7 +95,7 @@ const PLACEMENT: &[&str] = &[
     "group offline_policy=skip",
 ];
 
-fn history(commands: Vec<&'static str>) -> impl Strategy<Value = Vec<String>> {
+pub fn history(commands: Vec<&'static str>) -> impl Strategy<Value = Vec<String>> {
     let command = prop_oneof![Just("plan;act N"), select(commands)];
     prop::collection::vec((command, select(&NAMES[..])).prop_map(|(line, name)| line.replace('N', name)), 0..150)
 }
@@ -106,7 +106,7 @@ fn upgraded() -> impl Strategy<Value = String> {
 }
 
 /// Performs a line, and checks that peers would push every order that it changes.
-fn perform(fleet: &mut Fleet, line: &str) {
+pub fn perform(fleet: &mut Fleet, line: &str) {
     let before = fleet.world.state.clone();
     line.split(';').for_each(|command| drop(fleet.perform(command)));
     let changed = orders_changed(&before, &fleet.world.state);

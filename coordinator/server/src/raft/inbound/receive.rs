@@ -20,7 +20,7 @@ use crate::raft::api::{NotProposed, Origin, ProposeError, ReadError};
 use crate::raft::consensus::Consensus;
 use crate::raft::peer::{JoinError, Peer};
 use crate::raft::wire::{self, BodyV1, ChangeV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1};
-use crate::security::{ConnectionInfo, KeyId, NotAdmitted, Sender};
+use crate::security::{ConnectionInfo, KeyId, KeyUse, NotAdmitted, Sender};
 use crate::storage::types::TypeConfig;
 use crate::storage::{LogIdV1, SnapshotReceiver};
 
@@ -262,10 +262,10 @@ impl Receiver {
 fn needs_key(body: &BodyV1, consensus: &Consensus) -> bool {
     match body {
         BodyV1::Propose { writes, .. } => writes.iter().any(|write| {
-            use Command::{Access, AddPeer, MovePeer, Proved, RemovePeer, Store};
+            use Command::{Access, AddPeer, MovePeer, Notify, Proved, RemovePeer, Store};
             matches!(
                 write.proposal.command,
-                Proved(_) | Access(_) | Store(_) | AddPeer { .. } | MovePeer { .. } | RemovePeer { .. }
+                Proved(_) | Access(_) | Store(_) | Notify(_) | AddPeer { .. } | MovePeer { .. } | RemovePeer { .. }
             )
         }),
         BodyV1::Change(ChangeV1::RemovePeer { peer, .. } | ChangeV1::PeerMoved { peer, .. }) => {
@@ -320,10 +320,15 @@ async fn answer_admitted(consensus: &Consensus, sender: Sender, body: BodyV1) ->
         BodyV1::WhichProcess => ReplyV1::Process(membership.process),
         BodyV1::Capacity => ReplyV1::Capacity(consensus.capacity()),
         BodyV1::KeyReport => ReplyV1::KeyReport(consensus.key_report().await),
-        BodyV1::CaKey { pin } => ReplyV1::CaKey(consensus.give_ca_key(sender, KeyId(pin)).await),
+        BodyV1::CaKey { pin } => ReplyV1::CaKey(consensus.give_key(sender, KeyUse::Ca, KeyId(pin)).await),
+        BodyV1::SealingKey { id } => ReplyV1::CaKey(consensus.give_key(sender, KeyUse::Sealing, KeyId(id)).await),
         BodyV1::TakeCaKey { pin, revision } => {
-            ReplyV1::CaKeyTaken(consensus.take_ca_key(sender, KeyId(pin), revision).await.is_some())
+            ReplyV1::CaKeyTaken(consensus.take_key(sender, KeyUse::Ca, KeyId(pin), revision).await.is_some())
         }
+        BodyV1::TakeSealingKey { id, revision } => {
+            ReplyV1::CaKeyTaken(consensus.take_key(sender, KeyUse::Sealing, KeyId(id), revision).await.is_some())
+        }
+        BodyV1::MissingSealingKeys(ids) => ReplyV1::MissingSealingKeys(consensus.missing_sealing_keys(&ids).await),
         BodyV1::Promote { address } => {
             ReplyV1::Changed(consensus.add_peer(&address, Origin::coordinator("it has enrolled")).await.map(Some))
         }

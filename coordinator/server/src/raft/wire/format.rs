@@ -185,6 +185,16 @@ fn messages_of_secure_clusters_keep_their_bytes() {
 }
 
 #[test]
+fn messages_about_sealing_keys_keep_their_bytes() {
+    let id = [7; 32];
+    let keys = || vec![rollcall_rollout::SealingKeyId::File(rollcall_ident::KeyId(id))];
+    assert_eq!(body(BodyV1::SealingKey { id }), [&[22][..], &id].concat());
+    assert_eq!(body(BodyV1::TakeSealingKey { id, revision: Revision(9) }), [&[23][..], &id, &[9]].concat());
+    assert_eq!(body(BodyV1::MissingSealingKeys(keys())), [&[24, 1, 1][..], &id].concat());
+    assert_eq!(body(ReplyV1::MissingSealingKeys(keys())), [&[19, 1, 1][..], &id].concat());
+}
+
+#[test]
 fn messages_about_files_keep_their_bytes() {
     let file = rollcall_rollout::StoredFile { digest: rollcall_ident::Digest([7; 32]), size_bytes: 9 };
     let around = |before: &[u8], after: &[u8]| [before, &[7; 32], &[9], after].concat();

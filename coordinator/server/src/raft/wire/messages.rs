@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bincode::{CodecError, Decode, Encode, Kind};
 use bytes::Bytes;
 use rollcall_ident::{ClusterId, PeerId, Revision};
-use rollcall_rollout::{Actor, Proof, Proposal, StoredFile};
+use rollcall_rollout::{Actor, Proof, Proposal, SealingKeyId, StoredFile};
 
 use crate::raft::api::{
     Capacity, Checkup, KeyReport, MemberStatus, MembershipError, NotProposed, Origin, ReadError, Unknown,
@@ -96,6 +96,17 @@ pub enum BodyV1 {
     FileQuery(FileQueryV1),
     PutFile(StoredFile),
     GetFile(StoredFile),
+    /// Like `CaKey`, for the key of a receiver.
+    SealingKey {
+        id: [u8; 32],
+    },
+    /// Like `TakeCaKey`, for the key of a receiver.
+    TakeSealingKey {
+        id: [u8; 32],
+        revision: Revision,
+    },
+    /// Which of these keys does the receiver lack?
+    MissingSealingKeys(Vec<SealingKeyId>),
 }
 
 /// A request about the files of stored releases.
@@ -221,6 +232,7 @@ pub enum ReplyV1 {
     CaKeyTaken(bool),
     /// The list answers `Holds`, and is otherwise empty.
     Files(Result<Vec<bool>, CopyError>),
+    MissingSealingKeys(Vec<SealingKeyId>),
 }
 
 /// The reply to `Identify`.

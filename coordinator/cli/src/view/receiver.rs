@@ -1,0 +1,43 @@
+//! Receivers of notifications.
+
+use rollcall_proto::v1;
+use serde::Serialize;
+
+use super::common::{empty_as_none, time};
+
+/// A receiver, without its URL and its signing key.
+#[derive(Debug, Serialize)]
+pub struct ReceiverView {
+    pub name: String,
+    pub format: String,
+    /// None: all.
+    pub groups: Vec<String>,
+    pub kinds: Vec<String>,
+    pub added_by: String,
+    pub added_at: Option<String>,
+    pub delivered_count: u64,
+    pub pending_count: u64,
+    pub missed_count: u64,
+    /// Set while deliveries fail.
+    pub failing_since_at: Option<String>,
+    pub problem: Option<String>,
+}
+
+impl From<v1::Receiver> for ReceiverView {
+    fn from(receiver: v1::Receiver) -> Self {
+        let wall_time = |at: Option<v1::Moment>| time(at.and_then(|at| at.wall_time).as_ref());
+        Self {
+            name: receiver.name,
+            format: receiver.format,
+            groups: receiver.groups,
+            kinds: receiver.kinds,
+            added_by: receiver.added_by,
+            added_at: wall_time(receiver.added_at),
+            delivered_count: receiver.delivered,
+            pending_count: receiver.pending,
+            missed_count: receiver.missed,
+            failing_since_at: wall_time(receiver.failing_since),
+            problem: empty_as_none(receiver.problem),
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! A group's members as a bar, and the facts beside it.
+
+use maud::{Markup, html};
+use rollcall_proto::v1;
+
+use super::words::{brief, counted, duration, tone_of};
+use crate::route::Route;
+
+/// The least width of a segment, in percent. One failed member among 10,000 must be visible.
+const LEAST_WIDTH: f64 = 1.0;
+
+/// The bar, and its legend with links to the members. Widths are attributes, because the policy allows no inline style.
+pub fn standings(group: &v1::GroupSummary) -> Markup {
+    let free = 100.0 - LEAST_WIDTH * group.standings.len() as f64;
+    let mut end = 0.0;
+    let segments = group.standings.iter().map(|standing| {
+        let width = LEAST_WIDTH + free * f64::from(standing.count) / f64::from(group.member_count.max(1));
+        end += width;
+        (tone_of(&standing.name).0, format!("{:.2}%", end - width), format!("{width:.2}%"))
+    });
+    html! {
+        svg.bar aria-hidden="true" {
+            @for (tone, x, width) in segments {
+                rect.(tone) x=(x) width=(width) height="100%" {}
+                @if matches!(tone, "bad" | "busy" | "warn") { rect fill={ "url(#" (tone) ")" } x=(x) width=(width) height="100%" {} }
+            }
+        }
+        ul.legend {
+            @for standing in &group.standings {
+                @let (tone, sign) = tone_of(&standing.name);
+                @let members = Route { standing: standing.name.clone(), ..Route::of_group(&group.name) };
+                li { span.(tone) aria-hidden="true" { (sign) " " } a href=(members.href()) { (standing.count) " " (standing.name) } }
+            }
+            @if group.member_count == 0 { li { "No members" } }
+        }
+    }
+}
+
+/// The patterns that tell the segments apart without colour.
+pub fn patterns() -> Markup {
+    html! {
+        svg.patterns aria-hidden="true" {
+            @for (id, lines) in [("bad", "M0 0L8 8M8 0L0 8"), ("busy", "M0 8L8 0"), ("warn", "M4 0V8")] {
+                pattern id=(id) width="8" height="8" patternUnits="userSpaceOnUse" { path d=(lines) {} }
+            }
+        }
+    }
+}
+
+/// Versions, drift, progress and the time left.
+pub fn facts(group: &v1::GroupSummary) -> Markup {
+    let is_active = group.rollout.as_ref().is_some_and(|rollout| rollout.ended_at.is_none());
+    html! {
+        dl.facts {
+            div {
+                dt { "Versions" }
+                dd {
+                    @for (index, version) in group.versions.iter().enumerate() {
+                        @if index > 0 { ", " }
+                        (brief(&version.name)) span.soft { " ×" (version.count) }
+                    }
+                    @if group.other_versions > 0 { ", others" span.soft { " ×" (group.other_versions) } }
+                    @if group.versions.is_empty() { "none" }
+                }
+            }
+            div { dt { "Drift" } dd { @if group.drifted == 0 { "none" } @else { strong { (counted(group.drifted, "member")) } } } }
+            @if is_active {
+                div { dt { "Steps" } dd { (group.steps_done) " of " (group.steps_total) } }
+                div { dt { "Time left" } dd { (time_left(group)) } }
+            }
+        }
+    }
+}
+
+fn time_left(group: &v1::GroupSummary) -> String {
+    let Some(ms) = group.time_left_ms else { return "known after the first step".to_owned() };
+    let unit = if ms < 120_000 { 1_000 } else { 60_000 };
+    let waits = if group.needs.is_empty() { "" } else { " once it moves" };
+    format!("about {}{waits}", duration(ms.div_ceil(unit).max(1) * unit))
+}

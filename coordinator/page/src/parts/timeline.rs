@@ -1,0 +1,127 @@
+//! The phases of steps on one time axis.
+
+use maud::{Markup, html};
+use rollcall_proto::v1::Phase;
+use rollcall_proto::{ShortName as _, v1};
+
+use super::words::{badge, brief, duration, node_link, plain, spaced, version};
+
+/// BOUND: a step that was retried often shows only its latest phases.
+const MAX_SPANS: usize = 14;
+
+/// The least width of a phase, in percent.
+const LEAST_WIDTH: f64 = 0.4;
+
+/// A phase in which a step held its token, in cluster time.
+struct Span {
+    phase: Phase,
+    from_ms: u64,
+    to_ms: u64,
+}
+
+fn is_working(phase: Phase) -> bool {
+    !matches!(phase, Phase::Unspecified | Phase::Queued | Phase::Succeeded | Phase::Failed | Phase::Skipped)
+}
+
+fn spans(step: &v1::Step, now_ms: u64) -> Vec<Span> {
+    let at = |entered: &v1::PhaseTime| entered.entered_at.map_or(0, |at| at.cluster_time_ms);
+    let ends = step.history.iter().skip(1).map(at).chain([now_ms]);
+    let all = step.history.iter().zip(ends).map(|(it, to_ms)| Span {
+        phase: it.phase(),
+        from_ms: at(it),
+        to_ms: to_ms.max(at(it)),
+    });
+    let mut spans: Vec<Span> = all.filter(|span| is_working(span.phase)).collect();
+    spans.split_off(spans.len().saturating_sub(MAX_SPANS))
+}
+
+/// The colour of a phase. The text below each bar says the same.
+fn stage_of(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Granted | Phase::Preparing | Phase::Draining => "before",
+        Phase::Verifying => "after",
+        _ => "down",
+    }
+}
+
+pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
+    let rows: Vec<(&v1::Step, Vec<Span>)> =
+        steps.iter().map(|step| (step, spans(step, now.map_or(0, |now| now.cluster_time_ms)))).collect();
+    let all = || rows.iter().flat_map(|(_, spans)| spans);
+    let start_ms = all().map(|span| span.from_ms).min().unwrap_or(0);
+    let length_ms = all().map(|span| span.to_ms - start_ms).max().unwrap_or(0).max(1);
+    let percent = |ms: u64| ms as f64 * (100.0 - LEAST_WIDTH) / length_ms as f64;
+    html! {
+        ul.legend {
+            @for (stage, meaning) in [("before", "ready and drain"), ("down", "stop, install and start"), ("after", "verify")] {
+                li { span.key.(stage) aria-hidden="true" {} (meaning) }
+            }
+            li.soft { "The axis spans " (duration(length_ms)) }
+        }
+        ol.timeline {
+            @for (step, spans) in &rows {
+                li id={ "step-" (step.node_id) } {
+                    div { (node_link(&step.node_name)) " " (phase_badge(step.phase())) }
+                    svg aria-hidden="true" {
+                        @for span in spans {
+                            @let (x, width) = (percent(span.from_ms - start_ms), percent(span.to_ms - span.from_ms));
+                            rect.(stage_of(span.phase)) x={ (format!("{x:.2}")) "%" } width={ (format!("{:.2}", width.max(LEAST_WIDTH))) "%" } height="100%" {}
+                        }
+                    }
+                    p.soft { (in_words(step, spans)) }
+                }
+            }
+        }
+    }
+}
+
+/// The step's phases with their durations, without a bar.
+pub fn summary(step: &v1::Step, now: Option<v1::Moment>) -> String {
+    in_words(step, &spans(step, now.map_or(0, |now| now.cluster_time_ms)))
+}
+
+fn in_words(step: &v1::Step, spans: &[Span]) -> String {
+    let (from, to) = (version(&step.from), version(&step.to));
+    let mut facts = vec![if from.is_empty() || from == to { to.to_owned() } else { format!("{from} → {to}") }];
+    facts.extend((step.way == "back").then(|| "rollback".to_owned()));
+    facts.extend((step.attempt > 1).then(|| format!("attempt {}", step.attempt)));
+    let of_attempt = spans.rsplit(|span| span.phase == Phase::Granted).next().unwrap_or_default();
+    facts.extend(
+        of_attempt.iter().map(|span| format!("{} {}", span.phase.short_name(), duration(span.to_ms - span.from_ms))),
+    );
+    if step.soak_needed_ms > 0 {
+        facts.push(format!("healthy for {} of {}", duration(step.soaked_ms), duration(step.soak_needed_ms)));
+    }
+    facts.extend((!step.skipped.is_empty()).then(|| format!("skipped: {}", spaced(&step.skipped))));
+    facts.extend(step.service_killed.then(|| "its service was killed".to_owned()));
+    facts.extend((!step.hook_says.is_empty()).then(|| format!("its hook says: {}", brief(&step.hook_says))));
+    facts.join(" · ")
+}
+
+pub fn phase_badge(phase: Phase) -> Markup {
+    if is_working(phase) {
+        return html! { span.badge.busy { span aria-hidden="true" { "▸ " } (phase.short_name()) } };
+    }
+    badge(&phase.short_name())
+}
+
+/// Why a step has failed, with the end of its hook's output.
+pub fn failure(step: &v1::Step) -> Markup {
+    html! {
+        @if let Some(failure) = &step.failure {
+            div.failure {
+                p {
+                    (node_link(&step.node_name))
+                    @if step.phase() == Phase::Failed { " failed" } @else { " failed earlier" }
+                    " in the phase " (failure.phase().short_name()) ": " strong { (spaced(&failure.reason)) }
+                    @if !failure.detail.is_empty() { ": " (plain(&failure.detail)) }
+                }
+                @if !failure.output.is_empty() {
+                    pre tabindex="0" role="group" aria-label={ "The hook's last output on " (step.node_name) } {
+                        (super::words::output(&failure.output))
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Texts, times and badges.
+
+use std::borrow::Cow;
+
+use maud::{Markup, html};
+use rollcall_ident::{Millis, escape_controls};
+use rollcall_proto::{ShortName as _, v1};
+
+use crate::route::Route;
+
+/// Text from a person or a hook. Control characters could otherwise reorder the text around it.
+pub fn plain(text: &str) -> Cow<'_, str> {
+    escape_controls(text)
+}
+
+/// Like [`plain`], for a list in which one long text must not crowd out the others.
+pub fn brief(text: &str) -> String {
+    const MAX_BYTES: usize = 120;
+    let end = if text.len() > MAX_BYTES { "…" } else { "" };
+    format!("{}{end}", plain(&text[..text.floor_char_boundary(MAX_BYTES)]))
+}
+
+/// A hook's output with its lines, and without a terminal's colour codes.
+pub fn output(text: &str) -> String {
+    let mut pieces = text.split("\x1b[");
+    let first = pieces.next().unwrap_or_default();
+    let rest = pieces.map(|piece| {
+        let after_numbers = piece.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
+        after_numbers.strip_prefix(['m', 'K']).unwrap_or(piece)
+    });
+    let without_codes: String = [first].into_iter().chain(rest).collect();
+    without_codes.lines().map(|line| plain(&line.replace('\t', "    ")).into_owned()).collect::<Vec<_>>().join("\n")
+}
+
+/// `step_failed` as `step failed`.
+pub fn spaced(code: &str) -> String {
+    code.replace('_', " ")
+}
+
+/// Advice, with what stands in backticks as code.
+pub fn advice(text: &str) -> Markup {
+    html! {
+        @for (index, piece) in plain(text).split('`').enumerate() {
+            @if index % 2 == 1 { code { (piece) } } @else { (piece) }
+        }
+    }
+}
+
+/// A duration in its two largest units.
+pub fn duration(ms: u64) -> String {
+    let unit = [(86_400_000, 3_600_000), (3_600_000, 60_000), (1_000, 1_000)].into_iter().find(|(from, _)| ms >= *from);
+    Millis(ms - ms % unit.map_or(1, |(_, unit)| unit)).to_string()
+}
+
+/// How long ago a moment was. After the first minute it changes only once a minute.
+pub fn age(now: Option<v1::Moment>, since: Option<v1::Moment>) -> String {
+    let ms = now.zip(since).map_or(0, |(now, since)| now.cluster_time_ms.saturating_sub(since.cluster_time_ms));
+    duration((ms - ms % if ms < 60_000 { 1_000 } else { 60_000 }).max(1_000))
+}
+
+/// A time in UTC, as the CLI and the logs show it.
+pub fn time(at: Option<prost_types::Timestamp>) -> Markup {
+    let at = at.and_then(|at| jiff::Timestamp::from_second(at.seconds).ok());
+    html! { @if let Some(at) = at { time datetime=(at) { (at.strftime("%F %T")) " UTC" } } }
+}
+
+pub fn moment(at: Option<v1::Moment>) -> Markup {
+    time(at.and_then(|at| at.wall_time))
+}
+
+/// The version in a release's ident.
+pub fn version(release: &str) -> &str {
+    release.split('/').nth(2).unwrap_or(release)
+}
+
+pub fn counted(count: u32, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// The tone of a status, a standing, a health or a severity, and a sign that says the same without colour.
+pub fn tone_of(word: &str) -> (&'static str, &'static str) {
+    match word {
+        "healthy" | "succeeded" | "present" | "leader" => ("good", "✓"),
+        "updating" | "running" | "rolling_back" => ("busy", "▸"),
+        "failed" | "unhealthy" | "critical" | "error" | "blocked" | "departed" | "unreachable" => ("bad", "✕"),
+        "paused" | "held" | "warning" | "unknown" | "away" | "outdated" | "rolled_back" | "stopped" => ("warn", "!"),
+        "awaiting_approval" | "awaiting_promotion" => ("warn", "?"),
+        _ => ("idle", "○"),
+    }
+}
+
+pub fn badge(word: &str) -> Markup {
+    let (tone, sign) = tone_of(word);
+    html! { span.badge.(tone) { span aria-hidden="true" { (sign) " " } (spaced(word)) } }
+}
+
+/// A rollout's status, or `blocked`.
+pub fn status(rollout: &v1::Rollout) -> String {
+    let is_blocked = rollout.waiting_on.as_ref().is_some_and(|on| on.blocked);
+    if is_blocked { "blocked".to_owned() } else { rollout.status().short_name() }
+}
+
+/// `update to 1.2`, or `restart`.
+pub fn purpose(rollout: &v1::Rollout) -> String {
+    match rollout.kind.as_str() {
+        kind @ ("restart" | "reboot") => kind.to_owned(),
+        kind => format!("{} to {}", kind.replace('_', "-"), version(&rollout.target)),
+    }
+}
+
+pub fn node_link(name: &str) -> Markup {
+    html! { a href=(Route::of_node(name).href()) { (name) } }
+}
+
+pub fn group_link(name: &str) -> Markup {
+    html! { a href=(Route::of_group(name).href()) { (name) } }
+}
+
+pub fn rollout_link(id: &str) -> Markup {
+    html! { a href=(Route::of_rollout(id).href()) { (id) } }
+}
+
+/// A subject of `explain` or `doctor`, such as `node redis-1`, as a link if it has a view.
+pub fn subject(subject: &str) -> Markup {
+    match subject.split_once(' ').filter(|(_, name)| !name.contains(' ')) {
+        Some(("node", name)) => node_link(name),
+        Some(("group", name)) => group_link(name),
+        Some(("rollout", id)) => rollout_link(id),
+        _ => html! { (plain(subject)) },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn output_keeps_lines_and_loses_colour_codes() {
+        assert_eq!(output("\x1b[1;31mred\x1b[0m\r\n\tnext\u{202e}"), "red\n    next\\u{202e}");
+    }
+
+    #[test]
+    fn durations_have_two_units() {
+        assert_eq!([250, 61_900, 3_725_000, 90_061_000].map(duration), ["250ms", "1m1s", "1h2m", "1d1h"]);
+    }
+
+    #[test]
+    fn advice_escapes_inside_and_outside_code() {
+        assert_eq!(advice("<b> `<i>`").into_string(), "&lt;b&gt; <code>&lt;i&gt;</code>");
+    }
+}

@@ -1,0 +1,165 @@
+//! Puts a view's parts into a document. A view always has the same parts, so that each can be replaced on its own.
+
+mod history;
+mod node;
+mod nodes;
+mod overview;
+mod rollout;
+
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use rollcall_proto::v1;
+use rollcall_proto::v1::view::Content;
+
+use crate::parts::bar::patterns;
+use crate::parts::words::{advice, moment, plain};
+use crate::route::{Route, ViewName};
+use crate::{Problem, ProblemKind};
+
+pub const STYLE: &str = include_str!("../../assets/page.css");
+
+const BLANK_ADVICE: &str = "On its machine, `sudo rollcall-coordinator init` makes a secure cluster.";
+
+/// What a view is drawn from.
+struct Input<'a> {
+    route: &'a Route,
+    view: &'a v1::View,
+}
+
+/// A drawn view.
+struct Drawn {
+    title: String,
+    /// What a screen reader says when it changes.
+    headline: String,
+    parts: Vec<(&'static str, Markup)>,
+}
+
+impl Input<'_> {
+    fn actions(&self, actions: &[v1::Action]) -> Markup {
+        crate::action::forms(actions, self.view.revision, self.route)
+    }
+}
+
+fn draw(route: &Route, view: &v1::View, has_actions: bool) -> Drawn {
+    let input = Input { route, view };
+    let Drawn { title, headline, parts } = match &view.content {
+        Some(Content::Overview(content)) => overview::draw(&input, content),
+        Some(Content::Rollout(content)) => rollout::draw(&input, content),
+        Some(Content::Nodes(content)) => nodes::draw(&input, content),
+        Some(Content::Node(content)) => node::draw(&input, content),
+        Some(Content::History(content)) => history::draw(&input, content),
+        None => Drawn { title: String::new(), headline: String::new(), parts: Vec::new() },
+    };
+    let banner = html! {
+        p.unseen role="status" data-title={ "Rollcall · " (title) } { (headline) }
+        div role="alert" {
+            @if !view.current {
+                p.note.bad { strong { "No majority of the peers is reachable." } " This is what one peer knows, and it may be out of date." }
+            }
+        }
+    };
+    let parts = [("banner", banner)].into_iter().chain(parts).chain([("stamp", stamp(view, has_actions))]);
+    let parts = parts.map(|(id, content)| (id, html! { div id={ "part-" (id) } { (content) } })).collect();
+    Drawn { title, headline: String::new(), parts }
+}
+
+fn stamp(view: &v1::View, has_actions: bool) -> Markup {
+    html! {
+        p.stamp.soft {
+            "As of " (moment(view.now)) " · revision " (view.revision) " · peer " (view.answering_peer_id)
+            " of cluster " (view.cluster_id)
+            @if !view.caller.is_empty() { " · you are " (plain(&view.caller)) }
+            @if !has_actions { " · read-only; " code { "rollcall dashboard" } " has the actions" }
+        }
+    }
+}
+
+/// The id and the HTML of each part.
+pub fn live_parts(route: &Route, view: &v1::View, has_actions: bool) -> Vec<(&'static str, String)> {
+    draw(route, view, has_actions).parts.into_iter().map(|(id, html)| (id, html.into_string())).collect()
+}
+
+/// `outcome` is that of an action that has just failed.
+pub fn document(route: &Route, view: &v1::View, has_actions: bool, outcome: Option<&str>) -> String {
+    let Drawn { title, parts, .. } = draw(route, view, has_actions);
+    frame(route, &title, true, outcome, &html! { @for (_, part) in parts { (part) } })
+}
+
+/// The page in place of a view. If waiting may help, the script loads the view as soon as a peer has it.
+pub fn failure(route: &Route, problem: &Problem, outcome: Option<&str>) -> String {
+    let may_pass = !matches!(problem.kind, ProblemKind::NotFound | ProblemKind::Invalid);
+    frame(route, heading_of(problem), may_pass, outcome, &described(problem))
+}
+
+fn heading_of(problem: &Problem) -> &'static str {
+    match problem.kind {
+        ProblemKind::NoCluster => "No cluster",
+        ProblemKind::NotFound => "Not found",
+        ProblemKind::Invalid => "Invalid filter",
+        ProblemKind::Unavailable => "No answer",
+        _ => "Refused",
+    }
+}
+
+fn described(problem: &Problem) -> Markup {
+    html! {
+        h1 { (heading_of(problem)) }
+        div.card {
+            @for line in problem.text.lines() { p { (advice(line.trim())) } }
+            @if problem.kind == ProblemKind::NoCluster { p { (advice(BLANK_ADVICE)) } }
+        }
+    }
+}
+
+fn frame(route: &Route, title: &str, is_live: bool, outcome: Option<&str>, content: &Markup) -> String {
+    let tabs = [(ViewName::Overview, "Overview"), (ViewName::Nodes, "Nodes"), (ViewName::History, "History")];
+    let head = html! {
+        link rel="icon" href="./icon.svg";
+        link rel="stylesheet" href="./page.css";
+        script src="./idiomorph.js" defer {}
+        script src="./page.js" type="module" {}
+    };
+    let body = html! {
+        header {
+            a.skip href="#main" { "Skip to the content" }
+            a.brand href="./" { img src="./icon.svg" alt="" width="22" height="22"; "Rollcall" }
+            nav aria-label="Views" {
+                @for (view, label) in tabs { a href=(Route::to(view).href()) aria-current=[(view == route.view).then_some("page")] { (label) } }
+            }
+        }
+        main #main data-self=(route.href()) data-live=[is_live.then(|| format!("./live?{}", route.as_query()))] {
+            div.messages {
+                p #age.note.bad role="alert" {}
+                p #outcome.note.bad role="status" tabindex="-1" { (plain(outcome.unwrap_or_default())) }
+            }
+            (content)
+        }
+    };
+    page(title, &head, &body)
+}
+
+/// The overview as one file that loads nothing and reloads itself. Version 0.2 of `rollcall dashboard` shows it.
+#[must_use]
+pub fn standalone(overview: Result<v1::View, Problem>) -> String {
+    let head = html! { meta http-equiv="refresh" content="5"; style { (PreEscaped(STYLE)) } };
+    let content = match overview {
+        Ok(view) => html! { @for (_, part) in draw(&Route::default(), &view, false).parts { (part) } },
+        Err(problem) => described(&problem),
+    };
+    page("Overview", &head, &html! { main.standalone { (content) } })
+}
+
+fn page(title: &str, head: &Markup, body: &Markup) -> String {
+    let document = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { "Rollcall · " (title) }
+                (head)
+            }
+            body { (body) (patterns()) }
+        }
+    };
+    document.into_string()
+}

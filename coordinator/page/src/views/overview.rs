@@ -1,0 +1,175 @@
+//! The overview: what needs a person, the groups, the peers.
+
+use maud::{Markup, html};
+use rollcall_proto::v1;
+
+use super::{Drawn, Input};
+use crate::parts::chain::{explanation, sentence};
+use crate::parts::words::{advice, badge, brief, group_link, node_link, plain, purpose, rollout_link, status, subject};
+use crate::parts::{bar, filters};
+use crate::route::ViewName;
+
+const OPEN: &str = " Anybody who reaches a peer can start a rollout. To secure it, run `sudo rollcall cluster secure` on a peer's machine.";
+const SECURING: &str = " `rollcall cluster status` lists them, and `rollcall cluster secure --finish` locks them out.";
+const NO_GROUP: &str = "There is no group yet. `rollcall adopt` makes one from a service that already runs.";
+
+pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
+    let findings = overview.doctor.iter().flat_map(|doctor| &doctor.findings);
+    // The banner says it.
+    let findings: Vec<&v1::Finding> = findings.filter(|finding| finding.check != "cluster_open").collect();
+    let errors = findings.iter().filter(|finding| finding.severity == "error").count();
+    let urgent = overview.needing_total as usize + errors;
+    let headline = match urgent {
+        0 => "Nothing needs a person".to_owned(),
+        1 => "1 thing needs a person".to_owned(),
+        _ => format!("{urgent} things need a person"),
+    };
+    let parts = vec![
+        ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (needing(input, overview)) }),
+        ("doctor", doctor(input, &findings, overview.doctor.is_some())),
+        ("groups", groups(input, overview)),
+        ("restrictions", restrictions(overview)),
+        ("peers", peers(&overview.peers)),
+    ];
+    Drawn { title: if urgent == 0 { "Overview".to_owned() } else { headline.clone() }, headline, parts }
+}
+
+fn needing(input: &Input<'_>, overview: &v1::Overview) -> Markup {
+    let more = overview.needing_total as usize - overview.needing.len();
+    html! {
+        @for group in &overview.needing {
+            article.card.needs.(if group.needs == "blocked" { "bad" } else { "warn" }) id={ "needs-" (group.name) } {
+                @if group.needs == "adoption" {
+                    h3 { (group_link(&group.name)) " " (badge("awaiting_approval")) }
+                    p.why { "Its adoption waits for an approval" }
+                    p.advice { strong { "What to do: " } (advice(&format!("another person runs `rollcall adopt {} --approve`", group.name))) }
+                } @else {
+                    (heading(group))
+                    (explanation(&group.chain, input.view.now))
+                    (input.actions(&group.actions))
+                }
+            }
+        }
+        @if more > 0 { p { "And " (more) " more. Groups with a rollout come first in the list below." } }
+    }
+}
+
+fn heading(group: &v1::GroupSummary) -> Markup {
+    html! {
+        h3 {
+            (group_link(&group.name))
+            @if let Some(rollout) = &group.rollout {
+                " " (badge(&status(rollout))) " " span.soft { (rollout_link(&rollout.rollout_id)) " " (purpose(rollout)) }
+            }
+        }
+    }
+}
+
+/// Errors are listed, and the other findings are folded away.
+fn doctor(input: &Input<'_>, findings: &[&v1::Finding], has_run: bool) -> Markup {
+    let (errors, others): (Vec<&v1::Finding>, Vec<_>) =
+        findings.iter().partition(|finding| finding.severity == "error");
+    let list = |findings: &[&v1::Finding]| {
+        html! {
+            ul.findings {
+                @for finding in findings {
+                    li { (badge(&finding.severity)) " " (subject(&finding.subject)) ": " (plain(&finding.text)) div.soft { (advice(&finding.advice)) } }
+                }
+            }
+        }
+    };
+    html! {
+        @if !errors.is_empty() { div.card.needs.bad #errors { h3 { code { "doctor" } " has found errors" } (list(&errors)) } }
+        @if !others.is_empty() {
+            details.card #warnings {
+                summary { "Warnings and notes of " code { "doctor" } ": " (others.len()) }
+                (list(&others))
+            }
+        }
+        @if !has_run { p.soft { code { "doctor" } " is checking the cluster." } }
+        @else if findings.is_empty() { p.soft { code { "doctor" } " has found nothing else." } }
+        @match input.view.security_mode.as_str() {
+            "open" => p.note.warn { strong { "This cluster is open." } (advice(OPEN)) },
+            "securing" => p.note.warn { strong { "This cluster still serves callers without a key." } (advice(SECURING)) },
+            _ => {},
+        }
+    }
+}
+
+fn groups(input: &Input<'_>, overview: &v1::Overview) -> Markup {
+    let is_filtered = !input.route.name.is_empty();
+    html! {
+        h2 { "Groups" }
+        @if is_filtered || overview.groups.len() > 6 || !input.route.from.is_empty() {
+            (filters::form(ViewName::Overview, "Groups", &filters::text("Name", "name", &input.route.name)))
+        }
+        @if overview.groups.is_empty() { p.empty { @if is_filtered { "No group matches." } @else { (advice(NO_GROUP)) } } }
+        div.grid {
+            @for group in &overview.groups {
+                article.card id={ "group-" (group.name) } {
+                    (heading(group))
+                    (bar::standings(group))
+                    (bar::facts(group))
+                    @if group.needs.is_empty() {
+                        @if let Some(link) = group.chain.first().filter(|link| link.reason != "settled") { p.soft { (sentence(&link.text)) } }
+                        (input.actions(&group.actions))
+                    }
+                }
+            }
+        }
+        (filters::pager(overview.range, input.route))
+    }
+}
+
+fn restrictions(overview: &v1::Overview) -> Markup {
+    let more = overview.restrictions_total as usize - overview.restrictions.len();
+    html! {
+        @if !overview.restrictions.is_empty() {
+            h2 { "Restrictions" }
+            table {
+                thead { tr { th { "What" } th { "By" } th { "Why" } } }
+                tbody {
+                    @for it in &overview.restrictions {
+                        tr {
+                            td.main {
+                                @match it.kind.as_str() {
+                                    "hold" => { "node " (node_link(&it.subject)) " held" }
+                                    "out" => { "node " (node_link(&it.subject)) " out" }
+                                    "quarantine" => { (it.subject) " in quarantine" }
+                                    kind => { (kind) " " (brief(&it.subject)) }
+                                }
+                            }
+                            td { (plain(&it.by)) }
+                            td { (plain(&it.reason)) }
+                        }
+                    }
+                }
+            }
+            @if more > 0 { p.soft { "And " (more) " more." } }
+        }
+    }
+}
+
+fn peers(peers: &[v1::Peer]) -> Markup {
+    // Only a leader knows which peers it reaches.
+    let is_known = peers.iter().any(|peer| peer.leader && peer.reachable);
+    html! {
+        h2 { "Peers" }
+        table {
+            thead { tr { th { "Peer" } th { "Role" } th { "Address" } th { "Version" } } }
+            tbody {
+                @for peer in peers {
+                    tr {
+                        td { "peer " (peer.peer_id) }
+                        td {
+                            (badge(if peer.leader && is_known { "leader" } else if peer.voter { "voter" } else { "learner" }))
+                            @if is_known && !peer.reachable { " " (badge("unreachable")) }
+                        }
+                        td { (plain(&peer.address)) }
+                        td { (plain(&peer.version)) }
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! Tells a user interface which commands to offer, with the checks of `apply` itself.
+
+use rollcall_ident::{GroupName, ReleaseIdent, Revision};
+
+use super::Transition;
+use crate::{Command, Proposal, RolloutStatus, RolloutVerb, State};
+
+impl State {
+    /// Whether this state would accept the command from its author. [`Self::authorize`] checks the author's rights.
+    ///
+    /// Commands that begin or end a rollout touch every member, so only their conditions are checked. Others run on a copy.
+    #[must_use]
+    pub fn would_accept(&self, proposal: &Proposal) -> bool {
+        let Ok(identity) = self.author_of(proposal, self.now) else { return false };
+        let actor = identity.actor(&proposal.actor).unwrap_or_else(|| proposal.actor.clone());
+        let mut copy = self.clone();
+        let mut trial = Transition::begin(&mut copy, Revision(self.revision.0 + 1), self.now, &actor, None, None);
+        match proposal.command.without_proof() {
+            Command::Steer { rollout, verb: verb @ RolloutVerb::Approve } => {
+                trial.check_steering(*rollout, verb).and_then(|()| trial.check_approver(*rollout)).is_ok()
+            }
+            Command::Steer { rollout, verb: verb @ (RolloutVerb::Deny | RolloutVerb::Stop) } => {
+                trial.check_steering(*rollout, verb).is_ok()
+            }
+            Command::Steer { rollout, verb: verb @ RolloutVerb::Abort } => {
+                trial.check_steering(*rollout, verb).is_ok() && self.rollouts[rollout].can_go_back()
+            }
+            Command::UndoRollout { group, to: None } => self.undo_target(group).is_some(),
+            command => trial.run(command).is_ok(),
+        }
+    }
+
+    /// The release to which `rollout undo` returns, if the group's last rollout has changed its release and has ended.
+    #[must_use]
+    pub fn undo_target(&self, name: &GroupName) -> Option<&ReleaseIdent> {
+        let last = self.latest_rollout(name).filter(|last| !last.kind.is_restart() && !last.is_one_way)?;
+        let target = self.earlier_target(self.groups.get(name)?)?;
+        let is_undoable = matches!(last.status, RolloutStatus::Succeeded | RolloutStatus::Stopped);
+        (is_undoable && self.quarantined(name, target).is_none()).then_some(target)
+    }
+}

@@ -1,0 +1,105 @@
+//! Adds and removes receivers, and moves messages through their queues.
+
+use rollcall_ident::{Feature, UserName};
+
+use super::Transition;
+use crate::notify::{MAX_QUEUED, MAX_RECEIVERS};
+use crate::{
+    Event, Map, MessageId, Notice, NotifyCommand, NotifyEvent, NotifyRejection, Queued, Receiver, Rejection, Reply,
+    Subscription,
+};
+
+impl Transition<'_> {
+    pub(super) fn change_receivers(&mut self, command: &NotifyCommand) -> Result<Reply, Rejection> {
+        if !self.state.has(Feature::Notifications) {
+            return Err(NotifyRejection::LevelTooLow.into());
+        }
+        let now = self.now;
+        match command {
+            NotifyCommand::Add { name, subscription } => self.add_receiver(name, subscription)?,
+            NotifyCommand::Remove { name } => self.remove_receiver(name)?,
+            NotifyCommand::NoteDelivered { name, message } => {
+                let Some(receiver) = self.receiver_at(name, *message) else { return Ok(Reply::Done) };
+                receiver.queue.remove(message);
+                receiver.delivered_count += 1;
+                if receiver.failure.take().is_some() {
+                    self.emit(Event::Notify(NotifyEvent::ReceiverRecovered { name: name.clone() }));
+                }
+            }
+            NotifyCommand::NoteMissed { name, message } => {
+                let Some(receiver) = self.receiver_at(name, *message) else { return Ok(Reply::Done) };
+                receiver.miss_first(now);
+                receiver.failure.take_if(|_| receiver.queue.is_empty());
+                self.emit(Event::Notify(NotifyEvent::MessageMissed { name: name.clone(), message: *message }));
+            }
+            NotifyCommand::NoteFailure { name, message, problem } => {
+                if let Some(receiver) = self.receiver_at(name, *message).filter(|it| it.failure.is_none()) {
+                    receiver.failure = Some((now, problem.clone()));
+                    let (name, problem) = (name.clone(), problem.clone());
+                    self.emit(Event::Notify(NotifyEvent::ReceiverFailed { name, problem }));
+                }
+            }
+        }
+        Ok(Reply::Done)
+    }
+
+    /// The receiver, if `message` is its next. A former leader's note about any other message has no effect.
+    fn receiver_at(&mut self, name: &UserName, message: MessageId) -> Option<&mut Receiver> {
+        let receiver = self.state.notifications.receivers.get_mut(name)?;
+        (*receiver.queue.first()?.0 == message).then_some(receiver)
+    }
+
+    fn add_receiver(&mut self, name: &UserName, subscription: &Subscription) -> Result<(), NotifyRejection> {
+        let receivers = &mut self.state.notifications.receivers;
+        if receivers.contains_key(name) {
+            return Err(NotifyRejection::ReceiverExists(name.clone()));
+        }
+        if receivers.len() >= MAX_RECEIVERS {
+            return Err(NotifyRejection::TooManyReceivers);
+        }
+        let receiver = Receiver {
+            subscription: subscription.clone(),
+            added_by: self.actor.clone(),
+            added_at: self.now,
+            queue: Map::default(),
+            queued_count: 0,
+            delivered_count: 0,
+            missed_count: 0,
+            missed: Vec::new(),
+            missed_at: None,
+            failure: None,
+        };
+        receivers.insert(name.clone(), receiver);
+        self.emit(Event::Notify(NotifyEvent::ReceiverAdded { name: name.clone() }));
+        Ok(())
+    }
+
+    pub(super) fn remove_receiver(&mut self, name: &UserName) -> Result<(), NotifyRejection> {
+        let removed = self.state.notifications.receivers.remove(name);
+        removed.ok_or_else(|| NotifyRejection::UnknownReceiver(name.clone()))?;
+        self.emit(Event::Notify(NotifyEvent::ReceiverRemoved { name: name.clone() }));
+        Ok(())
+    }
+
+    /// Emits the notice and queues it, if any receiver wants it.
+    pub(super) fn queue_notice(&mut self, notice: Notice) {
+        let wanting = self.state.receivers().iter().filter(|(_, receiver)| receiver.subscription.wants(&notice));
+        let names: Vec<UserName> = wanting.map(|(name, _)| name.clone()).collect();
+        if names.is_empty() {
+            return;
+        }
+        let earlier = self.events.iter().filter_map(Event::notice).count();
+        let id = MessageId { revision: self.revision, index: u32::try_from(earlier).unwrap_or(u32::MAX) };
+        let queued = Queued { kind: notice.kind, group: notice.groups.first().cloned() };
+        self.emit(Event::Notify(NotifyEvent::MessageQueued(Box::new(notice))));
+        for name in names {
+            let receiver = self.state.notifications.receivers.get_mut(&name).expect("the name is from this map");
+            receiver.queue.insert(id, queued.clone());
+            receiver.queued_count += 1;
+            if let Some((&message, _)) = receiver.queue.first().filter(|_| receiver.queue.len() > MAX_QUEUED) {
+                receiver.miss_first(self.now);
+                self.emit(Event::Notify(NotifyEvent::MessageMissed { name, message }));
+            }
+        }
+    }
+}

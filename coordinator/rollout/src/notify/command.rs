@@ -1,0 +1,65 @@
+//! The commands, events and rejections of notifications.
+
+use std::fmt;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::UserName;
+
+use super::{MAX_RECEIVERS, MessageId, Notice, Subscription};
+
+/// A change of the receivers or of their queues.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[allow(missing_docs, reason = "each variant documents its fields")]
+pub enum NotifyCommand {
+    /// Adds a receiver. It hears of what happens after this entry.
+    Add { name: UserName, subscription: Subscription },
+    /// Removes a receiver with its queue.
+    Remove { name: UserName },
+    /// The receiver has accepted its first queued message.
+    NoteDelivered { name: UserName, message: MessageId },
+    /// The history no longer has that message.
+    NoteMissed { name: UserName, message: MessageId },
+    /// That message could not be delivered. The leader logs this once, and keeps trying.
+    NoteFailure { name: UserName, message: MessageId, problem: String },
+}
+
+/// An [`Event`](crate::Event) of notifications.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+#[allow(missing_docs, reason = "the variants read as sentences")]
+pub enum NotifyEvent {
+    ReceiverAdded { name: UserName },
+    ReceiverRemoved { name: UserName },
+    ReceiverFailed { name: UserName, problem: String },
+    ReceiverRecovered { name: UserName },
+    MessageQueued(Box<Notice>),
+    MessageMissed { name: UserName, message: MessageId },
+}
+
+impl fmt::Display for NotifyEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::ReceiverAdded { name } => write!(f, "receiver {name} added"),
+            Self::ReceiverRemoved { name } => write!(f, "receiver {name} removed"),
+            Self::ReceiverFailed { name, problem } => write!(f, "receiver {name} takes no messages: {problem}"),
+            Self::ReceiverRecovered { name } => write!(f, "receiver {name} takes messages again"),
+            Self::MessageQueued(notice) => write!(f, "message queued: {}", notice.summary()),
+            Self::MessageMissed { name, message } => write!(f, "receiver {name} has missed message {message}"),
+        }
+    }
+}
+
+/// A [`Rejection`](crate::Rejection) that concerns a receiver.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, thiserror::Error)]
+#[strum(serialize_all = "snake_case")]
+#[allow(missing_docs, reason = "each message documents its variant and its fields")]
+pub enum NotifyRejection {
+    #[error("notifications need feature level 6; upgrade every peer, and see `rollcall cluster status`")]
+    LevelTooLow,
+    #[error("receiver {0} exists; to change it, run `rollcall notify remove {0}` and add it again")]
+    ReceiverExists(UserName),
+    #[error("there is no receiver {0}; `rollcall notify list` lists them")]
+    UnknownReceiver(UserName),
+    #[error("the cluster has its limit of {MAX_RECEIVERS} receivers; remove one with `rollcall notify remove NAME`")]
+    TooManyReceivers,
+}

@@ -1,0 +1,127 @@
+//! The scenarios' commands and queries for receivers, and the properties of messages and of offered actions.
+
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use rollcall_ident::{KeyId, Revision};
+use rollcall_rollout::{
+    Actor, Command, Event, LogEntry, MessageFormat, NoticeKind, NotifyCommand, Patterns, Proposal, RolloutStatus,
+    RolloutVerb, SealingKeyId, State, Subscription,
+};
+use strum::IntoEnumIterator as _;
+
+use super::fleet::Fleet;
+use super::properties::{FACTS, FAULTS, HARMLESS, history, perform};
+use crate::level_change::restored;
+use crate::support::World;
+
+/// Parses `receiver NAME [GROUPS [KINDS]]`, `unsubscribe NAME`, and the leader's notes about the first queued message.
+pub fn command(world: &World, words: &[&str]) -> Option<Command> {
+    let name = words.get(1)?.parse().ok()?;
+    let first = world.state.receivers().get(&name).and_then(|receiver| receiver.queue.first());
+    let message = first.map_or(rollcall_rollout::MessageId { revision: Revision(0), index: 0 }, |(id, _)| *id);
+    Some(Command::Notify(Box::new(match words[0] {
+        "receiver" => {
+            let groups = Patterns(words.get(2).iter().map(|pattern| pattern.parse().unwrap()).collect());
+            let chosen = |kinds: &&str| kinds.split(',').map(|kind| kind.parse().unwrap()).collect();
+            let kinds = words.get(3).map_or_else(|| NoticeKind::iter().collect(), chosen);
+            let (format, key) = (MessageFormat::Json, SealingKeyId::File(KeyId([1; 32])));
+            NotifyCommand::Add { name, subscription: Subscription { format, groups, kinds, key, sealed: vec![7] } }
+        }
+        "unsubscribe" => NotifyCommand::Remove { name },
+        "delivered" => NotifyCommand::NoteDelivered { name, message },
+        "missed" => NotifyCommand::NoteMissed { name, message },
+        "undelivered" => NotifyCommand::NoteFailure { name, message, problem: "it answers 500".to_owned() },
+        _ => return None,
+    })))
+}
+
+/// The kinds of a receiver's queued messages, like `[paused finished]`.
+pub fn queue(world: &World, name: &str) -> String {
+    let queued = world.state.receivers()[&name.parse().unwrap()].queue.values();
+    format!("[{}]", queued.map(|queued| queued.kind.to_string()).collect::<Vec<_>>().join(" "))
+}
+
+/// A receiver's last queued message, read from the events as the leader does.
+pub fn last_message(world: &World, name: &str) -> String {
+    let Some(&id) = world.state.receivers()[&name.parse().unwrap()].queue.keys().next_back() else {
+        return "none".to_owned();
+    };
+    let mut replayed = State::default();
+    let mut records = world.log.iter().map(|(revision, entry)| {
+        let record = replayed.apply(*revision, entry).record;
+        if matches!(entry.proposal.command, Command::InitCluster { .. }) {
+            replayed = std::mem::take(&mut replayed).at_level(rollcall_rollout::known_level());
+        }
+        record
+    });
+    let record = records.find(|record| record.revision == id.revision).unwrap();
+    let message = record.events.iter().filter_map(Event::notice).nth(id.index as usize).unwrap().message(&world.state);
+    format!("{} | {} | {} | ${}", message.summary, message.cause, message.advice, message.command)
+}
+
+#[test]
+fn full_queue_misses_its_oldest_message() {
+    let mut fleet = Fleet::new();
+    fleet.expect("receiver ops; start 3");
+    (0..1_002).for_each(|_| fleet.expect("pause; resume"));
+    let receiver = &fleet.world.state.receivers()[&"ops".parse().unwrap()];
+    assert_eq!((receiver.queue.len(), receiver.missed_count), (1_000, 2));
+    assert!(receiver.missed[1].0 < *receiver.queue.first().unwrap().0);
+}
+
+fn verbs(world: &World) -> Vec<RolloutVerb> {
+    use RolloutVerb::{Abort, Approve, Deny, Next, Pause, Promote, Resume, Retry, Skip, Stop};
+    let others = [Pause { until: None }, Resume { until: None }, Promote { full: false }, Retry { node: None }];
+    [Approve, Deny, Next, Stop, Abort, Skip { node: world.id("b") }].into_iter().chain(others).collect()
+}
+
+const CONSENT: &[&str] = &[
+    "group approval_required=true",
+    "group approval_required=false canary=1 auto_promote=false",
+    "as ben;approve;as ann",
+    "promote-batch",
+    "start 13",
+    "run",
+];
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 16, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+
+    /// The linter checks after every entry that no message is lost.
+    #[test]
+    fn every_wait_for_a_person_is_announced(lines in history([HARMLESS, FAULTS, FACTS, CONSENT].concat())) {
+        let mut fleet = Fleet::new();
+        fleet.expect("upgrade a b c d; receiver all redis.*; receiver flaky");
+        for (index, line) in lines.iter().enumerate() {
+            let status = |fleet: &Fleet| fleet.world.state.active_rollout(&crate::support::group()).map(|it| (it.id, it.status));
+            let (before, revision) = (status(&fleet), fleet.world.state.revision());
+            perform(&mut fleet, line);
+            let expected = match status(&fleet).filter(|now| Some(*now) != before) {
+                Some((_, RolloutStatus::Paused)) => Some(NoticeKind::Paused),
+                Some((_, RolloutStatus::AwaitingApproval | RolloutStatus::AwaitingPromotion)) => Some(NoticeKind::NeedsApproval),
+                _ => None,
+            };
+            let queue = &fleet.world.state.receivers()[&"all".parse().unwrap()].queue;
+            let is_told = |kind| queue.iter().any(|(id, queued)| id.revision > revision && queued.kind == kind);
+            prop_assert!(expected.is_none_or(is_told), "no {expected:?} after {line}");
+            fleet.expect(["delivered flaky", "undelivered flaky", "missed flaky"][index % 3]);
+        }
+        prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);
+    }
+
+    #[test]
+    fn offered_verbs_are_those_that_apply_accepts(lines in history([HARMLESS, FAULTS, CONSENT].concat())) {
+        let mut fleet = Fleet::new();
+        fleet.expect("upgrade a b c d; start 3");
+        for (index, line) in lines.iter().enumerate() {
+            perform(&mut fleet, line);
+            let (state, verbs) = (&fleet.world.state, verbs(&fleet.world));
+            let rollout = state.latest_rollout(&crate::support::group()).unwrap().id;
+            let command = Command::Steer { rollout, verb: verbs[index % verbs.len()].clone() };
+            let proposal = Proposal { actor: Actor("ann".to_owned()), ..Proposal::internal(command) };
+            let entry = LogEntry::new(state.now(), proposal.clone());
+            let outcome = state.clone().apply(Revision(state.revision().0 + 1), &entry).outcome;
+            prop_assert_eq!(state.would_accept(&proposal), outcome.is_ok(), "{:?}: {:?}", proposal.command, outcome);
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Lets the page on the HTTP port call this peer's `ViewService`, through the same access checks as any other client.
+
+use rollcall_page::{Api, Problem, ViewStream, Write};
+use rollcall_proto::v1;
+use rollcall_proto::v1::view_service_client::ViewServiceClient;
+use rollcall_proto::v1::view_service_server::ViewServiceServer;
+use tonic::service::Routes;
+use tonic::{Request, Status};
+use tower::Layer as _;
+
+use crate::access::{Guard, GuardedRoutes};
+use crate::security::ConnectionInfo;
+use crate::services::Views;
+
+/// Makes a client for each browser's connection.
+#[derive(Clone)]
+pub struct ViewClients(ViewServiceClient<GuardedRoutes>);
+
+struct Client {
+    views: ViewServiceClient<GuardedRoutes>,
+    connection: ConnectionInfo,
+}
+
+impl ViewClients {
+    pub fn new(guard: &Guard, views: Views) -> Self {
+        Self(ViewServiceClient::new(guard.layer(Routes::new(ViewServiceServer::new(views)))))
+    }
+
+    /// Its calls have the rights of `connection`.
+    pub fn for_connection(&self, connection: ConnectionInfo) -> impl Api + use<> {
+        Client { views: self.0.clone(), connection }
+    }
+}
+
+impl Client {
+    fn request(&self, message: v1::ViewRequest) -> Request<v1::ViewRequest> {
+        let mut request = Request::new(message);
+        request.extensions_mut().insert(self.connection.clone());
+        request
+    }
+}
+
+#[tonic::async_trait]
+impl Api for Client {
+    async fn get(&self, request: v1::ViewRequest) -> Result<v1::View, Problem> {
+        Ok(self.views.clone().get(self.request(request)).await?.into_inner())
+    }
+
+    async fn watch(&self, request: v1::ViewRequest) -> Result<ViewStream, Problem> {
+        Ok(self.views.clone().watch(self.request(request)).await?.into_inner())
+    }
+
+    async fn write(&self, _: Write) -> Result<(), Problem> {
+        Err(Status::permission_denied("a peer's page is read-only").into())
+    }
+}

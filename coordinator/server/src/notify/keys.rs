@@ -1,0 +1,103 @@
+//! Gives each peer the keys that decrypt the receivers' secrets.
+//!
+//! In a secure cluster each receiver has a key of its own, so a peer that was removed can't read a later receiver.
+//! ORDER: a majority of the voters stores a key before the entry that names it is proposed.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rollcall_ident::UserName;
+use rollcall_rollout::{SealingKeyId, SecurityMode, State};
+use rollcall_tls::{KeyId, PrivateKey};
+use tokio::time::timeout;
+use tonic::{Code, Status};
+
+use crate::convert;
+use crate::raft::{Consensus, View};
+use crate::security::{KeyError, KeyUse, SealingKey};
+
+/// The pause before a peer asks again for a key that no other peer has given it.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The key for a new receiver.
+///
+/// # Errors
+/// The peers don't have one key, or can't store it.
+pub async fn key_for(consensus: &Consensus, view: &View, name: &UserName) -> Result<SealingKey, Status> {
+    // A retry must make the same command as the first attempt.
+    if let Some(existing) = view.state.receivers().get(name)
+        && let Some(key) = load(consensus, existing.subscription.key).await?
+    {
+        return Ok(key);
+    }
+    if view.state.access().mode == SecurityMode::Open {
+        return key_of_open_cluster(consensus).await;
+    }
+    let key = PrivateKey::generate().map_err(KeyError::from)?;
+    consensus.security().store_shared_key(KeyUse::Sealing, key.clone()).await?;
+    if !consensus.spread_key(KeyUse::Sealing, key.id(), view.revision).await {
+        consensus.security().remove_sealing_key(key.id()).await?;
+        return Err(refusal(
+            "no majority of the peers has stored the receiver's key; see `rollcall doctor`".to_owned(),
+        ));
+    }
+    Ok(SealingKey::shared(&key))
+}
+
+async fn key_of_open_cluster(consensus: &Consensus) -> Result<SealingKey, Status> {
+    const ADVICE: &str = "put the output of `openssl rand -hex 32` into a file with mode 0600, the same on every peer, \
+                          and name it as `notify_key_file` in their configs; or run `rollcall cluster secure`";
+    let Some(key) = consensus.security().file_sealing_key().await? else {
+        return Err(refusal(format!("an open cluster needs a key that encrypts the URL: {ADVICE}")));
+    };
+    match consensus.survey_sealing_keys(&[key.id]).await.into_iter().find(|(_, missing)| !missing.is_empty()) {
+        Some((peer, _)) => Err(refusal(format!("peer {peer} lacks the key of peer {}: {ADVICE}", consensus.peer_id()))),
+        None => Ok(key),
+    }
+}
+
+fn refusal(message: String) -> Status {
+    convert::problem(Code::FailedPrecondition, "sealing_key_missing", message)
+}
+
+/// Reads a key. If this peer lacks a shared one, it asks the others first.
+pub(super) async fn load(consensus: &Consensus, id: SealingKeyId) -> Result<Option<SealingKey>, KeyError> {
+    match (consensus.security().sealing_key(id).await?, id) {
+        (None, SealingKeyId::Shared(shared)) => {
+            consensus.fetch_key(KeyUse::Sealing, KeyId(shared.0)).await?;
+            consensus.security().sealing_key(id).await
+        }
+        (key, _) => Ok(key),
+    }
+}
+
+fn shared_keys(state: &State) -> BTreeSet<rollcall_ident::KeyId> {
+    let shared = state.receivers().values().filter_map(|receiver| match receiver.subscription.key {
+        SealingKeyId::Shared(id) => Some(id),
+        SealingKeyId::File(_) => None,
+    });
+    shared.collect()
+}
+
+/// Fetches the keys that this peer lacks, and deletes those of removed receivers. Runs on every peer.
+pub async fn keep_keys(consensus: Consensus) {
+    let (mut applied, mut known) = (consensus.applied(), BTreeSet::<rollcall_ident::KeyId>::new());
+    loop {
+        let needed = shared_keys(&applied.current().state);
+        for id in known.difference(&needed) {
+            if let Err(error) = consensus.security().remove_sealing_key(KeyId(id.0)).await {
+                tracing::warn!(%error, "could not delete the key of a removed receiver");
+            }
+        }
+        let mut has_all = true;
+        for id in &needed {
+            has_all &= matches!(load(&consensus, SealingKeyId::Shared(*id)).await, Ok(Some(_)));
+        }
+        known = needed;
+        let changed = applied.wait_until(|state| shared_keys(state) != known);
+        let runs = if has_all { changed.await } else { timeout(RETRY_PAUSE, changed).await.unwrap_or(true) };
+        if !runs {
+            return;
+        }
+    }
+}

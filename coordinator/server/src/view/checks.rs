@@ -1,0 +1,90 @@
+//! Runs `doctor` for the overview. Its checks scan the whole state and ask every peer, so no view waits for them long.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rollcall_ident::Revision;
+use rollcall_proto::v1;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, timeout};
+
+use crate::raft::Consensus;
+use crate::services::ClusterClock;
+use crate::task::spawn;
+use crate::{convert, doctor};
+
+/// The pause between two runs is this many times the duration of one, within the two limits.
+const PAUSE_FACTOR: u32 = 100;
+const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+
+/// The pause while the state does not change. Peers and disks still can.
+const IDLE_PAUSE: Duration = Duration::from_secs(10);
+
+/// BOUND: how long the first view waits for a run.
+const FIRST_WAIT: Duration = Duration::from_millis(100);
+
+/// BOUND: findings in a view.
+const MAX_FINDINGS: usize = 30;
+
+/// The overview shows these from its own revision, with buttons.
+const SHOWN_WITH_THEIR_GROUP: [&str; 3] = ["rollout_paused", "word_pending", "adoption_awaits_approval"];
+
+struct Run {
+    response: v1::DoctorResponse,
+    ended_at: Instant,
+    pause: Duration,
+}
+
+/// The latest run.
+pub struct Checks {
+    latest: watch::Sender<Option<Run>>,
+    is_running: Arc<Semaphore>,
+}
+
+impl Default for Checks {
+    fn default() -> Self {
+        Self { latest: watch::Sender::new(None), is_running: Arc::new(Semaphore::new(1)) }
+    }
+}
+
+impl Checks {
+    /// Starts a run if one is due, and returns the latest findings unless they are too old to show.
+    pub async fn latest(
+        &self,
+        consensus: &Consensus,
+        clock: &ClusterClock,
+        may_wait: bool,
+    ) -> Option<v1::DoctorResponse> {
+        let mut runs = self.latest.subscribe();
+        let is_due =
+            runs.borrow_and_update().as_ref().is_none_or(|run| run.is_outdated(consensus.applied().revision()));
+        if is_due && let Ok(permit) = self.is_running.clone().try_acquire_owned() {
+            let (consensus, clock, latest) = (consensus.clone(), clock.clone(), self.latest.clone());
+            spawn(async move {
+                latest.send_replace(Run::make(&consensus, &clock).await);
+                drop(permit);
+            });
+        }
+        if is_due && may_wait {
+            let _ = timeout(FIRST_WAIT, runs.changed()).await;
+        }
+        runs.borrow().as_ref().filter(|run| run.ended_at.elapsed() < 2 * LONGEST_PAUSE).map(|run| run.response.clone())
+    }
+}
+
+impl Run {
+    async fn make(consensus: &Consensus, clock: &ClusterClock) -> Option<Self> {
+        let began_at = Instant::now();
+        let mut diagnosis = doctor::examine(consensus, clock, false).await.ok()?;
+        diagnosis.findings.retain(|finding| !SHOWN_WITH_THEIR_GROUP.contains(&finding.check));
+        diagnosis.findings.truncate(MAX_FINDINGS);
+        let pause = (began_at.elapsed() * PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
+        Some(Self { response: convert::diagnosis(diagnosis), ended_at: Instant::now(), pause })
+    }
+
+    fn is_outdated(&self, applied: Revision) -> bool {
+        let pause = if applied.0 > self.response.revision { self.pause } else { self.pause.max(IDLE_PAUSE) };
+        self.ended_at.elapsed() >= pause
+    }
+}

@@ -1,0 +1,104 @@
+//! The overview, and the summary of a group.
+
+use rollcall_ident::natural_key;
+use rollcall_proto::v1;
+use rollcall_rollout::{Group, Phase, Rollout, RolloutStatus, State, WaitingOn, time_left};
+
+use super::{Context, contains, count, page_of};
+use crate::convert;
+
+/// BOUND: these keep the page below 200 KiB.
+const GROUPS: usize = 30;
+const NEEDING: usize = 10;
+const NEEDING_LINKS: usize = 4;
+const VERSIONS: usize = 4;
+const RESTRICTIONS: usize = 30;
+
+impl Context<'_> {
+    pub(super) fn overview(&self, query: &v1::OverviewQuery) -> v1::Overview {
+        let state = self.state;
+        let needing: Vec<&Group> = state.groups().values().filter(|group| needs(state, group).is_some()).collect();
+        let mut groups: Vec<&Group> =
+            state.groups().values().filter(|it| contains(it.name.as_str(), &query.name)).collect();
+        groups.sort_by_cached_key(|group| (group.active_rollout.is_none(), natural_key(group.name.as_str())));
+        let (groups, range) = page_of(groups, query.from, GROUPS);
+        let with = |group: &Group, links: usize, actions: &dyn Fn(&Rollout) -> Vec<v1::Action>| {
+            let mut summary = self.summary(group, state.latest_rollout(&group.name));
+            summary.chain.truncate(links);
+            v1::GroupSummary { actions: state.active_rollout(&group.name).map(actions).unwrap_or_default(), ..summary }
+        };
+        let all_actions = |rollout: &Rollout| self.offers.of_rollout(state, rollout);
+        let only_pause = |rollout: &Rollout| Vec::from_iter(self.offers.pause(state, rollout));
+        let mut restrictions = restrictions(state);
+        let shown: Vec<v1::Restriction> = restrictions.by_ref().take(RESTRICTIONS).collect();
+        v1::Overview {
+            needing: needing.iter().take(NEEDING).map(|group| with(group, NEEDING_LINKS, &all_actions)).collect(),
+            needing_total: count(needing.len()),
+            groups: groups.into_iter().map(|group| with(group, 1, &only_pause)).collect(),
+            range,
+            node_count: count(state.nodes().len()),
+            restrictions_total: count(shown.len() + restrictions.count()),
+            restrictions: shown,
+            doctor: None,
+            peers: Vec::new(),
+        }
+    }
+
+    /// The summary with `rollout`, and without actions.
+    pub(super) fn summary(&self, group: &Group, rollout: Option<&Rollout>) -> v1::GroupSummary {
+        let census = self.census.of_group(self.state, group);
+        let (common, other) = census.versions.split_at(census.versions.len().min(VERSIONS));
+        let counted = |name: String, members: usize| v1::Count { name, count: count(members) };
+        v1::GroupSummary {
+            name: group.name.to_string(),
+            target: group.target.as_ref().map(ToString::to_string).unwrap_or_default(),
+            member_count: count(group.members.len()),
+            standings: census.standings.iter().map(|(it, members)| counted(it.to_string(), *members)).collect(),
+            versions: common.iter().map(|(version, members)| counted(version.clone(), *members)).collect(),
+            other_versions: count(other.iter().map(|(_, members)| members).sum()),
+            drifted: count(census.drifted),
+            rollout: rollout.map(|rollout| convert::rollout_head(self.state, rollout)),
+            steps_done: rollout.map_or(0, |rollout| count(rollout.tally.of_any(&[Phase::Succeeded, Phase::Skipped]))),
+            steps_total: rollout.map_or(0, |rollout| count(rollout.steps.len())),
+            time_left_ms: rollout.and_then(|rollout| time_left(self.state, rollout)).map(|left| left.0),
+            chain: convert::explanations(census.chain.clone()),
+            needs: needs(self.state, group).unwrap_or_default().to_owned(),
+            actions: Vec::new(),
+        }
+    }
+}
+
+/// What the group needs a person for.
+fn needs(state: &State, group: &Group) -> Option<&'static str> {
+    let of_rollout = |rollout: &Rollout| match (rollout.status, rollout.waiting.as_ref().map(|waiting| &waiting.on)) {
+        (RolloutStatus::AwaitingApproval, _) => Some("approval"),
+        (RolloutStatus::AwaitingPromotion, _) => Some("promotion"),
+        (RolloutStatus::Paused, _) => Some("paused"),
+        (_, Some(WaitingOn::Next)) => Some("next"),
+        (_, on) => on.is_some_and(WaitingOn::is_blocked).then_some("blocked"),
+    };
+    state.active_rollout(&group.name).and_then(of_rollout).or(group.proposed_assignment.as_ref().map(|_| "adoption"))
+}
+
+fn restrictions(state: &State) -> impl Iterator<Item = v1::Restriction> {
+    let restriction = |kind: &str, subject, by: &rollcall_rollout::Actor, reason: Option<String>| v1::Restriction {
+        kind: kind.to_owned(),
+        subject,
+        by: by.0.clone(),
+        reason: reason.unwrap_or_default(),
+    };
+    let freezes = state.freezes().values().map(move |freeze| {
+        let groups: Vec<&str> = freeze.groups.iter().map(|group| group.as_str()).collect();
+        let whom = if groups.is_empty() { "all groups".to_owned() } else { groups.join(", ") };
+        restriction("freeze", format!("{} of {whom}", freeze.id), &freeze.by, freeze.reason.clone())
+    });
+    let nodes = state.nodes().values().filter(|node| node.hold.is_some() || node.out.is_some()).flat_map(move |node| {
+        let hold = node.hold.as_ref().map(|it| restriction("hold", node.name.to_string(), &it.by, it.reason.clone()));
+        let out = node.out.as_ref().map(|it| restriction("out", node.name.to_string(), &it.by, it.reason.clone()));
+        hold.into_iter().chain(out)
+    });
+    let quarantined = state.quarantine().iter().map(move |(release, quarantine)| {
+        restriction("quarantine", release.to_string(), &quarantine.by, Some(quarantine.reason.to_string()))
+    });
+    freezes.chain(nodes).chain(quarantined)
+}

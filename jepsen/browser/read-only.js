@@ -1,0 +1,38 @@
+// The page on the HTTP port of a follower in an open cluster of two peers, which has nothing in it.
+
+import assert from "node:assert/strict";
+import { finish, inspect, killLeader, launch, open, rollcall, sees, setting } from "./support.js";
+
+const browser = await launch();
+const page = await open(browser, `http://${setting.http}/`);
+await sees(page, "This cluster is open.");
+await sees(page, "There is no group yet.");
+await inspect(page, "overview-empty");
+await page.getByRole("link", { name: "Nodes" }).click();
+await sees(page, "No node has joined.");
+await inspect(page, "nodes-empty");
+
+// A filter is part of the URL.
+await page.getByRole("link", { name: "History" }).click();
+await page.getByLabel("Kind of event").fill("paused");
+await page.keyboard.press("Enter");
+await sees(page, "No event matches.");
+assert.equal(new URL(page.url()).searchParams.get("kind"), "paused");
+await inspect(page, "history-empty");
+await page.goto(`http://${setting.http}/node?name=${encodeURIComponent("<img src=x>")}`);
+await sees(page, "<img src=x>");
+await inspect(page, "node-empty");
+
+const env = { ROLLCALL_ENDPOINTS: setting.grpc };
+const group = "[group]\nname = 'web.default'\npackage = 'acme/web'\n[policy]\napproval_required = true\n";
+await rollcall(["group", "apply", "-f", "-"], env, group);
+await page.goto(`http://${setting.http}/rollout?group=web.default`);
+await sees(page, "It has never had a rollout");
+await inspect(page, "rollout-empty");
+await rollcall(["rollout", "start", "web.default", "--to", "acme/web/1.0/20260101000000"], env);
+await sees(page, "approval of a second person");
+assert.equal(await page.locator("form[method=post]").count(), 0);
+
+await killLeader();
+await sees(page, "No majority of the peers is reachable.");
+await finish(browser);

@@ -1,0 +1,164 @@
+//! Each action, submitted as the page's own HTML says.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::process::{Child, Stdio};
+
+use crate::site::{Site, assert_mentions, ident};
+use crate::support::get;
+
+/// `rollcall dashboard`, and a client that has used its link.
+struct Dashboard {
+    process: Child,
+    host: String,
+    base: String,
+    cookie: String,
+}
+
+fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
+    let after = text.split_once(start).unwrap_or_else(|| panic!("no {start} in {text}")).1;
+    after.split_once(end).unwrap().0
+}
+
+impl Dashboard {
+    fn of(site: &Site, actor: &str) -> Self {
+        let mut command = site.command();
+        let mut process =
+            command.args(["dashboard", "--actor", actor]).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let link = BufReader::new(process.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        let (host, code) = link.trim_start_matches("http://").split_once('/').unwrap();
+        let mut this = Self { process, host: host.to_owned(), base: "/".to_owned(), cookie: String::new() };
+        let answer = this.get(code);
+        (this.base, this.cookie) =
+            (between(&answer, "location: ", "\r").into(), between(&answer, "set-cookie: ", ";").into());
+        this
+    }
+
+    fn send(&self, method: &str, path: &str, body: &str) -> String {
+        let (Self { host, base, cookie, .. }, length) = (self, body.len());
+        let mut connection = TcpStream::connect(host).unwrap();
+        write!(connection, "{method} {base}{path} HTTP/1.0\r\nhost: {host}\r\ncookie: {cookie}\r\n").unwrap();
+        write!(connection, "content-length: {length}\r\n\r\n{body}").unwrap();
+        let mut answer = String::new();
+        connection.read_to_string(&mut answer).unwrap();
+        answer
+    }
+
+    fn get(&self, path: &str) -> String {
+        self.send("GET", path, "")
+    }
+
+    /// The actions that a view offers.
+    fn actions(&self, path: &str) -> Vec<String> {
+        self.get(path)
+            .split("name=\"action\" value=")
+            .skip(1)
+            .map(|rest| between(rest, "\"", "\"").to_owned())
+            .collect()
+    }
+
+    /// The fields of an action's form, as a request's body.
+    fn form(&self, path: &str, action: &str) -> String {
+        let page = self.get(path);
+        let form = between(&page, &format!("class=\"action do-{action}\""), "</form>");
+        let field = |input: &str| {
+            format!("{}={}&", between(input, "name=\"", "\""), between(input, "value=\"", "\"").replace("&amp;", "%26"))
+        };
+        form.split("type=\"hidden\"").skip(1).map(field).collect::<String>() + "reason=because"
+    }
+
+    #[track_caller]
+    fn act(&self, path: &str, action: &str) {
+        let answer = self.send("POST", "act", &self.form(path, action));
+        assert!(answer.contains(" 303 ") && answer.contains(&format!("location: ./{path}\r")), "{answer}");
+    }
+}
+
+impl Drop for Dashboard {
+    fn drop(&mut self) {
+        let _ = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
+
+const GROUP: &str = "rollout?group=web.default";
+
+#[test]
+fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
+    let mut site = Site::running(3, "", "", &[]);
+    site.release("web", 2, "", &[("install", "[ $ROLLCALL_NODE != node-2 ] || exit 1")]);
+    site.group("web", "approval_required = true\ncanary = 1\nauto_promote = false\nmax_unavailable = 2");
+    let (ann, bob) = (Dashboard::of(&site, "ann"), Dashboard::of(&site, "bob"));
+    let start = |site: &Site| {
+        site.cli(&format!("rollout start web.default --to {} --actor ann", ident("web", 2))).trim().to_owned()
+    };
+    let denied = start(&site);
+    assert_eq!([ann.actions(GROUP), bob.actions("")], [vec!["deny", "stop"], vec!["approve", "deny", "stop"]]);
+    bob.act("", "deny");
+    site.until_status(&denied, "denied");
+
+    let id = start(&site);
+    bob.act(GROUP, "approve");
+    site.until_status(&id, "awaiting_promotion");
+    assert_eq!(ann.actions(GROUP), ["pause", "promote", "abort", "stop"]);
+    let (old_pause, old_promote) = (ann.form(GROUP, "pause"), ann.form(GROUP, "promote"));
+    bob.act(GROUP, "pause");
+    bob.act(GROUP, "resume");
+    assert_mentions(
+        &ann.send("POST", "act", &old_promote),
+        &[" 409 ", "Not done: rollcall rollout promote", "--reason because"],
+    );
+    assert_mentions(&ann.send("POST", "act", &old_pause), &[" 303 "]);
+    ann.act(GROUP, "resume");
+    ann.act(GROUP, "promote");
+    site.until_status(&id, "paused");
+    assert_eq!(ann.actions(GROUP), ["retry", "abort", "skip", "stop"]);
+    ann.act("node?name=node-2", "retry");
+    site.until_status(&id, "paused");
+    ann.act(GROUP, "skip");
+    site.until_status(&id, "succeeded");
+    assert_mentions(&ann.get(GROUP), &["<strong>bob</strong></td><td>approve</td>", "<td>skip <a", "because"]);
+
+    for (action, offered) in
+        [("hold", ["release", "out"]), ("out", ["release", "in"]), ("release", ["hold", "in"]), ("in", ["hold", "out"])]
+    {
+        ann.act("node?name=node-1", action);
+        assert_eq!(ann.actions("node?name=node-1"), offered);
+    }
+    assert_eq!(
+        (&site.events("node_taken_out")[0]["actor"], &site.events("node_held")[0]["reason"]),
+        (&"ann".into(), &"because".into())
+    );
+    assert_eq!(ann.actions(&format!("rollout?id={denied}")), [""; 0]);
+    ann.act(GROUP, "undo");
+    assert_eq!(site.status("web.default")["target"], ident("web", 1));
+}
+
+#[test]
+fn filters_are_in_the_url_and_a_peer_takes_no_action() {
+    let site = Site::running(2, "", "", &[]);
+    site.cli("node hold node-2 --actor ann --reason fan");
+    (0..120).for_each(|number| drop(site.cli(&format!("channel create c{number}"))));
+    let page = |path: &str| get(&site.peers.machines[0], path);
+    for (path, shown, hidden) in [
+        ("/nodes?condition=HELD", "node-2", "node-1"),
+        ("/nodes?name=+NODE-1&group=web.default&from=99", "node-1", "node-2"),
+        ("/rollout?group=web.default&standing=held", "name=node-2\">node-2</a><span", "name=node-1\">node-1</a><span"),
+        ("/history?node=node-2&people=yes", "fan", "joined"),
+        ("/history?kind=channel+created", "c119 created", "c19 created"),
+        ("/node?name=node-2", "ann holds it: fan", "<form method"),
+        ("/node?name=%3Cb%3E", " 404 ", "<b>"),
+        ("/nodes?condition=odd", "none of away, unhealthy", "node-1"),
+    ] {
+        let html = page(path);
+        assert!(html.contains(shown) && !html.contains(hidden), "{path}: {html}");
+        assert_mentions(&html, &["content-security-policy: default-src 'none'; script-src 'self'"]);
+    }
+    let newest = page("/history?kind=channel_created");
+    let older = page(&format!("/history?{}", between(&newest, "href=\"./history?", "\">Older").replace("&amp;", "&")));
+    assert_eq!([newest, older].map(|html| html.matches(" created</td>").count()), [100, 20]);
+
+    let mut connection = TcpStream::connect(&site.peers.machines[0].http).unwrap();
+    let body = "action=release&node=node-2&revision=999";
+    write!(connection, "POST /act HTTP/1.0\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+    assert_mentions(&std::io::read_to_string(connection).unwrap(), &[" 403 ", "read-only"]);
+}

@@ -1,0 +1,4 @@
+//! The page: in a browser, and over plain HTTP as a browser without scripts uses it.
+
+mod browser;
+mod forms;

@@ -1,0 +1,23 @@
+# shellcheck shell=bash
+# What the tests and the linters of the web page need. The page itself needs none of it.
+
+NODE_MODULES=jepsen/browser/node_modules
+
+need_node_modules() {
+    need_tool node nodejs
+    need_tool npm npm
+    if ! cmp -s jepsen/browser/package-lock.json $NODE_MODULES/installed.json; then
+        installers+=(install_node_modules)
+        installer_descriptions+=("Playwright, axe-core, the library of Standard Webhooks, Biome and TypeScript, in $NODE_MODULES")
+    fi
+}
+
+install_node_modules() {
+    npm ci --prefix jepsen/browser --cache "$TOOLS/npm" --ignore-scripts --no-audit --no-fund --silent
+    cp jepsen/browser/package-lock.json $NODE_MODULES/installed.json
+}
+
+# The tests find Chromium on the PATH, or where CHROMIUM says.
+need_browser() {
+    [ -n "${CHROMIUM:-}" ] || need_tool chromium chromium
+}
