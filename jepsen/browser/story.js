@@ -54,6 +54,7 @@ await sees(vic.locator(".needs"), "It is paused");
 for (const view of [`rollout?id=${bad}`, "node?name=node-2", "nodes", "history", ""]) {
   await vic.goto(new URL(`./${view}`, vic.url()).href);
   assert.equal(await vic.locator("form[method=post]").count(), 0, view);
+  if (view === "nodes") await sees(vic.getByRole("row").filter({ hasText: "node-2" }), "failed");
   if (/^(node|history)/.test(view)) await inspect(vic, `${view.split("?")[0]}-failed`);
 }
 const form = { action: "abort", rollout: bad, revision: "999999" };
@@ -122,22 +123,21 @@ await sees(bob.getByRole("row").filter({ hasText: peer.trim() }), "unreachable")
 
 // The receivers have got every message, in order.
 const verifier = new Webhook(signingKey);
-const messages = await signed.atLeast(5);
+const messages = await signed.atLeast(4);
 const events = messages.map(
   ({ body, headers }) => /** @type {{ type: string, data: Record<string, string> }} */ (verifier.verify(body, headers)),
 );
 assert.deepEqual(
   events.map(({ type, data }) => `${type} ${data.rollout_id} ${data.status}`),
   [
-    `rollcall.failed ${bad} paused`,
     `rollcall.paused ${bad} paused`,
     `rollcall.finished ${bad} rolled_back`,
     `rollcall.needs_approval ${good} awaiting_approval`,
     `rollcall.finished ${good} succeeded`,
   ],
 );
-assert.match(events[1].data.cause, /^node-2 has failed: hook_failed/);
-assert.equal(events[1].data.command, `rollcall rollout retry ${bad}`);
+assert.match(events[0].data.cause, /^node-2 has failed: hook_failed.* disk full$/);
+assert.equal(events[0].data.command, `rollcall rollout retry ${bad}`);
 assert.throws(() => verifier.verify(messages[0].body.replace("node-2", "node-1"), messages[0].headers));
 const { text } = JSON.parse((await slack.atLeast(1))[0].body);
 assert.match(text, new RegExp(`&lt;!channel&gt;.*\\nNext: run .rollcall rollout approve ${good}`));

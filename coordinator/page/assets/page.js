@@ -4,6 +4,8 @@
 const OLD_AFTER_MS = 5000;
 /** After this silence the connection is opened again, because a network can lose it without closing it. */
 const RECONNECT_AFTER_MS = 15000;
+/** A success is shown for this long, so that it does not stand above later news. */
+const DONE_FOR_MS = 20000;
 
 const main = /** @type {HTMLElement} */ (document.getElementById("main"));
 const age = /** @type {HTMLElement} */ (document.getElementById("age"));
@@ -14,6 +16,7 @@ let source;
 let heardAt = Date.now();
 let connectedAt = 0;
 let problem = "";
+let doneAt = 0;
 /** @type {Set<HTMLFormElement>} */
 const submitting = new Set();
 
@@ -112,6 +115,7 @@ async function submit(form) {
   submitting.delete(form);
   outcome.className = isDone ? "note good" : "note bad";
   if (isDone) {
+    doneAt = Date.now();
     form.reset();
     showCommand(form);
     form.closest("details")?.removeAttribute("open");
@@ -140,6 +144,7 @@ main.addEventListener("click", (event) => {
 });
 document.addEventListener("visibilitychange", connect);
 setInterval(() => {
+  if (outcome.classList.contains("good") && Date.now() - doneAt > DONE_FOR_MS) outcome.textContent = "";
   if (!source) return;
   showAge();
   if (Date.now() - Math.max(heardAt, connectedAt) > RECONNECT_AFTER_MS) connect();

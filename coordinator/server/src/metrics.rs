@@ -195,7 +195,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
         durations.values.push((vec![name()], seconds(until.since(rollout.started_at.cluster_time))));
         let Some(on) = rollout.waiting.as_ref().filter(|_| rollout.is_active()) else { continue };
         waiting.values.push((vec![name(), ("reason", on.on.name().to_owned())], 1));
-        blocked.values.push((vec![name()], i64::from(on.on.is_blocked())));
+        blocked.values.push((vec![name()], i64::from(rollout.is_stuck(state))));
         if rollout.status == RolloutStatus::Paused {
             paused.values.push((vec![name()], seconds(now.since(on.since.cluster_time))));
         }

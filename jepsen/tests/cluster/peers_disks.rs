@@ -164,7 +164,7 @@ fn leader_without_a_majority_does_not_report_itself_as_leader() {
         [
             metric(machine, "rollcall_is_leader") == 1,
             status["condition"] == "serving",
-            get(machine, "/").contains("<td>leader"),
+            get(machine, "/").contains("</span>leader</span>"),
         ]
     };
     assert_eq!(claims(&peers), [true; 3]);

@@ -106,10 +106,13 @@ fn doctor_tables_list_every_check() {
     let lists = source.split("const CHECKS: [").skip(1).map(|rest| rest.split_once("];").unwrap().0);
     let entries = lists.flat_map(|list| list.lines().skip(1));
     let names = entries.filter_map(|entry| entry.split(|c| !is_name_character(c)).find(|word| !word.is_empty()));
-    // One function makes all findings about releases, so it has no list.
+    // One function makes all findings about releases, so it has no list. The same holds for receivers.
     let releases = tree::read("coordinator/server/src/doctor/releases.rs");
     let of_releases = releases.split("finding(Severity::").skip(1).filter_map(|call| call.split('"').nth(1));
-    assert_lists("docs/monitoring.md", &["Checks of groups and nodes", "Checks of peers"], names.chain(of_releases));
+    let receivers = tree::read("coordinator/server/src/doctor/receivers.rs");
+    let of_receivers = receivers.split("check: \"").skip(1).filter_map(|rest| rest.split('"').next());
+    let names = names.chain(of_releases).chain(of_receivers);
+    assert_lists("docs/monitoring.md", &["Checks of groups and nodes", "Checks of peers"], names);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use rollcall_proto::v1;
 use rollcall_tls::secret_input::read_secret;
 
 use crate::app::App;
-use crate::args::{ListArgs, WriteArgs};
+use crate::args::{ListArgs, WriteArgs, parse_group};
 use crate::client::{notifications, read_options};
 use crate::commands::access::pattern;
 use crate::commands::access::secret_output::OutArgs;
@@ -64,7 +64,7 @@ pub struct AddArgs {
     #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = ["json", "slack"])]
     format: Option<String>,
     /// Groups that it hears of; * matches any text [default: all]
-    #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = pattern)]
+    #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = group_pattern)]
     groups: Vec<String>,
     /// Any of needs_approval, paused, blocked, failed, stuck_lock, finished [default: all]
     #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
@@ -114,8 +114,11 @@ async fn add(args: AddArgs, app: &App) -> Outcome {
     let (kinds, options) =
         (kinds.into_iter().filter(|kind| !kind.trim().is_empty()).collect(), Some(write.into_wire()));
     let request = v1::AddReceiverRequest { name: name.clone(), format, url, signing_key, groups, kinds, options };
-    let revision =
-        app.client.call(request, async |channel, request| notifications(channel).add(request).await).await?.revision;
+    let v1::ReceiverChanged { revision, unmatched_groups } =
+        app.client.call(request, async |channel, request| notifications(channel).add(request).await).await?;
+    for pattern in unmatched_groups {
+        app.output.note(&format!("warning: no group matches {pattern:?}; `rollcall group list` shows their names"));
+    }
     let added = format!("receiver {name} added at revision {revision}; `rollcall notify test {name}` tries it");
     let file = match (new_key, file) {
         (Some(key), None) => {
@@ -128,6 +131,11 @@ async fn add(args: AddArgs, app: &App) -> Outcome {
     };
     let line = file.as_ref().map_or_else(|| added.clone(), |file| format!("{added}\nits signing key is in {file}"));
     app.output.show_change(&serde_json::json!({ "revision": revision, "file": file }), &line).map(|()| Exit::Done)
+}
+
+/// As in other commands, `redis` stands for `redis.default`.
+fn group_pattern(text: &str) -> Result<String, &'static str> {
+    pattern(text).map(|pattern| parse_group(&pattern).map_or(pattern, |group| group.to_string()))
 }
 
 /// A key in the form that the libraries of Standard Webhooks take.

@@ -54,8 +54,12 @@ pub fn duration(ms: u64) -> String {
 
 /// How long ago a moment was. After the first minute it changes only once a minute.
 pub fn age(now: Option<v1::Moment>, since: Option<v1::Moment>) -> String {
-    let ms = now.zip(since).map_or(0, |(now, since)| now.cluster_time_ms.saturating_sub(since.cluster_time_ms));
+    let ms = lasted_ms(now, since);
     duration((ms - ms % if ms < 60_000 { 1_000 } else { 60_000 }).max(1_000))
+}
+
+pub fn lasted_ms(now: Option<v1::Moment>, since: Option<v1::Moment>) -> u64 {
+    now.zip(since).map_or(0, |(now, since)| now.cluster_time_ms.saturating_sub(since.cluster_time_ms))
 }
 
 /// A time in UTC, as the CLI and the logs show it.
@@ -98,6 +102,11 @@ pub fn badge(word: &str) -> Markup {
 pub fn status(rollout: &v1::Rollout) -> String {
     let is_blocked = rollout.waiting_on.as_ref().is_some_and(|on| on.blocked);
     if is_blocked { "blocked".to_owned() } else { rollout.status().short_name() }
+}
+
+/// Like [`status`], for the rollout of a group's summary, which also knows of holds and freezes without an end.
+pub fn status_in(group: &v1::GroupSummary, rollout: &v1::Rollout) -> String {
+    if group.needs == "blocked" && rollout.ended_at.is_none() { group.needs.clone() } else { status(rollout) }
 }
 
 /// `update to 1.2`, or `restart`.

@@ -5,6 +5,7 @@ use rollcall_proto::{ShortName as _, v1};
 
 use super::{Drawn, Input};
 use crate::parts::filters;
+use crate::parts::timeline::phase_badge;
 use crate::parts::words::{advice, badge, brief, counted, group_link, node_link, version};
 use crate::route::ViewName;
 
@@ -31,7 +32,7 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
         } @else {
             table {
                 thead { tr { th { "Node" } th { "State" } th { "Services" } th { "Labels" } } }
-                tbody { @for node in &content.nodes { (row(node)) } }
+                tbody { @for node in &content.nodes { (row(node, content.get_phases(&node.node_id))) } }
             }
         }
         (filters::pager(content.range, route))
@@ -39,11 +40,11 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
     Drawn { title: "Nodes".to_owned(), headline, parts: vec![("list", list)] }
 }
 
-fn row(node: &v1::Node) -> Markup {
+fn row(node: &v1::Node, phase: Option<v1::Phase>) -> Markup {
     html! {
         tr id={ "node-" (node.node_id) } {
             td { (node_link(&node.name)) }
-            td { (state(node)) }
+            td { (state(node)) @if let Some(phase) = phase { " " (phase_badge(phase)) } }
             td.main {
                 @for service in node.services.iter().take(MAX_SERVICES) {
                     @let member = service.member.clone().unwrap_or_default();

@@ -5,7 +5,9 @@ use rollcall_proto::v1;
 
 use super::{Drawn, Input};
 use crate::parts::chain::{explanation, sentence};
-use crate::parts::words::{advice, badge, brief, group_link, node_link, plain, purpose, rollout_link, status, subject};
+use crate::parts::words::{
+    advice, badge, brief, group_link, node_link, plain, purpose, rollout_link, status_in, subject,
+};
 use crate::parts::{bar, filters};
 use crate::route::ViewName;
 
@@ -59,7 +61,7 @@ fn heading(group: &v1::GroupSummary) -> Markup {
         h3 {
             (group_link(&group.name))
             @if let Some(rollout) = &group.rollout {
-                " " (badge(&status(rollout))) " " span.soft { (rollout_link(&rollout.rollout_id)) " " (purpose(rollout)) }
+                " " (badge(&status_in(group, rollout))) " " span.soft { (rollout_link(&rollout.rollout_id)) " " (purpose(rollout)) }
             }
         }
     }
@@ -155,6 +157,7 @@ fn peers(peers: &[v1::Peer]) -> Markup {
     let is_known = peers.iter().any(|peer| peer.leader && peer.reachable);
     html! {
         h2 { "Peers" }
+        @if !is_known { p.note.warn { "This peer knows no leader, so it can't tell which peers are up." } }
         table {
             thead { tr { th { "Peer" } th { "Role" } th { "Address" } th { "Version" } } }
             tbody {

@@ -8,7 +8,7 @@ use super::{Drawn, Input};
 use crate::parts::chain::explanation;
 use crate::parts::timeline::{failure, phase_badge, timeline};
 use crate::parts::words::{
-    badge, brief, moment, node_link, plain, purpose, rollout_link, spaced, status, tone_of, version,
+    badge, brief, moment, node_link, plain, purpose, rollout_link, spaced, status, status_in, tone_of, version,
 };
 use crate::parts::{bar, filters};
 use crate::route::{Route, ViewName};
@@ -18,7 +18,7 @@ const STANDINGS: [&str; 9] = ["healthy", "updating", "queued", "outdated", "new"
 pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Drawn {
     let group = content.group.clone().unwrap_or_default();
     let title = match &group.rollout {
-        Some(rollout) => format!("{} {}: {}", group.name, rollout.rollout_id, spaced(&status(rollout))),
+        Some(rollout) => format!("{} {}: {}", group.name, rollout.rollout_id, spaced(&status_in(&group, rollout))),
         None => group.name.clone(),
     };
     let parts = vec![
@@ -37,7 +37,7 @@ fn head(input: &Input<'_>, group: &v1::GroupSummary, content: &v1::RolloutView) 
         .first()
         .filter(|latest| group.rollout.as_ref().is_some_and(|it| it.rollout_id != latest.rollout_id));
     html! {
-        h1 { (group.name) @if let Some(rollout) = &group.rollout { " " (badge(&status(rollout))) } }
+        h1 { (group.name) @if let Some(rollout) = &group.rollout { " " (badge(&status_in(group, rollout))) } }
         @if let Some(rollout) = &group.rollout {
             p.soft.subtitle {
                 (rollout.rollout_id) ": " (spaced(&rollout.kind)) " · " code { (rollout.target) }

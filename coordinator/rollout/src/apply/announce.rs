@@ -10,7 +10,7 @@ use crate::lock::LONG_LOCK;
 use crate::notify::Told;
 use crate::{
     Cause, DeadlineKey, Event, Lock, LockChange, Map, Notice, NoticeKind, PauseCause, Phase, Reason, Rollout,
-    RolloutFacts, RolloutKind, RolloutStatus, State, Topic,
+    RolloutFacts, RolloutKind, RolloutStatus, State, Topic, WaitingOn,
 };
 
 /// The parts of the state that are compared. They are empty while there is no receiver.
@@ -85,25 +85,26 @@ impl Transition<'_> {
         let is_steered = earlier.is_none_or(|earlier| earlier.decisions.last() != rollout.decisions.last());
         let mut told =
             self.state.notifications.told.get(&rollout.id).copied().filter(|_| !is_steered).unwrap_or_default();
+        let new_status = self.new_status_of(earlier, rollout);
         if let Some(facts) = self.failure_in(earlier, rollout).filter(|_| !told.has_failed) {
             told.has_failed = true;
-            self.tell(NoticeKind::Failed, rollout, facts);
+            // The message about the pause names the failure too.
+            let same_news = new_status.as_ref().map(|(kind, _)| *kind).filter(|kind| *kind == NoticeKind::Paused);
+            self.queue_notice_unless(same_news, notice(NoticeKind::Failed, rollout, facts));
         }
-        if let Some((kind, facts)) = self.new_status_of(earlier, rollout) {
-            self.tell(kind, rollout, facts);
+        if let Some((kind, facts)) = new_status {
+            self.queue_notice(notice(kind, rollout, facts));
         }
-        let is_blocked = rollout.waiting.as_ref().is_some_and(|waiting| waiting.on.is_blocked());
+        if awaits_next(rollout) && !earlier.is_some_and(awaits_next) {
+            self.queue_notice(notice(NoticeKind::NeedsApproval, rollout, facts_of(rollout)));
+        }
+        let is_blocked = rollout.is_stuck(self.state);
         if is_blocked && !told.is_blocked {
-            self.tell(NoticeKind::Blocked, rollout, facts_of(rollout));
+            self.queue_notice(notice(NoticeKind::Blocked, rollout, facts_of(rollout)));
         }
         // A check that fails, is repeated and fails again is one block. Only a step ends it.
         told.is_blocked = is_blocked || (told.is_blocked && rollout.in_flight.is_empty());
         Some(told).filter(|told| rollout.is_active() && *told != Told::default())
-    }
-
-    fn tell(&mut self, kind: NoticeKind, rollout: &Rollout, facts: RolloutFacts) {
-        let (groups, topic) = (vec![rollout.group.clone()], Topic::Rollout(Box::new(facts)));
-        self.queue_notice(Notice { kind, groups, topic });
     }
 
     /// This entry's failure that no further attempt will repair by itself.
@@ -112,8 +113,10 @@ impl Transition<'_> {
         let mut own = self.events.iter().filter(|event| event.rollout() == Some(rollout.id));
         let (name, detail) = own.find_map(|event| match event {
             Event::StepFailed { reason, .. } if matches!(reason.as_str(), "turned_back" | "superseded") => None,
-            Event::StepFailed { node, name, reason, detail, .. } if turns_back || rollout.failed.contains_key(node) => {
-                Some((name, coded(reason, detail)))
+            Event::StepFailed { node, name, reason, detail, output, .. }
+                if turns_back || rollout.failed.contains_key(node) =>
+            {
+                Some((name, coded(reason, detail, output)))
             }
             Event::MemberWentBad { name, detail, .. } => Some((name, detail.clone())),
             _ => None,
@@ -155,8 +158,9 @@ impl Transition<'_> {
     }
 
     fn pause_facts(&self, earlier: Option<&Rollout>, rollout: &Rollout, cause: PauseCause) -> RolloutFacts {
-        let of_failed =
-            |node: NodeId| Some(rollout.steps[&node].failure.as_ref()?).map(|it| coded(&it.reason, &it.detail));
+        let of_failed = |node: NodeId| {
+            Some(rollout.steps[&node].failure.as_ref()?).map(|it| coded(&it.reason, &it.detail, &it.output))
+        };
         let (node, detail) = match cause {
             PauseCause::StepFailed | PauseCause::FailureRatio | PauseCause::RollbackFailed => {
                 let node = rollout.failed.keys().next().copied();
@@ -191,9 +195,19 @@ impl Transition<'_> {
     }
 }
 
-/// A failure's code, followed by its detail.
-fn coded(code: &str, detail: &Reason) -> Reason {
-    Cause::Text { text: code.to_owned() }.because(detail.causes())
+fn notice(kind: NoticeKind, rollout: &Rollout, facts: RolloutFacts) -> Notice {
+    Notice { kind, groups: vec![rollout.group.clone()], topic: Topic::Rollout(Box::new(facts)) }
+}
+
+fn awaits_next(rollout: &Rollout) -> bool {
+    rollout.in_flight.is_empty() && rollout.waiting.as_ref().is_some_and(|waiting| waiting.on == WaitingOn::Next)
+}
+
+/// A failure's code, its detail, and the last line of the hook's output.
+fn coded(code: &str, detail: &Reason, output: &str) -> Reason {
+    let text = |text: &str| Cause::Text { text: text.to_owned() };
+    let last_line = output.lines().map(str::trim).rfind(|line| !line.is_empty()).map(text);
+    text(code).because(&detail.causes().iter().cloned().chain(last_line).collect::<Vec<_>>())
 }
 
 fn facts_of(rollout: &Rollout) -> RolloutFacts {

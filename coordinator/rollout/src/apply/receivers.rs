@@ -5,8 +5,8 @@ use rollcall_ident::{Feature, UserName};
 use super::Transition;
 use crate::notify::{MAX_QUEUED, MAX_RECEIVERS};
 use crate::{
-    Event, Map, MessageId, Notice, NotifyCommand, NotifyEvent, NotifyRejection, Queued, Receiver, Rejection, Reply,
-    Subscription,
+    Event, Map, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued, Receiver,
+    Rejection, Reply, Subscription,
 };
 
 impl Transition<'_> {
@@ -83,7 +83,13 @@ impl Transition<'_> {
 
     /// Emits the notice and queues it, if any receiver wants it.
     pub(super) fn queue_notice(&mut self, notice: Notice) {
-        let wanting = self.state.receivers().iter().filter(|(_, receiver)| receiver.subscription.wants(&notice));
+        self.queue_notice_unless(None, notice);
+    }
+
+    /// Leaves out the receivers that get the same news in a message of the kind `other`.
+    pub(super) fn queue_notice_unless(&mut self, other: Option<NoticeKind>, notice: Notice) {
+        let wants = |it: &Subscription| it.wants(&notice) && other.is_none_or(|other| !it.kinds.contains(&other));
+        let wanting = self.state.receivers().iter().filter(|(_, receiver)| wants(&receiver.subscription));
         let names: Vec<UserName> = wanting.map(|(name, _)| name.clone()).collect();
         if names.is_empty() {
             return;

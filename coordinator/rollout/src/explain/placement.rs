@@ -25,6 +25,9 @@ pub(super) fn budget_advice(state: &State, on: &WaitingOn) -> String {
     let names = on.nodes();
     let mut users = names.iter().filter_map(|name| state.node_named(name));
     let guarded = users.clone().find(|node| node.out.as_ref().is_some_and(|out| !out.waives_majority));
+    if let Some(Node { name, .. }) = users.clone().find(|node| node.hold.is_some()) {
+        return format!("run `rollcall node release {name}`: a held node counts as unavailable");
+    }
     let wait = "repair these members, or wait until they recover";
     match (on, guarded) {
         // A service's own majority counts the members that are out.

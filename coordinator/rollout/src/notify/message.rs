@@ -52,6 +52,7 @@ impl Notice {
         };
         let what = match (self.kind, facts.status) {
             (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => "needs a promotion",
+            (NoticeKind::NeedsApproval, status) if status.is_moving() => "waits for a person to allow its next step",
             (NoticeKind::NeedsApproval, _) => "needs an approval",
             (NoticeKind::Paused, _) => "is paused",
             (NoticeKind::Blocked | NoticeKind::StuckLock, _) => "is blocked",
@@ -101,7 +102,11 @@ impl Notice {
             _ if facts.status == RolloutStatus::Succeeded => format!("no action needed; {status}"),
             _ if self.kind == NoticeKind::Finished => format!("see `rollcall explain {}`", self.group_names()),
             Some(rollout) if rollout.status != facts.status => {
-                format!("it is {} now; {status}", rollout.status.to_string().replace('_', " "))
+                format!("its status is now {}; {status}", rollout.status.to_string().replace('_', " "))
+            }
+            Some(rollout) if facts.pause == Some(PauseCause::ProgressDeadline) => {
+                let remedy = facts.waiting.as_ref().map(|on| format!("; first, {}", released_by(state, on, rollout)));
+                released_by(state, &waiting_on(state, rollout), rollout) + &remedy.unwrap_or_default()
             }
             Some(rollout)
                 if rollout.is_active() && (self.kind != NoticeKind::Failed || !rollout.status.is_moving()) =>

@@ -22,7 +22,7 @@ pub use message::Message;
 pub use notice::{Notice, NoticeKind, RolloutFacts, Topic};
 
 use crate::check::Findings;
-use crate::{Actor, Map, Patterns, Stamp, State};
+use crate::{Actor, Map, Node, Patterns, Rollout, Stamp, State, WaitingOn};
 
 /// BOUND: receivers. The leader runs one task for each.
 pub const MAX_RECEIVERS: usize = 64;
@@ -138,6 +138,31 @@ impl Subscription {
     }
 }
 
+impl Rollout {
+    /// Whether it is blocked, or stands at a restriction that has no end. No deadline pauses it then.
+    #[must_use]
+    pub fn is_stuck(&self, state: &State) -> bool {
+        let is_stuck = |on: &WaitingOn| on.is_blocked() || (self.in_flight.is_empty() && is_endless(state, on));
+        self.waiting.as_ref().is_some_and(|waiting| is_stuck(&waiting.on))
+    }
+}
+
+fn is_endless(state: &State, on: &WaitingOn) -> bool {
+    let is_set_aside = |node: &Node| {
+        node.hold.as_ref().is_some_and(|hold| hold.until.is_none())
+            || node.out.as_ref().is_some_and(|out| out.until.is_none())
+    };
+    match on {
+        WaitingOn::Frozen { until, .. } => until.is_none(),
+        WaitingOn::Quarantined { .. } => true,
+        WaitingOn::MachineNeeded { on, .. } => is_endless(state, on),
+        _ if on.is_about_budget() || matches!(on, WaitingOn::NodeHeld { .. }) => {
+            on.nodes().iter().filter_map(|name| state.node_named(name)).any(is_set_aside)
+        }
+        _ => false,
+    }
+}
+
 impl Receiver {
     /// Counts the first message of the queue as missed.
     pub(crate) fn miss_first(&mut self, now: Stamp) {
@@ -165,7 +190,7 @@ pub(crate) fn check_receivers(state: &State, found: &mut Findings) {
         });
     }
     for id in state.notifications.told.keys() {
-        let is_active = state.rollouts.get(id).is_some_and(crate::Rollout::is_active);
+        let is_active = state.rollouts.get(id).is_some_and(Rollout::is_active);
         found.require("I-46", is_active, || format!("receivers are still told about {id}, which has ended"));
     }
 }

@@ -1,6 +1,6 @@
 //! `NotificationService`.
 
-use rollcall_ident::{Feature, UserName};
+use rollcall_ident::{Feature, Pattern, UserName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::notification_service_server::NotificationService;
 use rollcall_rollout::{Command, NotifyCommand, NotifyRejection, Subscription};
@@ -33,8 +33,11 @@ impl NotificationService for Notifications {
         let view = self.0.read(&caller, None).await?;
         self.0.expect_feature(Feature::Notifications, "notify")?;
         let key = notify::key_for(&self.0.consensus()?, &view, &name).await?;
+        let is_unmatched = |pattern: &&Pattern| !view.state.groups().keys().any(|it| pattern.matches(it.as_str()));
+        let unmatched_groups = groups.0.iter().filter(is_unmatched).map(ToString::to_string).collect();
         let subscription = Subscription { format, groups, kinds, key: key.id, sealed: destination.seal(&key, &name) };
-        self.write(&caller, options, NotifyCommand::Add { name, subscription }).await
+        let changed = self.write(&caller, options, NotifyCommand::Add { name, subscription }).await?;
+        Ok(changed.map(|changed| v1::ReceiverChanged { unmatched_groups, ..changed }))
     }
 
     async fn remove(&self, request: Request<v1::RemoveReceiverRequest>) -> Changed {
@@ -75,6 +78,6 @@ impl NotificationService for Notifications {
 impl Notifications {
     async fn write(&self, caller: &Caller, options: Option<v1::WriteOptions>, command: NotifyCommand) -> Changed {
         let written = self.0.write(caller, options, Command::Notify(Box::new(command))).await?;
-        Ok(Response::new(v1::ReceiverChanged { revision: written.revision.0 }))
+        Ok(Response::new(v1::ReceiverChanged { revision: written.revision.0, unmatched_groups: Vec::new() }))
     }
 }

@@ -17,7 +17,7 @@ mod sample;
 
 use std::sync::Arc;
 
-use rollcall_ident::ClusterTime;
+use rollcall_ident::{ClusterTime, GroupName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::view::Content;
 use rollcall_proto::v1::view_request::Query;
@@ -114,7 +114,9 @@ impl Reader {
                 overview.doctor = self.sources.checks.latest(&self.consensus, self.api.clock(), is_first).await;
                 return Ok(());
             }
-            (Content::History(found), Query::History(filter)) => (filter.clone(), found),
+            (Content::History(found), Query::History(filter)) => {
+                (v1::HistoryQuery { group: group_named(&sample.view.state, &filter.group), ..filter.clone() }, found)
+            }
             (Content::Node(v1::NodeView { node: Some(node), history, .. }), _) => {
                 (v1::HistoryQuery { node: node.node_id.clone(), ..Default::default() }, history.get_or_insert_default())
             }
@@ -159,10 +161,23 @@ fn page_of<T>(items: Vec<T>, from: u32, size: usize) -> (Vec<T>, Option<v1::Rang
     (items.into_iter().skip(from).take(size).collect(), Some(range))
 }
 
-/// Whether `text` contains `part`, whatever the case of either.
+/// Whether `text` contains `part`, whatever the case of either. In `part`, `*` stands for any text.
 fn contains(text: &str, part: &str) -> bool {
-    let part = part.trim().as_bytes();
-    part.is_empty() || text.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part))
+    let mut pieces = part.trim().as_bytes().split(|byte| *byte == b'*').filter(|piece| !piece.is_empty());
+    let found = pieces.try_fold(text.as_bytes(), |rest, piece| {
+        let start = rest.windows(piece.len()).position(|window| window.eq_ignore_ascii_case(piece))?;
+        Some(&rest[start + piece.len()..])
+    });
+    found.is_some()
+}
+
+/// The name of the group that a person means by `typed`: in any case, and with or without `.default`.
+fn group_named(state: &State, typed: &str) -> String {
+    let (typed, long) = (typed.trim(), format!("{}.default", typed.trim()));
+    let names = || state.groups().keys().map(GroupName::as_str);
+    let similar = || names().find(|name| name.eq_ignore_ascii_case(typed) || name.eq_ignore_ascii_case(&long));
+    let unknown = if typed.is_empty() || typed.contains('.') { typed } else { &long };
+    names().find(|name| *name == typed).or_else(similar).unwrap_or(unknown).to_owned()
 }
 
 fn count(count: usize) -> u32 {

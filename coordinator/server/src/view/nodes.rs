@@ -2,12 +2,12 @@
 
 use rollcall_ident::{GroupName, NodeId, NodeName};
 use rollcall_proto::v1;
-use rollcall_rollout::{Health, Node, Subject, explain};
+use rollcall_rollout::{Health, Node, Phase, Subject, explain};
 use tonic::Status;
 
 use super::census::MAX_LINKS;
 use super::rollout::choice;
-use super::{Context, contains, page_of};
+use super::{Context, contains, group_named, page_of};
 use crate::convert;
 use crate::services::find_node;
 
@@ -39,7 +39,7 @@ impl Condition {
 
 impl Context<'_> {
     pub(super) fn nodes(&self, query: &v1::NodesQuery) -> Result<v1::NodesView, Status> {
-        let group = convert::optional::<GroupName>("group", query.group.trim())?;
+        let group = convert::optional::<GroupName>("group", &group_named(self.state, &query.group))?;
         let condition = choice::<Condition>("condition", &query.condition)?;
         let node = |id: &NodeId| &self.state.nodes()[id];
         let passes = |(name, id): &&(NodeName, NodeId)| {
@@ -48,7 +48,13 @@ impl Context<'_> {
                 && condition.is_none_or(|condition| condition.holds_for(node(id)))
         };
         let (nodes, range) = page_of(self.census.nodes(self.state).iter().filter(passes).collect(), query.from, NODES);
+        let phase = |id: &NodeId| {
+            let steps = node(id).services.keys().filter_map(|group| self.state.active_rollout(group)?.steps.get(id));
+            let phases = steps.map(|step| step.phase).filter(|phase| phase.holds_token() || *phase == Phase::Failed);
+            Some((id.to_string(), convert::phase(phases.max_by_key(|phase| phase.holds_token())?).into()))
+        };
         Ok(v1::NodesView {
+            phases: nodes.iter().filter_map(|(_, id)| phase(id)).collect(),
             nodes: nodes.into_iter().map(|(_, id)| convert::node(self.state, node(id))).collect(),
             range,
         })

@@ -75,7 +75,7 @@ fn needs(state: &State, group: &Group) -> Option<&'static str> {
         (RolloutStatus::AwaitingPromotion, _) => Some("promotion"),
         (RolloutStatus::Paused, _) => Some("paused"),
         (_, Some(WaitingOn::Next)) => Some("next"),
-        (_, on) => on.is_some_and(WaitingOn::is_blocked).then_some("blocked"),
+        _ => rollout.is_stuck(state).then_some("blocked"),
     };
     state.active_rollout(&group.name).and_then(of_rollout).or(group.proposed_assignment.as_ref().map(|_| "adoption"))
 }

@@ -10,7 +10,7 @@ use tonic::Status;
 
 use super::actions::node_of;
 use super::census::{Arrangement, MAX_LINKS, Member, Standing};
-use super::{Context, contains, page_of};
+use super::{Context, contains, group_named, page_of};
 use crate::convert::{self, FieldError};
 
 /// BOUND: these keep the page below 200 KiB. A failure has up to 4 KiB of output.
@@ -58,7 +58,7 @@ impl Context<'_> {
                 (rollout.ok_or_else(|| convert::refused(&Rejection::UnknownRollout(id)))?.group.clone(), rollout)
             }
             None => {
-                let name: GroupName = convert::required("group", query.group.trim())?;
+                let name: GroupName = convert::required("group", &group_named(self.state, &query.group))?;
                 let latest = self.state.latest_rollout(&name);
                 (name, latest)
             }

@@ -158,8 +158,8 @@ async fn the_status_page_shows_what_people_have_set_and_why() {
     let bad = v1::QuarantineRequest { ident: crate::app_support::agent::R2.to_owned(), options };
     peer.channels().await.add_quarantine(bad).await.unwrap();
     let page = get(peer, "/").await.1;
-    let freeze = format!("freeze {id} of all groups<td>alice<td>&lt;year end&gt;");
-    for row in [freeze.as_str(), "acme/web/2.0.0/20260201000000 in quarantine<td>alice"] {
+    let freeze = format!("freeze {id} of all groups</td><td>alice</td><td>&lt;year end&gt;");
+    for row in [freeze.as_str(), "acme/web/2.0.0/20260201000000 in quarantine</td><td>alice"] {
         assert!(page.contains(row), "{row} isn't in {page}");
     }
 }

@@ -149,6 +149,9 @@ fn open_cluster_needs_the_same_key_file_on_every_peer() {
     assert_refused(&try_add(&Site::new(), "ops", &url), &["notify_key_file", "openssl rand"]);
     let site = open_site(3, &[]);
     let set_key = |text: &str| write_private(&site.path("key-2"), &text.repeat(32)).unwrap();
+    let warnings = crate::support::stderr(&try_add(&site, "dev --format slack --groups web,wbe.*", &url));
+    assert!(warnings.contains("no group matches \"wbe.*\"") && !warnings.contains("\"web"), "{warnings}");
+    site.cli("notify remove dev");
     set_key("x");
     assert_refused(&try_add(&site, "ops", &url), &["lacks the key"]);
     set_key("k");

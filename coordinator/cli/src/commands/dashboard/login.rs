@@ -13,7 +13,8 @@ use rollcall_page::{SECURITY_HEADERS, Site};
 use uuid::Uuid;
 
 const OTHER_SITE: &str = "Requests from other sites are refused. Paste the link into the address bar.\n";
-const NOT_ADMITTED: &str = "This link is wrong or was used. Run `rollcall dashboard` for a new one.\n";
+const NOT_ADMITTED: &str = "This link is wrong or was used. Run `rollcall dashboard` for a new one.\n\
+                            If this browser has used it, the page is in the browser's history.\n";
 
 pub struct Login {
     /// The query of the link.
