@@ -6,7 +6,7 @@ NODE_MODULES=jepsen/browser/node_modules
 need_node_modules() {
     need_tool node nodejs
     need_tool npm npm
-    if ! cmp -s jepsen/browser/package-lock.json $NODE_MODULES/installed.json; then
+    if ! cmp -s jepsen/browser/package-lock.json "$NODE_MODULES/installed.json"; then
         installers+=(install_node_modules)
         installer_descriptions+=("Playwright, axe-core, the library of Standard Webhooks, Biome and TypeScript, in $NODE_MODULES")
     fi
@@ -14,7 +14,7 @@ need_node_modules() {
 
 install_node_modules() {
     npm ci --prefix jepsen/browser --cache "$TOOLS/npm" --ignore-scripts --no-audit --no-fund --silent
-    cp jepsen/browser/package-lock.json $NODE_MODULES/installed.json
+    cp jepsen/browser/package-lock.json "$NODE_MODULES/installed.json"
 }
 
 # The tests find Chromium on the PATH, or where CHROMIUM says.
