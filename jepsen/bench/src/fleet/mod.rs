@@ -9,7 +9,7 @@ mod stream;
 mod trust;
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -51,6 +51,7 @@ struct Shared {
     open: watch::Sender<usize>,
     answered: AtomicU64,
     refused: AtomicU64,
+    expects_pauses: AtomicBool,
     /// The number of finished steps. `finished_at` is the revision of the latest.
     finished: watch::Sender<usize>,
     finished_at: AtomicU64,
@@ -156,6 +157,11 @@ impl Fleet {
         self.shared.answered.load(Ordering::SeqCst)
     }
 
+    /// Stops counting the refusals of reports on cancelled steps, which a pause causes.
+    pub fn expect_pauses(&self) {
+        self.shared.expects_pauses.store(true, Ordering::SeqCst);
+    }
+
     /// Fails if any report was refused.
     pub fn ensure_nothing_refused(&self) -> Result<()> {
         match self.shared.refused.load(Ordering::SeqCst) {
@@ -180,6 +186,9 @@ impl Drop for Fleet {
 
 impl Shared {
     fn note_refusal(&self, refusal: &str) {
+        if refusal == "stale_fence" && self.expects_pauses.load(Ordering::SeqCst) {
+            return;
+        }
         self.refused.fetch_add(1, Ordering::SeqCst);
         *self.refusals.lock().unwrap_or_else(PoisonError::into_inner).entry(refusal.to_owned()).or_default() += 1;
     }

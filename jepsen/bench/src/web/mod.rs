@@ -39,6 +39,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let (nodes, limit) = if quick { (1_000, 5) } else { (NODES, 100) };
     let mut group = start_group(&Placement::shards(nodes)).await?;
     apply_budget(&group, limit, "1").await?;
+    group.fleet.expect_pauses();
     let mut rows = sample_first_rollout(&mut group).await.context("the views and the changes")?;
     rows.extend(compare_rollouts(&mut group).await.context("the rollouts with and without pages")?);
     Ok(Findings { rows })
