@@ -100,6 +100,7 @@ const policy = "[group]\nname = 'web.default'\n[policy]\napproval_required = tru
 writeFileSync(`${setting.folder}/approval.toml`, policy);
 await asAnn("group", "apply", "-f", `${setting.folder}/approval.toml`);
 await ann.goto(`${home}rollout?group=web.default`);
+await vic.goto(new URL("./node?name=node-1", vic.url()).href);
 const good = await start(3);
 await hasStatus(ann, "awaiting approval");
 assert.deepEqual(await buttons(ann), ["Deny", "Stop"]);
@@ -109,6 +110,9 @@ await bob.locator(".do-approve summary").click();
 await bob.locator(".do-approve").getByLabel("Reason").fill(hostile);
 await bob.getByRole("button", { name: `Approve ${good}` }).click();
 await sees(bob.locator("#outcome"), "Done: ");
+
+// The open view of a node gets its new events.
+await sees(vic.locator(".events"), `node-1 got the token of ${good}`);
 
 // Both pages use the leader, which dies in the middle of the rollout.
 await sees(ann.locator(".member").filter({ hasText: "node-2" }), "installing");

@@ -101,7 +101,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     }
 
     /// The keys whose values differ in `newer`, with both values. Shared subtrees are skipped.
-    pub(crate) fn changes<'a>(
+    pub fn changes<'a>(
         &'a self,
         newer: &'a Self,
     ) -> impl Iterator<Item = (&'a K, Option<&'a V>, Option<&'a V>)> + use<'a, K, V>

@@ -16,7 +16,7 @@ use crate::{convert, doctor};
 /// The pause between two runs is this many times the duration of one, within the two limits.
 const PAUSE_FACTOR: u32 = 100;
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const LONGEST_PAUSE: Duration = Duration::from_mins(2);
 
 /// The pause while the state does not change. Peers and disks still can.
 const IDLE_PAUSE: Duration = Duration::from_secs(10);

@@ -62,6 +62,13 @@ impl Search {
         })
     }
 
+    /// Takes the revisions after `from`, up to `to`, as searched, if all before them are.
+    pub fn skip(&mut self, from: Revision, to: Revision) {
+        if let Some((_, up_to)) = self.searched.as_mut().filter(|(_, up_to)| *up_to >= from.0) {
+            *up_to = to.0.max(*up_to);
+        }
+    }
+
     /// The newest matches up to `revision`.
     pub async fn up_to(&mut self, history: &History, revision: Revision) -> Result<v1::HistoryView, Status> {
         // The history lags slightly behind the state.

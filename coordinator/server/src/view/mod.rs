@@ -78,7 +78,7 @@ impl Reader {
             None => self.sources.samples.now(&self.consensus).await,
             Some(last) => self.sources.samples.after(&self.consensus, last).await,
         };
-        let is_first = self.last.replace(sample.clone()).is_none();
+        let earlier = self.last.replace(sample.clone());
         let (state, caller) = (&sample.view.state, self.offers.caller());
         self.api.confirm(caller, state)?;
         let now = self.api.now(&self.consensus, &sample.view);
@@ -89,7 +89,7 @@ impl Reader {
             context.content(&query)
         });
         let mut content = building.await.map_err(|error| Status::internal(format!("the view failed: {error}")))??;
-        self.add_what_the_state_lacks(&mut content, &sample, is_first).await?;
+        self.add_what_the_state_lacks(&mut content, &sample, earlier.as_deref()).await?;
         Ok(v1::View {
             revision: sample.view.revision.0,
             now: Some(convert::moment(now)),
@@ -106,12 +106,13 @@ impl Reader {
         &mut self,
         content: &mut Content,
         sample: &Sample,
-        is_first: bool,
+        earlier: Option<&Sample>,
     ) -> Result<(), Status> {
         let (filter, found) = match (content, &self.query) {
             (Content::Overview(overview), _) => {
                 overview.peers = sample.peers.iter().map(|peer| convert::peer(peer, &sample.view.state)).collect();
-                overview.doctor = self.sources.checks.latest(&self.consensus, self.api.clock(), is_first).await;
+                overview.doctor =
+                    self.sources.checks.latest(&self.consensus, self.api.clock(), earlier.is_none()).await;
                 return Ok(());
             }
             (Content::History(found), Query::History(filter)) => {
@@ -127,6 +128,13 @@ impl Reader {
             self.search = Some(Search::new(&filter, size)?);
         }
         if let Some(search) = &mut self.search {
+            // A large rollout writes thousands of records a second, and few concern this node.
+            let node = filter.node.parse().ok().filter(|_| matches!(self.query, Query::Node(_)));
+            if let Some((node, earlier)) = node.zip(earlier)
+                && nodes::is_unchanged(node, &earlier.view.state, &sample.view.state)
+            {
+                search.skip(earlier.view.revision, sample.view.revision);
+            }
             *found = search.up_to(self.consensus.history(), sample.view.revision).await?;
         }
         Ok(())

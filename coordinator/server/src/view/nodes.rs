@@ -2,7 +2,7 @@
 
 use rollcall_ident::{GroupName, NodeId, NodeName};
 use rollcall_proto::v1;
-use rollcall_rollout::{Health, Node, Phase, Subject, explain};
+use rollcall_rollout::{Health, Node, Phase, State, Subject, explain};
 use tonic::Status;
 
 use super::census::MAX_LINKS;
@@ -75,4 +75,16 @@ impl Context<'_> {
             history: None,
         })
     }
+}
+
+/// Whether the node's record, its lock and its latest steps are the same in both states.
+pub(super) fn is_unchanged(id: NodeId, earlier: &State, state: &State) -> bool {
+    let has_same_step = |group| {
+        let [old, new] = [earlier, state].map(|state| state.latest_rollout(group).map(|it| (it.id, it.steps.get(&id))));
+        old == new
+    };
+    let node = state.nodes().get(&id);
+    node == earlier.nodes().get(&id)
+        && state.locks().get(&id) == earlier.locks().get(&id)
+        && node.is_some_and(|node| node.services.keys().all(has_same_step))
 }

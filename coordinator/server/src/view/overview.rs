@@ -47,16 +47,17 @@ impl Context<'_> {
     /// The summary with `rollout`, and without actions.
     pub(super) fn summary(&self, group: &Group, rollout: Option<&Rollout>) -> v1::GroupSummary {
         let census = self.census.of_group(self.state, group);
-        let (common, other) = census.versions.split_at(census.versions.len().min(VERSIONS));
+        let versions = census.counts.versions();
+        let (common, other) = versions.split_at(versions.len().min(VERSIONS));
         let counted = |name: String, members: usize| v1::Count { name, count: count(members) };
         v1::GroupSummary {
             name: group.name.to_string(),
             target: group.target.as_ref().map(ToString::to_string).unwrap_or_default(),
             member_count: count(group.members.len()),
-            standings: census.standings.iter().map(|(it, members)| counted(it.to_string(), *members)).collect(),
-            versions: common.iter().map(|(version, members)| counted(version.clone(), *members)).collect(),
+            standings: census.counts.standings.iter().map(|(it, members)| counted(it.to_string(), *members)).collect(),
+            versions: common.iter().map(|(version, members)| counted((*version).to_owned(), *members)).collect(),
             other_versions: count(other.iter().map(|(_, members)| members).sum()),
-            drifted: count(census.drifted),
+            drifted: count(census.counts.drifted),
             rollout: rollout.map(|rollout| convert::rollout_head(self.state, rollout)),
             steps_done: rollout.map_or(0, |rollout| count(rollout.tally.of_any(&[Phase::Succeeded, Phase::Skipped]))),
             steps_total: rollout.map_or(0, |rollout| count(rollout.steps.len())),

@@ -26,8 +26,8 @@ impl Context<'_> {
         let census = self.census.of_group(state, group);
         let by = choice::<Arrangement>("by", &query.by)?.unwrap_or_else(|| census.natural_arrangement());
         let standing = choice::<Standing>("standing", &query.standing)?;
-        let passes = |member: &&Member| {
-            standing.is_none_or(|standing| standing == member.standing)
+        let passes = |(member, own): &(&Member, Standing)| {
+            standing.is_none_or(|standing| standing == *own)
                 && (contains(member.name.as_str(), &query.name) || contains(member.unit(by), &query.name))
         };
         let (members, range) = page_of(census.arranged(by).filter(passes).collect(), query.from, MEMBERS);
@@ -70,12 +70,18 @@ impl Context<'_> {
         convert::step(self.state, rollout, step, step_waits_on(self.state, rollout, step), self.now)
     }
 
-    fn row(&self, group: &Group, rollout: Option<&Rollout>, member: &Member, by: Arrangement) -> v1::MemberRow {
+    fn row(
+        &self,
+        group: &Group,
+        rollout: Option<&Rollout>,
+        (member, standing): (&Member, Standing),
+        by: Arrangement,
+    ) -> v1::MemberRow {
         let node = &self.state.nodes()[&member.id];
         let step = rollout.and_then(|rollout| rollout.steps.get(&member.id));
         v1::MemberRow {
             member: Some(convert::member(Some(group), node, &node.services[&group.name])),
-            standing: member.standing.to_string(),
+            standing: standing.to_string(),
             unit: member.unit(by).to_owned(),
             phase: step.map_or(v1::Phase::Unspecified, |step| convert::phase(step.phase)).into(),
         }

@@ -64,9 +64,13 @@ impl Sampler {
         );
         let confirmed_at = read.is_ok().then_some(taken_at).or_else(|| newest.as_ref()?.confirmed_at);
         let view = read.unwrap_or_else(|_| consensus.state());
-        let known = newest.as_ref().filter(|earlier| earlier.view.revision == view.revision);
+        let census = match newest.as_deref() {
+            Some(earlier) if earlier.view.revision == view.revision => earlier.census.clone(),
+            Some(earlier) => Arc::new(earlier.census.successor(&earlier.view.state)),
+            None => Arc::default(),
+        };
         let sample = Sample {
-            census: known.map(|earlier| earlier.census.clone()).unwrap_or_default(),
+            census,
             view,
             peers: peers.unwrap_or_else(|_| consensus.members_here()),
             is_current: confirmed_at.is_some_and(|at| taken_at - at < CONFIRMED_FOR),
