@@ -27,6 +27,10 @@ pub const MAX_UNAUTHENTICATED_BYTES: usize = 4 << 10;
 /// Peers relay these reads to each other, so they don't show that a person lacks a key.
 const RELAYED_READS: [&str; 2] = ["/rollcall.v1.PackageService/List", "/rollcall.v1.AccessService/ListKeylessCallers"];
 
+/// Marks a call of the page on the HTTP port. Probes request that page, so it does not show that a person lacks a key.
+#[derive(Debug, Clone, Copy)]
+pub struct FromHttpPage;
+
 /// The services of the gRPC port behind the access checks.
 #[derive(Clone)]
 pub struct GuardedRoutes {
@@ -65,7 +69,8 @@ async fn serve(guard: &Guard, routes: Routes, mut request: Request<Body>) -> Res
     let rule = grpc_rule(path).ok_or_else(|| Status::unimplemented("this peer has no such method; it may be older"))?;
     let connection = request.extensions().get::<ConnectionInfo>();
     let connection = connection.ok_or_else(|| Status::internal("the listener did not describe the connection"))?;
-    let is_read = rule.audience == Audience::Viewer && !RELAYED_READS.contains(&path);
+    let is_indirect = RELAYED_READS.contains(&path) || request.extensions().get::<FromHttpPage>().is_some();
+    let is_read = rule.audience == Audience::Viewer && !is_indirect;
     match rule.audience {
         Audience::Peer => Ok(routes.oneshot(request).await.unwrap_or_else(|never| match never {})),
         // An open cluster treats a health check like any other call.

@@ -19,6 +19,6 @@ mod revocation;
 mod table;
 
 pub use guard::{Guard, Permission, refuse};
-pub use layer::{GuardedRoutes, MAX_UNAUTHENTICATED_BYTES};
+pub use layer::{FromHttpPage, GuardedRoutes, MAX_UNAUTHENTICATED_BYTES};
 pub use recent_calls::{CallerKind, keyless_callers};
 pub use table::{Audience, http_rule};

@@ -8,7 +8,7 @@ use tonic::service::Routes;
 use tonic::{Request, Status};
 use tower::Layer as _;
 
-use crate::access::{Guard, GuardedRoutes};
+use crate::access::{FromHttpPage, Guard, GuardedRoutes};
 use crate::security::ConnectionInfo;
 use crate::services::Views;
 
@@ -36,6 +36,7 @@ impl Client {
     fn request(&self, message: v1::ViewRequest) -> Request<v1::ViewRequest> {
         let mut request = Request::new(message);
         request.extensions_mut().insert(self.connection.clone());
+        request.extensions_mut().insert(FromHttpPage);
         request
     }
 }
