@@ -12,12 +12,12 @@ use crate::screen::Screen;
 
 /// The CLI for one cluster.
 #[derive(Debug, Clone)]
-pub struct Rollcall {
+pub struct Cli {
     login: Login,
     screen: Arc<Screen>,
 }
 
-impl Rollcall {
+impl Cli {
     /// `rollcall` as the person who logged in.
     pub fn new(login: Login, screen: Arc<Screen>) -> Self {
         Self { login, screen }

@@ -79,7 +79,7 @@ fn print_figures(what: &str, builds: &[Build], turns: &[Vec<f64>]) {
 async fn compare_hand_over(builds: &[Build]) -> Result<()> {
     let (mut groups, mut turns) = (Vec::new(), vec![Vec::new(); builds.len()]);
     for (_, binaries) in builds {
-        groups.push(handover::Group::start(binaries.clone(), Mode::Secure, handover::ROLLOUTS).await?);
+        groups.push(handover::AgentGroup::start(binaries.clone(), Mode::Secure, handover::ROLLOUTS).await?);
     }
     for number in 1..=handover::ROLLOUTS {
         for (group, turns) in groups.iter().zip(&mut turns) {

@@ -27,8 +27,8 @@ const ENDS_WITHIN: Duration = Duration::from_secs(120);
 /// Runs the benchmark on a secure and an open cluster in turn.
 pub async fn measure(quick: bool) -> Result<Findings> {
     let rollouts = if quick { 5 } else { ROLLOUTS };
-    let secure = Group::start(Binaries::find()?, Mode::Secure, rollouts).await?;
-    let open = Group::start(Binaries::find()?, Mode::Open, rollouts).await?;
+    let secure = AgentGroup::start(Binaries::find()?, Mode::Secure, rollouts).await?;
+    let open = AgentGroup::start(Binaries::find()?, Mode::Open, rollouts).await?;
     let (mut with_tls, mut without_tls) = (Vec::new(), Vec::new());
     for number in 1..=rollouts {
         with_tls.extend(secure.hand_overs(number).await?);
@@ -44,13 +44,13 @@ pub async fn measure(quick: bool) -> Result<Findings> {
 }
 
 /// A cluster whose nodes run the first of `releases`.
-pub struct Group {
+pub struct AgentGroup {
     rollcall: Rollcall,
     marks: PathBuf,
     releases: Vec<String>,
 }
 
-impl Group {
+impl AgentGroup {
     /// Starts the cluster, with a release for each of `rollouts`.
     pub async fn start(binaries: Binaries, mode: Mode, rollouts: usize) -> Result<Self> {
         let mut rollcall = Rollcall::start_with(binaries, mode).await?;

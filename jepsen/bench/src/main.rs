@@ -18,7 +18,7 @@ mod handover;
 mod handshakes;
 mod helper;
 mod idle;
-mod machine;
+mod machine_info;
 mod reads;
 mod report;
 mod rollcall;
@@ -43,7 +43,7 @@ use clap::{Parser, ValueEnum};
 use rollcall_harness::interrupt::interrupted;
 
 use args::{Args, Part};
-use machine::Machine;
+use machine_info::MachineInfo;
 use report::Findings;
 
 /// The load generator shares the processors with the servers, and glibc's allocator takes a tenth of its time.
@@ -53,7 +53,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[tokio::main]
 async fn main() -> ExitCode {
     let (args, began) = (Args::parse(), Instant::now());
-    let mut machine = Machine::detect();
+    let mut machine = MachineInfo::detect();
     println!("{}", machine.line());
     if !args.against.is_empty() {
         return tokio::select! {

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use serde::Serialize;
 
-use crate::machine::Machine;
+use crate::machine_info::MachineInfo;
 use crate::row::{Row, number};
 
 /// The results of one or more benchmarks.
@@ -31,7 +31,7 @@ impl Findings {
 /// The format of `report.json`, which other programs read.
 #[derive(Debug, Serialize)]
 struct Report<'a> {
-    machine: &'a Machine,
+    machine: &'a MachineInfo,
     /// Whether `--quick` was set.
     quick: bool,
     rows: &'a [Row],
@@ -40,7 +40,7 @@ struct Report<'a> {
 }
 
 /// Writes `report.json` and `report.md` to `folder`.
-pub fn write(folder: &Path, machine: &Machine, quick: bool, found: &Findings, failed: &[String]) -> Result<()> {
+pub fn write(folder: &Path, machine: &MachineInfo, quick: bool, found: &Findings, failed: &[String]) -> Result<()> {
     fs::create_dir_all(folder).with_context(|| format!("can't make {}", folder.display()))?;
     let report = Report { machine, quick, rows: &found.rows, failed };
     fs::write(folder.join("report.json"), serde_json::to_string_pretty(&report)? + "\n")?;
@@ -105,7 +105,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let row = Row::new("P1.unary.64", "writes", 30.0, "/s").beside(10.0).at_least_times(2.0);
         let found = Findings { rows: vec![row] };
-        write(folder.path(), &Machine::detect(), true, &found, &["P2: no".to_owned()]).unwrap();
+        write(folder.path(), &MachineInfo::detect(), true, &found, &["P2: no".to_owned()]).unwrap();
         let text = fs::read_to_string(folder.path().join("report.json")).unwrap();
         let read: serde_json::Value = serde_json::from_str(&text).unwrap();
         let row = &read["rows"][0];

@@ -29,7 +29,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
 
 /// Rolls one fleet to each release in turn, and returns the steps per second.
 pub async fn roll(binaries: Binaries, nodes: usize, releases: &[&str]) -> Result<f64> {
-    let mut group = Group::start(binaries, nodes, "10%").await?;
+    let mut group = SimulatedGroup::start(binaries, nodes, "10%").await?;
     let mut took = Duration::ZERO;
     for release in releases {
         let [began, ended] = group.roll(release, [0, nodes], |_| Ok(Instant::now())).await?;
@@ -39,13 +39,13 @@ pub async fn roll(binaries: Binaries, nodes: usize, releases: &[&str]) -> Result
 }
 
 /// A cluster with one group of simulated nodes.
-pub struct Group {
+pub struct SimulatedGroup {
     pub fleet: Fleet,
     pub rollcall: Rollcall,
     rollout_count: usize,
 }
 
-impl Group {
+impl SimulatedGroup {
     /// Starts the peers and the nodes. `limit` is the group's `max_parallel` and `max_unavailable`.
     pub async fn start(binaries: Binaries, nodes: usize, limit: &str) -> Result<Self> {
         let rollcall = Rollcall::start_with(binaries, Mode::Secure).await?;

@@ -12,14 +12,14 @@ use crate::support::{Peers, done, eventually};
 const NODES: [&str; 2] = ["node-1", "node-2"];
 
 /// A depot and nodes. It restarts agents that exit, as an init system would.
-struct Site {
+struct SelfUpgradingCluster {
     peers: Peers,
     depot: PathBuf,
     agents: Vec<Agent>,
     restarts: usize,
 }
 
-impl Site {
+impl SelfUpgradingCluster {
     fn set(depot: PathBuf, former: &str) -> Self {
         let peers = Peers::of(3);
         peers.await_leader();
@@ -123,18 +123,18 @@ fn agents_upgrade_themselves_without_restarting_services() {
     let (former, next) = (package(&built, &depot, "0.1.0"), package(&other, &depot, "0.2.0"));
     let web = web_release(&depot);
 
-    let mut site = Site::set(depot, &former);
-    site.declare("web.default", "acme/web");
-    site.declare("agent.default", "rollcall/agent");
-    site.roll("web.default", &web);
-    let services = site.web();
-    site.roll("agent.default", &former);
-    assert_eq!(site.restarts, 0, "they run that release already");
+    let mut cluster = SelfUpgradingCluster::set(depot, &former);
+    cluster.declare("web.default", "acme/web");
+    cluster.declare("agent.default", "rollcall/agent");
+    cluster.roll("web.default", &web);
+    let services = cluster.web();
+    cluster.roll("agent.default", &former);
+    assert_eq!(cluster.restarts, 0, "they run that release already");
     for (ident, restarts) in [(&next, 2), (&former, 4)] {
-        site.roll("agent.default", ident);
-        let wanted = fs::read(binary_of(&site.depot, ident)).unwrap();
-        assert!(site.running().iter().all(|running| *running == wanted), "an agent runs another release");
-        assert_eq!(site.restarts, restarts);
+        cluster.roll("agent.default", ident);
+        let wanted = fs::read(binary_of(&cluster.depot, ident)).unwrap();
+        assert!(cluster.running().iter().all(|running| *running == wanted), "an agent runs another release");
+        assert_eq!(cluster.restarts, restarts);
     }
-    assert_eq!(site.web(), services, "a service was restarted");
+    assert_eq!(cluster.web(), services, "a service was restarted");
 }

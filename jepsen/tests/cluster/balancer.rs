@@ -14,7 +14,7 @@ use crate::support::secured::{assert_refused, invitation_in, join_node};
 use crate::support::{Peers, done};
 
 /// A secure cluster whose advertised address refuses connections, and a TCP forwarder to its peer.
-struct Hidden {
+struct BalancedCluster {
     peers: Peers,
     advertised: String,
     balancer: String,
@@ -23,7 +23,7 @@ struct Hidden {
     _forwarder: Runtime,
 }
 
-impl Hidden {
+impl BalancedCluster {
     fn start() -> Self {
         let (mut peers, advertised) = (Peers::blank(0), format!("127.0.0.1:{}", free_port().unwrap()));
         peers.machines.push(peers.new_machine());
@@ -52,19 +52,19 @@ impl Hidden {
 
 #[test]
 fn nodes_join_and_reconnect_through_their_endpoints() {
-    let mut site = Hidden::start();
-    let invitation = invitation_in(&site.invitations, Node);
-    assert_refused(&join_node(&site.agent("direct", &site.advertised), &invitation), &[&site.advertised]);
+    let mut cluster = BalancedCluster::start();
+    let invitation = invitation_in(&cluster.invitations, Node);
+    assert_refused(&join_node(&cluster.agent("direct", &cluster.advertised), &invitation), &[&cluster.advertised]);
 
     let [mut by_command, by_file, by_variable] =
-        ["command", "file", "variable"].map(|name| site.agent(name, &site.balancer));
+        ["command", "file", "variable"].map(|name| cluster.agent(name, &cluster.balancer));
     done(&join_node(&by_command, &invitation));
     assert!(done(&join_node(&by_command, &invitation)).contains("has already joined"));
     by_command.start().unwrap();
-    let file = site.peers.path().join("invitation");
+    let file = cluster.peers.path().join("invitation");
     files::write_private(&file, &invitation).unwrap();
     let start = |agent: &Agent, variable: String| {
-        let (program, config) = (&site.peers.programs.node, agent.folder().join("agent.toml"));
+        let (program, config) = (&cluster.peers.programs.node, agent.folder().join("agent.toml"));
         let arguments = [&variable, program.to_str().unwrap(), "--config", config.to_str().unwrap()];
         Process::start(Path::new("/usr/bin/env"), &arguments, &agent.folder().join("log")).unwrap()
     };
@@ -72,19 +72,19 @@ fn nodes_join_and_reconnect_through_their_endpoints() {
         start(&by_file, format!("ROLLCALL_JOIN_FILE={}", file.display())),
         start(&by_variable, format!("ROLLCALL_JOIN={invitation}")),
     ];
-    let epochs = ["command", "file", "variable"].map(|name| (name, site.peers.await_session(0, name, 0)));
+    let epochs = ["command", "file", "variable"].map(|name| (name, cluster.peers.await_session(0, name, 0)));
 
     // The agents have learnt the advertised address by now.
-    site.peers.machines[0].kill();
-    site.peers.machines[0].start_with(&site.peers.programs, &["--advertise", &site.advertised]);
+    cluster.peers.machines[0].kill();
+    cluster.peers.machines[0].start_with(&cluster.peers.programs, &["--advertise", &cluster.advertised]);
     for (name, epoch) in epochs {
-        site.peers.await_session(0, name, epoch);
+        cluster.peers.await_session(0, name, epoch);
     }
 }
 
 #[test]
 fn login_remembers_the_endpoints_that_worked() {
-    let Hidden { peers, advertised, balancer, invitations, _forwarder } = &Hidden::start();
+    let BalancedCluster { peers, advertised, balancer, invitations, _forwarder } = &BalancedCluster::start();
     let invitation = invitation_in(invitations, User);
     assert_refused(&peers.as_admin(&["login", &invitation]), &[advertised]);
     done(&peers.as_admin(&["login", &invitation, "--endpoints", balancer]));

@@ -1,4 +1,4 @@
-//! Runs `rollcall-node lock` on a node of a site.
+//! Runs `rollcall-node lock` on a node of a [`TracedCluster`].
 
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
@@ -7,8 +7,8 @@ use std::process::{Child, Command, Stdio};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 
-use crate::site::Site;
 use crate::support::eventually;
+use crate::traced_cluster::TracedCluster;
 
 /// A `rollcall-node lock` whose command is a shell script. A script that reads its input runs until the test closes it.
 pub struct Caller {
@@ -17,23 +17,23 @@ pub struct Caller {
 }
 
 impl Caller {
-    pub fn start(site: &Site, node: usize, options: &[&str], script: &str) -> Self {
+    pub fn start(cluster: &TracedCluster, node: usize, options: &[&str], script: &str) -> Self {
         let script =
             format!("echo node-{node} lock begins >> trace; trap 'echo node-{node} lock ends >> trace' EXIT; {script}");
-        Self::of_command(site, node, options, &["sh", "-c", &script])
+        Self::of_command(cluster, node, options, &["sh", "-c", &script])
     }
 
-    pub fn of_command(site: &Site, node: usize, options: &[&str], command: &[&str]) -> Self {
+    pub fn of_command(cluster: &TracedCluster, node: usize, options: &[&str], command: &[&str]) -> Self {
         let messages = tempfile::NamedTempFile::new().unwrap();
-        let process = Command::new(&site.peers.programs.node)
+        let process = Command::new(&cluster.peers.programs.node)
             .arg("lock")
             .args(options)
             .arg("--")
             .args(command)
             .process_group(0)
             .env("ROLLCALL_CONFIG", format!("node-{node}/agent.toml"))
-            .env("PROGRAM", &site.peers.programs.node)
-            .current_dir(site.path(""))
+            .env("PROGRAM", &cluster.peers.programs.node)
+            .current_dir(cluster.path(""))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::create(messages.path()).unwrap())

@@ -17,42 +17,42 @@ const FIRST: &str = "demo/hello/1.0.0/20260101000000";
 const SECOND: &str = "demo/hello/1.1.0/20260201000000";
 
 /// A running `rollcall dev` whose nodes run [`FIRST`].
-struct Dev {
+struct DevCluster {
     process: Process,
     endpoints: String,
     http: String,
     /// Provides the programs and the folder. It has no peers of its own.
-    site: Peers,
+    workspace: Peers,
 }
 
-impl Dev {
+impl DevCluster {
     fn start(peers: &str, nodes: &str) -> Self {
-        let site = Peers::blank(0);
+        let workspace = Peers::blank(0);
         let group = format!("{GROUP}channel = \"stable\"\n[policy]\nmin_healthy_time = \"0s\"\n");
-        fs::write(site.path().join("hello.toml"), group).unwrap();
+        fs::write(workspace.path().join("hello.toml"), group).unwrap();
         let arguments =
-            ["dev", "-o", "json", "--peers", peers, "--nodes", nodes, "--data-dir", site.path().to_str().unwrap()];
-        let log = site.path().join("dev.log");
-        let mut process = Process::start(&site.programs.cli().unwrap(), &arguments, &log).unwrap();
+            ["dev", "-o", "json", "--peers", peers, "--nodes", nodes, "--data-dir", workspace.path().to_str().unwrap()];
+        let log = workspace.path().join("dev.log");
+        let mut process = Process::start(&workspace.programs.cli().unwrap(), &arguments, &log).unwrap();
         let report: Value = eventually("dev is ready", || {
             let log = fs::read_to_string(&log).unwrap();
             assert_eq!(process.ended(), None, "{log}");
             serde_json::from_str(log.lines().find(|line| line.starts_with("{\"endpoints\""))?).ok()
         });
         let endpoints = serde_json::from_value::<Vec<String>>(report["endpoints"].clone()).unwrap().join(",");
-        Self { process, endpoints, http: report["http"][0].as_str().unwrap().replace("http://", ""), site }
+        Self { process, endpoints, http: report["http"][0].as_str().unwrap().replace("http://", ""), workspace }
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.site.path().join(name)
+        self.workspace.path().join(name)
     }
 
     fn run(&self, line: &str) -> Output {
-        rollcall(&self.site.programs, &self.endpoints, &Vec::from_iter(line.split(' ')))
+        rollcall(&self.workspace.programs, &self.endpoints, &Vec::from_iter(line.split(' ')))
     }
 
     fn json(&self, line: &str) -> Value {
-        ask(&self.site.programs, &self.endpoints, &Vec::from_iter(line.split(' ')))
+        ask(&self.workspace.programs, &self.endpoints, &Vec::from_iter(line.split(' ')))
     }
 
     /// Writes a group file and returns the command line that applies it.
@@ -85,7 +85,7 @@ fn assert_has(text: &str, parts: &[&str]) {
 
 #[test]
 fn group_apply_reports_previews_and_replaces() {
-    let dev = Dev::start("1", "1");
+    let dev = DevCluster::start("1", "1");
     let window = "[[window]]\nstart_time = \"22:00\"\nlength = \"2h\"\ntime_zone = \"EST\"\n";
     let output = dev.run(&dev.apply_line(&format!("[policy]\ncanary = 1\n{window}")));
     assert_eq!(done(&output).lines().count(), 1);
@@ -111,7 +111,7 @@ fn group_apply_reports_previews_and_replaces() {
 
 #[test]
 fn commands_that_start_a_rollout_say_what_it_replaces_and_waits_for() {
-    let dev = Dev::start("1", "1");
+    let dev = DevCluster::start("1", "1");
     done(&dev.run("freeze create --reason holidays"));
     let first = done(&dev.run(&format!("rollout start hello.default --to {SECOND}")));
     let output = dev.run("rollout start hello.default --to demo/hello/1.2.0/20260301000000");
@@ -128,7 +128,7 @@ fn commands_that_start_a_rollout_say_what_it_replaces_and_waits_for() {
 
 #[test]
 fn status_says_who_paused_or_denied_and_why() {
-    let dev = Dev::start("1", "1");
+    let dev = DevCluster::start("1", "1");
     done(&dev.run("freeze create"));
     done(&dev.run(&format!("rollout start hello.default --to {SECOND}")));
     done(&dev.run("rollout pause hello.default --actor ann --reason latency"));
@@ -144,14 +144,14 @@ fn status_says_who_paused_or_denied_and_why() {
 
 #[test]
 fn releases_are_listed_resolved_and_completed_from_the_sources_of_nodes() {
-    let dev = Dev::start("3", "2");
+    let dev = DevCluster::start("3", "2");
     for name in ["20260202000000.tar.gz", "20260203000000.tar.gz.part"] {
         fs::write(dev.path("depot/demo/hello/1.1.0").join(name), "").unwrap();
     }
     // Three peers and two agents: at least one peer has to ask another.
     for endpoint in dev.endpoints.split(',') {
         let list = eventually("both agents answer", || {
-            let list = ask(&dev.site.programs, endpoint, &["package", "list"])["items"].clone();
+            let list = ask(&dev.workspace.programs, endpoint, &["package", "list"])["items"].clone();
             (list[0]["fetchable_by"] == json!(["node-1", "node-2"])).then_some(list)
         });
         assert_eq!(json!([list[3]["ident"], list[3]["running_count"], list[4]]), json!([FIRST, 2, null]));
@@ -175,14 +175,15 @@ fn releases_are_listed_resolved_and_completed_from_the_sources_of_nodes() {
             echo "${{COMPREPLY[*]}}""#,
             dev.endpoints.replace(':', " : ")
         );
-        let output = Command::new("bash").args(["-c", &script]).arg(dev.site.programs.cli().unwrap()).output().unwrap();
+        let output =
+            Command::new("bash").args(["-c", &script]).arg(dev.workspace.programs.cli().unwrap()).output().unwrap();
         assert_eq!(done(&output).trim(), expected, "{words}");
     }
 }
 
 #[test]
 fn events_can_be_paged_without_loss_and_filtered_by_node() {
-    let dev = Dev::start("1", "1");
+    let dev = DevCluster::start("1", "1");
     let all = dev.json("events")["items"].as_array().unwrap().clone();
     assert!(all.windows(2).any(|pair| pair[0]["revision"] == pair[1]["revision"]));
     let (mut since, mut paged) = (json!(0), Vec::new());
@@ -199,15 +200,15 @@ fn events_can_be_paged_without_loss_and_filtered_by_node() {
 
 #[test]
 fn http_port_is_named_and_skipped() {
-    let dev = Dev::start("1", "1");
-    let list_at = |endpoints: &str| rollcall(&dev.site.programs, endpoints, &["group", "list"]);
+    let dev = DevCluster::start("1", "1");
+    let list_at = |endpoints: &str| rollcall(&dev.workspace.programs, endpoints, &["group", "list"]);
     assert_has(&fails(&list_at(&dev.http), 3), &[&dev.http, "HTTP port", "gRPC port"]);
     done(&list_at(&format!("{},{}", dev.http, dev.endpoints)));
 }
 
 #[test]
 fn node_get_names_a_mistyped_group() {
-    let dev = Dev::start("1", "1");
+    let dev = DevCluster::start("1", "1");
     let config = dev.path("config/node-1.toml");
     fs::write(&config, fs::read_to_string(&config).unwrap().replace("hello.default", "hello.defualt")).unwrap();
     let _agent = dev.restart_agent();
@@ -219,7 +220,7 @@ fn node_get_names_a_mistyped_group() {
 
 #[test]
 fn dev_ends_what_its_printed_command_started() {
-    let mut dev = Dev::start("1", "1");
+    let mut dev = DevCluster::start("1", "1");
     let mut agent = dev.restart_agent();
     done(&dev.run(&format!("rollout start hello.default --to {SECOND}")));
     done(&dev.run("rollout status hello.default --watch --timeout 60s"));

@@ -13,41 +13,41 @@ use std::time::{Duration, Instant};
 
 use rollcall_jepsen::ports::free_port;
 
-use crate::site::{Site, steps};
 use crate::support::{done, eventually};
+use crate::traced_cluster::{TracedCluster, steps};
 
 /// The pause between two writes.
 const WRITE_INTERVAL: Duration = Duration::from_millis(5);
 
 /// One node that runs release 1 of a database. Release 2 has the same hooks.
-fn database_site(service: &str, manifest: &str, hooks: &[(&str, &str)]) -> Site {
-    let mut site = Site::new();
-    site.group(service, "");
+fn database_cluster(service: &str, manifest: &str, hooks: &[(&str, &str)]) -> TracedCluster {
+    let mut cluster = TracedCluster::new();
+    cluster.group(service, "");
     for version in [1, 2] {
-        site.release(service, version, manifest, hooks);
+        cluster.release(service, version, manifest, hooks);
     }
-    site.add_node(&[service]);
-    site.roll(service, 1);
-    site
+    cluster.add_node(&[service]);
+    cluster.roll(service, 1);
+    cluster
 }
 
 /// Updates the database and rolls it back. Each release must acknowledge writes, and none may be killed.
-fn update_and_roll_back(site: &mut Site, service: &str, client: &Client) {
-    client.await_writes();
+fn update_and_roll_back(cluster: &mut TracedCluster, service: &str, writer: &NumberWriter) {
+    writer.await_writes();
     for version in [2, 1] {
-        assert_eq!(steps(&site.roll(service, version), "service_killed"), [false]);
-        client.await_writes();
+        assert_eq!(steps(&cluster.roll(service, version), "service_killed"), [false]);
+        writer.await_writes();
     }
 }
 
 /// Writes consecutive numbers, reconnects after errors, and records the acknowledged numbers.
-struct Client {
+struct NumberWriter {
     ends: Arc<AtomicBool>,
     write_count: Arc<AtomicUsize>,
     thread: JoinHandle<BTreeSet<u64>>,
 }
 
-impl Client {
+impl NumberWriter {
     /// `connect` returns `None` while the database is down. Its session writes a number and returns whether it was
     /// acknowledged.
     fn start<Session: FnMut(u64) -> bool>(mut connect: impl FnMut() -> Option<Session> + Send + 'static) -> Self {
@@ -106,7 +106,7 @@ fn redis_with_a_20_s_snapshot_loses_no_write() {
                --dir \"$ROLLCALL_DATA_DIR\" --rdbcompression no\n"
     );
     let check = format!("redis-cli -p {port} ping | grep -qx PONG || exit 2\n");
-    let mut site = database_site("redis", "", &[("run", &run), ("health-check", &check)]);
+    let mut cluster = database_cluster("redis", "", &[("run", &run), ("health-check", &check)]);
     let redis = |arguments: &[&str]| {
         done(&Command::new("redis-cli").args(["-p", &port.to_string()]).args(arguments).output().unwrap())
     };
@@ -114,7 +114,7 @@ fn redis_with_a_20_s_snapshot_loses_no_write() {
     redis(&["EVAL", &fill, "0"]);
     // 100 ms per key. Many short sleeps would take far longer on a busy machine.
     redis(&["CONFIG", "SET", "rdb-key-save-delay", "100000"]);
-    let client = Client::start(move || {
+    let writer = NumberWriter::start(move || {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
         let mut answers = BufReader::new(stream.try_clone().ok()?).lines();
         Some(move |number| {
@@ -123,9 +123,9 @@ fn redis_with_a_20_s_snapshot_loses_no_write() {
         })
     });
     let began = Instant::now();
-    update_and_roll_back(&mut site, "redis", &client);
+    update_and_roll_back(&mut cluster, "redis", &writer);
     assert!(began.elapsed() > Duration::from_secs(20), "its snapshot was to take 20 s");
-    let acknowledged = client.stop();
+    let acknowledged = writer.stop();
     assert_kept(&acknowledged, &redis(&["LRANGE", "writes", "0", "-1"]));
     assert_eq!(redis(&["DBSIZE"]).trim(), (KEYS + 1).to_string());
 }
@@ -148,7 +148,8 @@ fn postgresql_shuts_down_cleanly_with_clients_connected() {
     // PostgreSQL refuses to run as root.
     let user = if nix::unistd::geteuid().is_root() { "user = \"postgres\"\n" } else { "" };
     let manifest = format!("[service]\nstop_signal = \"INT\"\nstop_timeout = \"10m\"\n{user}");
-    let mut site = database_site("postgres", &manifest, &[("init", &init), ("run", &run), ("health-check", &check)]);
+    let mut cluster =
+        database_cluster("postgres", &manifest, &[("init", &init), ("run", &run), ("health-check", &check)]);
     let psql = move || {
         let mut command = Command::new("psql");
         command.args([
@@ -170,7 +171,7 @@ fn postgresql_shuts_down_cleanly_with_clients_connected() {
     done(&psql().args(["-c", "CREATE TABLE writes (number BIGINT)"]).output().unwrap());
     let talk = move || {
         let mut session =
-            Session(psql().stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
+            Psql(psql().stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
         let mut questions = session.0.stdin.take().unwrap();
         let mut answers = BufReader::new(session.0.stdout.take().unwrap()).lines();
         move |question: &str| {
@@ -181,24 +182,24 @@ fn postgresql_shuts_down_cleanly_with_clients_connected() {
     };
     let mut idle = talk();
     assert_eq!(idle("SELECT 1").as_deref(), Some("1"));
-    let client = Client::start(move || {
+    let writer = NumberWriter::start(move || {
         let mut ask = talk();
         ask("SELECT 1")?;
         Some(move |number| ask(&format!("INSERT INTO writes VALUES ({number}) RETURNING number")).is_some())
     });
-    update_and_roll_back(&mut site, "postgres", &client);
+    update_and_roll_back(&mut cluster, "postgres", &writer);
     assert_eq!(idle("SELECT 1"), None, "its connection outlived the server");
-    let acknowledged = client.stop();
+    let acknowledged = writer.stop();
     assert_kept(&acknowledged, &done(&psql().args(["-c", "SELECT number FROM writes"]).output().unwrap()));
-    let log = fs::read_to_string(site.path("node-1/data/svc/postgres.default/logs/run.log")).unwrap();
+    let log = fs::read_to_string(cluster.path("node-1/data/svc/postgres.default/logs/run.log")).unwrap();
     assert_eq!(log.matches("database system is shut down").count(), 2, "{log}");
     assert!(!log.contains("not properly shut down"), "{log}");
 }
 
 /// A `psql` process that is killed on drop.
-struct Session(Child);
+struct Psql(Child);
 
-impl Drop for Session {
+impl Drop for Psql {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();

@@ -6,8 +6,8 @@ use std::process::Command;
 use rollcall_jepsen::agent::{Agent, AgentConfig};
 use serde_json::Value;
 
-use crate::site::Site;
 use crate::support::{Peers, done, eventually};
+use crate::traced_cluster::TracedCluster;
 
 /// Waits until the node has this presence, and returns it.
 fn node(peers: &Peers, name: &str, presence: &str) -> Value {
@@ -69,37 +69,37 @@ fn copied_disk_is_refused_while_the_original_is_connected() {
 #[test]
 #[ignore = "needs root"]
 fn cloned_machines_stop_taking_the_session_from_each_other() {
-    let mut site = Site::new();
-    site.add_machine(&[], "");
+    let mut cluster = TracedCluster::new();
+    cluster.add_machine(&[], "");
     // A hard link has the original's inode and file system id, like a file on a cloned disk.
     let clone = "ln ../node-1/data/identity ../node-1/data/identity.copy data; export ROLLCALL_NAME=node-1";
     for clone_count in [1, 2] {
-        site.start_machine(&[], clone);
-        let refusals = |site: &Site| -> Vec<String> {
+        cluster.start_machine(&[], clone);
+        let refusals = |cluster: &TracedCluster| -> Vec<String> {
             let refusal = |number| {
-                let log = fs::read_to_string(site.path(&format!("node-{number}/log"))).ok()?;
+                let log = fs::read_to_string(cluster.path(&format!("node-{number}/log"))).ok()?;
                 log.lines().find(|line| line.contains("identity_in_use")).map(str::to_owned)
             };
             (1..=3).filter_map(refusal).collect()
         };
-        site.until("all machines but one are refused", |site| refusals(site).len() == clone_count);
-        for refusal in refusals(&site) {
+        cluster.until("all machines but one are refused", |cluster| refusals(cluster).len() == clone_count);
+        for refusal in refusals(&cluster) {
             assert_eq!(refusal.matches("node-1 at 127.0.0.1:").count(), 2, "both must be named: {refusal}");
         }
     }
-    assert!(site.doctor().contains("cloned_node"), "{}", site.doctor());
+    assert!(cluster.doctor().contains("cloned_node"), "{}", cluster.doctor());
     // Each clone looks like a reboot once.
-    assert_eq!(site.events("node_rebooted").len(), 2);
+    assert_eq!(cluster.events("node_rebooted").len(), 2);
 }
 
 #[test]
 #[ignore = "needs root"]
 fn system_machine_id_is_hashed_and_an_explicit_one_is_kept() {
     const ID: &str = "0123456789abcdef0123456789abcdef";
-    let mut site = Site::new();
-    site.add_machine(&[], &format!("mount -t tmpfs tmpfs /etc; echo {ID} > /etc/machine-id"));
-    site.add_machine(&[], &format!("export ROLLCALL_MACHINE_ID={ID}"));
-    let hashed = site.json("node get node-1")["machine_id"].as_str().unwrap().to_owned();
+    let mut cluster = TracedCluster::new();
+    cluster.add_machine(&[], &format!("mount -t tmpfs tmpfs /etc; echo {ID} > /etc/machine-id"));
+    cluster.add_machine(&[], &format!("export ROLLCALL_MACHINE_ID={ID}"));
+    let hashed = cluster.json("node get node-1")["machine_id"].as_str().unwrap().to_owned();
     assert!(!hashed.is_empty() && !hashed.contains(ID), "{hashed}");
-    assert_eq!(site.json("node get node-2")["machine_id"], ID);
+    assert_eq!(cluster.json("node get node-2")["machine_id"], ID);
 }

@@ -83,41 +83,42 @@ fn scenarios() -> Vec<(Phase, Victim)> {
     chosen
 }
 
-struct Stage {
+/// Three peers, and three nodes whose sample service reports its hooks to a witness.
+struct WitnessedCluster {
     api: Api,
     seen: SharedAvailability,
     witness: Witness,
     depot: Depot,
     clock: Clock,
     _samplers: Samplers,
-    cluster: Cluster,
+    processes: Cluster,
     run: RunDir,
 }
 
-impl Stage {
+impl WitnessedCluster {
     async fn set() -> Self {
         let clock = Clock::start();
         let run = RunDir::create("rollcall-kill-").unwrap();
         let depot = Depot::create(run.path().join("depot")).unwrap();
         let witness = Witness::start(&run.path().join("witness.jsonl"), clock).await.unwrap();
-        let mut cluster = Cluster::create(&run, Binaries::find().unwrap(), 3).unwrap();
-        let endpoints = cluster.endpoints();
+        let mut processes = Cluster::create(&run, Binaries::find().unwrap(), 3).unwrap();
+        let endpoints = processes.endpoints();
         let members: Vec<(String, PathBuf)> =
             NODES.iter().map(|node| ((*node).to_owned(), run.folder(&format!("state-{node}")).unwrap())).collect();
         for (name, state) in &members {
             let config = sample::agent_config(name, &endpoints, &depot, &witness, state);
-            cluster.add_agent(&run, config).unwrap();
+            processes.add_agent(&run, config).unwrap();
         }
-        cluster.start_peers().await.unwrap();
+        processes.start_peers().await.unwrap();
         let api = Api::new(&endpoints).unwrap();
         api.init_cluster(&endpoints[1..]).await.unwrap();
-        cluster.start_agents().unwrap();
+        processes.start_agents().unwrap();
         let seen = SharedAvailability::default();
         let _samplers = Samplers::start(&members, &seen, clock);
-        let stage = Self { api, seen, witness, depot, clock, _samplers, cluster, run };
-        stage.api.apply_group(group()).await.unwrap();
-        stage.wait_for_members().await;
-        stage
+        let cluster = Self { api, seen, witness, depot, clock, _samplers, processes, run };
+        cluster.api.apply_group(group()).await.unwrap();
+        cluster.wait_for_members().await;
+        cluster
     }
 
     async fn wait_for_members(&self) {
@@ -179,25 +180,25 @@ impl Stage {
                 let leader = self.api.leader_address().await.unwrap();
                 let address = match victim {
                     Victim::Leader => leader,
-                    Victim::FirstFollower => self.cluster.endpoints().into_iter().find(|a| *a != leader).unwrap(),
-                    _ => self.cluster.endpoints().into_iter().rfind(|a| *a != leader).unwrap(),
+                    Victim::FirstFollower => self.processes.endpoints().into_iter().find(|a| *a != leader).unwrap(),
+                    _ => self.processes.endpoints().into_iter().rfind(|a| *a != leader).unwrap(),
                 };
-                self.cluster.peer_at(&address).unwrap().kill().unwrap();
+                self.processes.peer_at(&address).unwrap().kill().unwrap();
                 tokio::time::sleep(away).await;
-                self.cluster.peer_at(&address).unwrap().start().unwrap();
+                self.processes.peer_at(&address).unwrap().start().unwrap();
             }
             Victim::AllPeers => {
-                self.cluster.peers.iter_mut().for_each(|peer| peer.kill().unwrap());
+                self.processes.peers.iter_mut().for_each(|peer| peer.kill().unwrap());
                 tokio::time::sleep(away).await;
-                self.cluster.start_peers().await.unwrap();
+                self.processes.start_peers().await.unwrap();
             }
             Victim::SteppingAgent | Victim::OtherAgent => {
                 let other = NODES.iter().find(|node| **node != stepping).unwrap();
                 let name = if victim == Victim::SteppingAgent { stepping } else { other };
-                self.cluster.agent_named(name).unwrap().kill().unwrap();
+                self.processes.agent_named(name).unwrap().kill().unwrap();
                 self.witness.killed(name, "agent").unwrap();
                 tokio::time::sleep(away).await;
-                self.cluster.agent_named(name).unwrap().start().unwrap();
+                self.processes.agent_named(name).unwrap().start().unwrap();
             }
             Victim::Service => {
                 let pid = self.seen.ask(|seen| seen.latest[stepping].pid).expect("the service has told its pid");
@@ -257,26 +258,26 @@ fn has_reached(phase: Phase, wanted: Phase) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_one_process_and_all_peers_may_die_at_any_phase_boundary() {
-    let mut stage = Stage::set().await;
-    let (first, rollout) = stage.roll(0, None).await;
+    let mut cluster = WitnessedCluster::set().await;
+    let (first, rollout) = cluster.roll(0, None).await;
     assert_eq!(rollout.status(), RolloutStatus::Succeeded, "{rollout:#?}");
     let nodes: Vec<String> = NODES.iter().map(|node| (*node).to_owned()).collect();
-    assert_eq!(installs::check(&stage.witness.history(), &first, &nodes).outcome, Outcome::Held);
+    assert_eq!(installs::check(&cluster.witness.history(), &first, &nodes).outcome, Outcome::Held);
 
     for (number, (phase, victim)) in scenarios().into_iter().enumerate() {
-        let since = stage.clock.now();
-        let (target, rollout) = stage.roll(number + 1, Some((phase, victim))).await;
-        stage.await_fresh_samples().await;
-        println!("{phase:?} {victim:?}: {:?} after {:?}", rollout.status(), stage.clock.now() - since);
-        let broken: Vec<Verdict> = stage
+        let since = cluster.clock.now();
+        let (target, rollout) = cluster.roll(number + 1, Some((phase, victim))).await;
+        cluster.await_fresh_samples().await;
+        println!("{phase:?} {victim:?}: {:?} after {:?}", rollout.status(), cluster.clock.now() - since);
+        let broken: Vec<Verdict> = cluster
             .judge(&target, &rollout, since)
             .into_iter()
             .filter(|verdict| verdict.outcome != Outcome::Held)
             .collect();
         if rollout.status() != RolloutStatus::Succeeded || !broken.is_empty() {
-            stage.run.keep();
+            cluster.run.keep();
             let how = brief(&rollout);
-            panic!("{phase:?}, {victim:?}: {broken:#?}\n{how}\nsee {}", stage.run.path().display());
+            panic!("{phase:?}, {victim:?}: {broken:#?}\n{how}\nsee {}", cluster.run.path().display());
         }
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::support::writer::{Writers, assert_none_failed_or_lost};
-use crate::support::{Machine, Peers, done, eventually, get, metric, rollcall};
+use crate::support::{PeerMachine, Peers, done, eventually, get, metric, rollcall};
 
 const SLOW: &str = "250 1000";
 const STALLED: &str = "-1 -1";
@@ -35,7 +35,7 @@ fn peers_with_adjustable_disks(count: usize) -> Peers {
     peers
 }
 
-fn set_disk(machine: &Machine, delays: &str) {
+fn set_disk(machine: &PeerMachine, delays: &str) {
     fs::write(machine.dir.with_extension("delay"), delays).unwrap();
 }
 

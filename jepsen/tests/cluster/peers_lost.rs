@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{Machine, Peers, ask, done, eventually, fails, rollcall, status};
+use crate::support::{PeerMachine, Peers, ask, done, eventually, fails, rollcall, status};
 
 /// The first revision of a recovered cluster.
 const FIRST_RECOVERED: u64 = 1_000_000_000_000;
@@ -36,7 +36,7 @@ fn recovered_cluster_refuses_the_old_peers() {
     let dir = peers.machines[0].dir.display().to_string();
     let said = fails(&peers.rollcall(&recover(&dir, true)), 1);
     assert!(said.contains("in use by another process"), "not while the peer runs: {said}");
-    peers.machines.iter_mut().for_each(Machine::kill);
+    peers.machines.iter_mut().for_each(PeerMachine::kill);
 
     // Without `--force`, the command only shows a preview.
     let said = fails(&peers.rollcall(&recover(&dir, false)), 1);

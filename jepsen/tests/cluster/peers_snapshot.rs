@@ -35,7 +35,7 @@ fn a_snapshot_saved_while_others_write_is_whole_and_makes_a_new_cluster() {
 
     // All peers are lost; only the file remains.
     let cluster = peers.status()["cluster_id"].clone();
-    peers.machines.iter_mut().for_each(crate::support::Machine::kill);
+    peers.machines.iter_mut().for_each(crate::support::PeerMachine::kill);
     let mut machine = peers.new_machine();
     let (data_dir, address) = (machine.dir.display().to_string(), machine.grpc.clone());
     let restore = ["snapshot", "restore", file, "--data-dir", &data_dir, "--advertise", &address, "--reason", "fire"];

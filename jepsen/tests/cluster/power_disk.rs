@@ -16,12 +16,13 @@ use rollcall_jepsen::procfs;
 
 use crate::support::own_process::passes_in_own_process;
 
-struct Mounted {
+/// One simulated disk, mounted in a temporary folder.
+struct MountedDisk {
     disk: PoweredDisk,
     _folder: tempfile::TempDir,
 }
 
-impl Mounted {
+impl MountedDisk {
     fn new(durability: Durability) -> Self {
         live_apart().unwrap();
         let folder = tempfile::tempdir().unwrap();
@@ -53,7 +54,7 @@ fn data_of_a_failed_sync_is_lost_in_a_power_cut() {
     if passes_in_own_process(data_of_a_failed_sync_is_lost_in_a_power_cut) {
         return;
     }
-    let mut mounted = Mounted::new(Durability::Journaled);
+    let mut mounted = MountedDisk::new(Durability::Journaled);
     let file = File::create(mounted.at("a")).unwrap();
     file.write_all_at(b"kept", 0).unwrap();
     file.sync_all().unwrap();
@@ -86,7 +87,7 @@ fn ordinary_file_operations_work() {
     if passes_in_own_process(ordinary_file_operations_work) {
         return;
     }
-    let mounted = Mounted::new(Durability::Journaled);
+    let mounted = MountedDisk::new(Durability::Journaled);
     let (file, folder) = (mounted.at("a"), mounted.at("d"));
     fs::write(&file, "hello").unwrap();
     File::options().append(true).open(&file).unwrap().write_all(b" world").unwrap();
@@ -123,7 +124,7 @@ fn programs_run_from_it_and_locks_exclude_each_other() {
     if passes_in_own_process(programs_run_from_it_and_locks_exclude_each_other) {
         return;
     }
-    let mounted = Mounted::new(Durability::Journaled);
+    let mounted = MountedDisk::new(Durability::Journaled);
     let program = mounted.at("true");
     fs::copy("/bin/true", &program).unwrap();
     assert!(Command::new(&program).status().unwrap().success());
@@ -149,7 +150,7 @@ fn power_cut_loses_only_unsynced_data() {
         return;
     }
     for durability in [Durability::Journaled, Durability::Strict] {
-        let mut mounted = Mounted::new(durability);
+        let mut mounted = MountedDisk::new(durability);
         let path = mounted.at("a");
         fs::write(&path, "old").unwrap();
         sync(&path);
@@ -182,7 +183,7 @@ fn stalled_disk_blocks_requests_until_unsynced_data_is_dropped() {
     if passes_in_own_process(stalled_disk_blocks_requests_until_unsynced_data_is_dropped) {
         return;
     }
-    let mut mounted = Mounted::new(Durability::Journaled);
+    let mut mounted = MountedDisk::new(Durability::Journaled);
     let path = mounted.at("a");
     let script = format!("echo begun; echo x >{0}; sync {0}; echo synced", path.display());
     mounted.disk.silence();

@@ -19,14 +19,15 @@ const LAUNCHER: &str = env!("CARGO_BIN_EXE_rollcall-powercut");
 /// Serialises tests that share a process. Holds whether the bridge exists.
 static ALONE: Mutex<bool> = Mutex::new(false);
 
-struct Bench {
+/// One simulated machine that runs a shell script.
+struct ScriptedMachine {
     machine: Machine,
     ends: UnboundedReceiver<End>,
     _folder: tempfile::TempDir,
     _alone: MutexGuard<'static, bool>,
 }
 
-impl Bench {
+impl ScriptedMachine {
     /// A machine that runs `script`, with its disk as working folder.
     fn new(number: u8, script: &str) -> Self {
         live_apart().unwrap();
@@ -69,30 +70,30 @@ async fn a_power_cut_ends_every_process_and_loses_what_was_not_synced() {
     if passes_in_own_process(a_power_cut_ends_every_process_and_loses_what_was_not_synced) {
         return;
     }
-    let mut bench = Bench::new(
+    let mut scripted = ScriptedMachine::new(
         1,
         "echo have $(ls); read -r boot </proc/sys/kernel/random/boot_id; echo boot $boot on $(cat /proc/sys/kernel/hostname)
          (setsid sleep 1000 &)
          echo x >synced.$boot; sync synced.$boot; echo x >unsynced
          echo ready; while :; do echo y >>unsynced; sleep 0.01; done",
     );
-    bench.machine.switch_on().await.unwrap();
-    let first = bench.log_with("ready", 1).await;
+    scripted.machine.switch_on().await.unwrap();
+    let first = scripted.log_with("ready", 1).await;
     assert!(first.contains("on machine-1"), "{first}");
-    let loss = bench.machine.cut_power().await.unwrap();
+    let loss = scripted.machine.cut_power().await.unwrap();
     assert!(loss.bytes > 0 && loss.names == 1, "{loss:?}");
-    assert_eq!(bench.ends.recv().await.unwrap(), End { number: 1, boot: 1, rebooted: false });
+    assert_eq!(scripted.ends.recv().await.unwrap(), End { number: 1, boot: 1, rebooted: false });
     let left = procfs::all_processes().into_iter().filter(|pid| *pid != nix::unistd::getpid()).count();
     assert_eq!(left, 0, "sleep has left its parent and its session, and not its machine");
 
-    bench.machine.switch_on().await.unwrap();
-    let both = bench.log_with("ready", 2).await;
+    scripted.machine.switch_on().await.unwrap();
+    let both = scripted.log_with("ready", 2).await;
     let have: Vec<&str> = both.lines().filter_map(|line| line.strip_prefix("have")).collect();
     let boots: Vec<&str> = both.lines().filter(|line| line.starts_with("boot")).collect();
     let boot = boots[0].split_whitespace().nth(1).unwrap();
     assert_eq!(have, [String::new(), format!(" synced.{boot}")]);
     assert_ne!(boots[0], boots[1]);
-    bench.machine.cut_power().await.unwrap();
+    scripted.machine.cut_power().await.unwrap();
 }
 
 #[tokio::test]
@@ -101,11 +102,11 @@ async fn a_machine_reboots_itself() {
     if passes_in_own_process(a_machine_reboots_itself) {
         return;
     }
-    let mut bench = Bench::new(2, &format!("echo x >a; sync a; echo y >b; {LAUNCHER} reboot; sleep 1000"));
-    bench.machine.switch_on().await.unwrap();
-    assert_eq!(bench.ends.recv().await.unwrap(), End { number: 2, boot: 1, rebooted: true });
-    assert_eq!(bench.machine.clean_up().await.unwrap().names, 1);
-    assert!(!bench.machine.is_running());
+    let mut scripted = ScriptedMachine::new(2, &format!("echo x >a; sync a; echo y >b; {LAUNCHER} reboot; sleep 1000"));
+    scripted.machine.switch_on().await.unwrap();
+    assert_eq!(scripted.ends.recv().await.unwrap(), End { number: 2, boot: 1, rebooted: true });
+    assert_eq!(scripted.machine.clean_up().await.unwrap().names, 1);
+    assert!(!scripted.machine.is_running());
 }
 
 #[tokio::test]
@@ -116,14 +117,15 @@ async fn power_cut_sends_nothing_on_open_connections() {
     }
     use tokio::io::AsyncReadExt;
     let port = 7_000;
-    let mut bench = Bench::new(3, &format!("exec 3<>/dev/tcp/{}/{port}; echo hello >&3; sleep 1000", network::HARNESS));
+    let mut scripted =
+        ScriptedMachine::new(3, &format!("exec 3<>/dev/tcp/{}/{port}; echo hello >&3; sleep 1000", network::HARNESS));
     let listener = tokio::net::TcpListener::bind((network::HARNESS, port)).await.unwrap();
-    bench.machine.switch_on().await.unwrap();
+    scripted.machine.switch_on().await.unwrap();
     let (mut stream, from) = listener.accept().await.unwrap();
-    assert_eq!(from.ip(), bench.machine.address());
+    assert_eq!(from.ip(), scripted.machine.address());
     let mut hello = [0; 6];
     stream.read_exact(&mut hello).await.unwrap();
-    bench.machine.cut_power().await.unwrap();
+    scripted.machine.cut_power().await.unwrap();
     let heard = tokio::time::timeout(Duration::from_millis(500), stream.read(&mut hello)).await;
     assert!(heard.is_err(), "neither an end nor an error: {heard:?}");
 }

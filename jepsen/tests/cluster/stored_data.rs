@@ -208,7 +208,7 @@ fn record(programs: Binaries) {
     for agent in &mut agents {
         agent.cut_power().unwrap();
     }
-    peers.machines.iter_mut().for_each(crate::support::Machine::kill);
+    peers.machines.iter_mut().for_each(crate::support::PeerMachine::kill);
     let archive = Path::new(RECORDED).with_file_name("new.tar.gz");
     run(Command::new("tar")
         .arg("-czf")

@@ -10,7 +10,7 @@ use rollcall_proto::v1;
 
 use crate::fleet::{FIRST, Instruction, PACKAGE, SECOND};
 use crate::report::Findings;
-use crate::rollout::{GROUP, Group, limits};
+use crate::rollout::{GROUP, SimulatedGroup, limits};
 use crate::row::{Row, number};
 use crate::turns::{as_outages, turns};
 use cost::{Cost, Reading, idle_cores};
@@ -133,8 +133,8 @@ async fn roll<const N: usize>(
 }
 
 /// Starts a group whose members have reported their sets.
-pub async fn start_group(placement: &Placement) -> Result<Group> {
-    let group = Group::start(Binaries::find()?, placement.member_count, "1").await?;
+pub async fn start_group(placement: &Placement) -> Result<SimulatedGroup> {
+    let group = SimulatedGroup::start(Binaries::find()?, placement.member_count, "1").await?;
     for (number, names) in placement.names().into_iter().enumerate() {
         group.fleet.order(number, Instruction::JoinSets(names));
     }
@@ -143,13 +143,13 @@ pub async fn start_group(placement: &Placement) -> Result<Group> {
 }
 
 /// Sets both group limits to `limit`, and `max_unavailable_per_set` to `per_set`.
-pub async fn apply_budget(group: &Group, limit: usize, per_set: &str) -> Result<()> {
+pub async fn apply_budget(group: &SimulatedGroup, limit: usize, per_set: &str) -> Result<()> {
     let policy = v1::Policy { max_unavailable_per_set: Some(per_set.to_owned()), ..limits(limit) };
     group.rollcall.apply_policy(GROUP, PACKAGE, policy).await
 }
 
 /// Fails unless the peers know all sets, and the latest rollout has kept to them. Returns its most steps at once.
-async fn check_latest(group: &Group, placement: &Placement, has_set_budget: bool) -> Result<usize> {
+async fn check_latest(group: &SimulatedGroup, placement: &Placement, has_set_budget: bool) -> Result<usize> {
     let rollout = group.rollcall.api.rollout(GROUP, "").await?.rollout.context("the group has no rollout")?;
     let set_count = |step: &v1::Step| {
         let sets = step.member.as_ref()?.facts.as_ref()?.sets.as_ref()?;

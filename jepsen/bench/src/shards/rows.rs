@@ -10,7 +10,7 @@ use rollcall_jepsen::redis::read_back::read_back;
 use rollcall_jepsen::redis::scale::Scale;
 use rollcall_jepsen::redis::shards::Shards;
 
-use super::site::{Rolled, Site};
+use super::sharded_cluster::{Rolled, ShardedCluster};
 use crate::row::Row;
 use crate::times::{median, ms};
 use crate::turns::{turns, waves};
@@ -64,16 +64,16 @@ pub fn plan(shards: &Shards, rolled: &Rolled) -> Result<Vec<Row>> {
 }
 
 /// What the samplers saw, from the start of the first rollout until now.
-pub fn observed(site: &Site, shards: &Shards, serial: &Rolled, parallel: &Rolled) -> Vec<Row> {
-    let down = site.redis.down.snapshot();
+pub fn observed(cluster: &ShardedCluster, shards: &Shards, serial: &Rolled, parallel: &Rolled) -> Vec<Row> {
+    let down = cluster.redis.down.snapshot();
     let of_one_shard = shards.widest(&down.outages_since(serial.from));
     let at_once = |rolled: &Rolled| {
         let outages: Vec<Outage> =
             down.outages_since(rolled.from).into_iter().filter(|it| it.from < rolled.to).collect();
         width::widest(&outages).0 as f64
     };
-    let primaries = site.fewest_primaries(&down, shards, serial.from, parallel.to);
-    let unhealthy = shards.widest(&site.redis.seen.ask(|seen| seen.outages_since(serial.from)));
+    let primaries = cluster.fewest_primaries(&down, shards, serial.from, parallel.to);
+    let unhealthy = shards.widest(&cluster.redis.seen.ask(|seen| seen.outages_since(serial.from)));
     vec![
         Row::new("P10.shard", "most members of one shard down at once", of_one_shard.len() as f64, "")
             .at_most(1.0)
@@ -88,12 +88,13 @@ pub fn observed(site: &Site, shards: &Shards, serial: &Rolled, parallel: &Rolled
 }
 
 /// Reads all writes back. Fails if an acknowledged one is lost.
-pub async fn writes(site: &Site, serial: &Rolled, parallel: &Rolled) -> Result<Vec<Row>> {
-    let (ledger, writes) = (&site.redis.ledger, site.redis.ledger.writes());
-    let verdict = lost_writes::check(&writes, &read_back(&site.redis.topology, &writes).await?, &ledger.missed());
+pub async fn writes(cluster: &ShardedCluster, serial: &Rolled, parallel: &Rolled) -> Result<Vec<Row>> {
+    let (ledger, writes) = (&cluster.redis.ledger, cluster.redis.ledger.writes());
+    let verdict = lost_writes::check(&writes, &read_back(&cluster.redis.topology, &writes).await?, &ledger.missed());
     ensure!(verdict.outcome == Outcome::Held, "reading the writes back: {}", verdict.evidence);
     let pause = |rolled: &Rolled| {
-        let gaps = (0..site.scale.shard_count).map(|shard| longest_gap(&writes, rolled.from, rolled.to, Some(shard)));
+        let gaps =
+            (0..cluster.scale.shard_count).map(|shard| longest_gap(&writes, rolled.from, rolled.to, Some(shard)));
         ms(gaps.max().unwrap_or_default())
     };
     let acknowledged = ledger.acknowledged_count();

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 use crate::fleet::{FIRST, SECOND};
 use crate::report::Findings;
-use crate::rollout::{Group, NODES};
+use crate::rollout::{NODES, SimulatedGroup};
 use crate::row::{Row, number};
 use crate::sets::{Placement, apply_budget, start_group};
 use changes::Operator;
@@ -46,7 +46,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
 }
 
 /// Measures the views, and then the changes, during the fleet's first rollout.
-async fn sample_first_rollout(group: &mut Group) -> Result<Vec<Row>> {
+async fn sample_first_rollout(group: &mut SimulatedGroup) -> Result<Vec<Row>> {
     let nodes = group.fleet.count();
     let dashboards = Dashboard::start_all(&group.rollcall).await?;
     let (mut operator, mut progress) = (Operator::new(&group.rollcall)?, Progress::of(&group.fleet));
@@ -63,7 +63,7 @@ async fn sample_first_rollout(group: &mut Group) -> Result<Vec<Row>> {
 }
 
 /// Times rollouts without and with open pages in turn, and counts the messages of the first.
-async fn compare_rollouts(group: &mut Group) -> Result<[Row; 2]> {
+async fn compare_rollouts(group: &mut SimulatedGroup) -> Result<[Row; 2]> {
     let nodes = group.fleet.count();
     let receiver = Receiver::add_to(&group.rollcall).await?;
     sleep(SETTLE_TIME).await;
@@ -92,7 +92,7 @@ async fn compare_rollouts(group: &mut Group) -> Result<[Row; 2]> {
     ])
 }
 
-async fn seconds_without_pages(group: &mut Group, release: &str) -> Result<f64> {
+async fn seconds_without_pages(group: &mut SimulatedGroup, release: &str) -> Result<f64> {
     let nodes = group.fleet.count();
     sleep(SETTLE_TIME).await;
     let [began, _, ended] = group.roll(release, [0, nodes / 2, nodes], |_| Ok(Instant::now())).await?;
@@ -100,7 +100,7 @@ async fn seconds_without_pages(group: &mut Group, release: &str) -> Result<f64> 
 }
 
 /// Fails unless all pages stay open and get updates.
-async fn seconds_with_pages(group: &mut Group, release: &str) -> Result<f64> {
+async fn seconds_with_pages(group: &mut SimulatedGroup, release: &str) -> Result<f64> {
     let nodes = group.fleet.count();
     let dashboards = Dashboard::start_all(&group.rollcall).await?;
     let mut pages = Pages::open(&dashboards, nodes).await?;

@@ -8,8 +8,8 @@ use rollcall_jepsen::procfs;
 use rollcall_jepsen::screen::Tone;
 use rollcall_proto::v1::{Phase, Rollout, Step};
 
+use crate::demo_cluster::DemoCluster;
 use crate::progress::is_under_way;
-use crate::scene::Scene;
 
 /// The index of the step in which the leader is killed. It updates a replica.
 const LEADER_DIES_IN_STEP: usize = 1;
@@ -55,18 +55,18 @@ pub struct Disturber {
 
 impl Disturber {
     /// Injects a fault if the rollout has reached its trigger.
-    pub async fn look(&mut self, scene: &mut Scene, rollout: &Rollout) -> Result<()> {
+    pub async fn look(&mut self, cluster: &mut DemoCluster, rollout: &Rollout) -> Result<()> {
         let Some((place, step)) = rollout.steps.iter().enumerate().find(|(_, step)| is_under_way(step.phase())) else {
             return Ok(());
         };
-        if !scene.hosts.is_empty() {
-            return self.cut_peer_machine(scene, step).await;
+        if !cluster.hosts.is_empty() {
+            return self.cut_peer_machine(cluster, step).await;
         }
         if place == LEADER_DIES_IN_STEP && self.killed_peer.is_none() && has_begun_to_stop(step) {
-            self.kill_leader(scene, step).await?;
+            self.kill_leader(cluster, step).await?;
         }
         if place == POWER_GOES_IN_STEP && self.cut_node.is_none() && step.phase() == Phase::Verifying {
-            self.cut_power(scene, step)?;
+            self.cut_power(cluster, step)?;
         }
         Ok(())
     }
@@ -77,7 +77,7 @@ impl Disturber {
     }
 
     /// Restarts the processes whose downtime is over.
-    pub fn bring_back(&mut self, scene: &mut Scene) -> Result<()> {
+    pub fn bring_back(&mut self, cluster: &mut DemoCluster) -> Result<()> {
         let now = tokio::time::Instant::now();
         let (due, away) = std::mem::take(&mut self.away).into_iter().partition(|(at, _)| *at <= now);
         self.away = away;
@@ -85,14 +85,14 @@ impl Disturber {
         for (_, who) in due {
             match who {
                 Away::Peer(address) => {
-                    let peer = scene.cluster.peer_at(&address)?;
+                    let peer = cluster.processes.peer_at(&address)?;
                     peer.start()?;
                     let name = peer.name.clone();
-                    scene.screen.say(&format!("{name} restarts"));
+                    cluster.screen.say(&format!("{name} restarts"));
                 }
                 Away::Node(name) => {
-                    scene.cluster.agent_named(&name)?.start()?;
-                    scene.screen.say(&format!("{name} is back: its agent starts and reads its step journal"));
+                    cluster.processes.agent_named(&name)?.start()?;
+                    cluster.screen.say(&format!("{name} is back: its agent starts and reads its step journal"));
                 }
             }
         }
@@ -100,48 +100,48 @@ impl Disturber {
     }
 
     /// Cuts the power of a node that hosts a peer, once its service is being stopped.
-    async fn cut_peer_machine(&mut self, scene: &mut Scene, step: &Step) -> Result<()> {
+    async fn cut_peer_machine(&mut self, cluster: &mut DemoCluster, step: &Step) -> Result<()> {
         let node = &step.node_name;
-        let Some(peer) = scene.hosts.get(node).cloned() else { return Ok(()) };
+        let Some(peer) = cluster.hosts.get(node).cloned() else { return Ok(()) };
         if !has_begun_to_stop(step) || self.cut_machines.iter().any(|cut| cut.node == *node) {
             return Ok(());
         }
-        let leader = scene.api.leader_address().await?;
-        scene.cluster.peer_at(&peer)?.kill()?;
+        let leader = cluster.api.leader_address().await?;
+        cluster.processes.peer_at(&peer)?.kill()?;
         self.away.push((tokio::time::Instant::now() + NODE_AWAY, Away::Peer(peer.clone())));
-        self.cut_power(scene, step)?;
-        scene.screen.say(&format!("the peer at {peer} went down too; the leader is {leader}"));
+        self.cut_power(cluster, step)?;
+        cluster.screen.say(&format!("the peer at {peer} went down too; the leader is {leader}"));
         self.cut_machines.push(CutMachine { node: node.clone(), peer, leader });
         Ok(())
     }
 
-    async fn kill_leader(&mut self, scene: &mut Scene, step: &Step) -> Result<()> {
-        let address = scene.api.leader_address().await?;
-        let peer = scene.cluster.peer_at(&address)?;
+    async fn kill_leader(&mut self, cluster: &mut DemoCluster, step: &Step) -> Result<()> {
+        let address = cluster.api.leader_address().await?;
+        let peer = cluster.processes.peer_at(&address)?;
         peer.kill()?;
         let name = peer.name.clone();
         let what = format!("SIGKILL to the leader, {name}, while {} is down", step.node_name);
-        scene.screen.say(&scene.screen.tint(Tone::Yellow, &what));
+        cluster.screen.say(&cluster.screen.tint(Tone::Yellow, &what));
         self.killed_peer = Some(name);
         self.away.push((tokio::time::Instant::now() + PEER_AWAY, Away::Peer(address)));
         Ok(())
     }
 
-    fn cut_power(&mut self, scene: &mut Scene, step: &Step) -> Result<()> {
+    fn cut_power(&mut self, cluster: &mut DemoCluster, step: &Step) -> Result<()> {
         let node = step.node_name.clone();
-        let look = scene.redis.seen.ask(|seen| seen.latest.get(&node).cloned()).unwrap_or_default();
-        let count = scene.cluster.agent_named(&node)?.cut_power()?;
+        let look = cluster.redis.seen.ask(|seen| seen.latest.get(&node).cloned()).unwrap_or_default();
+        let count = cluster.processes.agent_named(&node)?.cut_power()?;
         if look.pid.is_some_and(procfs::is_alive) {
             bail!("the power of {node} was cut, but its Redis is still running");
         }
-        scene.redis.witness.killed(&node, "all")?;
+        cluster.redis.witness.killed(&node, "all")?;
         let role = match look.primary {
             Some(true) => "a primary",
             Some(false) => "a replica since its drain",
             None => "of unknown role",
         };
         let what = format!("power cut: SIGKILL to the agent of {node} and its Redis, {role} ({count} processes)");
-        scene.screen.say(&scene.screen.tint(Tone::Yellow, &what));
+        cluster.screen.say(&cluster.screen.tint(Tone::Yellow, &what));
         self.cut_node = Some(node);
         let name = self.cut_node.clone().context("just set")?;
         self.away.push((tokio::time::Instant::now() + NODE_AWAY, Away::Node(name)));

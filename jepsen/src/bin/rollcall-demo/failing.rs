@@ -11,41 +11,41 @@ use rollcall_jepsen::redis::read_back::read_back;
 use rollcall_jepsen::report;
 use rollcall_proto::v1::{Rollout, RolloutStatus};
 
+use crate::demo_cluster::DemoCluster;
 use crate::progress;
-use crate::scene::Scene;
 use crate::update::conclude;
 
 /// How long a node may take to become healthy.
 const HEALTHY_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Runs the scenario and checks it.
-pub async fn play(scene: &mut Scene) -> Result<Vec<Verdict>> {
-    scene.bring_up_release_one(HEALTHY_DEADLINE).await?;
-    scene.screen.heading("Release 3, which never becomes healthy");
-    let load = scene.start_load().await?;
-    let begun_at = scene.clock.now();
-    let before = scene.redis.seen.snapshot().latest;
-    let (first, failing) = (scene.redis.releases.first.clone(), scene.redis.releases.failing.clone());
+pub async fn play(cluster: &mut DemoCluster) -> Result<Vec<Verdict>> {
+    cluster.bring_up_release_one(HEALTHY_DEADLINE).await?;
+    cluster.screen.heading("Release 3, which never becomes healthy");
+    let load = cluster.start_load().await?;
+    let begun_at = cluster.clock.now();
+    let before = cluster.redis.seen.snapshot().latest;
+    let (first, failing) = (cluster.redis.releases.first.clone(), cluster.redis.releases.failing.clone());
 
-    let rollout_id = scene.promote(&failing).await?;
-    let paused = progress::follow(scene, &rollout_id).await?;
-    scene.screen.say("the rollout has paused");
-    let at_pause = scene.redis.seen.snapshot().latest;
-    let untouched = untouched::check(&scene.redis.witness.history(), &failing, &before, &at_pause);
-    let explained = scene.rollcall.show(&["explain", GROUP]).await?;
+    let rollout_id = cluster.promote(&failing).await?;
+    let paused = progress::follow(cluster, &rollout_id).await?;
+    cluster.screen.say("the rollout has paused");
+    let at_pause = cluster.redis.seen.snapshot().latest;
+    let untouched = untouched::check(&cluster.redis.witness.history(), &failing, &before, &at_pause);
+    let explained = cluster.rollcall.show(&["explain", GROUP]).await?;
 
-    scene.screen.heading("Back to release 1");
-    scene.rollcall.show(&["rollout", "start", GROUP, "--to", &first, "--reason", "release 3 is bad"]).await?;
-    let back_id = progress::rollout_to(scene, &first).await?;
-    let back = progress::follow(scene, &back_id).await?;
+    cluster.screen.heading("Back to release 1");
+    cluster.rollcall.show(&["rollout", "start", GROUP, "--to", &first, "--reason", "release 3 is bad"]).await?;
+    let back_id = progress::rollout_to(cluster, &first).await?;
+    let back = progress::follow(cluster, &back_id).await?;
     progress::ensure_succeeded(&back)?;
-    form::wait_until_healthy(&scene.redis.seen, NODE_COUNT).await?;
+    form::wait_until_healthy(&cluster.redis.seen, NODE_COUNT).await?;
     load.stop().await;
-    let writes = scene.redis.ledger.writes();
-    let read_back = read_back(&scene.redis.topology, &writes).await?;
-    scene.rollcall.show(&["rollout", "history", GROUP]).await?;
+    let writes = cluster.redis.ledger.writes();
+    let read_back = read_back(&cluster.redis.topology, &writes).await?;
+    cluster.rollcall.show(&["rollout", "history", GROUP]).await?;
 
-    let seen = scene.redis.seen.snapshot();
+    let seen = cluster.redis.seen.snapshot();
     let release = first.rsplit('/').next().unwrap_or(&first);
     let least_looks = seen.looks.values().copied().min().unwrap_or(0);
     let failed_node = paused.steps.iter().find(|step| step.failure.is_some()).map(|step| step.node_name.clone());
@@ -54,13 +54,13 @@ pub async fn play(scene: &mut Scene) -> Result<Vec<Verdict>> {
         untouched,
         accepted_release::check(&seen.latest, release, NODE_COUNT),
         width::check(&seen.outages_since(begun_at), least_looks, 1),
-        lost_writes::check(&writes, &read_back, &scene.redis.ledger.missed()),
-        runs::check(&scene.redis.witness.history(), &failing, &failed_node.into_iter().collect::<Vec<_>>()),
+        lost_writes::check(&writes, &read_back, &cluster.redis.ledger.missed()),
+        runs::check(&cluster.redis.witness.history(), &failing, &failed_node.into_iter().collect::<Vec<_>>()),
     ];
-    scene.screen.heading("Steps back to release 1");
+    cluster.screen.heading("Steps back to release 1");
     let rows = report::step_rows(&back);
-    scene.screen.raw(&report::steps_table(&rows, |_| "failed".to_owned(), scene.screen.is_terminal()));
-    conclude(scene, &verdicts);
+    cluster.screen.raw(&report::steps_table(&rows, |_| "failed".to_owned(), cluster.screen.is_terminal()));
+    conclude(cluster, &verdicts);
     Ok(verdicts)
 }
 

@@ -12,8 +12,8 @@ use rollcall_jepsen::redis::scale::Scale;
 use rollcall_jepsen::report::seconds;
 use rollcall_proto::v1::Rollout;
 
+use crate::demo_cluster::DemoCluster;
 use crate::disturb::{CutMachine, Disturber};
-use crate::scene::Scene;
 
 /// The observations of one rollout.
 pub struct Evidence {
@@ -34,9 +34,9 @@ pub struct Evidence {
 }
 
 /// Checks the update to release 2.
-pub fn update(scene: &Scene, evidence: &Evidence, with_faults: bool) -> Vec<Verdict> {
-    let history = scene.redis.witness.history();
-    let seen = scene.redis.seen.snapshot();
+pub fn update(cluster: &DemoCluster, evidence: &Evidence, with_faults: bool) -> Vec<Verdict> {
+    let history = cluster.redis.witness.history();
+    let seen = cluster.redis.seen.snapshot();
     let nodes = node_names();
     let target = &evidence.target;
     let release = target.rsplit('/').next().unwrap_or(target);
@@ -47,15 +47,15 @@ pub fn update(scene: &Scene, evidence: &Evidence, with_faults: bool) -> Vec<Verd
         width::check(&seen.outages_since(evidence.begun_at), least_looks, BUDGET),
         serial::check(&history, target),
         order::check(&turns),
-        lost_writes::check(&evidence.writes, &evidence.read_back, &scene.redis.ledger.missed()),
+        lost_writes::check(&evidence.writes, &evidence.read_back, &cluster.redis.ledger.missed()),
         installs::check(&history, target, &nodes),
         runs::check(&history, target, &nodes),
         no_skip::check(&history, &evidence.rollout.rollout_id, target, &nodes),
         no_repeat::check(&history, &[]),
         fences::check(&history, &BTreeSet::new()),
     ];
-    if !scene.hosts.is_empty() {
-        verdicts.push(leadership_was_elsewhere(&evidence.disturber.cut_machines, scene.hosts.len()));
+    if !cluster.hosts.is_empty() {
+        verdicts.push(leadership_was_elsewhere(&evidence.disturber.cut_machines, cluster.hosts.len()));
     } else if with_faults {
         verdicts.push(faults_were_installed(&evidence.disturber));
     }
@@ -83,9 +83,9 @@ fn leadership_was_elsewhere(cuts: &[CutMachine], machines: usize) -> Verdict {
 }
 
 /// A node's role at the start of its step, and whether its power was cut.
-pub fn note(scene: &Scene, evidence: &Evidence, node: &str) -> String {
-    let turns = order::turns(&scene.redis.witness.history(), &evidence.target, |node, at| {
-        scene.redis.seen.ask(|seen| seen.was_primary(node, at))
+pub fn note(cluster: &DemoCluster, evidence: &Evidence, node: &str) -> String {
+    let turns = order::turns(&cluster.redis.witness.history(), &evidence.target, |node, at| {
+        cluster.redis.seen.ask(|seen| seen.was_primary(node, at))
     });
     let role = match turns.iter().find(|turn| turn.node == node).and_then(|turn| turn.primary) {
         Some(true) => "primary",
@@ -99,7 +99,7 @@ pub fn note(scene: &Scene, evidence: &Evidence, node: &str) -> String {
 }
 
 /// The rows of the table of measurements.
-pub fn facts(scene: &Scene, evidence: &Evidence) -> Vec<(String, String)> {
+pub fn facts(cluster: &DemoCluster, evidence: &Evidence) -> Vec<(String, String)> {
     let (from, to) = (evidence.begun_at, evidence.ended_at);
     let acknowledged = evidence.writes.iter().filter(|write| write.fate == Fate::Acknowledged).count();
     let missing = evidence
@@ -111,14 +111,14 @@ pub fn facts(scene: &Scene, evidence: &Evidence) -> Vec<(String, String)> {
     let gaps: Vec<String> = (0..Scale::DEMO.shard_count)
         .map(|shard| seconds(longest_gap(&evidence.writes, from, to, Some(shard))))
         .collect();
-    let outages = scene.redis.seen.ask(|seen| seen.outages_since(from));
+    let outages = cluster.redis.seen.ask(|seen| seen.outages_since(from));
     let row = |name: &str, value: String| (name.to_owned(), value);
     vec![
         row("whole rollout", seconds(to.saturating_sub(from))),
         row("most members unhealthy at once", width::widest(&outages).0.to_string()),
         row("writes acknowledged / lost", format!("{acknowledged} / {missing}")),
         row("writes with unknown outcome", (evidence.writes.len() - acknowledged).to_string()),
-        row("reads during the run", scene.redis.ledger.read_count().to_string()),
+        row("reads during the run", cluster.redis.ledger.read_count().to_string()),
         row("longest gap between acknowledged writes", seconds(longest_gap(&evidence.writes, from, to, None))),
         row("longest gap per shard (while its replica is down)", gaps.join(", ")),
     ]

@@ -3,12 +3,12 @@
 //! Ends with exit code 0 only if every promise held: see [`update`] and [`failing`].
 
 mod args;
+mod demo_cluster;
 mod disturb;
 mod failing;
 mod idle;
 mod judge;
 mod progress;
-mod scene;
 mod update;
 
 use std::process::ExitCode;
@@ -19,7 +19,7 @@ use rollcall_jepsen::check::{Outcome, Verdict, overall};
 use rollcall_jepsen::interrupt::interrupted;
 
 use args::Args;
-use scene::Scene;
+use demo_cluster::DemoCluster;
 
 #[tokio::main]
 async fn main() -> ExitCode {
@@ -35,19 +35,19 @@ async fn main() -> ExitCode {
     }
 }
 
-/// Dropping the scene stops all processes, also after an error or an interrupt.
+/// Dropping the cluster stops all processes, also after an error or an interrupt.
 async fn run(args: &Args) -> Result<Outcome> {
-    let mut scene = Scene::set(args).await?;
+    let mut cluster = DemoCluster::set(args).await?;
     let outcome = tokio::select! {
-        verdicts = play(args, &mut scene) => verdicts.map(|verdicts| overall(&verdicts)),
+        verdicts = play(args, &mut cluster) => verdicts.map(|verdicts| overall(&verdicts)),
         () = interrupted() => bail!("interrupted"),
     };
     if args.keep || !matches!(outcome, Ok(Outcome::Held)) {
-        scene.keep();
+        cluster.keep();
     }
     outcome
 }
 
-async fn play(args: &Args, scene: &mut Scene) -> Result<Vec<Verdict>> {
-    if args.failing_release { failing::play(scene).await } else { update::play(args, scene).await }
+async fn play(args: &Args, cluster: &mut DemoCluster) -> Result<Vec<Verdict>> {
+    if args.failing_release { failing::play(cluster).await } else { update::play(args, cluster).await }
 }

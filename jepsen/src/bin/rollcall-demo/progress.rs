@@ -10,7 +10,7 @@ use rollcall_jepsen::screen::Tone;
 use rollcall_proto::ShortName;
 use rollcall_proto::v1::{Phase, Rollout, RolloutStatus, Step};
 
-use crate::scene::Scene;
+use crate::demo_cluster::DemoCluster;
 
 /// BOUND: a rollout of six nodes, with two faults in it.
 const ENDS_WITHIN: Duration = Duration::from_secs(150);
@@ -23,7 +23,7 @@ pub struct Printer {
 
 impl Printer {
     /// Prints the changes since the last call.
-    pub fn print(&mut self, scene: &Scene, rollout: &Rollout) {
+    pub fn print(&mut self, cluster: &DemoCluster, rollout: &Rollout) {
         let count = rollout.steps.len();
         for (place, step) in rollout.steps.iter().enumerate() {
             let phase = step.phase();
@@ -36,23 +36,23 @@ impl Printer {
                 Phase::Succeeded => {
                     let took = duration_of(step).map_or(String::new(), |took| format!("  {}", seconds(took)));
                     let release = step.to.rsplit('/').next().unwrap_or_default();
-                    let done = scene.screen.tint(Tone::Green, &format!("healthy on {release}"));
-                    scene.screen.say(&format!("{place}  {}  {done}{took}", step.node_name));
+                    let done = cluster.screen.tint(Tone::Green, &format!("healthy on {release}"));
+                    cluster.screen.say(&format!("{place}  {}  {done}{took}", step.node_name));
                 }
                 Phase::Failed => {
                     let failure = step.failure.clone().unwrap_or_default();
-                    let failed = scene.screen.tint(Tone::Red, &format!("failed: {}", failure.reason));
-                    scene.screen.say(&format!("{place}  {}  {failed}: {}", step.node_name, failure.detail));
+                    let failed = cluster.screen.tint(Tone::Red, &format!("failed: {}", failure.reason));
+                    cluster.screen.say(&format!("{place}  {}  {failed}: {}", step.node_name, failure.detail));
                 }
                 _ => {}
             }
         }
-        scene.screen.live(&live_line(scene, rollout));
+        cluster.screen.live(&live_line(cluster, rollout));
     }
 }
 
 /// The live status line.
-fn live_line(scene: &Scene, rollout: &Rollout) -> String {
+fn live_line(cluster: &DemoCluster, rollout: &Rollout) -> String {
     let bar: String = rollout
         .steps
         .iter()
@@ -69,8 +69,8 @@ fn live_line(scene: &Scene, rollout: &Rollout) -> String {
         (None, Some(waiting)) => format!("waits: {}", waiting.detail),
         (None, None) => rollout.status().short_name(),
     };
-    let writes = scene.redis.ledger.acknowledged_count();
-    let healthy = scene.redis.seen.ask(|seen| (seen.healthy_count(), seen.latest.len()));
+    let writes = cluster.redis.ledger.acknowledged_count();
+    let healthy = cluster.redis.seen.ask(|seen| (seen.healthy_count(), seen.latest.len()));
     let members = if healthy.1 == 0 { String::new() } else { format!("  {}/{} healthy", healthy.0, healthy.1) };
     let written = if writes == 0 { String::new() } else { format!("  {writes} writes acknowledged") };
     format!("          {bar}  {what}{members}{written}")
@@ -90,10 +90,10 @@ fn duration_of(step: &Step) -> Option<Duration> {
 }
 
 /// The rollout of the group to `target`, which a promotion has just started.
-pub async fn rollout_to(scene: &Scene, target: &str) -> Result<String> {
+pub async fn rollout_to(cluster: &DemoCluster, target: &str) -> Result<String> {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(10);
     loop {
-        if let Ok(answer) = scene.api.rollout(GROUP, "").await
+        if let Ok(answer) = cluster.api.rollout(GROUP, "").await
             && let Some(rollout) = answer.rollout
             && rollout.target == target
         {
@@ -107,18 +107,18 @@ pub async fn rollout_to(scene: &Scene, target: &str) -> Result<String> {
 }
 
 /// Prints a rollout's progress until it ends or pauses.
-pub async fn follow(scene: &Scene, rollout_id: &str) -> Result<Rollout> {
+pub async fn follow(cluster: &DemoCluster, rollout_id: &str) -> Result<Rollout> {
     let mut printer = Printer::default();
-    let mut watch = scene.api.watch(rollout_id);
+    let mut watch = cluster.api.watch(rollout_id);
     let deadline = tokio::time::Instant::now() + ENDS_WITHIN;
     loop {
         let state = tokio::time::timeout_at(deadline, watch.next())
             .await
             .with_context(|| format!("rollout {rollout_id} has not ended after {ENDS_WITHIN:?}"))?;
         let rollout = state.and_then(|state| state.rollout).context("the watch ended before the rollout did")?;
-        printer.print(scene, &rollout);
+        printer.print(cluster, &rollout);
         if is_at_rest(&rollout) {
-            scene.screen.live("");
+            cluster.screen.live("");
             return Ok(rollout);
         }
     }

@@ -15,7 +15,7 @@ use rollcall_proto::v1::{Phase, Rollout, RolloutStatus};
 use tokio::time::Instant;
 
 use crate::plan::{Moment, Plan, Point};
-use crate::site::{Site, wait_until_listening};
+use crate::power_cut_cluster::{PowerCutCluster, wait_until_listening};
 
 /// BOUND: the time without a phase change. It exceeds a Raft election plus a Redis election.
 const MOVES_WITHIN: Duration = Duration::from_secs(90);
@@ -73,9 +73,9 @@ impl<'a> Cutter<'a> {
     }
 
     /// Follows the rollout until it ends or needs an operator. All machines have power on return.
-    pub async fn follow(&mut self, site: &mut Site) -> Result<Rollout> {
-        let mut held = site.redis.witness.hold();
-        let mut watch = site.api.watch(&self.rollout_id);
+    pub async fn follow(&mut self, cluster: &mut PowerCutCluster) -> Result<Rollout> {
+        let mut held = cluster.redis.witness.hold();
+        let mut watch = cluster.api.watch(&self.rollout_id);
         let mut at_rest: Option<Rollout> = None;
         let mut moved_at = Instant::now();
         loop {
@@ -85,14 +85,14 @@ impl<'a> Cutter<'a> {
                 if !self.waits_for_a_member(rollout) {
                     return Ok(rollout.clone());
                 }
-                if self.resume_if_all_are_healthy(site).await? {
+                if self.resume_if_all_are_healthy(cluster).await? {
                     (at_rest, moved_at) = (None, Instant::now());
                 }
             }
             let next_return = self.away.values().min().copied();
             tokio::select! {
-                hook = held.recv() => self.handle_hook(site, hook.context("the witness is gone")?).await?,
-                end = site.ends.recv() => self.handle_exit(site, end.context("no machine is left")?).await?,
+                hook = held.recv() => self.handle_hook(cluster, hook.context("the witness is gone")?).await?,
+                end = cluster.ends.recv() => self.handle_exit(cluster, end.context("no machine is left")?).await?,
                 state = watch.next(), if at_rest.is_none() => {
                     let state = state.context("the watch ended too early")?;
                     // Skip states from before the resume.
@@ -100,15 +100,15 @@ impl<'a> Cutter<'a> {
                         continue;
                     }
                     let rollout = state.rollout.context("a state without its rollout")?;
-                    if self.print_progress(site, &rollout) {
+                    if self.print_progress(cluster, &rollout) {
                         moved_at = Instant::now();
                     }
                     at_rest = Some(rollout).filter(is_at_rest);
                 }
-                () = until(next_return) => self.bring_back(site).await?,
+                () = until(next_return) => self.bring_back(cluster).await?,
                 () = tokio::time::sleep(POLL_INTERVAL), if at_rest.is_some() => {}
                 () = tokio::time::sleep_until(moved_at + MOVES_WITHIN) => {
-                    let explained = site.api.rollout("", &self.rollout_id).await?.rollout.unwrap_or_default();
+                    let explained = cluster.api.rollout("", &self.rollout_id).await?.rollout.unwrap_or_default();
                     bail!("{} hasn't moved for {MOVES_WITHIN:?}: {}", self.rollout_id, phases(&explained));
                 }
             }
@@ -116,9 +116,9 @@ impl<'a> Cutter<'a> {
     }
 
     /// Cuts the power if the plan says so for this hook. Otherwise lets the hook continue.
-    async fn handle_hook(&mut self, site: &mut Site, hook: HeldHook) -> Result<()> {
+    async fn handle_hook(&mut self, cluster: &mut PowerCutCluster, hook: HeldHook) -> Result<()> {
         let record = &hook.record;
-        let of_rollout = record.rollout == self.rollout_id && record.to == site.redis.releases.second;
+        let of_rollout = record.rollout == self.rollout_id && record.to == cluster.redis.releases.second;
         let Some(moment) = Moment::of(record).filter(|_| of_rollout) else {
             hook.answer();
             return Ok(());
@@ -131,52 +131,58 @@ impl<'a> Cutter<'a> {
             loss: Loss::default(),
         };
         if let Some((peer, away)) = self.plan.peers.get(&point).copied() {
-            self.cut_peer(site, peer, away, cut.clone()).await?;
+            self.cut_peer(cluster, peer, away, cut.clone()).await?;
         }
         match self.plan.nodes.get(&point).copied().filter(|_| !self.done.nodes.contains_key(&point)) {
             // The hook dies with its machine and gets no reply.
-            Some(away) => self.cut_node(site, away, cut).await?,
+            Some(away) => self.cut_node(cluster, away, cut).await?,
             None => hook.answer(),
         }
         Ok(())
     }
 
-    async fn cut_node(&mut self, site: &mut Site, away: Duration, mut cut: Cut) -> Result<()> {
-        let node = named(&mut site.nodes, &cut.machine)?;
+    async fn cut_node(&mut self, cluster: &mut PowerCutCluster, away: Duration, mut cut: Cut) -> Result<()> {
+        let node = named(&mut cluster.nodes, &cut.machine)?;
         if !node.is_running() {
             return Ok(());
         }
         cut.loss = node.cut_power().await?;
-        site.redis.witness.killed(&cut.machine, "all")?;
-        self.print_cut(site, &cut, away);
+        cluster.redis.witness.killed(&cut.machine, "all")?;
+        self.print_cut(cluster, &cut, away);
         self.away.insert(cut.machine.clone(), Instant::now() + away);
         self.done.nodes.insert(cut.point.clone(), cut);
         Ok(())
     }
 
     /// Cuts a peer's power, at most once. Restarts any other peer first, to keep a quorum.
-    async fn cut_peer(&mut self, site: &mut Site, peer: usize, away: Duration, mut cut: Cut) -> Result<()> {
-        let name = site.peers.get(peer).context("the plan names a peer that isn't there")?.name().to_owned();
+    async fn cut_peer(
+        &mut self,
+        cluster: &mut PowerCutCluster,
+        peer: usize,
+        away: Duration,
+        mut cut: Cut,
+    ) -> Result<()> {
+        let name = cluster.peers.get(peer).context("the plan names a peer that isn't there")?.name().to_owned();
         if self.done.peers.iter().any(|done| done.machine == name) {
             return Ok(());
         }
-        for other in site.peers.iter_mut().filter(|other| !other.is_running()) {
+        for other in cluster.peers.iter_mut().filter(|other| !other.is_running()) {
             other.switch_on().await?;
             self.away.remove(other.name());
             wait_until_listening(other).await?;
         }
-        let peer = &mut site.peers[peer];
+        let peer = &mut cluster.peers[peer];
         cut.machine = name;
         cut.loss = peer.cut_power().await?;
-        self.print_cut(site, &cut, away);
+        self.print_cut(cluster, &cut, away);
         self.away.insert(cut.machine.clone(), Instant::now() + away);
         self.done.peers.push(cut);
         Ok(())
     }
 
     /// Handles the exit of a machine's init process: a reboot by a hook, a planned cut, or a crash.
-    async fn handle_exit(&mut self, site: &mut Site, end: End) -> Result<()> {
-        let all = site.nodes.iter_mut().chain(&mut site.peers);
+    async fn handle_exit(&mut self, cluster: &mut PowerCutCluster, end: End) -> Result<()> {
+        let all = cluster.nodes.iter_mut().chain(&mut cluster.peers);
         let Some(machine) = all.into_iter().find(|machine| machine.number() == end.number) else { return Ok(()) };
         if !machine.is_running() || machine.boot_count() != end.boot {
             return Ok(());
@@ -186,16 +192,16 @@ impl<'a> Cutter<'a> {
         }
         let loss = machine.clean_up().await?;
         let name = machine.name().to_owned();
-        site.redis.witness.killed(&name, "all")?;
-        site.screen.say(&format!("{name} reboots itself in its install hook{}", lost(loss)));
+        cluster.redis.witness.killed(&name, "all")?;
+        cluster.screen.say(&format!("{name} reboots itself in its install hook{}", lost(loss)));
         self.away.insert(name.clone(), Instant::now() + REBOOT_TAKES);
         self.done.reboots.push(name);
         Ok(())
     }
 
-    async fn bring_back(&mut self, site: &mut Site) -> Result<()> {
+    async fn bring_back(&mut self, cluster: &mut PowerCutCluster) -> Result<()> {
         let now = Instant::now();
-        for machine in site.nodes.iter_mut().chain(&mut site.peers) {
+        for machine in cluster.nodes.iter_mut().chain(&mut cluster.peers) {
             if self.away.get(machine.name()).is_some_and(|at| *at <= now) {
                 machine.switch_on().await?;
                 self.away.remove(machine.name());
@@ -213,26 +219,26 @@ impl<'a> Cutter<'a> {
     }
 
     /// Resumes the rollout, as an operator would, once both the samplers and Rollcall see all members healthy.
-    async fn resume_if_all_are_healthy(&mut self, site: &Site) -> Result<bool> {
-        if site.redis.seen.ask(|seen| seen.healthy_count()) < NODE_COUNT || !site.members_are_healthy().await? {
+    async fn resume_if_all_are_healthy(&mut self, cluster: &PowerCutCluster) -> Result<bool> {
+        if cluster.redis.seen.ask(|seen| seen.healthy_count()) < NODE_COUNT || !cluster.members_are_healthy().await? {
             return Ok(false);
         }
-        self.resumed_at = site.api.resume_rollout(&self.rollout_id).await?;
+        self.resumed_at = cluster.api.resume_rollout(&self.rollout_id).await?;
         self.done.resumed_count += 1;
-        site.screen.say("a power cut paused the rollout; all members are healthy again: rollcall rollout resume");
+        cluster.screen.say("a power cut paused the rollout; all members are healthy again: rollcall rollout resume");
         Ok(true)
     }
 
-    fn print_cut(&self, site: &Site, cut: &Cut, away: Duration) {
+    fn print_cut(&self, cluster: &PowerCutCluster, cut: &Cut, away: Duration) {
         let (node, moment) = &cut.point;
         let whose = if cut.machine == *node { String::new() } else { format!("of {node} ") };
         let what =
             format!("{}  power cut: {} {whose}for {}{}", cut.machine, moment.name(), seconds(away), lost(cut.loss));
-        site.screen.say(&site.screen.tint(Tone::Yellow, &what));
+        cluster.screen.say(&cluster.screen.tint(Tone::Yellow, &what));
     }
 
     /// Prints finished steps. Returns whether any step changed its phase.
-    fn print_progress(&mut self, site: &Site, rollout: &Rollout) -> bool {
+    fn print_progress(&mut self, cluster: &PowerCutCluster, rollout: &Rollout) -> bool {
         let mut moved = false;
         for (place, step) in rollout.steps.iter().enumerate() {
             let phase = step.phase();
@@ -243,13 +249,13 @@ impl<'a> Cutter<'a> {
             let place = format!("{}/{}", place + 1, rollout.steps.len());
             match phase {
                 Phase::Succeeded => {
-                    let done = site.screen.tint(Tone::Green, "healthy on its new release");
-                    site.screen.say(&format!("{place}  {}  {done}", step.node_name));
+                    let done = cluster.screen.tint(Tone::Green, "healthy on its new release");
+                    cluster.screen.say(&format!("{place}  {}  {done}", step.node_name));
                 }
                 Phase::Failed => {
                     let failure = step.failure.clone().unwrap_or_default();
                     let what = format!("{place}  {}  failed: {}: {}", step.node_name, failure.reason, failure.detail);
-                    site.screen.say(&site.screen.tint(Tone::Red, &what));
+                    cluster.screen.say(&cluster.screen.tint(Tone::Red, &what));
                 }
                 _ => {}
             }

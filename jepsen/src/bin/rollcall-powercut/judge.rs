@@ -17,7 +17,7 @@ use rollcall_proto::v1::Rollout;
 
 use crate::cutter::{Cut, Done};
 use crate::plan::Plan;
-use crate::site::Site;
+use crate::power_cut_cluster::PowerCutCluster;
 
 /// How long a replica may take to reconnect to its restarted primary. It tries once a second.
 const LINKED_WITHIN: Duration = Duration::from_secs(2);
@@ -39,22 +39,22 @@ pub struct Evidence<'a> {
 }
 
 /// Runs all checks.
-pub fn judge(site: &Site, evidence: &Evidence) -> Result<Vec<Verdict>> {
-    let history = site.redis.witness.history();
-    let seen = site.redis.seen.snapshot();
+pub fn judge(cluster: &PowerCutCluster, evidence: &Evidence) -> Result<Vec<Verdict>> {
+    let history = cluster.redis.witness.history();
+    let seen = cluster.redis.seen.snapshot();
     let nodes = node_names();
-    let target = &site.redis.releases.second;
+    let target = &cluster.redis.releases.second;
     let release = target.rsplit('/').next().unwrap_or(target);
     let least_looks = seen.looks.values().copied().min().unwrap_or(0);
     let rollout_id = &evidence.rollout.rollout_id;
-    let outages = independent_outages(&seen, evidence.begun_at, site);
+    let outages = independent_outages(&seen, evidence.begun_at, cluster);
     let waiting = seen.outages_since(evidence.begun_at).len() - outages.len();
     Ok(vec![
         accepted_release::check(&seen.latest, release, NODE_COUNT),
         one_outcome::check(&evidence.rollout, &nodes),
-        hook_journal::check(&site.journals()?, &history.records),
+        hook_journal::check(&cluster.journals()?, &history.records),
         with_note(width::check(&outages, least_looks, BUDGET), waiting),
-        lost_writes::check(&evidence.writes, &evidence.read_back, &site.redis.ledger.missed()),
+        lost_writes::check(&evidence.writes, &evidence.read_back, &cluster.redis.ledger.missed()),
         serial::check(&history, target),
         order::check(&turns(&history, rollout_id, &seen)),
         no_skip::check(&history, rollout_id, target, &nodes),
@@ -67,11 +67,16 @@ pub fn judge(site: &Site, evidence: &Evidence) -> Result<Vec<Verdict>> {
 }
 
 /// All outages, except those of replicas whose primary had no power. Those count as part of the primary's outage.
-fn independent_outages(seen: &Availability, since: Duration, site: &Site) -> Vec<Outage> {
+fn independent_outages(seen: &Availability, since: Duration, cluster: &PowerCutCluster) -> Vec<Outage> {
     let outages = seen.outages_since(since);
     let primary_of = |outage: &Outage| {
         let address = outage.why.strip_prefix(LINK_DOWN)?.trim();
-        site.redis.members.iter().find(|member| member.address.to_string() == address).map(|member| member.name.clone())
+        cluster
+            .redis
+            .members
+            .iter()
+            .find(|member| member.address.to_string() == address)
+            .map(|member| member.name.clone())
     };
     let belongs_to_another = |outage: &Outage| {
         primary_of(outage).is_some_and(|primary| {

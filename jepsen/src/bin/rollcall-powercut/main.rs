@@ -8,7 +8,7 @@ mod args;
 mod cutter;
 mod judge;
 mod plan;
-mod site;
+mod power_cut_cluster;
 
 use std::process::ExitCode;
 
@@ -27,7 +27,7 @@ use args::{Args, Part};
 use cutter::Cutter;
 use judge::Evidence;
 use plan::Plan;
-use site::Site;
+use power_cut_cluster::PowerCutCluster;
 
 fn main() -> ExitCode {
     let args = Args::parse();
@@ -53,59 +53,59 @@ fn run_apart(args: &Args) -> Result<Outcome> {
     tokio::runtime::Runtime::new()?.block_on(run(args))
 }
 
-/// Dropping the site stops all machines, also after an error or an interrupt.
+/// Dropping the cluster stops all machines, also after an error or an interrupt.
 async fn run(args: &Args) -> Result<Outcome> {
     let seed = args.seed.unwrap_or_else(|| u64::from(rand::random::<u16>()));
     let plan = Plan::draw(seed, &node_names(), PEER_COUNT, (!args.full).then_some(args.sample));
-    let mut site = Site::lay_out(args, &plan.rebooting).await?;
-    site.screen.say(&format!("seed {seed}: {} cuts of nodes, {} of peers", plan.nodes.len(), plan.peers.len()));
+    let mut cluster = PowerCutCluster::lay_out(args, &plan.rebooting).await?;
+    cluster.screen.say(&format!("seed {seed}: {} cuts of nodes, {} of peers", plan.nodes.len(), plan.peers.len()));
     let outcome = tokio::select! {
-        verdicts = play(&mut site, &plan) => verdicts.map(|verdicts| conclude(&site, &verdicts, seed)),
+        verdicts = play(&mut cluster, &plan) => verdicts.map(|verdicts| conclude(&cluster, &verdicts, seed)),
         () = interrupted() => Err(anyhow!("interrupted")),
     };
     if args.keep || !matches!(outcome, Ok(Outcome::Held)) {
-        site.keep();
+        cluster.keep();
     }
     outcome
 }
 
-async fn play(site: &mut Site, plan: &Plan) -> Result<Vec<Verdict>> {
-    site.start().await?;
-    let first = site.redis.releases.first.clone();
+async fn play(cluster: &mut PowerCutCluster, plan: &Plan) -> Result<Vec<Verdict>> {
+    cluster.start().await?;
+    let first = cluster.redis.releases.first.clone();
     let nothing = Plan { nodes: Default::default(), peers: Default::default(), rebooting: Default::default() };
-    let rollout_id = site.api.start_rollout(GROUP, &first, "powercut-first").await?.rollout_id;
-    let installed = Cutter::new(&nothing, &rollout_id).follow(site).await?;
+    let rollout_id = cluster.api.start_rollout(GROUP, &first, "powercut-first").await?.rollout_id;
+    let installed = Cutter::new(&nothing, &rollout_id).follow(cluster).await?;
     cutter::ensure_succeeded(&installed)?;
-    site.redis.form(&site.api).await?;
-    site.screen.say("the Redis Cluster is healthy: 3 primaries, 3 replicas, each sampled every 50 ms");
+    cluster.redis.form(&cluster.api).await?;
+    cluster.screen.say("the Redis Cluster is healthy: 3 primaries, 3 replicas, each sampled every 50 ms");
 
-    site.screen.heading("Release 2, under load");
-    let load = site.redis.start_load().await?;
-    site.screen.say("six clients write; a write counts once it is synced and a replica has it (WAIT 1)");
-    let begun_at = site.clock.now();
-    let second = site.redis.releases.second.clone();
-    let rollout_id = site.api.start_rollout(GROUP, &second, "powercut-second").await?.rollout_id;
+    cluster.screen.heading("Release 2, under load");
+    let load = cluster.redis.start_load().await?;
+    cluster.screen.say("six clients write; a write counts once it is synced and a replica has it (WAIT 1)");
+    let begun_at = cluster.clock.now();
+    let second = cluster.redis.releases.second.clone();
+    let rollout_id = cluster.api.start_rollout(GROUP, &second, "powercut-second").await?.rollout_id;
     let mut cutter = Cutter::new(plan, &rollout_id);
-    let rollout = cutter.follow(site).await?;
+    let rollout = cutter.follow(cluster).await?;
     cutter::ensure_succeeded(&rollout)?;
-    form::wait_until_healthy(&site.redis.seen, NODE_COUNT).await?;
+    form::wait_until_healthy(&cluster.redis.seen, NODE_COUNT).await?;
     load.stop().await;
 
-    let writes = site.redis.ledger.writes();
-    let read_back = read_back(&site.redis.topology, &writes).await?;
+    let writes = cluster.redis.ledger.writes();
+    let read_back = read_back(&cluster.redis.topology, &writes).await?;
     let evidence = Evidence { begun_at, rollout, writes, read_back, plan, done: cutter.done };
-    judge::judge(site, &evidence)
+    judge::judge(cluster, &evidence)
 }
 
-fn conclude(site: &Site, verdicts: &[Verdict], seed: u64) -> Outcome {
-    site.screen.heading("Promises");
-    site.screen.raw(&report::verdicts_table(verdicts, site.screen.is_terminal()));
+fn conclude(cluster: &PowerCutCluster, verdicts: &[Verdict], seed: u64) -> Outcome {
+    cluster.screen.heading("Promises");
+    cluster.screen.raw(&report::verdicts_table(verdicts, cluster.screen.is_terminal()));
     let outcome = overall(verdicts);
     let last = match outcome {
-        Outcome::Held => site.screen.tint(Tone::Green, "Every promise held."),
-        Outcome::Unknown => site.screen.tint(Tone::Yellow, &format!("There is not enough evidence (seed {seed}).")),
-        Outcome::Violated => site.screen.tint(Tone::Red, &format!("A promise was broken (seed {seed}).")),
+        Outcome::Held => cluster.screen.tint(Tone::Green, "Every promise held."),
+        Outcome::Unknown => cluster.screen.tint(Tone::Yellow, &format!("There is not enough evidence (seed {seed}).")),
+        Outcome::Violated => cluster.screen.tint(Tone::Red, &format!("A promise was broken (seed {seed}).")),
     };
-    site.screen.raw(&format!("\n{last}"));
+    cluster.screen.raw(&format!("\n{last}"));
     outcome
 }

@@ -5,19 +5,19 @@ use rollcall_proto::v1;
 use rollcall_tls::InvitationKind;
 use tokio::process::Command;
 
-use super::fixture::Fixture;
+use super::access_cluster::AccessCluster;
 
 #[tokio::test]
 #[ignore = "needs curl or grpcurl"]
 async fn secure_cluster_serves_probes_to_all_and_metrics_to_bearer_keys() {
-    let site = Fixture::secure(1).await;
+    let cluster = AccessCluster::secure(1).await;
     let header =
-        async |kind, arguments| format!("Authorization: Bearer {}", site.secret(kind, arguments).await.reveal());
+        async |kind, arguments| format!("Authorization: Bearer {}", cluster.secret(kind, arguments).await.reveal());
     let viewer = header(InvitationKind::Key, "metrics --role viewer").await;
     let operator = header(InvitationKind::Key, "ci --role operator").await;
     let revoked = header(InvitationKind::Key, "former --role viewer").await;
     let invitation = header(InvitationKind::User, "ann --role admin").await;
-    site.admin("key revoke former").await;
+    cluster.admin("key revoke former").await;
     for (scheme, header, code, text) in [
         ("http", "Accept: */*", 401, "`rollcall key create NAME --role viewer`"),
         ("https", "Accept: */*", 401, "`rollcall key create NAME --role viewer`"),
@@ -34,19 +34,19 @@ async fn secure_cluster_serves_probes_to_all_and_metrics_to_bearer_keys() {
             ("/", 403, "`rollcall dashboard`"),
             ("/metrics/", 404, ""),
         ] {
-            let answer = site.curl(0, scheme, path, &[header]).await;
+            let answer = cluster.curl(0, scheme, path, &[header]).await;
             assert!(answer.0 == code && answer.1.contains(text), "{scheme} {path}: {answer:?} lacks {code} {text}");
         }
     }
-    let page: v1::StatusPageResponse = site.local().call("Access/StatusPage", ()).await.unwrap();
+    let page: v1::StatusPageResponse = cluster.local().call("Access/StatusPage", ()).await.unwrap();
     assert!(page.html.contains("<h2>Peers") && !page.html.contains("cluster secure"));
 }
 
 #[tokio::test]
 #[ignore = "needs curl or grpcurl"]
 async fn open_cluster_says_so_and_refuses_other_websites() {
-    let site = Fixture::open(1).await;
-    assert!(site.curl(0, "http", "/", &[]).await.1.contains("This cluster is open."));
+    let cluster = AccessCluster::open(1).await;
+    assert!(cluster.curl(0, "http", "/", &[]).await.1.contains("This cluster is open."));
     for (headers, code) in [
         (&["Host: proxy.test", "Authorization: Basic YTpi"][..], 200),
         (&["Sec-Fetch-Site: none"], 200),
@@ -58,7 +58,7 @@ async fn open_cluster_says_so_and_refuses_other_websites() {
         (&["Host: localhost", "User-Agent: Mozilla/5.0", "Accept-Language: en"], 200),
     ] {
         for (path, code) in [("/", code), ("/metrics", code), ("/healthz", 200)] {
-            assert_eq!(site.curl(0, "http", path, headers).await.0, code, "{path} {headers:?}");
+            assert_eq!(cluster.curl(0, "http", path, headers).await.0, code, "{path} {headers:?}");
         }
     }
 }
@@ -66,10 +66,10 @@ async fn open_cluster_says_so_and_refuses_other_websites() {
 #[tokio::test]
 #[ignore = "needs curl or grpcurl"]
 async fn grpcurl_and_curl_work_with_the_pem_files_before_and_after_a_rotation() {
-    let site = Fixture::secure(1).await;
-    let ann = site.login("ann", "ann --role viewer").await;
-    let key = site.secret(InvitationKind::Key, "ci --role viewer").await.reveal();
-    let (peer, header) = (&site.cluster.peers[0], format!("Authorization: Bearer {key}"));
+    let cluster = AccessCluster::secure(1).await;
+    let ann = cluster.login("ann", "ann --role viewer").await;
+    let key = cluster.secret(InvitationKind::Key, "ci --role viewer").await.reveal();
+    let (peer, header) = (&cluster.processes.peers[0], format!("Authorization: Bearer {key}"));
     let run = async |program: &str, arguments: &[&[&str]]| {
         let mut command = Command::new(program);
         command.current_dir(ann.credentials().path()).args(["--cacert", "ca.pem"]).args(arguments.concat());
@@ -85,7 +85,7 @@ async fn grpcurl_and_curl_work_with_the_pem_files_before_and_after_a_rotation() 
         );
     };
     assert_both_work().await;
-    site.admin("cluster rotate-ca").await;
+    cluster.admin("cluster rotate-ca").await;
     assert_both_work().await;
     ann.run(&["whoami"]).await.unwrap();
     assert_both_work().await;

@@ -1,7 +1,7 @@
 //! Who gets into a cluster, tested through the ports of real peers.
 
+mod access_cluster;
 mod enrolment;
-mod fixture;
 mod http;
 mod people;
 mod revocation;

@@ -6,7 +6,7 @@ use rollcall_proto::v1;
 use rollcall_tls::{Authority, InvitationKind, UnixTime};
 use tonic::Code;
 
-use super::fixture::{Client, Fixture, Holder, outcome};
+use super::access_cluster::{AccessCluster, Client, Holder, outcome};
 
 const MANUAL: &str = include_str!("../../../../proto/README.md");
 const HEALTH_WATCH: &str = "/grpc.health.v1.Health/Watch";
@@ -56,23 +56,24 @@ async fn assert_access(caller: &str, client: &Client, method: &str, is_allowed: 
 
 #[tokio::test]
 async fn each_method_admits_only_the_documented_callers() {
-    let site = Fixture::secure(1).await;
-    let person = async |role: &str| site.tls(0, Some(&site.person(&format!("{role}-1 --role {role}")).await)).await;
+    let cluster = AccessCluster::secure(1).await;
+    let person =
+        async |role: &str| cluster.tls(0, Some(&cluster.person(&format!("{role}-1 --role {role}")).await)).await;
     let bearer = async |role: &str| {
-        let key = site.secret(InvitationKind::Key, &format!("{role}-key --role {role}")).await;
-        site.tls(0, None).await.with_key(&key.reveal())
+        let key = cluster.secret(InvitationKind::Key, &format!("{role}-key --role {role}")).await;
+        cluster.tls(0, None).await.with_key(&key.reveal())
     };
-    let revoked = site.person("former --role admin").await;
-    site.admin("user remove former").await;
+    let revoked = cluster.person("former --role admin").await;
+    cluster.admin("user remove former").await;
     let foreign = Holder { key: Holder::unknown().key, ..revoked.clone() }
         .reissued(&Authority::generate(UnixTime::now()).unwrap(), std::time::Duration::ZERO);
     for (caller, client, rights, identified) in [
-        ("no TLS", site.plain(0), "", "unauthenticated"),
-        ("no key", site.tls(0, None).await, "", "unauthenticated"),
-        ("unknown key", site.tls(0, Some(&Holder::unknown())).await, "", "unknown_key"),
-        ("another cluster", site.tls(0, Some(&foreign)).await, "", "other_cluster"),
-        ("removed admin", site.tls(0, Some(&revoked)).await, "", "key_revoked"),
-        ("node", site.tls(0, Some(&site.node(1).await)).await, "any key, node", "ok"),
+        ("no TLS", cluster.plain(0), "", "unauthenticated"),
+        ("no key", cluster.tls(0, None).await, "", "unauthenticated"),
+        ("unknown key", cluster.tls(0, Some(&Holder::unknown())).await, "", "unknown_key"),
+        ("another cluster", cluster.tls(0, Some(&foreign)).await, "", "other_cluster"),
+        ("removed admin", cluster.tls(0, Some(&revoked)).await, "", "key_revoked"),
+        ("node", cluster.tls(0, Some(&cluster.node(1).await)).await, "any key, node", "ok"),
         ("viewer key", bearer("viewer").await, "any key, viewer", "ok"),
         ("operator key", bearer("operator").await, "any key, viewer, operator", "ok"),
         ("publisher key", bearer("publisher").await, "any key, viewer, publisher", "ok"),
@@ -81,7 +82,7 @@ async fn each_method_admits_only_the_documented_callers() {
         ("publisher", person("publisher").await, "any key, person, viewer, publisher", "ok"),
         ("approver", person("approver").await, "any key, person, viewer, approver", "ok"),
         ("admin", person("admin").await, "any key, person, viewer, operator, publisher, approver, admin", "ok"),
-        ("local socket", site.local(), "any key, viewer, operator, publisher, approver, admin, local socket", "ok"),
+        ("local socket", cluster.local(), "any key, viewer, operator, publisher, approver, admin, local socket", "ok"),
     ] {
         assert_eq!(client.outcome("Access/WhoAmI", ()).await, identified, "{caller}");
         for (method, who) in rows() {
@@ -94,14 +95,14 @@ async fn each_method_admits_only_the_documented_callers() {
 
 #[tokio::test]
 async fn caller_without_a_key_never_manages_credentials_or_peers_while_securing() {
-    let site = Fixture::open(1).await;
-    let client = site.plain(0);
+    let cluster = AccessCluster::open(1).await;
+    let client = cluster.plain(0);
     assert_eq!(client.outcome("Authority/Secure", ()).await, "local_only");
     assert_eq!(client.outcome("Access/Invite", ()).await, "cluster_open");
-    assert_eq!(site.local().outcome("Access/Invite", ()).await, "cluster_open");
-    assert_eq!(site.status().await.security_mode, "open");
-    site.admin("cluster secure").await;
-    assert_eq!(site.status().await.security_mode, "securing");
+    assert_eq!(cluster.local().outcome("Access/Invite", ()).await, "cluster_open");
+    assert_eq!(cluster.status().await.security_mode, "open");
+    cluster.admin("cluster secure").await;
+    assert_eq!(cluster.status().await.security_mode, "securing");
     for (method, who) in rows() {
         let needs_key = match method.split_once('/').unwrap() {
             ("Access" | "Authority" | "Store", _) => !matches!(who, "viewer" | "any key"),
@@ -114,13 +115,13 @@ async fn caller_without_a_key_never_manages_credentials_or_peers_while_securing(
 
 #[tokio::test]
 async fn caller_without_a_key_gets_few_calls_and_small_messages() {
-    let site = Fixture::secure(1).await;
+    let cluster = AccessCluster::secure(1).await;
     let large = v1::EnrolRequest { secret: vec![0; 5_000], applicant: None };
     let refusal =
-        site.tls(0, Some(&Holder::unknown())).await.call::<_, ()>("Enrolment/Enrol", large).await.unwrap_err();
+        cluster.tls(0, Some(&Holder::unknown())).await.call::<_, ()>("Enrolment/Enrol", large).await.unwrap_err();
     assert!(refusal.message().contains("limit"), "{refusal}");
 
-    let client = site.plain(0);
+    let client = cluster.plain(0);
     let watch = async || client.stream::<(), ()>(HEALTH_WATCH, tokio_stream::once(())).await;
     let mut open = Vec::new();
     for _ in 0..8 {
@@ -128,5 +129,5 @@ async fn caller_without_a_key_gets_few_calls_and_small_messages() {
     }
     assert_eq!(outcome(watch().await), "too_many_calls");
     open.pop();
-    super::fixture::until("a slot is free", async || watch().await.is_ok()).await;
+    super::access_cluster::until("a slot is free", async || watch().await.is_ok()).await;
 }

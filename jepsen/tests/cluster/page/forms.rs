@@ -4,8 +4,8 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
 
-use crate::site::{Site, assert_mentions, ident};
 use crate::support::get;
+use crate::traced_cluster::{TracedCluster, assert_mentions, ident};
 
 /// `rollcall dashboard`, and a client that has used its link.
 struct Dashboard {
@@ -21,8 +21,8 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
 }
 
 impl Dashboard {
-    fn of(site: &Site, actor: &str) -> Self {
-        let mut command = site.command();
+    fn of(cluster: &TracedCluster, actor: &str) -> Self {
+        let mut command = cluster.command();
         let mut process =
             command.args(["dashboard", "--actor", actor]).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let link = BufReader::new(process.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
@@ -84,21 +84,21 @@ const GROUP: &str = "rollout?group=web.default";
 
 #[test]
 fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
-    let mut site = Site::running(3, "", "", &[]);
-    site.release("web", 2, "", &[("install", "[ $ROLLCALL_NODE != node-2 ] || exit 1")]);
-    site.group("web", "approval_required = true\ncanary = 1\nauto_promote = false\nmax_unavailable = 2");
-    let (ann, bob) = (Dashboard::of(&site, "ann"), Dashboard::of(&site, "bob"));
-    let start = |site: &Site| {
-        site.cli(&format!("rollout start web.default --to {} --actor ann", ident("web", 2))).trim().to_owned()
+    let mut cluster = TracedCluster::running(3, "", "", &[]);
+    cluster.release("web", 2, "", &[("install", "[ $ROLLCALL_NODE != node-2 ] || exit 1")]);
+    cluster.group("web", "approval_required = true\ncanary = 1\nauto_promote = false\nmax_unavailable = 2");
+    let (ann, bob) = (Dashboard::of(&cluster, "ann"), Dashboard::of(&cluster, "bob"));
+    let start = |cluster: &TracedCluster| {
+        cluster.cli(&format!("rollout start web.default --to {} --actor ann", ident("web", 2))).trim().to_owned()
     };
-    let denied = start(&site);
+    let denied = start(&cluster);
     assert_eq!([ann.actions(GROUP), bob.actions("")], [vec!["deny", "stop"], vec!["approve", "deny", "stop"]]);
     bob.act("", "deny");
-    site.until_status(&denied, "denied");
+    cluster.until_status(&denied, "denied");
 
-    let id = start(&site);
+    let id = start(&cluster);
     bob.act(GROUP, "approve");
-    site.until_status(&id, "awaiting_promotion");
+    cluster.until_status(&id, "awaiting_promotion");
     assert_eq!(ann.actions(GROUP), ["pause", "promote", "abort", "stop"]);
     let (old_pause, old_promote) = (ann.form(GROUP, "pause"), ann.form(GROUP, "promote"));
     bob.act(GROUP, "pause");
@@ -110,12 +110,12 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
     assert_mentions(&ann.send("POST", "act", &old_pause), &[" 303 "]);
     ann.act(GROUP, "resume");
     ann.act(GROUP, "promote");
-    site.until_status(&id, "paused");
+    cluster.until_status(&id, "paused");
     assert_eq!(ann.actions(GROUP), ["retry", "abort", "skip", "stop"]);
     ann.act("node?name=node-2", "retry");
-    site.until_status(&id, "paused");
+    cluster.until_status(&id, "paused");
     ann.act(GROUP, "skip");
-    site.until_status(&id, "succeeded");
+    cluster.until_status(&id, "succeeded");
     assert_mentions(&ann.get(GROUP), &["<strong>bob</strong></td><td>approve</td>", "<td>skip <a", "because"]);
 
     for (action, offered) in
@@ -125,20 +125,20 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
         assert_eq!(ann.actions("node?name=node-1"), offered);
     }
     assert_eq!(
-        (&site.events("node_taken_out")[0]["actor"], &site.events("node_held")[0]["reason"]),
+        (&cluster.events("node_taken_out")[0]["actor"], &cluster.events("node_held")[0]["reason"]),
         (&"ann".into(), &"because".into())
     );
     assert_eq!(ann.actions(&format!("rollout?id={denied}")), [""; 0]);
     ann.act(GROUP, "undo");
-    assert_eq!(site.status("web.default")["target"], ident("web", 1));
+    assert_eq!(cluster.status("web.default")["target"], ident("web", 1));
 }
 
 #[test]
 fn filters_are_in_the_url_and_a_peer_takes_no_action() {
-    let site = Site::running(2, "", "", &[]);
-    site.cli("node hold node-2 --actor ann --reason fan");
-    (0..120).for_each(|number| drop(site.cli(&format!("channel create c{number}"))));
-    let page = |path: &str| get(&site.peers.machines[0], path);
+    let cluster = TracedCluster::running(2, "", "", &[]);
+    cluster.cli("node hold node-2 --actor ann --reason fan");
+    (0..120).for_each(|number| drop(cluster.cli(&format!("channel create c{number}"))));
+    let page = |path: &str| get(&cluster.peers.machines[0], path);
     for (path, shown, hidden) in [
         ("/nodes?condition=HELD", "node-2", "node-1"),
         ("/nodes?name=+NODE-1&group=web.default&from=99", "node-1", "node-2"),
@@ -158,7 +158,7 @@ fn filters_are_in_the_url_and_a_peer_takes_no_action() {
     let older = page(&format!("/history?{}", between(&newest, "href=\"./history?", "\">Older").replace("&amp;", "&")));
     assert_eq!([newest, older].map(|html| html.matches(" created</td>").count()), [100, 20]);
 
-    let mut connection = TcpStream::connect(&site.peers.machines[0].http).unwrap();
+    let mut connection = TcpStream::connect(&cluster.peers.machines[0].http).unwrap();
     let body = "action=release&node=node-2&revision=999";
     write!(connection, "POST /act HTTP/1.0\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
     assert_mentions(&std::io::read_to_string(connection).unwrap(), &[" 403 ", "read-only"]);

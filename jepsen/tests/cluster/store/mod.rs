@@ -19,7 +19,7 @@ use tonic::Status;
 use tonic::transport::{Channel, Endpoint};
 use tonic_types::StatusExt as _;
 
-use crate::support::{Machine, PATIENCE, Peers, eventually};
+use crate::support::{PATIENCE, PeerMachine, Peers, eventually};
 
 const MIB: usize = 1 << 20;
 
@@ -40,24 +40,24 @@ fn ready(peers: Peers) -> Peers {
     peers
 }
 
-fn at(machine: &Machine) -> Channel {
+fn at(machine: &PeerMachine) -> Channel {
     api::channel(&machine.grpc, None).unwrap()
 }
 
 /// A connection that survives the pauses of a test that blocks.
-fn patient(machine: &Machine) -> Channel {
+fn patient(machine: &PeerMachine) -> Channel {
     Endpoint::from_shared(format!("http://{}", machine.grpc)).unwrap().connect_lazy()
 }
 
-fn file_of(machine: &Machine, bytes: &[u8]) -> PathBuf {
+fn file_of(machine: &PeerMachine, bytes: &[u8]) -> PathBuf {
     machine.dir.join("releases").join(digest_of(bytes))
 }
 
-fn file_count(machine: &Machine) -> usize {
+fn file_count(machine: &PeerMachine) -> usize {
     std::fs::read_dir(machine.dir.join("releases")).into_iter().flatten().count()
 }
 
-fn await_copy(machine: &Machine, bytes: &[u8]) {
+fn await_copy(machine: &PeerMachine, bytes: &[u8]) {
     eventually("the peer has an intact copy", || std::fs::read(file_of(machine, bytes)).ok().filter(|it| it == bytes));
 }
 
@@ -86,7 +86,7 @@ struct OpenUpload {
 }
 
 impl OpenUpload {
-    async fn begin(machine: &Machine, first: &[v1::UploadRequest]) -> Self {
+    async fn begin(machine: &PeerMachine, first: &[v1::UploadRequest]) -> Self {
         let ((sender, messages), mut client) = (mpsc::channel(64), StoreServiceClient::new(patient(machine)));
         let answer = tokio::spawn(async move { Ok(client.upload(ReceiverStream::new(messages)).await?.into_inner()) });
         for message in first {

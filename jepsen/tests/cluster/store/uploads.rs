@@ -6,9 +6,9 @@ use rollcall_proto::v1::store_service_client::StoreServiceClient;
 
 use super::{MIB, OpenUpload, at, await_copy, cluster, file_count, file_of, flip_bit, ident, patient, ready, reason};
 use crate::support::own_process::passes_in_own_process;
-use crate::support::{Machine, Peers, done, eventually, metric};
+use crate::support::{PeerMachine, Peers, done, eventually, metric};
 
-async fn check(machine: &Machine, offer: v1::ReleaseOffer) -> Result<v1::CheckUploadResponse, tonic::Status> {
+async fn check(machine: &PeerMachine, offer: v1::ReleaseOffer) -> Result<v1::CheckUploadResponse, tonic::Status> {
     let request = v1::CheckUploadRequest { offer: Some(offer) };
     Ok(StoreServiceClient::new(at(machine)).check_upload(request).await?.into_inner())
 }

@@ -22,7 +22,7 @@ use serde_json::Value;
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One machine that hosts a peer: its disk, and its process while it runs.
-pub struct Machine {
+pub struct PeerMachine {
     pub dir: PathBuf,
     pub grpc: String,
     pub http: String,
@@ -30,7 +30,7 @@ pub struct Machine {
     process: Option<Process>,
 }
 
-impl Machine {
+impl PeerMachine {
     pub fn start(&mut self, programs: &Binaries) {
         self.start_with(programs, &[]);
     }
@@ -119,7 +119,7 @@ impl Machine {
 
 /// The peers of one test.
 pub struct Peers {
-    pub machines: Vec<Machine>,
+    pub machines: Vec<PeerMachine>,
     pub programs: Binaries,
     run: RunDir,
 }
@@ -143,7 +143,7 @@ impl Peers {
     pub fn placed(programs: Binaries, addresses: &[&str]) -> Self {
         let mut peers = Self { machines: Vec::new(), programs, run: RunDir::create("rollcall-peers-").unwrap() };
         for address in addresses {
-            let machine = Machine { grpc: (*address).to_owned(), ..peers.new_machine() };
+            let machine = PeerMachine { grpc: (*address).to_owned(), ..peers.new_machine() };
             peers.machines.push(machine);
         }
         peers
@@ -165,9 +165,9 @@ impl Peers {
     }
 
     /// One more machine, switched off.
-    pub fn new_machine(&self) -> Machine {
+    pub fn new_machine(&self) -> PeerMachine {
         let name = format!("machine-{}", self.machines.len() + 1);
-        Machine {
+        PeerMachine {
             dir: self.run.path().join(&name).join("data"),
             grpc: format!("127.0.0.1:{}", free_port().unwrap()),
             http: format!("127.0.0.1:{}", free_port().unwrap()),
@@ -302,7 +302,7 @@ pub fn stderr(output: &Output) -> String {
 }
 
 /// Fetches a path from the HTTP port.
-pub fn get(machine: &Machine, path: &str) -> String {
+pub fn get(machine: &PeerMachine, path: &str) -> String {
     let mut connection = std::net::TcpStream::connect(&machine.http).unwrap();
     write!(connection, "GET {path} HTTP/1.0\r\n\r\n").unwrap();
     let mut response = String::new();
@@ -311,7 +311,7 @@ pub fn get(machine: &Machine, path: &str) -> String {
 }
 
 /// The value of a metric.
-pub fn metric(machine: &Machine, name: &str) -> u64 {
+pub fn metric(machine: &PeerMachine, name: &str) -> u64 {
     let page = get(machine, "/metrics");
     let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     value.unwrap_or_else(|| panic!("no {name} in {page}")).parse().unwrap()

@@ -2,11 +2,11 @@
 
 mod observer;
 mod reader;
-mod site;
+mod systemd_machines;
 mod tasks;
 
 use self::observer::Observer;
-use self::site::{Site, addresses};
+use self::systemd_machines::{SystemdMachines, addresses};
 use crate::page::Page;
 
 const INSTALL_PAGE: &str = "docs/install.md";
@@ -39,76 +39,76 @@ fn every_packaged_part_has_a_test() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn install_page_makes_a_cluster_that_rolls_through_reboots_and_kills() {
-    let site = Site::start();
-    site.run("boot_with_packages $ALL");
-    reader::follow(&site, &Page::load(INSTALL_PAGE));
-    site.run(". faults.sh; adopt_web");
+    let machines = SystemdMachines::start();
+    machines.run("boot_with_packages $ALL");
+    reader::follow(&machines, &Page::load(INSTALL_PAGE));
+    machines.run(". faults.sh; adopt_web");
     let services = Observer::start(addresses(6, 8080));
     let peers = Observer::start(addresses(3, 7400));
-    site.run(". faults.sh; roll_with_faults");
+    machines.run(". faults.sh; roll_with_faults");
     assert_eq!(services.most_down_at_once(), 1);
     assert_eq!(peers.most_down_at_once(), 1);
     for page in PAGES_WITH_PACKAGED_PARTS {
-        reader::follow_packaged_parts(&site, &Page::load(page));
+        reader::follow_packaged_parts(&machines, &Page::load(page));
     }
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn systemd_page_adds_a_unit() {
-    reader::follow(&Site::start(), &Page::load(SYSTEMD_PAGE));
+    reader::follow(&SystemdMachines::start(), &Page::load(SYSTEMD_PAGE));
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn systemd_driver_rolls_units_and_names_bad_ones() {
-    Site::start().run(". units.sh");
+    SystemdMachines::start().run(". units.sh");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn unit_is_left_as_systemctl_restart_would_leave_it() {
-    Site::start().run(". companions.sh");
+    SystemdMachines::start().run(". companions.sh");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn unit_is_restarted_rebooted_and_locked() {
-    Site::start().run(". maintenance.sh");
+    SystemdMachines::start().run(". maintenance.sh");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn supervised_services_live_in_scopes_until_the_shutdown() {
-    Site::start().run(". scopes.sh");
+    SystemdMachines::start().run(". scopes.sh");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn debs_install_upgrade_and_purge_without_touching_services() {
-    Site::start().run(". deb.sh");
+    SystemdMachines::start().run(". deb.sh");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn debs_replace_installations_by_hand() {
-    Site::start().run(". by-hand.sh");
+    SystemdMachines::start().run(". by-hand.sh");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn scripts_leave_the_servers_that_they_install_disabled() {
-    Site::start().run(". tools.sh");
+    SystemdMachines::start().run(". tools.sh");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn rpms_have_their_files_scripts_and_dependencies() {
-    Site::start().run(". rpm.sh");
+    SystemdMachines::start().run(". rpm.sh");
 }
 
 #[test]
 #[ignore = "needs QEMU, which only --full installs"]
 fn oom_kill_of_the_agent_leaves_services_running() {
-    Site::start().run(". oom.sh");
+    SystemdMachines::start().run(". oom.sh");
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use super::site::Site;
+use super::systemd_machines::SystemdMachines;
 use crate::output;
 use crate::page::{Action, Page};
 use crate::runner::{POLL_INTERVAL, STATE_TIMEOUT, is_query, without_comment};
@@ -29,37 +29,37 @@ impl Effort {
     }
 }
 
-pub fn follow(site: &Site, page: &Page) -> Effort {
-    perform(site, page, &page.actions)
+pub fn follow(machines: &SystemdMachines, page: &Page) -> Effort {
+    perform(machines, page, &page.actions)
 }
 
 /// Follows the parts from `<!-- test with the packages -->` to the next heading, on the cluster of the install page.
-pub fn follow_packaged_parts(site: &Site, page: &Page) {
+pub fn follow_packaged_parts(machines: &SystemdMachines, page: &Page) {
     assert!(!page.packaged_actions.is_empty(), "{} has no such part", page.path);
-    perform(site, page, &page.packaged_actions);
+    perform(machines, page, &page.packaged_actions);
 }
 
-fn perform(site: &Site, page: &Page, actions: &[(usize, Action)]) -> Effort {
-    let (mut machines, mut printed, mut effort) = (vec!["m1"], String::new(), Effort::default());
+fn perform(machines: &SystemdMachines, page: &Page, actions: &[(usize, Action)]) -> Effort {
+    let (mut selected, mut printed, mut effort) = (vec!["m1"], String::new(), Effort::default());
     let start = Instant::now();
     for (line, action) in actions {
-        println!("{}:{line} on {machines:?}, after {:.1?}", page.path, start.elapsed());
+        println!("{}:{line} on {selected:?}, after {:.1?}", page.path, start.elapsed());
         match action {
             Action::Hidden(script) => match script.strip_prefix("at ") {
-                Some(names) => machines = names.split(' ').collect(),
-                None => print!("{}", site.run(script)),
+                Some(names) => selected = names.split(' ').collect(),
+                None => print!("{}", machines.run(script)),
             },
             Action::Command { text, output } => {
                 let code = text.split_once("  # exit code ").map_or(0, |(_, code)| code.parse().unwrap());
                 let command = pasted(without_comment(text), &printed).to_owned();
-                let machines = text.split_once("  # on ").map_or(machines.clone(), |(_, on)| on.split(", ").collect());
-                let count = machines.len() * (1 + command.matches(';').count() + command.matches("&&").count());
+                let selected = text.split_once("  # on ").map_or(selected.clone(), |(_, on)| on.split(", ").collect());
+                let count = selected.len() * (1 + command.matches(';').count() + command.matches("&&").count());
                 *effort.executions.entry(page.heading_above(*line).to_owned()).or_default() += count;
                 // At the same time, as with a parallel ssh.
                 let outputs: Vec<String> = std::thread::scope(|scope| {
-                    let runs: Vec<_> = machines
+                    let runs: Vec<_> = selected
                         .iter()
-                        .map(|machine| scope.spawn(|| run(site, machine, &command, code, output)))
+                        .map(|machine| scope.spawn(|| run(machines, machine, &command, code, output)))
                         .collect();
                     runs.into_iter().map(|run| run.join().unwrap()).collect()
                 });
@@ -67,9 +67,9 @@ fn perform(site: &Site, page: &Page, actions: &[(usize, Action)]) -> Effort {
                 printed.extend(outputs);
             }
             Action::File { path, text } => {
-                effort.edited_file_count += machines.len();
-                for machine in &machines {
-                    run(site, machine, &format!("cat >{path} <<'END'\n{text}END"), 0, "");
+                effort.edited_file_count += selected.len();
+                for machine in &selected {
+                    run(machines, machine, &format!("cat >{path} <<'END'\n{text}END"), 0, "");
                 }
             }
             Action::Continue(_) | Action::CleanUp | Action::Untested => panic!("this block is not tested"),
@@ -85,7 +85,7 @@ fn pasted<'a>(command: &'a str, printed: &'a str) -> &'a str {
     line.unwrap_or_else(|| panic!("no command printed `{command}`"))
 }
 
-fn run(site: &Site, machine: &str, command: &str, expected: i32, shown: &str) -> String {
+fn run(machines: &SystemdMachines, machine: &str, command: &str, expected: i32, shown: &str) -> String {
     let deadline = Instant::now() + STATE_TIMEOUT;
     let script = if shown.contains(ANSWERED_QUESTION) {
         // The pipe selects the plain output that the pages show.
@@ -96,7 +96,7 @@ fn run(site: &Site, machine: &str, command: &str, expected: i32, shown: &str) ->
     // The terminal shows the answer when it is typed, which is before the question.
     let shown = &shown.replace(ANSWERED_QUESTION, "[y/N]");
     loop {
-        let (code, real) = site.try_run(script, &[machine, command]);
+        let (code, real) = machines.try_run(script, &[machine, command]);
         if code == expected && output::matches(shown, &real) {
             return real;
         }

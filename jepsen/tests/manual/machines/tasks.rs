@@ -9,7 +9,7 @@ use rollcall_jepsen::redis::read_back::read_back;
 use rollcall_jepsen::redis::topology::Topology;
 
 use super::observer::Observer;
-use super::site::{Site, addresses};
+use super::systemd_machines::{SystemdMachines, addresses};
 use super::{INSTALL_PAGE, reader};
 use crate::page::Page;
 use crate::runner::without_comment;
@@ -43,21 +43,21 @@ fn readme_opens_with_commands_of_the_task_pages() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn redis_nginx_and_own_program_take_few_commands_and_go_back_from_bad_releases() {
-    let site = site_offering(&["nginx"]);
-    site.run("boot_with_packages $ALL; start_redis_cluster");
-    install_and_follow_redis_page(&site);
-    follow_nginx_page(&site);
-    follow_deploy_page(&site);
+    let machines = machines_offering(&["nginx"]);
+    machines.run("boot_with_packages $ALL; start_redis_cluster");
+    install_and_follow_redis_page(&machines);
+    follow_nginx_page(&machines);
+    follow_deploy_page(&machines);
 }
 
-fn install_and_follow_redis_page(site: &Site) {
+fn install_and_follow_redis_page(machines: &SystemdMachines) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (topology, ledger) = (Topology::new(addresses(6, 6379)), Ledger::default());
     let load = runtime.block_on(Load::start(&topology, &ledger, Clock::start())).unwrap();
     let servers = Observer::start(addresses(6, 6379));
 
-    let install = reader::follow(site, &Page::load(INSTALL_PAGE));
-    let versions = site.run("redis_versions");
+    let install = reader::follow(machines, &Page::load(INSTALL_PAGE));
+    let versions = machines.run("redis_versions");
     let (old, new) = versions.trim().split_once('\n').unwrap();
     let versions = [
         ("5:7.0.15-1~deb12u7", old),
@@ -65,14 +65,14 @@ fn install_and_follow_redis_page(site: &Site) {
         ("5:7.0.15-1~deb12u11", &format!("{new}+1")),
         ("5:7.0.15-1~deb12u12", &format!("{new}+2")),
     ];
-    let redis = reader::follow(site, &with_versions(REDIS_PAGE, &versions));
+    let redis = reader::follow(machines, &with_versions(REDIS_PAGE, &versions));
     runtime.block_on(load.stop());
 
     let executions = install.all_executions() + redis.executions_below("Adopt") + redis.executions_below("Upgrade");
     assert!(executions <= MAX_EXECUTIONS, "the first upgrade takes {executions} executions");
     assert_eq!(redis.executions_below("The next patch"), 1);
     assert_eq!(install.edited_file_count + redis.edited_file_count, 0);
-    site.run("expect_packaged_configs");
+    machines.run("expect_packaged_configs");
     assert_eq!(servers.most_down_at_once(), 1);
 
     let mut writes = ledger.writes();
@@ -86,8 +86,8 @@ fn install_and_follow_redis_page(site: &Site) {
     assert_eq!(ledger.missed(), Vec::<String>::new());
 }
 
-fn follow_nginx_page(site: &Site) {
-    let old = site.run("start_nginx");
+fn follow_nginx_page(machines: &SystemdMachines) {
+    let old = machines.run("start_nginx");
     let old = old.trim();
     let servers = Observer::start(addresses(6, 80).split_off(3));
     let versions = [
@@ -95,15 +95,15 @@ fn follow_nginx_page(site: &Site) {
         ("1.22.1-9+deb12u2", &format!("{old}+1")),
         ("1.22.1-9+deb12u3", &format!("{old}+2")),
     ];
-    let nginx = reader::follow(site, &with_versions(NGINX_PAGE, &versions));
+    let nginx = reader::follow(machines, &with_versions(NGINX_PAGE, &versions));
     assert_eq!(nginx.executions_below("Adopt and upgrade"), 2);
     assert_eq!(nginx.edited_file_count, 0);
     assert_eq!(servers.most_down_at_once(), 1);
 }
 
-fn follow_deploy_page(site: &Site) {
-    reader::follow(site, &Page::load(DEPLOY_PAGE));
-    site.run("expect_packaged_configs");
+fn follow_deploy_page(machines: &SystemdMachines) {
+    reader::follow(machines, &Page::load(DEPLOY_PAGE));
+    machines.run("expect_packaged_configs");
 }
 
 /// Debian's versions change with each update, so the test replaces each that the page shows with a real one.
@@ -116,65 +116,65 @@ fn with_versions(path: &str, versions: &[(&str, &str)]) -> Page {
 }
 
 /// The machines have no network, so these Debian packages and their dependencies go into their apt source.
-fn site_offering(packages: &[&str]) -> Site {
+fn machines_offering(packages: &[&str]) -> SystemdMachines {
     let download = Command::new(tree::root().join("jepsen/tests/machines/download")).args(packages).output().unwrap();
     assert!(download.status.success(), "can't download {packages:?}: {}", String::from_utf8_lossy(&download.stderr));
-    let site = Site::start();
-    site.run(&format!("publish_downloads '{}'", String::from_utf8(download.stdout).unwrap().trim()));
-    site
+    let machines = SystemdMachines::start();
+    machines.run(&format!("publish_downloads '{}'", String::from_utf8(download.stdout).unwrap().trim()));
+    machines
 }
 
 /// Only a full run has time for these.
 mod deep {
     use super::*;
 
-    fn installed_site(packages: &[&str]) -> Site {
-        let site = site_offering(packages);
-        site.run("boot_with_packages $ALL");
-        reader::follow(&site, &Page::load(INSTALL_PAGE));
-        site
+    fn installed_machines(packages: &[&str]) -> SystemdMachines {
+        let machines = machines_offering(packages);
+        machines.run("boot_with_packages $ALL");
+        reader::follow(&machines, &Page::load(INSTALL_PAGE));
+        machines
     }
 
     #[test]
     #[ignore = "needs root and machines with systemd"]
     fn postgresql_page_upgrades_the_standby_and_then_the_primary() {
-        let site = installed_site(&["postgresql-15"]);
-        let old = site.run("start_postgresql");
+        let machines = installed_machines(&["postgresql-15"]);
+        let old = machines.run("start_postgresql");
         let old = old.trim();
         let servers = Observer::start(addresses(5, 5432).split_off(3));
         let versions = [("15.18-0+deb12u1", old), ("15.19-0+deb12u1", &format!("{old}+1"))];
-        reader::follow(&site, &with_versions(POSTGRESQL_PAGE, &versions));
+        reader::follow(&machines, &with_versions(POSTGRESQL_PAGE, &versions));
         assert_eq!(servers.most_down_at_once(), 1);
     }
 
     #[test]
     #[ignore = "needs root and machines with systemd"]
     fn adoption_takes_different_versions_and_names_nodes_that_are_away_or_decline() {
-        site_offering(&["memcached"]).run(". adoption.sh; adopt_unequal_members");
+        machines_offering(&["memcached"]).run(". adoption.sh; adopt_unequal_members");
     }
 
     #[test]
     #[ignore = "needs root and machines with systemd"]
     fn adoption_finds_debians_etcd_postgresql_and_patroni() {
         let packages = ["etcd-server", "etcd-client", "postgresql-15-cron", "patroni", "python3-etcd", "iproute2"];
-        site_offering(&packages).run(". adoption.sh; adopt_databases");
+        machines_offering(&packages).run(". adoption.sh; adopt_databases");
     }
 
     #[test]
     #[ignore = "needs root and machines with systemd"]
     fn nightly_page_updates_and_reboots_one_machine_at_a_time() {
-        let site = installed_site(&["nginx", "unattended-upgrades"]);
-        site.run("start_nginx; rollcall adopt web --nodes 'm[4-6]' --package nginx --check 80 --yes; hurry web");
+        let machines = installed_machines(&["nginx", "unattended-upgrades"]);
+        machines.run("start_nginx; rollcall adopt web --nodes 'm[4-6]' --package nginx --check 80 --yes; hurry web");
         let servers = Observer::start(addresses(6, 80).split_off(3));
-        reader::follow(&site, &Page::load(NIGHTLY_PAGE));
+        reader::follow(&machines, &Page::load(NIGHTLY_PAGE));
         assert_eq!(servers.most_down_at_once(), 1);
     }
 
     #[test]
     #[ignore = "needs root and machines with systemd"]
     fn provisioning_page_joins_nodes_by_cloud_init_and_ansible() {
-        let site = site_offering(&["cloud-init", "ansible-core", "openssh-server", "python3-apt"]);
-        site.run("prepare_provisioning");
-        reader::follow(&site, &Page::load(PROVISIONING_PAGE));
+        let machines = machines_offering(&["cloud-init", "ansible-core", "openssh-server", "python3-apt"]);
+        machines.run("prepare_provisioning");
+        reader::follow(&machines, &Page::load(PROVISIONING_PAGE));
     }
 }

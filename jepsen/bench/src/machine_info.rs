@@ -8,7 +8,7 @@ use serde::Serialize;
 
 /// The machine that the results were measured on.
 #[derive(Debug, Clone, Serialize)]
-pub struct Machine {
+pub struct MachineInfo {
     pub cpu_model: String,
     pub cores: usize,
     pub memory_bytes: u64,
@@ -21,7 +21,7 @@ pub struct Machine {
     pub etcd: String,
 }
 
-impl Machine {
+impl MachineInfo {
     /// Describes this machine before the benchmarks.
     pub fn detect() -> Self {
         let memory_kib = field("/proc/meminfo", "MemTotal").and_then(|text| text.split(' ').next()?.parse().ok());
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn this_machine_is_described() {
-        let machine = Machine::detect();
+        let machine = MachineInfo::detect();
         assert!(machine.cores > 0 && machine.memory_bytes > 1 << 20, "{machine:?}");
         assert!(!machine.kernel.is_empty() && !machine.file_system.starts_with("unknown"), "{machine:?}");
     }

@@ -1,4 +1,4 @@
-//! A test site: one peer, a depot, and nodes whose hooks append to a shared trace.
+//! One peer, a depot, and nodes whose hooks append to a shared trace.
 //!
 //! Service `web` has the group `web.default` and the package `acme/web`. Nodes are numbered from 1.
 
@@ -16,9 +16,9 @@ use crate::support::secured::join_node;
 use crate::support::{Peers, done, eventually};
 
 /// A hook body that reboots the node's simulated machine and never returns.
-pub const REBOOT: &str = "touch $SITE/$ROLLCALL_NODE/reboot; exec sleep 1000";
+pub const REBOOT: &str = "touch $SHARED/$ROLLCALL_NODE/reboot; exec sleep 1000";
 
-pub struct Site {
+pub struct TracedCluster {
     agents: Vec<Agent>,
     pub peers: Peers,
     /// Commands run as the first admin, and each node joins with a machine id of its own.
@@ -45,7 +45,7 @@ pub fn assert_mentions(text: &str, phrases: &[&str]) {
     }
 }
 
-impl Site {
+impl TracedCluster {
     /// A cluster at its highest feature level, without nodes.
     pub fn new() -> Self {
         Self::with_peers(1)
@@ -64,33 +64,34 @@ impl Site {
         Self::on(peers, true)
     }
 
-    /// A site on a running cluster.
+    /// Takes over peers that already form a cluster.
     pub fn on(peers: Peers, is_secure: bool) -> Self {
-        let site = Self { agents: Vec::new(), peers, is_secure };
+        let cluster = Self { agents: Vec::new(), peers, is_secure };
         eventually("the peer's highest feature level", || {
-            let status: Value = serde_json::from_slice(&site.run(&["-o", "json", "cluster", "status"]).stdout).ok()?;
+            let status: Value =
+                serde_json::from_slice(&cluster.run(&["-o", "json", "cluster", "status"]).stdout).ok()?;
             (status["feature_level"].as_u64()? == status["peers"][0]["feature_level"].as_u64()?).then_some(())
         });
         // Hooks may run as another user.
-        set_mode(site.peers.path(), 0o755);
-        site.touch("trace");
-        set_mode(&site.path("trace"), 0o666);
-        site
+        set_mode(cluster.peers.path(), 0o755);
+        cluster.touch("trace");
+        set_mode(&cluster.path("trace"), 0o666);
+        cluster
     }
 
-    /// A site whose nodes run release 1 of `web`.
+    /// A cluster whose nodes run release 1 of `web`.
     pub fn running(node_count: usize, policy: &str, manifest: &str, hooks: &[(&str, &str)]) -> Self {
-        let mut site = Self::new();
-        site.group("web", policy);
-        site.release("web", 1, manifest, hooks);
+        let mut cluster = Self::new();
+        cluster.group("web", policy);
+        cluster.release("web", 1, manifest, hooks);
         for _ in 0..node_count {
-            site.add_node(&["web"]);
+            cluster.add_node(&["web"]);
         }
-        site.roll("web", 1);
-        site
+        cluster.roll("web", 1);
+        cluster
     }
 
-    /// A path in the site's folder, which hooks know as `$SITE`.
+    /// A path in the test's folder, which hooks know as `$SHARED`.
     pub fn path(&self, name: &str) -> PathBuf {
         self.peers.path().join(name)
     }
@@ -120,8 +121,8 @@ impl Site {
         fs::write(staging.join("rollcall.toml"), format!("ident = '{ident}'\n{manifest}\n")).unwrap();
         let defaults = ["health-check", "drain", "pre-stop", "init", "undrain"].map(|hook| (hook, ""));
         for (hook, body) in defaults.iter().chain(&[("run", "exec sleep 1000")]).chain(hooks) {
-            let trace = format!("echo $ROLLCALL_NODE {service} {hook} {version} $ROLLCALL_REASON >> $SITE/trace");
-            let script = format!("SITE={}\n{trace}\n{body}", self.peers.path().display());
+            let trace = format!("echo $ROLLCALL_NODE {service} {hook} {version} $ROLLCALL_REASON >> $SHARED/trace");
+            let script = format!("SHARED={}\n{trace}\n{body}", self.peers.path().display());
             write_script(&staging.join("hooks").join(hook), &script);
         }
         let folder = self.path("depot").join(ident);
@@ -190,7 +191,7 @@ impl Site {
     }
 
     fn await_last_node(&mut self) {
-        self.until("the node joins", |site| site.items("node list").len() == site.agents.len());
+        self.until("the node joins", |cluster| cluster.items("node list").len() == cluster.agents.len());
     }
 
     pub fn agent(&mut self, node: usize) -> &mut Agent {
@@ -268,8 +269,8 @@ impl Site {
     /// Waits until the rollout pauses or ends, and asserts its status.
     #[track_caller]
     pub fn until_status(&mut self, id: &str, expected: &str) -> Value {
-        self.until(&format!("{id} is {expected}"), |site| {
-            !matches!(site.status(id)["status"].as_str(), Some("pending" | "running" | "rolling_back"))
+        self.until(&format!("{id} is {expected}"), |cluster| {
+            !matches!(cluster.status(id)["status"].as_str(), Some("pending" | "running" | "rolling_back"))
         });
         let status = self.status(id);
         assert_eq!(status["status"], expected, "{status}");
@@ -278,8 +279,8 @@ impl Site {
 
     /// Waits until the cluster knows that a node runs this release with this health.
     pub fn until_member(&mut self, node: usize, service: &str, version: u32, health: &str) {
-        self.until(&format!("release {version} of {service} is {health} on node-{node}"), |site| {
-            site.json(&format!("group get {service}.default"))["members"].as_array().unwrap().iter().any(|member| {
+        self.until(&format!("release {version} of {service} is {health} on node-{node}"), |cluster| {
+            cluster.json(&format!("group get {service}.default"))["members"].as_array().unwrap().iter().any(|member| {
                 member["node_name"] == format!("node-{node}")
                     && member["release"] == ident(service, version)
                     && member["health"] == health
@@ -303,11 +304,11 @@ impl Site {
     }
 
     pub fn until_traced(&mut self, pattern: &str) {
-        self.until(pattern, |site| !site.trace(pattern).is_empty());
+        self.until(pattern, |cluster| !cluster.trace(pattern).is_empty());
     }
 
     pub fn until_explained(&mut self, subject: &str, text: &str) {
-        self.until(text, |site| site.explain(subject).contains(text));
+        self.until(text, |cluster| cluster.explain(subject).contains(text));
     }
 
     /// The hook calls that contain `pattern`, oldest first. Each is `NODE SERVICE HOOK VERSION REASON`.
@@ -317,7 +318,7 @@ impl Site {
     }
 }
 
-impl Drop for Site {
+impl Drop for TracedCluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             for arguments in [["explain", "web.default"], ["events", "--limit=1000"]] {

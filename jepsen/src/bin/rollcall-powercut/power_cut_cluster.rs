@@ -30,7 +30,7 @@ const FIRST_NODE: u8 = 11;
 const LISTENS_WITHIN: Duration = Duration::from_secs(60);
 
 /// Everything that the test runs. Fields drop in order: clients, then machines, then the folder.
-pub struct Site {
+pub struct PowerCutCluster {
     /// The console.
     pub screen: Screen,
     /// The run's clock.
@@ -48,7 +48,7 @@ pub struct Site {
     run: RunDir,
 }
 
-impl Site {
+impl PowerCutCluster {
     /// Creates the machines, powered off.
     pub async fn lay_out(args: &Args, rebooting: &BTreeSet<String>) -> Result<Self> {
         let clock = Clock::start();

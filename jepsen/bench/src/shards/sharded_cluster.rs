@@ -32,7 +32,7 @@ const OPTIONS: &str = "repl-diskless-sync-delay 0";
 const STEP_WITHIN: Duration = Duration::from_secs(45);
 
 /// Fields drop in order: the observers, then the processes.
-pub struct Site {
+pub struct ShardedCluster {
     pub redis: Deployment,
     pub rollcall: Rollcall,
     pub scale: Scale,
@@ -48,7 +48,7 @@ pub struct Rolled {
     pub to: Duration,
 }
 
-impl Site {
+impl ShardedCluster {
     /// Starts the peers and the agents.
     pub async fn create(scale: Scale, health_check_interval: &str) -> Result<Self> {
         let (mut rollcall, clock, host) = (Rollcall::start().await?, Clock::start(), Ipv4Addr::LOCALHOST);

@@ -23,8 +23,8 @@ use tonic_types::StatusExt as _;
 
 use crate::support::PATIENCE;
 
-pub struct Fixture {
-    pub cluster: Cluster,
+pub struct AccessCluster {
+    pub processes: Cluster,
     pub run: RunDir,
 }
 
@@ -52,24 +52,24 @@ impl Holder {
     }
 }
 
-impl Fixture {
+impl AccessCluster {
     async fn blank(peers: usize) -> Self {
         let run = RunDir::create("rollcall-access-").unwrap();
-        let mut cluster = Cluster::create(&run, Binaries::find().unwrap(), peers).unwrap();
-        cluster.start_peers().await.unwrap();
-        Self { cluster, run }
+        let mut processes = Cluster::create(&run, Binaries::find().unwrap(), peers).unwrap();
+        processes.start_peers().await.unwrap();
+        Self { processes, run }
     }
 
     pub async fn secure(peers: usize) -> Self {
         let this = Self::blank(peers).await;
-        this.cluster.init_secure(&this.run).await.unwrap();
+        this.processes.init_secure(&this.run).await.unwrap();
         this
     }
 
     /// An open cluster that is ready for `cluster secure`.
     pub async fn open(peers: usize) -> Self {
         let this = Self::blank(peers).await;
-        let request = v1::InitClusterRequest { peers: this.cluster.endpoints()[1..].to_vec(), options: None };
+        let request = v1::InitClusterRequest { peers: this.processes.endpoints()[1..].to_vec(), options: None };
         let answer: v1::InitClusterResponse = this.plain(0).call("Cluster/Init", request).await.unwrap();
         assert_eq!(answer.security_mode, "open");
         until("the feature level rises", async || this.status().await.feature_level >= 4).await;
@@ -78,9 +78,9 @@ impl Fixture {
 
     /// Runs the CLI through the first peer's local socket.
     pub async fn try_admin(&self, arguments: &str) -> anyhow::Result<String> {
-        let mut command = Command::new(self.cluster.binaries.cli().unwrap());
+        let mut command = Command::new(self.processes.binaries.cli().unwrap());
         command.env("XDG_CONFIG_HOME", self.run.path()).env_remove("ROLLCALL_ENDPOINTS");
-        command.arg(format!("--local={}", self.cluster.peers[0].folder().join("data").display()));
+        command.arg(format!("--local={}", self.processes.peers[0].folder().join("data").display()));
         output_of(command.args(arguments.split_whitespace()), "").await
     }
 
@@ -122,7 +122,7 @@ impl Fixture {
 
     pub async fn login(&self, folder: &str, arguments: &str) -> Login {
         let invitation = self.secret(InvitationKind::User, arguments).await;
-        Login::accept(&self.cluster.binaries.cli().unwrap(), self.run.folder(folder).unwrap(), &invitation)
+        Login::accept(&self.processes.binaries.cli().unwrap(), self.run.folder(folder).unwrap(), &invitation)
             .await
             .unwrap()
     }
@@ -142,11 +142,11 @@ impl Fixture {
     }
 
     fn endpoint(&self, peer: usize) -> Endpoint {
-        Endpoint::from_shared(format!("http://{}", self.cluster.peers[peer].grpc)).unwrap()
+        Endpoint::from_shared(format!("http://{}", self.processes.peers[peer].grpc)).unwrap()
     }
 
     pub fn local(&self) -> Client {
-        Client::from(rollcall_tls::local_channel(self.cluster.peers[0].folder().join("data/admin.sock")))
+        Client::from(rollcall_tls::local_channel(self.processes.peers[0].folder().join("data/admin.sock")))
     }
 
     pub fn plain(&self, peer: usize) -> Client {
@@ -170,13 +170,13 @@ impl Fixture {
             command.args(["--cacert", "admin/rollcall/contexts/default/ca.pem"]);
         }
         command.args(headers.iter().flat_map(|header| ["-H", header]));
-        command.arg(format!("{scheme}://{}{path}", self.cluster.peers[peer].http));
+        command.arg(format!("{scheme}://{}{path}", self.processes.peers[peer].http));
         let mut body = output_of(&mut command, "").await.unwrap();
         (body.split_off(body.len() - 3).parse().unwrap(), body)
     }
 }
 
-impl Drop for Fixture {
+impl Drop for AccessCluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.run.keep();

@@ -10,7 +10,7 @@ use rollcall_harness::secure::Login;
 use rollcall_jepsen::agent::AgentConfig;
 use rollcall_jepsen::api::Api;
 use rollcall_jepsen::binaries::Binaries;
-use rollcall_jepsen::cli::Rollcall;
+use rollcall_jepsen::cli::Cli;
 use rollcall_jepsen::clock::Clock;
 use rollcall_jepsen::cluster::Cluster;
 use rollcall_jepsen::ports::free_redis_port;
@@ -24,13 +24,13 @@ use crate::args::Args;
 use crate::progress;
 
 /// Everything that the demo runs. Fields drop in order: clients, then processes, then the folder.
-pub struct Scene {
+pub struct DemoCluster {
     /// The console.
     pub screen: Arc<Screen>,
     /// The run's clock.
     pub clock: Clock,
     /// The operator's CLI.
-    pub rollcall: Rollcall,
+    pub rollcall: Cli,
     /// A gRPC client of the cluster.
     pub api: Api,
     _dashboard: tokio::process::Child,
@@ -39,19 +39,19 @@ pub struct Scene {
     /// The address of the peer on each node that hosts one.
     pub hosts: BTreeMap<String, String>,
     /// Peers and agents.
-    pub cluster: Cluster,
+    pub processes: Cluster,
     run: RunDir,
 }
 
-impl Scene {
+impl DemoCluster {
     /// Writes the configuration and starts the peers and agents.
     pub async fn set(args: &Args) -> Result<Self> {
         let clock = Clock::start();
         let screen = Arc::new(Screen::new(clock));
         let binaries = Binaries::find()?;
         let run = RunDir::create("rollcall-demo-")?;
-        let mut cluster = Cluster::create(&run, binaries.clone(), PEER_COUNT)?;
-        let endpoints = cluster.endpoints();
+        let mut processes = Cluster::create(&run, binaries.clone(), PEER_COUNT)?;
+        let endpoints = processes.endpoints();
         let member = |name| Ok(Member { name, address: (Ipv4Addr::LOCALHOST, free_redis_port()?).into() });
         let members = deployment::node_names().into_iter().map(member).collect::<Result<_>>()?;
         let redis =
@@ -64,17 +64,17 @@ impl Scene {
             let mut config = redis.agent_config(member, &endpoints, "1s", BTreeMap::new());
             // Without a source, the agents fetch from the peers.
             config.service.iter_mut().for_each(|service| service.source.clear());
-            cluster.add_agent(&run, AgentConfig { hosts_peer, ..config })?;
+            processes.add_agent(&run, AgentConfig { hosts_peer, ..config })?;
         }
-        let admin = start(&mut cluster, &run, &screen).await?;
+        let admin = start(&mut processes, &run, &screen).await?;
         for (node, peer) in &hosts {
             screen.say(&format!("{node} hosts the peer at {peer}, so they go down together"));
         }
         let api = Api::with_tls(&endpoints, Some(&admin.connector()?))?;
-        let rollcall = Rollcall::new(admin, screen.clone());
+        let rollcall = Cli::new(admin, screen.clone());
         rollcall.show(&["whoami"]).await?;
         let _dashboard = rollcall.show_page().await?;
-        Ok(Self { screen, clock, rollcall, api, _dashboard, redis, hosts, cluster, run })
+        Ok(Self { screen, clock, rollcall, api, _dashboard, redis, hosts, processes, run })
     }
 
     /// Declares the group, installs release 1 on all nodes, and forms the Redis Cluster.
@@ -84,7 +84,7 @@ impl Scene {
         self.rollcall.show(&["group", "apply", "-f", &file.to_string_lossy()]).await?;
         let connected = self.redis.wait_for_agents(&self.api).await;
         // A process that has exited explains the failure better than the timeout does.
-        self.cluster.ensure_alive().and(connected)?;
+        self.processes.ensure_alive().and(connected)?;
         let rollout = self.promote(&self.redis.releases.first.clone()).await?;
         let ended = progress::follow(self, &rollout).await?;
         progress::ensure_succeeded(&ended)?;
@@ -118,17 +118,17 @@ impl Scene {
 }
 
 /// Forms a secure cluster and starts its agents.
-async fn start(cluster: &mut Cluster, run: &RunDir, screen: &Screen) -> Result<Login> {
+async fn start(processes: &mut Cluster, run: &RunDir, screen: &Screen) -> Result<Login> {
     screen.heading("Three permanent peers, six nodes with an agent each");
-    cluster.start_peers().await?;
-    screen.say(&format!("{PEER_COUNT} peers listen on {}", cluster.endpoints().join(", ")));
+    processes.start_peers().await?;
+    screen.say(&format!("{PEER_COUNT} peers listen on {}", processes.endpoints().join(", ")));
     screen.command("rollcall-coordinator init    # on the first peer; prints the invitations");
     screen.command("rollcall-coordinator join    # on the other peers");
     screen.command("rollcall login");
-    let admin = cluster.init_secure(run).await?;
+    let admin = processes.init_secure(run).await?;
     screen.command("rollcall-node join           # on each node");
-    cluster.join_agents(&admin).await?;
-    cluster.start_agents()?;
+    processes.join_agents(&admin).await?;
+    processes.start_agents()?;
     screen.say(&format!(
         "{NODE_COUNT} agents start, each with its own key and data folder; all connections use mutual TLS"
     ));

@@ -14,24 +14,24 @@ use crate::tree;
 const SCRIPT_TIMEOUT: &str = "15m";
 
 /// Dropping it removes the machines.
-pub struct Site(Child);
+pub struct SystemdMachines(Child);
 
-impl Site {
+impl SystemdMachines {
     /// Moves this thread, and threads that it starts later, into the machines' network.
     pub fn start() -> Self {
-        let mut child = machines()
+        let mut child = machines_command()
             .args(["run", "bash", "-c", "echo ready; cat"])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let site = Self(child);
+        let machines = Self(child);
         assert!(lines.any(|line| line.unwrap() == "ready"), "scripts/machines failed; stderr has the cause");
-        let unshare = fs::read_to_string(format!("/proc/{0}/task/{0}/children", site.0.id())).unwrap();
+        let unshare = fs::read_to_string(format!("/proc/{0}/task/{0}/children", machines.0.id())).unwrap();
         let network = File::open(format!("/proc/{}/ns/net", unshare.trim())).unwrap();
         rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
-        site
+        machines
     }
 
     /// Runs a script that must succeed, with the functions of `common.sh` and `pages.sh`. Returns its output.
@@ -45,7 +45,7 @@ impl Site {
     pub fn try_run(&self, script: &str, arguments: &[&str]) -> (i32, String) {
         // A pipe would stay open while a background job of a failed script runs.
         let output = tempfile::NamedTempFile::new().unwrap();
-        let status = machines()
+        let status = machines_command()
             .args(["enter", &self.0.id().to_string(), "timeout", SCRIPT_TIMEOUT, "bash", "-c", script, "test"])
             .args(arguments)
             .current_dir(tree::root().join("jepsen/tests/machines"))
@@ -59,7 +59,7 @@ impl Site {
     }
 }
 
-impl Drop for Site {
+impl Drop for SystemdMachines {
     fn drop(&mut self) {
         if std::thread::panicking() {
             println!("{}", self.try_run(". common.sh; print_journals", &[]).1);
@@ -74,6 +74,6 @@ pub fn addresses(count: u8, port: u16) -> Vec<SocketAddr> {
     (1..=count).map(|machine| ([10, 0, 0, machine], port).into()).collect()
 }
 
-fn machines() -> Command {
+fn machines_command() -> Command {
     Command::new(tree::root().join("scripts/machines"))
 }
