@@ -9,114 +9,81 @@
 //! - [`diagnose()`] lists the problems in the state, with advice.
 //! - [`check()`] is the linter of the state: it names whatever breaks an invariant of `docs/internals/invariants.md`.
 //!
+//! # Floors
+//! Imports only go down: `derived`, `apply`, `rules`, `model`. Each of these modules says what belongs in it. `legacy` and
+//! [`released`] serve earlier feature levels. The names below are for other crates; a module imports a name from its owner.
+//!
 //! # Invariants
 //! DETERMINISM: the same log gives the same bytes on every peer. No clock, no randomness, no IO, no hash order: this
 //! crate can't even name them (`clippy.toml`). Time comes with the entry ([`Stamp`]).
 //!
 //! # Deliberately absent
-//! Consensus, storage, sessions' heartbeats, the wire: the server has those. `apply` never calls `plan`.
+//! Consensus, storage, sessions' heartbeats, the wire: the server has those.
 
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
-mod access;
 mod apply;
-mod assignment;
-mod audit;
-mod check;
-mod command;
-mod digests;
-mod disruption;
-mod doctor;
-mod event;
-mod explain;
-mod fetched;
-mod follow;
-mod gate;
-mod inner_wait;
+mod derived;
 mod legacy;
-mod level;
-mod lock;
-mod log_entry;
-
-mod maintenance_rejection;
-mod map;
-mod name_list;
-#[cfg(debug_assertions)]
-mod next_release;
-mod notify;
-mod orders;
-mod placement;
-mod plan;
-mod planted;
-mod policy;
-mod queue;
-mod quorum;
-mod reason;
-mod rejection;
+mod model;
 pub mod released;
-mod report;
+mod rules;
 #[cfg(test)]
 mod scale_test;
-mod schedule;
-mod state;
-mod store;
-mod waiting_on;
 
-pub use access::{
-    Access, AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Enrolment, Expiry, Grant, Identity,
-    Invitation, Invitee, Key, KeyHolder, NodeAccess, Patterns, PendingCaller, Proof, Proved, Role, SecurityMode, User,
-};
 pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_revision};
-pub use assignment::{Adoption, AssignedService, Assignment, AssignmentPatch, AssignmentRejection, Selector};
-pub use audit::{ChainHead, ChainedRecord, canonical_bytes};
-pub use check::{Violation, check};
-pub use command::{Command, RolloutVerb};
-pub use disruption::{Disruption, Scope, SequenceOrder, ServiceOrder, ServiceProgress, Stage, Work};
-pub use doctor::{Finding, STATE_CHECKS, Severity, diagnose};
-pub use event::{Event, EventCause, HistoryRecord};
-pub use explain::{Explanation, Subject, explain, step_waits_on, turns};
-pub use follow::{PromotionEffect, StayReason, promotion_effects};
-pub use inner_wait::InnerWait;
-pub use level::{TooOld, check_level, first_of_level, known_level, next_level};
-pub use lock::{Lock, LockChange, LockClaim, LockOrder, LockPhase, LockProgress, lock_waits_for};
-pub use log_entry::{Actor, LogEntry, Proposal, Stamp};
-pub use maintenance_rejection::MaintenanceRejection;
-pub use map::Map;
-pub use name_list::NameList;
-#[cfg(debug_assertions)]
-pub use next_release::{NewLevel, play_next_release};
-pub use notify::{
-    MAX_RECEIVERS, Message, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection,
-    Queued, Receiver, RolloutFacts, SealingKeyId, Subscription, Topic,
-};
-pub use orders::{
+pub use derived::doctor::{Finding, STATE_CHECKS, Severity, diagnose};
+pub use derived::explain::{Explanation, Subject, explain, step_waits_on, turns};
+pub use derived::message::Message;
+pub use derived::orders::{
     Go, GroupOrders, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, orders_changed, orders_for,
     sessions_opened,
 };
-pub use placement::{Redundancy, SetReport, redundancy_without};
-pub use plan::{
+pub use derived::plan::{
     PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview, time_left,
 };
-pub use planted::{Planted, is_planted};
-#[cfg(debug_assertions)]
-pub use planted::{disable_linter, plant};
-pub use policy::*;
-pub use queue::Rank;
-pub use reason::{Cause, Reason, Time};
-pub use rejection::{Rejection, Reply};
-pub use report::{
-    CheckedStatus, DownloadReport, FetchedReport, Hello, NodeReport, PrefetchReport, Report, SequenceReport,
-    ServiceStatus, StepEvent, StepReport,
+pub use derived::status::{LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, redundancy_without};
+pub use model::access::{
+    Access, AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Enrolment, Expiry, Grant,
+    Invitation, Invitee, Key, KeyHolder, NodeAccess, Patterns, Proof, Proved, Role, SecurityMode, User,
 };
-pub use schedule::{Closed, Day, Freeze, Openness, Window, openness};
-pub use state::{
+pub use model::answer::{
+    Cause, InnerWait, MaintenanceRejection, NameList, Reason, Rejection, Reply, Time, Waiting, WaitingOn,
+};
+pub use model::assignment::{Adoption, AssignedService, Assignment, AssignmentPatch, AssignmentRejection, Selector};
+pub use model::disruption::{Disruption, Scope, ServiceProgress, Stage, Work};
+pub use model::history::{ChainHead, ChainedRecord, Event, EventCause, HistoryRecord, canonical_bytes};
+pub use model::log::{
+    Actor, CheckedStatus, Command, DownloadReport, FetchedReport, Hello, LogEntry, NodeReport, PrefetchReport,
+    Proposal, Report, RolloutVerb, SequenceReport, ServiceStatus, Stamp, StepEvent, StepReport,
+};
+pub use model::map::Map;
+pub use model::notify::{
+    MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued,
+    Receiver, RolloutFacts, SealingKeyId, Subscription, Topic,
+};
+pub use model::placement::SetReport;
+pub use model::policy::{
+    Amount, Closed, Day, FailureAction, Freeze, KeyTooNew, KillAction, Mode, OfflinePolicy, OnDemote, Openness, Order,
+    Policy, PolicyPatch, Ratio, SetLimit, TimeoutAction, UpdateCondition, WarningPolicy, Window, openness,
+};
+pub use model::state::{
     AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack, Group,
-    GroupPatch, Health, HealthOverride, Hold, Instance, Node, Out, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding,
-    Phase, Prefetch, Presence, Quarantine, RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts,
-    Session, SkipCause, Source, State, Step, StepFailure, StepTimings, Tally, Token, Turn, Way,
+    GroupPatch, Health, HealthOverride, Hold, Instance, Lock, LockChange, LockClaim, LockPhase, LockProgress, Node,
+    Out, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding, Phase, Prefetch, Presence, Quarantine, Rank,
+    RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts, Session, SkipCause, Source, State, Step,
+    StepFailure, StepTimings, Tally, Token, Turn, Way,
 };
-pub use store::{
+pub use model::store::{
     Archive, ArchiveFormat, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredFile,
     StoredRelease,
 };
-pub use waiting_on::{Waiting, WaitingOn};
+#[cfg(debug_assertions)]
+pub use model::testing::next_release::{NewLevel, play_next_release};
+pub use model::testing::planted::{Planted, is_planted};
+#[cfg(debug_assertions)]
+pub use model::testing::planted::{disable_linter, plant};
+pub use rules::access::{Identity, PendingCaller};
+pub use rules::follow::{PromotionEffect, StayReason, promotion_effects};
+pub use rules::invariants::{Violation, check};
+pub use rules::level::{TooOld, check_level, first_of_level, known_level, next_level};

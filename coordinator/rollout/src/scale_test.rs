@@ -9,7 +9,22 @@ use rollcall_ident::{
     ClusterId, Digest, GroupName, Millis, NodeId, PeerId, ReleaseIdent, Revision, SessionEpoch, SetNames,
 };
 
-use crate::*;
+use crate::derived::doctor::diagnose;
+use crate::derived::explain::{Subject, explain, turns};
+use crate::derived::orders::orders_changed;
+use crate::derived::plan::{plan, preview};
+use crate::model::answer::Reply;
+use crate::model::log::{
+    Actor, CheckedStatus, Command, Hello, LogEntry, NodeReport, PrefetchReport, Proposal, Report, RolloutVerb,
+    ServiceStatus, StepEvent, StepReport,
+};
+use crate::model::placement::SetReport;
+use crate::model::policy::{Amount, FailureAction, Mode, OfflinePolicy, OnDemote, PolicyPatch, Ratio, TimeoutAction};
+use crate::model::state::{
+    GroupPatch, Health, Instance, PeerFacts, Rollout, RolloutKind, RolloutStatus, ServiceFacts, State, StepTimings,
+};
+use crate::rules::invariants::check;
+use crate::rules::level::known_level;
 
 thread_local! {
     static READS: Cell<u64> = const { Cell::new(0) };

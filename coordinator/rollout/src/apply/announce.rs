@@ -5,13 +5,14 @@
 use rollcall_ident::{Millis, NodeId, RolloutId};
 
 use super::Transition;
-use crate::explain::{away_members, bad_members};
-use crate::lock::LONG_LOCK;
-use crate::notify::Told;
-use crate::{
-    Cause, DeadlineKey, Event, Lock, LockChange, Map, Notice, NoticeKind, PauseCause, Phase, Reason, Rollout,
-    RolloutFacts, RolloutKind, RolloutStatus, State, Topic, WaitingOn,
+use crate::model::answer::{Cause, Reason, WaitingOn};
+use crate::model::history::Event;
+use crate::model::map::Map;
+use crate::model::notify::{Notice, NoticeKind, RolloutFacts, Told, Topic};
+use crate::model::state::{
+    DeadlineKey, LONG_LOCK, Lock, LockChange, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, State,
 };
+use crate::rules::waiting::{away_members, bad_members};
 
 /// The parts of the state that are compared. They are empty while there is no receiver.
 #[derive(Default)]

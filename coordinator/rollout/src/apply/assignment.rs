@@ -9,8 +9,11 @@ use std::sync::Arc;
 use rollcall_ident::{Feature, GroupName, ReleaseIdent};
 
 use super::Transition;
-use crate::access::is_same_person;
-use crate::{Assignment, AssignmentPatch, AssignmentRejection, Event, Group, Node, Rejection, Reply};
+use crate::model::answer::{Rejection, Reply};
+use crate::model::assignment::{Assignment, AssignmentPatch, AssignmentRejection};
+use crate::model::history::Event;
+use crate::model::state::{Group, Node};
+use crate::rules::access::is_same_person;
 
 impl Transition<'_> {
     pub(super) fn assign(&mut self, name: &GroupName, patch: &AssignmentPatch) -> Result<Reply, Rejection> {

@@ -3,11 +3,11 @@
 use rollcall_ident::{NodeId, RolloutId};
 
 use super::Transition;
-use crate::Event;
-use crate::gate::{Candidate, member_count};
-use crate::placement::domain_of;
-use crate::policy::{Mode, Policy};
-use crate::state::{Batch, DeadlineKey, RolloutStatus};
+use crate::model::history::Event;
+use crate::model::placement::domain_of;
+use crate::model::policy::{Mode, Policy};
+use crate::model::state::{Batch, DeadlineKey, RolloutStatus, member_count};
+use crate::rules::candidate::Candidate;
 
 impl Batch {
     /// The first batch of a rollout over `members` members.

@@ -3,10 +3,11 @@
 use rollcall_ident::{ChannelName, Digest, GroupName, ReleaseIdent, RolloutId};
 
 use super::Transition;
-use crate::follow::{followers, release_to_follow};
-use crate::policy::OnDemote;
-use crate::state::{Channel, ChannelRelease, Deletable, RolloutKind, RolloutStatus, Source};
-use crate::{Cause, Event, Reason, Rejection, Reply};
+use crate::model::answer::{Cause, Reason, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::policy::OnDemote;
+use crate::model::state::{Channel, ChannelRelease, Deletable, RolloutKind, RolloutStatus, Source};
+use crate::rules::follow::{followers, release_to_follow};
 
 impl Transition<'_> {
     pub(super) fn create_channel(&mut self, channel: &ChannelName) -> Result<Reply, Rejection> {

@@ -3,9 +3,11 @@
 use rollcall_ident::{ChannelName, ClusterId, PeerId};
 
 use super::Transition;
-use crate::level::first_peer_below;
-use crate::state::{Channel, Peer};
-use crate::{Cause, Event, Rejection, Reply, legacy};
+use crate::legacy;
+use crate::model::answer::{Cause, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::state::{Channel, Peer};
+use crate::rules::level::first_peer_below;
 
 /// The channel that every new cluster has.
 const FIRST_CHANNEL: &str = "stable";
@@ -42,7 +44,10 @@ impl Transition<'_> {
     }
 
     #[cfg(debug_assertions)]
-    pub(super) fn try_level(&mut self, level: crate::NewLevel) -> Result<Reply, Rejection> {
+    pub(super) fn try_level(
+        &mut self,
+        level: crate::model::testing::next_release::NewLevel,
+    ) -> Result<Reply, Rejection> {
         let current = self.state.feature_level;
         if current != level.0 {
             return Err(Rejection::AlreadySo(Cause::AtLevel { current }.into()));

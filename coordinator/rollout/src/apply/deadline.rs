@@ -4,10 +4,11 @@
 use rollcall_ident::{NodeId, RolloutId};
 
 use super::Transition;
-use crate::planted::{Planted, is_planted};
-use crate::policy::{Policy, TimeoutAction};
-use crate::state::{AlarmKey, DeadlineKey, PauseCause, Phase, Presence, SkipCause, Turn};
-use crate::{Cause, Event, Reason};
+use crate::model::answer::{Cause, Reason};
+use crate::model::history::Event;
+use crate::model::policy::{Policy, TimeoutAction};
+use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, Phase, Presence, SkipCause, Turn};
+use crate::model::testing::planted::{Planted, is_planted};
 
 impl Transition<'_> {
     pub(super) fn fire_deadlines(&mut self) {

@@ -3,9 +3,12 @@
 use rollcall_ident::{Feature, Fence, GroupName, NodeId, Revision};
 
 use super::Transition;
-use crate::disruption::{Soak, is_uncovered};
-use crate::planted::{Planted, is_planted};
-use crate::{DeadlineKey, Disruption, Event, LockChange, MaintenanceRejection, Rejection, Reply, Scope, Stage, Work};
+use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
+use crate::model::disruption::{Disruption, Scope, Soak, Stage, Work};
+use crate::model::history::Event;
+use crate::model::state::{DeadlineKey, LockChange};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::budget::is_uncovered;
 
 impl Transition<'_> {
     /// Records a grant. If the node has a record, the work takes it over with everything that is left to verify.

@@ -5,8 +5,12 @@ use std::sync::Arc;
 use rollcall_ident::{ConfigId, GroupName};
 
 use super::Transition;
-use crate::state::{Deletable, Group, GroupPatch, RolloutKind, Source};
-use crate::{Cause, Event, Map, Patterns, Policy, Reason, Rejection, Reply, UpdateCondition};
+use crate::model::access::Patterns;
+use crate::model::answer::{Cause, Reason, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::map::Map;
+use crate::model::policy::{Policy, UpdateCondition};
+use crate::model::state::{Deletable, Group, GroupPatch, RolloutKind, Source};
 
 /// BOUND: configurations kept for each group. A node that rolls back to an older one has it on disk.
 const MAX_CONFIGS: usize = 32;

@@ -1,75 +1,13 @@
 //! Indexes that spare `apply` from scanning a group: which members use the budget, which are off target, and the order
 //! of the queue. Call `touch_member` after every change to a member.
 
-use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
+use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use super::Transition;
-use crate::gate::Candidate;
-
-use crate::planted::{Planted, is_planted};
-use crate::queue::Rank;
-use crate::state::{Group, Health, Phase, Rollout, StepSet};
-use crate::{Map, State};
-
-/// Which of a group's index sets contain a member.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct MemberSets {
-    pub is_unavailable: bool,
-    pub is_updater: bool,
-    pub is_open: bool,
-    pub is_disrupted: bool,
-    pub is_discounted: bool,
-    pub is_guarded: bool,
-    pub is_unprovisioned: bool,
-    pub is_voter: bool,
-    pub is_astray: bool,
-}
-
-impl MemberSets {
-    /// Computes the sets that `id` belongs in.
-    pub fn of(state: &State, group: &Group, id: NodeId) -> Self {
-        // A node is a member of each group that its agent declares.
-        let node = state.nodes.get(&id).and_then(|node| Some((node, node.services.get(&group.name)?)));
-        let Some((node, service)) = node else { return Self::default() };
-        let is_taken_for_healthy =
-            is_planted(Planted::UnknownIsHealthy) && (service.health == Health::Unknown || node.session().is_none());
-        let is_unavailable = node.is_unavailable(&group.name, group.policy.on_warning) && !is_taken_for_healthy;
-        let is_updater = state.step_of(id).is_some_and(|(own, _)| *own == group.name);
-        let is_open = service.release.is_some() && state.is_disrupted(id, &group.name);
-        // INVARIANT I-45: an open disruption counts whether or not its node is out.
-        let is_discounted = is_unavailable && state.is_set_aside(group, node);
-        Self {
-            is_unavailable,
-            is_updater,
-            is_open: is_open && state.has(Feature::Disruptions),
-            is_disrupted: (is_unavailable && !is_discounted) || is_open,
-            is_discounted,
-            is_guarded: is_discounted && node.out.as_ref().is_some_and(|out| !out.waives_majority),
-            is_unprovisioned: service.release.is_none() && state.has(Feature::NodesOut),
-            is_voter: service.release.is_some() && service.facts.is_voter(),
-            is_astray: node.session().is_some()
-                && group.target.is_some()
-                && service.release != group.target
-                && !is_discounted
-                && !group.left_out.contains_key(&id),
-        }
-    }
-
-    /// Reads the sets that currently contain `id`.
-    pub fn indexed(group: &Group, id: NodeId) -> Self {
-        Self {
-            is_unavailable: group.unavailable.contains_key(&id),
-            is_updater: group.updaters.contains_key(&id),
-            is_open: group.open.contains_key(&id),
-            is_disrupted: group.disrupted.contains_key(&id),
-            is_discounted: group.discounted.contains_key(&id),
-            is_guarded: group.guarded.contains_key(&id),
-            is_unprovisioned: group.unprovisioned.contains_key(&id),
-            is_voter: group.voters.contains_key(&id),
-            is_astray: group.astray.contains_key(&id),
-        }
-    }
-}
+use crate::model::map::Map;
+use crate::model::state::{Phase, Rank, Rollout, StepSet};
+use crate::rules::candidate::Candidate;
+use crate::rules::members::MemberSets;
 
 impl Transition<'_> {
     /// Updates a member's indexes and marks it for reconciliation.

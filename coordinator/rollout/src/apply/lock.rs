@@ -1,16 +1,17 @@
-//! The transitions of a lock. [`crate::lock`] has the diagram.
+//! The transitions of a lock. `model/state/lock.rs` has the diagram.
 
 use rollcall_ident::{Feature, NodeId, SessionEpoch};
 
 use super::Transition;
-use crate::disruption::is_uncovered;
-use crate::gate::{Point, admit};
-use crate::lock::{QueuePlace, first_in_queues};
-use crate::planted::{Planted, is_planted};
-use crate::{
-    AlarmKey, DeadlineKey, Event, Lock, LockChange, LockClaim, LockPhase, LockProgress, MaintenanceRejection, Policy,
-    Rejection, Reply, Scope, Stage, TimeoutAction, Work,
-};
+use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
+use crate::model::disruption::{Scope, Stage, Work};
+use crate::model::history::Event;
+use crate::model::policy::{Policy, TimeoutAction};
+use crate::model::state::{AlarmKey, DeadlineKey, Lock, LockChange, LockClaim, LockPhase, LockProgress, QueuePlace};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::budget::is_uncovered;
+use crate::rules::gate::{Point, admit};
+use crate::rules::lock_queue::first_in_queues;
 
 impl Transition<'_> {
     /// Applies a node's current claim. A duplicate has no effect.

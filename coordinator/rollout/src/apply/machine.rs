@@ -4,9 +4,12 @@
 use rollcall_ident::{BootId, Feature, GroupName, NodeId, ReleaseIdent, RolloutId};
 
 use super::Transition;
-use crate::gate::{Candidate, Point};
-use crate::state::{AlarmKey, Phase, RebootAnswer, Rollout, Turn};
-use crate::{DeadlineKey, Event, Scope, Stage, WaitingOn};
+use crate::model::answer::WaitingOn;
+use crate::model::disruption::{Scope, Stage};
+use crate::model::history::Event;
+use crate::model::state::{AlarmKey, DeadlineKey, Phase, RebootAnswer, Rollout, Turn};
+use crate::rules::candidate::Candidate;
+use crate::rules::gate::Point;
 
 /// The failure reason of an agent that restored the earlier release because its reboot was refused.
 pub(super) const REBOOT_REFUSED: &str = "reboot_refused";

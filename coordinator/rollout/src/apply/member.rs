@@ -3,9 +3,12 @@
 use rollcall_ident::{GroupName, NodeId};
 
 use super::Transition;
-use crate::report::ServiceStatus;
-use crate::state::{Health, Service};
-use crate::{Cause, Event, Reason, Rejection, ServiceFacts, SetReport, WarningPolicy};
+use crate::model::answer::{Cause, Reason, Rejection};
+use crate::model::history::Event;
+use crate::model::log::ServiceStatus;
+use crate::model::placement::SetReport;
+use crate::model::policy::WarningPolicy;
+use crate::model::state::{Health, Service, ServiceFacts};
 
 impl Transition<'_> {
     /// Makes the node a member of the group, whether or not the group is declared yet.

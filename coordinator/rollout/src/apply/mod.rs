@@ -1,4 +1,7 @@
-//! Applies one log entry to the state. Every safety rule is checked here, whoever proposed the entry.
+//! The third floor: applies one log entry to the state. Every safety rule is checked here, whoever proposed the entry.
+//!
+//! Only this code changes the state for a command. It imports the model and the rules, and nothing that is derived. A
+//! decision that the planner or `explain` also needs belongs in `rules`.
 //!
 //! A [`Transition`] fires the due deadlines, runs the command, and reconciles the rollouts that were touched. Each
 //! family of commands has its own file. All of them change steps through `step.rs`.
@@ -19,6 +22,7 @@ mod batch;
 mod channel;
 mod cluster;
 mod deadline;
+mod digests;
 mod disruption;
 mod group;
 mod index;
@@ -45,7 +49,6 @@ mod rollout;
 mod rollout_commands;
 mod sequence;
 mod session;
-mod start_checks;
 mod step;
 mod step_report;
 mod stopping;
@@ -54,7 +57,6 @@ mod verification;
 mod window;
 
 pub use access::{NewCa, RecoveredAccess};
-pub(crate) use index::MemberSets;
 pub use recovery::{Recovered, Recovery, recovered_revision};
 
 use std::collections::BTreeSet;
@@ -62,10 +64,13 @@ use std::collections::BTreeSet;
 use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, Revision};
 
-use crate::{
-    AccessCommand, Actor, Command, Event, HistoryRecord, LogEntry, NotifyCommand, Patterns, Proof, Reason, Rejection,
-    Reply, Stamp, State, legacy, released,
-};
+use crate::model::access::{AccessCommand, Patterns, Proof};
+use crate::model::answer::{Reason, Rejection, Reply};
+use crate::model::history::{Event, HistoryRecord};
+use crate::model::log::{Actor, Command, LogEntry, Stamp};
+use crate::model::notify::NotifyCommand;
+use crate::model::state::State;
+use crate::{legacy, released};
 
 /// The result of applying an entry.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -106,7 +111,11 @@ impl State {
     /// In debug builds, if the new state breaks an invariant. That is a bug in this crate.
     pub fn apply(&mut self, revision: Revision, entry: &LogEntry) -> Applied {
         let applied = self.apply_without_lint(revision, entry);
-        let violations = if crate::planted::is_linter_on() { crate::check(self) } else { Vec::new() };
+        let violations = if crate::model::testing::planted::is_linter_on() {
+            crate::rules::invariants::check(self)
+        } else {
+            Vec::new()
+        };
         assert!(
             violations.is_empty(),
             "revision {revision} breaks invariants: {violations:?}\nby {:?}",

@@ -3,7 +3,8 @@
 use rollcall_ident::{GroupName, ReleaseIdent, Revision};
 
 use super::Transition;
-use crate::{Command, Proposal, RolloutStatus, RolloutVerb, State};
+use crate::model::log::{Command, Proposal, RolloutVerb};
+use crate::model::state::{RolloutStatus, State};
 
 impl State {
     /// Whether this state would accept the command from its author. [`Self::authorize`] checks the author's rights.

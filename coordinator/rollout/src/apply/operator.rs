@@ -4,8 +4,12 @@ use rollcall_ident::{Feature, NodeId, WallTime};
 
 use super::Transition;
 use super::step::REVOKED;
-use crate::state::{AlarmKey, HealthOverride, Hold, Node, PauseCause, PausedBy, Phase, Rollout, RolloutStatus, Turn};
-use crate::{Cause, Event, Reason, Rejection, Reply, Stage};
+use crate::model::answer::{Cause, Reason, Rejection, Reply};
+use crate::model::disruption::Stage;
+use crate::model::history::Event;
+use crate::model::state::{
+    AlarmKey, HealthOverride, Hold, Node, PauseCause, PausedBy, Phase, Rollout, RolloutStatus, Turn,
+};
 
 impl Transition<'_> {
     /// Blocks new steps on a node. A step in flight continues.

@@ -3,8 +3,10 @@
 use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
 
 use super::Transition;
-use crate::gate::Candidate;
-use crate::{AlarmKey, Cause, Event, Out, PauseCause, Rejection, Reply, SkipCause};
+use crate::model::answer::{Cause, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::state::{AlarmKey, Out, PauseCause, SkipCause};
+use crate::rules::candidate::Candidate;
 
 impl Transition<'_> {
     pub(super) fn take_node_out(

@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use rollcall_ident::{Feature, NodeId, PeerId};
 
 use super::Transition;
-use crate::quorum::{awaits_confirmation, hosts, nodes_of};
-use crate::state::{Group, Node, PeerFacts, PeerStanding};
-use crate::{Cause, Event, Rejection, Reply, SecurityMode, State};
+use crate::model::access::SecurityMode;
+use crate::model::answer::{Cause, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::state::{Group, Node, PeerFacts, PeerStanding, State};
+use crate::rules::quorum::{awaits_confirmation, hosts, nodes_of};
 
 impl Transition<'_> {
     pub(super) fn describe_peer(&mut self, id: PeerId, facts: &PeerFacts) -> Result<Reply, Rejection> {

@@ -1,10 +1,11 @@
-//! Keeps a group's [`Layout`](crate::placement::Layout) and its rollout's [`Lanes`](crate::placement::Lanes) up to date.
+//! Keeps a group's [`Layout`](crate::model::placement::Layout) and its rollout's [`Lanes`](crate::model::placement::Lanes) up to date.
 
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
-use crate::gate::Candidate;
-use crate::placement::{Lane, Placed, obstacle};
+use crate::model::placement::{Lane, Placed};
+use crate::rules::candidate::Candidate;
+use crate::rules::lanes::obstacle;
 
 impl Transition<'_> {
     /// [`Self::place_member`] for the node of a step.

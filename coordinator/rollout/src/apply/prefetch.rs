@@ -3,9 +3,11 @@
 use rollcall_ident::{Feature, GroupName, NodeId, ReleaseIdent, RolloutId};
 
 use super::Transition;
-use crate::fetched::copy_of;
-use crate::state::Prefetch;
-use crate::{DownloadReport, Event, FetchFacts, PauseCause, PrefetchReport, Rejection, Service, WaitingOn};
+use crate::model::answer::{Rejection, WaitingOn};
+use crate::model::history::Event;
+use crate::model::log::{DownloadReport, PrefetchReport};
+use crate::model::state::{FetchFacts, PauseCause, Prefetch, Service};
+use crate::rules::fetched::copy_of;
 
 impl Transition<'_> {
     fn member_service(&self, node: NodeId, group: &GroupName) -> Result<&Service, Rejection> {

@@ -6,9 +6,13 @@ use std::collections::BTreeSet;
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use super::Transition;
-use crate::quorum;
-use crate::state::{DeadlineKey, Health, PeerStanding, Phase, Prefetch, Presence, RolloutStatus, Session};
-use crate::{Actor, Group, State, WaitingOn};
+use crate::model::answer::WaitingOn;
+use crate::model::log::Actor;
+use crate::model::state::{
+    DeadlineKey, Group, Health, PeerStanding, Phase, Prefetch, Presence, RolloutStatus, Session, State,
+};
+use crate::rules::quorum;
+use crate::rules::waiting::bad_members;
 
 impl State {
     /// Makes an assumed change to this copy of the state, then reconciles it.
@@ -73,7 +77,7 @@ impl Transition<'_> {
                 rollout.pause_causes.clear();
                 rollout.batch.awaits_promotion = false;
                 rollout.status = RolloutStatus::Running;
-                nodes.extend(crate::explain::bad_members(self.state, id).keys());
+                nodes.extend(bad_members(self.state, id).keys());
             }
             WaitingOn::MajorityNeeded { nodes: missing, .. } if missing.named().is_empty() => {
                 nodes.extend(first_in_queue(self.state, id));

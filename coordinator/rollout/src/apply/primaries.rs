@@ -3,21 +3,7 @@
 use rollcall_ident::{GroupName, NodeId};
 
 use super::Transition;
-use crate::{ServiceFacts, State};
-
-impl State {
-    /// The members of `group` that say that they are the only primary of `cluster`.
-    fn sole_primaries_of(&self, group: &GroupName, cluster: &str) -> impl Iterator<Item = NodeId> + use<'_> {
-        let key = |node| (group.clone(), cluster.to_owned(), NodeId(node));
-        self.sole_primaries.range(key([0; 16])..=key([u8::MAX; 16])).map(|((.., node), ())| *node)
-    }
-
-    /// Whether the member and another one are both primaries of one cluster.
-    pub(crate) fn has_rival(&self, id: NodeId, group: &GroupName) -> bool {
-        let cluster = &self.nodes[&id].services[group].facts.sole_primary_of;
-        !cluster.is_empty() && self.sole_primaries_of(group, cluster).any(|other| other != id)
-    }
-}
+use crate::model::state::ServiceFacts;
 
 impl Transition<'_> {
     /// Stores a service's facts, and updates the health of a member that gains its first rival or loses its last.

@@ -3,8 +3,11 @@
 use rollcall_ident::{ReleaseIdent, RolloutId};
 
 use super::Transition;
-use crate::state::{Deletable, Quarantine};
-use crate::{Actor, Cause, Event, Patterns, Reason, Rejection, Reply};
+use crate::model::access::Patterns;
+use crate::model::answer::{Cause, Reason, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::log::Actor;
+use crate::model::state::{Deletable, Quarantine};
 
 impl Transition<'_> {
     pub(super) fn add_quarantine(&mut self, release: &ReleaseIdent) -> Result<Reply, Rejection> {

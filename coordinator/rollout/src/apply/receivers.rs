@@ -3,10 +3,12 @@
 use rollcall_ident::{Feature, UserName};
 
 use super::Transition;
-use crate::notify::{MAX_QUEUED, MAX_RECEIVERS};
-use crate::{
-    Event, Map, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued, Receiver,
-    Rejection, Reply, Subscription,
+use crate::model::answer::{Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::map::Map;
+use crate::model::notify::{
+    MAX_QUEUED, MAX_RECEIVERS, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued,
+    Receiver, Subscription,
 };
 
 impl Transition<'_> {

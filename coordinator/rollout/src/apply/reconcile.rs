@@ -4,10 +4,12 @@
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
-use crate::explain::waiting_on;
-use crate::policy::OfflinePolicy;
-use crate::state::{DeadlineKey, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way};
-use crate::{Cause, Event, Waiting, WaitingOn, legacy};
+use crate::legacy;
+use crate::model::answer::{Cause, Waiting, WaitingOn};
+use crate::model::history::Event;
+use crate::model::policy::OfflinePolicy;
+use crate::model::state::{DeadlineKey, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way};
+use crate::rules::waiting::waiting_on;
 
 impl Transition<'_> {
     pub(super) fn reconcile(&mut self) {

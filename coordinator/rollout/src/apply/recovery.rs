@@ -11,9 +11,12 @@
 
 use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, UserName, WallTime};
 
-use super::{NewCa, RecoveredAccess, Transition, announce::Watched};
-use crate::state::Peer;
-use crate::{Actor, Event, HistoryRecord, Stamp, State, Subscription};
+use super::announce::Watched;
+use super::{NewCa, RecoveredAccess, Transition};
+use crate::model::history::{Event, HistoryRecord};
+use crate::model::log::{Actor, Stamp};
+use crate::model::notify::Subscription;
+use crate::model::state::{Peer, State};
 
 /// A recovered cluster starts at a multiple of this. It is 31 years at 1,000 entries per second, so no lost majority
 /// can be that far ahead. An id such as `r2000000000042` also shows that there were two recoveries.
@@ -124,7 +127,7 @@ impl State {
         transition.announce(&watched);
         let record = transition.into_record();
         self.chain(&record);
-        let violations = if cfg!(debug_assertions) { crate::check(self) } else { Vec::new() };
+        let violations = if cfg!(debug_assertions) { crate::rules::invariants::check(self) } else { Vec::new() };
         assert!(violations.is_empty(), "a recovery at {revision} breaks invariants: {violations:?}");
         Recovered { revision, peer, given_up, freeze: FreezeId(revision.0), record, access, receivers }
     }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use rollcall_ident::{GroupName, NodeId, NodeName};
 
 use super::Transition;
-use crate::{Event, Rejection, Reply};
+use crate::model::answer::{Rejection, Reply};
+use crate::model::history::Event;
 
 impl Transition<'_> {
     /// Removes the old node, which frees its name. If the new node has joined under another name, it keeps that name

@@ -3,8 +3,10 @@
 use rollcall_ident::{Feature, RequestId, Revision};
 
 use super::Transition;
-use crate::state::Deletable;
-use crate::{AccessCommand, Actor, Command, Proposal, Rejection, Reply, RolloutVerb};
+use crate::model::access::AccessCommand;
+use crate::model::answer::{Rejection, Reply};
+use crate::model::log::{Actor, Command, Proposal, RolloutVerb};
+use crate::model::state::Deletable;
 
 /// An outcome and the revision of the entry that produced it.
 type Decided = (Revision, Result<Reply, Rejection>);

@@ -5,11 +5,9 @@
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
-use crate::state::Replaced;
-use crate::{
-    Cause, Event, Group, Instance, MaintenanceRejection, NameList, Phase, Rejection, Reply, RolloutKind, SkipCause,
-    Source, Step, StepFailure,
-};
+use crate::model::answer::{Cause, MaintenanceRejection, NameList, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::state::{Group, Instance, Phase, Replaced, RolloutKind, SkipCause, Source, Step, StepFailure};
 
 impl Transition<'_> {
     pub(super) fn expect_feature(&self, feature: Feature) -> Result<(), Rejection> {

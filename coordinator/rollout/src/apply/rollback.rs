@@ -4,13 +4,13 @@
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
-
-use crate::explain::bad_members;
-use crate::policy::FailureAction;
-use crate::state::{
+use crate::model::answer::{Cause, Reason, Rejection};
+use crate::model::history::Event;
+use crate::model::policy::FailureAction;
+use crate::model::state::{
     DeadlineKey, GoingBack, PauseCause, Phase, Rollout, RolloutStatus, SkipCause, Step, StepFailure, StepSet, Turn, Way,
 };
-use crate::{Cause, Event, Reason, Rejection};
+use crate::rules::waiting::bad_members;
 
 impl Transition<'_> {
     /// Starts the rollback of a rollout. It never moves forward again.

@@ -3,13 +3,15 @@
 use rollcall_ident::{Digest, Feature, GroupName, NodeId, ReleaseIdent, RolloutId};
 
 use super::Transition;
-use crate::follow::channel_head;
-use crate::gate::member_count;
-use crate::state::{
-    AlarmKey, Batch, Copies, DeadlineKey, EndedBy, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Source, Step,
-    StepIndex, Tally, Turn,
+use crate::legacy;
+use crate::model::answer::{Cause, NameList, Reason, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::map::Map;
+use crate::model::state::{
+    AlarmKey, Batch, Copies, DeadlineKey, EndedBy, Group, Phase, Rollout, RolloutKind, RolloutStatus, Service,
+    SkipCause, Source, Step, StepIndex, Tally, Turn, member_count,
 };
-use crate::{Cause, Event, Group, Map, NameList, Reason, Rejection, Reply, Service, legacy};
+use crate::rules::follow::channel_head;
 
 impl Transition<'_> {
     pub(super) fn start_rollout_by_request(

@@ -7,11 +7,15 @@
 use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
 
 use super::Transition;
-use crate::policy::Mode;
-use crate::state::{
+use crate::model::answer::{Cause, Reason, Rejection, Reply, Time};
+use crate::model::history::Event;
+use crate::model::log::RolloutVerb;
+use crate::model::policy::Mode;
+use crate::model::state::{
     AlarmKey, DeadlineKey, EndRequest, Node, PauseCause, PausedBy, Phase, Rollout, RolloutStatus, SkipCause, Step, Turn,
 };
-use crate::{Cause, Event, Reason, Rejection, Reply, RolloutVerb, Time};
+use crate::rules::candidate::Candidate;
+use crate::rules::waiting::bad_members;
 
 /// Describes the rollout's state if the command would not change it.
 fn already_done(verb: &RolloutVerb, rollout: &Rollout) -> Option<Cause> {
@@ -235,7 +239,7 @@ impl Transition<'_> {
                 (rollout.tally.of(Phase::Failed) > 0).then(|| Cause::RetryOrSkip { rollout: id }.into())
             }
             PauseCause::MemberUnhealthy => {
-                let bad = crate::explain::bad_members(self.state, id);
+                let bad = bad_members(self.state, id);
                 let name = bad.first().map(|(node, ())| self.state.name_of(*node))?;
                 Some(Cause::RepairMember { node: name }.into())
             }
@@ -243,7 +247,7 @@ impl Transition<'_> {
                 self.exceeds_failure_ratio(rollout).then(|| Cause::RetryOrSkip { rollout: id }.into())
             }
             PauseCause::NodeAway => {
-                let first = crate::gate::Candidate::first(self.state, rollout);
+                let first = Candidate::first(self.state, rollout);
                 let first = first.filter(|first| !first.is_set_aside()).map(|first| first.node);
                 // An expired `reboot_timeout` does not fire again, so the node must be dealt with now.
                 let is_overdue = |node: &&Node| {

@@ -3,11 +3,12 @@
 use rollcall_ident::{Feature, GroupName, Millis, NodeId, SessionEpoch};
 
 use super::Transition;
-use crate::planted::{Planted, is_planted};
-use crate::{
-    Cause, DeadlineKey, LockChange, LockPhase, LockProgress, Phase, Reason, Rejection, SequenceReport, ServiceProgress,
-    Stage, TimeoutAction, Turn,
-};
+use crate::model::answer::{Cause, Reason, Rejection};
+use crate::model::disruption::{ServiceProgress, Stage};
+use crate::model::log::SequenceReport;
+use crate::model::policy::TimeoutAction;
+use crate::model::state::{DeadlineKey, LockChange, LockPhase, LockProgress, Phase, Turn};
+use crate::model::testing::planted::{Planted, is_planted};
 
 /// BOUND: a lock that yields asks again after a quarter of its wait so far, within these limits.
 const SHORTEST_YIELD: Millis = Millis::from_secs(1);

@@ -5,10 +5,12 @@
 use rollcall_ident::{Feature, GroupName, Millis, NodeId, PeerId, SessionEpoch};
 
 use super::Transition;
-use crate::planted::{Planted, is_planted};
-use crate::report::Hello;
-use crate::state::{AlarmKey, DeadlineKey, Node, Phase, Presence, Session, SkipCause, is_old_agent};
-use crate::{Cause, Event, Policy, Rejection, Reply};
+use crate::model::answer::{Cause, Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::log::Hello;
+use crate::model::policy::Policy;
+use crate::model::state::{AlarmKey, DeadlineKey, Node, Phase, Presence, Session, SkipCause, is_old_agent};
+use crate::model::testing::planted::{Planted, is_planted};
 
 /// BOUND: how many ids of removed nodes are kept.
 const MAX_REMOVED_NODES: usize = 10_000;

@@ -5,10 +5,16 @@ use std::sync::Arc;
 use rollcall_ident::{GroupName, Millis, NodeId, NodeName, RolloutId};
 
 use super::Transition;
-use crate::gate::{Candidate, Point};
-use crate::planted::{Planted, is_planted};
-use crate::state::{DeadlineKey, Instance, PauseCause, Phase, Rollout, Step, StepFailure, Turn, Way};
-use crate::{Cause, Event, Policy, Reason, Rejection, Reply, Stage, Stamp, Work, legacy};
+use crate::legacy;
+use crate::model::answer::{Cause, Reason, Rejection, Reply};
+use crate::model::disruption::{Stage, Work};
+use crate::model::history::Event;
+use crate::model::log::Stamp;
+use crate::model::policy::Policy;
+use crate::model::state::{DeadlineKey, Instance, PauseCause, Phase, Rollout, Step, StepFailure, Turn, Way};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::candidate::Candidate;
+use crate::rules::gate::Point;
 
 /// The failure reason of a step whose token was revoked.
 pub(super) const REVOKED: &str = "revoked";

@@ -6,10 +6,10 @@ use std::cmp::Ordering;
 use rollcall_ident::{Feature, Fence, NodeId, RolloutId};
 
 use super::Transition;
-use crate::planted::{Planted, is_planted};
-use crate::report::{NodeReport, Report, StepEvent, StepReport};
-use crate::state::{Phase, SkipCause, StepFailure, Turn};
-use crate::{FetchFacts, Rejection, Reply, ServiceFacts};
+use crate::model::answer::{Rejection, Reply};
+use crate::model::log::{NodeReport, Report, StepEvent, StepReport};
+use crate::model::state::{FetchFacts, Phase, ServiceFacts, SkipCause, StepFailure, Turn};
+use crate::model::testing::planted::{Planted, is_planted};
 
 impl Transition<'_> {
     /// Applies a batch of reports. Each is accepted or rejected on its own.

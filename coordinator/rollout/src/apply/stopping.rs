@@ -3,7 +3,10 @@
 use rollcall_ident::{Feature, NodeId, RolloutId};
 
 use super::Transition;
-use crate::{Cause, Event, KillAction, PauseCause, Phase, Reason};
+use crate::model::answer::{Cause, Reason};
+use crate::model::history::Event;
+use crate::model::policy::KillAction;
+use crate::model::state::{PauseCause, Phase};
 
 impl Transition<'_> {
     /// Records that the service was killed, which may have lost data.

@@ -6,12 +6,14 @@ use std::collections::BTreeSet;
 use rollcall_ident::{Feature, GroupName, PackageName, ReleaseIdent, RolloutId};
 
 use super::Transition;
-use crate::access::is_same_person;
-use crate::store::MAX_RELEASES;
-use crate::{
-    Actor, Archive, Event, Need, Rejection, Reply, Rollout, RolloutStatus, Size, State, StoreCommand, StoreEvent,
-    StoreLimits, StoreRejection, StoredRelease,
+use crate::model::answer::{Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::log::Actor;
+use crate::model::state::{Rollout, RolloutStatus, State};
+use crate::model::store::{
+    Archive, MAX_RELEASES, Need, Size, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredRelease,
 };
+use crate::rules::access::is_same_person;
 
 impl State {
     /// Who uploaded the release that the rollout brings. A restart or a new configuration brings none.

@@ -3,13 +3,15 @@
 use rollcall_ident::{ClusterTime, Feature, GroupName, Millis, NodeId, RolloutId};
 
 use super::Transition;
-use crate::disruption::{Affected, Observation, Soak};
-use crate::gate::Candidate;
-use crate::planted::{Planted, is_planted};
-use crate::{
-    Cause, CheckedStatus, DeadlineKey, Disruption, Event, LockPhase, Node, Phase, Policy, Reason, Rejection,
-    ServiceFacts, Stage, Work,
-};
+use crate::model::answer::{Cause, Reason, Rejection};
+use crate::model::disruption::{Affected, Disruption, Soak, Stage, Work};
+use crate::model::history::Event;
+use crate::model::log::CheckedStatus;
+use crate::model::policy::Policy;
+use crate::model::state::{DeadlineKey, LockPhase, Node, Phase, ServiceFacts};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::candidate::Candidate;
+use crate::rules::soak::Observation;
 
 impl Transition<'_> {
     pub(super) fn apply_checked_status(

@@ -3,9 +3,10 @@
 use rollcall_ident::{FreezeId, GroupName, Revision, WallTime, WindowId};
 
 use super::Transition;
-use crate::schedule::{Closed, Freeze, Window, covering, openness};
-use crate::state::AlarmKey;
-use crate::{Cause, Event, Reason, Rejection, Reply, Time};
+use crate::model::answer::{Cause, Reason, Rejection, Reply, Time};
+use crate::model::history::Event;
+use crate::model::policy::{Closed, Freeze, Window, covering, openness};
+use crate::model::state::AlarmKey;
 
 impl Transition<'_> {
     pub(super) fn add_window(&mut self, name: &GroupName, window: &Window) -> Result<Reply, Rejection> {

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{Digest, Feature, GroupName, ReleaseIdent};
 
-use crate::{RolloutStatus, State};
+use crate::model::state::{RolloutStatus, State};
 
 /// The digest with which the group last reached a release.
 pub(crate) fn reached_digest(state: &State, group: &GroupName, release: &ReleaseIdent) -> Option<Digest> {

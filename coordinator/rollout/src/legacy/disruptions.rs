@@ -3,9 +3,10 @@
 use rollcall_ident::{Feature, NodeId};
 
 use crate::apply::Transition;
-use crate::disruption::{Cost, Soak, is_uncovered};
-use crate::gate::Candidate;
-use crate::{DeadlineKey, Group, LockPhase, Node, Phase, Scope, Stage, State};
+use crate::model::disruption::{Cost, Scope, Soak, Stage};
+use crate::model::state::{DeadlineKey, Group, LockPhase, Node, Phase, State};
+use crate::rules::budget::is_uncovered;
+use crate::rules::candidate::Candidate;
 
 /// Any unhealthy member is free.
 pub(crate) fn cost(group: &Group, node: &Node) -> Cost {

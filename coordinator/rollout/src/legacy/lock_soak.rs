@@ -6,7 +6,10 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{Feature, GroupName, Millis, NodeId, Revision};
 
 use crate::apply::Transition;
-use crate::{Cause, CheckedStatus, DeadlineKey, Group, Lock, LockPhase, Node, Policy, Reason, Service, State};
+use crate::model::answer::{Cause, Reason};
+use crate::model::log::CheckedStatus;
+use crate::model::policy::Policy;
+use crate::model::state::{DeadlineKey, Group, Lock, LockPhase, Node, Service, State};
 
 /// The verification after a command. It begins and ends with a requested health check, because the processes may be
 /// the same as before, and their last samples may be older than the command.

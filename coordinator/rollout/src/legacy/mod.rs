@@ -21,9 +21,9 @@ pub(crate) use step_soak::StepSoak;
 pub(crate) use steps::{forget_removed_steps, keep_removed_step, restore_step, scan_steps, sorts_by_bytes};
 pub(crate) use wording::{stored_event, stored_reason, stored_rejection};
 
+use crate::model::map::Map;
+use crate::model::state::{Deletions, Node, Peer, State};
 use crate::released::StepNotes;
-use crate::state::Deletions;
-use crate::{Map, Node, Peer, State};
 
 /// State that only earlier levels fill.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]

@@ -1,13 +1,15 @@
-//! The outcomes of requests with an id, below feature level 3. `state/outcomes.rs` replaces this table from that level on.
+//! The outcomes of requests with an id, below feature level 3. `model/state/outcomes.rs` replaces this table from that level on.
 
 use bincode::enc::Encoder;
 use bincode::error::EncodeError;
 use bincode::{Decode, Encode};
 use rollcall_ident::{NodeId, RequestId, Revision};
 
-use crate::planted::{Planted, is_planted};
-use crate::state::Outcomes;
-use crate::{Command, Map, Rejection, Reply, Stamp};
+use crate::model::answer::{Rejection, Reply};
+use crate::model::log::{Command, Stamp};
+use crate::model::map::Map;
+use crate::model::state::Outcomes;
+use crate::model::testing::planted::{Planted, is_planted};
 
 /// BOUND: outcomes kept. The number is part of the behaviour of levels 1 and 2.
 const MAX_REQUESTS: usize = 10_000;

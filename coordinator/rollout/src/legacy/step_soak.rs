@@ -4,8 +4,11 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{Feature, NodeId, Revision, RolloutId};
 
 use crate::apply::Transition;
-use crate::gate::Candidate;
-use crate::{Cause, CheckedStatus, DeadlineKey, Event, Phase, Reason, Stamp, Step};
+use crate::model::answer::{Cause, Reason};
+use crate::model::history::Event;
+use crate::model::log::{CheckedStatus, Stamp};
+use crate::model::state::{DeadlineKey, Phase, Step};
+use crate::rules::candidate::Candidate;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub(crate) struct StepSoak {

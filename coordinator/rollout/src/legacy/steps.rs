@@ -5,9 +5,9 @@
 
 use rollcall_ident::{Feature, NodeId, RolloutId};
 
+use crate::model::map::Map;
+use crate::model::state::{Rollout, State, Step, StepSet};
 use crate::released::StepNotes;
-use crate::state::StepSet;
-use crate::{Map, Rollout, State, Step};
 
 fn keeps_notes(state: &State) -> bool {
     (2..Feature::TaggedRecords.level()).contains(&state.feature_level)

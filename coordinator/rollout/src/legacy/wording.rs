@@ -3,7 +3,9 @@
 
 use rollcall_ident::Feature;
 
-use crate::{Cause, Event, Reason, Rejection, State};
+use crate::model::answer::{Cause, Reason, Rejection};
+use crate::model::history::Event;
+use crate::model::state::State;
 
 /// The reason in the form that the cluster's level stores.
 pub(crate) fn stored_reason(state: &State, reason: Reason) -> Reason {

@@ -6,7 +6,8 @@ use rollcall_ident::{ChannelName, GroupName, PackageName};
 
 use super::convert::{Released, released};
 use super::policy::PolicyPatch;
-use crate::{Command, KillAction, UpdateCondition, Window};
+use crate::model::log::Command;
+use crate::model::policy::{KillAction, UpdateCondition, Window};
 
 released! {
     /// The keys of level 1 that a group file sets.
@@ -23,7 +24,7 @@ released! {
 }
 
 /// The released command for `patch`, without the keys that it can't carry.
-pub(crate) fn group_command(patch: &crate::GroupPatch) -> Command {
+pub(crate) fn group_command(patch: &crate::model::state::GroupPatch) -> Command {
     let (kill_action, patch) = (patch.policy.kill_action, Box::new(GroupPatch::from_current(patch)));
     match kill_action {
         None => Command::ApplyGroup { patch },
@@ -32,7 +33,7 @@ pub(crate) fn group_command(patch: &crate::GroupPatch) -> Command {
 }
 
 /// What either command sets.
-pub(crate) fn group_patch(patch: &GroupPatch, kill_action: Option<KillAction>) -> crate::GroupPatch {
+pub(crate) fn group_patch(patch: &GroupPatch, kill_action: Option<KillAction>) -> crate::model::state::GroupPatch {
     let mut current = patch.to_current();
     current.policy.kill_action = kill_action;
     current

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::Map;
+use crate::model::map::Map;
 
 /// The released form of `T`.
 pub(super) trait Released<T> {
@@ -42,13 +42,13 @@ macro_rules! released {
             $($field: $type,)+
         }
 
-        impl Released<crate::$name> for $name {
-            fn from_current(current: &crate::$name) -> Self {
+        impl Released<crate::model::state::$name> for $name {
+            fn from_current(current: &crate::model::state::$name) -> Self {
                 Self { $($field: released!(@field from_current $($how)?, current.$field),)+ }
             }
 
-            fn to_current(&self) -> crate::$name {
-                crate::$name { $($field: released!(@field to_current $($how)?, self.$field),)+ $($lacking: Default::default(),)* }
+            fn to_current(&self) -> crate::model::state::$name {
+                crate::model::state::$name { $($field: released!(@field to_current $($how)?, self.$field),)+ $($lacking: Default::default(),)* }
             }
         }
     };

@@ -12,12 +12,16 @@ use rollcall_ident::{
 use super::convert::{Released, released};
 use super::policy::Policy;
 use crate::legacy::{Requests, Tables};
-use crate::state::Agenda;
-use crate::{
-    Actor, AlarmKey, Batch, ChainHead, Closed, DeadlineKey, Disruption, EndedBy, Freeze, GoingBack, Health,
-    HealthOverride, Hold, Instance, Map, PauseCause, PausedBy, Peer, Phase, Prefetch, Presence, Rank, Reason,
-    RolloutKind, RolloutStatus, Scope, SkipCause, Source, Stamp, StepFailure, StepTimings, Tally, Token, Turn,
-    UpdateCondition, Waiting, Way, Window, Work,
+use crate::model::answer::{Reason, Waiting};
+use crate::model::disruption::{Disruption, Scope, Work};
+use crate::model::history::ChainHead;
+use crate::model::log::{Actor, Stamp};
+use crate::model::map::Map;
+use crate::model::policy::{Closed, Freeze, UpdateCondition, Window};
+use crate::model::state::{
+    Agenda, AlarmKey, Batch, DeadlineKey, EndedBy, GoingBack, Health, HealthOverride, Hold, Instance, PauseCause,
+    PausedBy, Peer, Phase, Prefetch, Presence, Rank, RolloutKind, RolloutStatus, SkipCause, Source, StepFailure,
+    StepTimings, Tally, Token, Turn, Way,
 };
 
 /// The first section of the state in a snapshot.
@@ -61,8 +65,8 @@ impl State {
     }
 }
 
-impl Released<crate::State> for State {
-    fn from_current(state: &crate::State) -> Self {
+impl Released<crate::model::state::State> for State {
+    fn from_current(state: &crate::model::state::State) -> Self {
         Self {
             revision: state.revision,
             now: state.now,
@@ -89,8 +93,8 @@ impl Released<crate::State> for State {
         }
     }
 
-    fn to_current(&self) -> crate::State {
-        crate::State {
+    fn to_current(&self) -> crate::model::state::State {
+        crate::model::state::State {
             revision: self.revision,
             now: self.now,
             feature_level: self.feature_level,
@@ -113,7 +117,7 @@ impl Released<crate::State> for State {
             alarms: self.alarms.clone(),
             former_clusters: self.former_clusters.clone(),
             legacy: Tables { requests: self.requests.clone(), ..Tables::default() },
-            ..crate::State::default()
+            ..crate::model::state::State::default()
         }
     }
 }

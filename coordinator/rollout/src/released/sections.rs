@@ -8,11 +8,13 @@ use rollcall_ident::{BootId, Fence, GroupName, NodeId, ReleaseIdent, Revision, R
 
 use super::convert::{Released, released};
 use crate::legacy::LockSoak;
-use crate::lock::QueuePlace;
-use crate::state::{Deletions, Outcomes, Replaced, StepIndex};
-use crate::{
-    Access, Disruption, EndRequest, KillAction, LockClaim, LockPhase, Map, RebootAnswer, Scope, Stamp, State, Step,
-    Work,
+use crate::model::access::Access;
+use crate::model::disruption::{Disruption, Scope, Work};
+use crate::model::log::Stamp;
+use crate::model::map::Map;
+use crate::model::policy::KillAction;
+use crate::model::state::{
+    Deletions, EndRequest, LockClaim, LockPhase, Outcomes, QueuePlace, RebootAnswer, Replaced, State, Step, StepIndex,
 };
 
 /// The state as a snapshot below level 6 holds it. A section is present from its level on.

@@ -8,9 +8,11 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{ChannelName, GroupName, ReleaseIdent, RolloutId};
 
-use crate::access::{GroupAccess, is_same_person, refuse_unless};
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, Group, Rejection, Rollout, RolloutStatus, State};
+use crate::model::access::{AccessEvent, AccessRejection, GroupAccess};
+use crate::model::answer::Rejection;
+use crate::model::state::{Group, Rollout, RolloutStatus, State};
+use crate::rules::access::{is_same_person, refuse_unless};
 
 impl State {
     /// The actors who may not approve this active rollout.

@@ -2,9 +2,10 @@
 
 use rollcall_ident::{Feature, KeyId, PeerId};
 
-use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, CaCertificates, Cause, KeyHolder, Rejection};
+use crate::model::access::{AccessEvent, AccessRejection, CaCertificates, KeyHolder};
+use crate::model::answer::{Cause, Rejection};
+use crate::rules::access::refuse_unless;
 
 impl Transition<'_> {
     pub(super) fn set_ca(&mut self, ca: &CaCertificates) {

@@ -3,12 +3,14 @@
 use rollcall_ident::{Feature, KeyId, NodeId, NodeName, PeerId, SecretHash, SessionEpoch, UserName};
 
 use super::limits::{KEYS_OF_USER, NODES};
-use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{
-    AccessCommand, AccessRejection, Actor, Applicant, Enrolment, Invitee, KeyHolder, NodeAccess, Patterns, Rejection,
-    Reply, SecurityMode, Stamp, State,
+use crate::model::access::{
+    AccessCommand, AccessRejection, Applicant, Enrolment, Invitee, KeyHolder, NodeAccess, Patterns, SecurityMode,
 };
+use crate::model::answer::{Rejection, Reply};
+use crate::model::log::{Actor, Stamp};
+use crate::model::state::State;
+use crate::rules::access::refuse_unless;
 
 impl State {
     /// Tries an enrolment on a copy, so that unauthenticated callers can't fill the log. Returns the holder if the key is

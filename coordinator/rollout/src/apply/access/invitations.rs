@@ -3,9 +3,10 @@
 use rollcall_ident::{Millis, PeerId, SecretHash};
 
 use super::limits::{INVITATIONS, check_groups, check_patterns, check_ttl, expect_valid};
-use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, Cause, Expiry, Invitation, Invitee, Rejection};
+use crate::model::access::{AccessEvent, AccessRejection, Expiry, Invitation, Invitee};
+use crate::model::answer::{Cause, Rejection};
+use crate::rules::access::refuse_unless;
 
 impl Transition<'_> {
     pub(super) fn invite(

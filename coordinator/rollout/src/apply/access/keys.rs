@@ -5,9 +5,10 @@
 use rollcall_ident::{KeyId, Millis, NodeId, SecretHash, UserName};
 
 use super::limits::{BEARER_KEYS, MAX_REVOKED, check_grant, check_ttl, expect_valid};
-use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, Cause, Expiry, Grant, Key, KeyHolder, Rejection, Role};
+use crate::model::access::{AccessEvent, AccessRejection, Expiry, Grant, Key, KeyHolder, Proof, Role};
+use crate::model::answer::{Cause, Rejection};
+use crate::rules::access::refuse_unless;
 
 impl Transition<'_> {
     /// Registers a key for a holder that exists.
@@ -122,7 +123,7 @@ impl Transition<'_> {
         check_grant(grant)?;
         ttl.map_or(Ok(()), check_ttl)?;
         if let Some(former) = self.access().bearer_keys.get(name).copied() {
-            let has_expired = self.state.identify(crate::Proof::Bearer(former), self.now).is_err();
+            let has_expired = self.state.identify(Proof::Bearer(former), self.now).is_err();
             refuse_unless(has_expired, || AccessRejection::KeyNameTaken(name.clone()))?;
             self.revoke_key(former);
         }

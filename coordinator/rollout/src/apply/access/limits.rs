@@ -2,8 +2,9 @@
 
 use rollcall_ident::Millis;
 
-use crate::access::refuse_unless;
-use crate::{AccessRejection, Cause, Grant, Patterns, Rejection, Role};
+use crate::model::access::{AccessRejection, Grant, Patterns, Role};
+use crate::model::answer::{Cause, Rejection};
+use crate::rules::access::refuse_unless;
 
 /// The most rows of one table, and the command that removes a row.
 pub(super) struct Limit {

@@ -3,12 +3,14 @@
 use rollcall_ident::{Feature, KeyId, Millis, NodeId, PeerId};
 
 use super::limits::MAX_CLEAR_WRITERS;
-use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{
-    AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Cause, Command, Enrolment, Expiry, Hello,
-    Map, Proof, Proposal, Rejection, SecurityMode,
+use crate::model::access::{
+    AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Enrolment, Expiry, Proof, SecurityMode,
 };
+use crate::model::answer::{Cause, Rejection};
+use crate::model::log::{Command, Hello, Proposal};
+use crate::model::map::Map;
+use crate::rules::access::refuse_unless;
 
 /// How long an unauthenticated write keeps `cluster secure --finish` from succeeding.
 const CLEAR_WRITER_ACTIVE: Millis = Millis::from_secs(3600);

@@ -1,4 +1,4 @@
-//! Applies the commands of feature level 4. The rules for who may run a command are in [`crate::access`].
+//! Applies the commands of feature level 4. The rules for who may run a command are in [`crate::rules::access`].
 
 mod approval;
 mod authority;
@@ -13,8 +13,10 @@ mod users;
 pub use recovery::{NewCa, RecoveredAccess};
 
 use super::Transition;
-use crate::access::refuse_unless;
-use crate::{Access, AccessCommand, AccessEvent, AccessRejection, Event, Proof, Rejection, Reply, SecurityMode};
+use crate::model::access::{Access, AccessCommand, AccessEvent, AccessRejection, Proof, SecurityMode};
+use crate::model::answer::{Rejection, Reply};
+use crate::model::history::Event;
+use crate::rules::access::refuse_unless;
 
 impl Transition<'_> {
     pub(super) fn change_access(&mut self, command: &AccessCommand) -> Result<Reply, Rejection> {

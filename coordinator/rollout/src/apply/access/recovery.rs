@@ -3,7 +3,7 @@
 use rollcall_ident::{Millis, NodeName, PeerId, SecretHash, UserName};
 
 use crate::apply::Transition;
-use crate::{AccessEvent, CaCertificates, Invitee, KeyHolder};
+use crate::model::access::{AccessEvent, CaCertificates, Invitee, KeyHolder, User};
 
 /// How long the nodes have to join again after a restore without the CA key.
 const REJOIN_TTL: Millis = Millis::from_secs(7 * 86_400);
@@ -47,7 +47,7 @@ impl Transition<'_> {
         self.access_mut().needs_rotation = before.needs_rotation;
         before.bearer_keys.values().for_each(|key| self.revoke_key(*key));
         for (name, user) in before.users.iter() {
-            self.access_mut().users.insert(name.clone(), crate::User { is_suspended: true, ..user.clone() });
+            self.access_mut().users.insert(name.clone(), User { is_suspended: true, ..user.clone() });
             self.emit_access(AccessEvent::UserSuspended { user: name.clone() });
         }
         let had_key = before.nodes.values().filter(|node| node.key.is_some() || node.must_rejoin);

@@ -3,9 +3,10 @@
 use rollcall_ident::{Feature, GroupName, KeyId, UserName};
 
 use super::limits::{USERS, check_grant};
-use crate::access::refuse_unless;
 use crate::apply::Transition;
-use crate::{AccessEvent, AccessRejection, Cause, Grant, Invitee, Proof, Rejection, Role, User};
+use crate::model::access::{AccessEvent, AccessRejection, Grant, Invitee, Proof, Role, User};
+use crate::model::answer::{Cause, Rejection};
+use crate::rules::access::refuse_unless;
 
 impl Transition<'_> {
     pub(super) fn user_mut(&mut self, name: &UserName) -> Result<&mut User, Rejection> {

@@ -1,0 +1,146 @@
+//! Checks of security: the mode, the CA, keys and people.
+
+use rollcall_ident::Millis;
+
+use super::{Context, Findings, Severity, few, of_group};
+use crate::model::access::{KeyHolder, SecurityMode};
+use crate::model::policy::in_words;
+use crate::rules::access::PendingCaller;
+
+const DAY_MS: u64 = 86_400_000;
+const CA_WARNING: Millis = Millis(365 * DAY_MS);
+const SECRET_WARNING: Millis = Millis(14 * DAY_MS);
+
+fn of_cluster(found: &mut Findings, severity: Severity, text: &str, advice: &str) {
+    found.add(severity, "cluster".to_owned(), text.to_owned(), advice.to_owned());
+}
+
+fn of_callers(found: &mut Findings, callers: Vec<PendingCaller>, text: &str) {
+    for PendingCaller { kind, name, advice } in callers {
+        found.add(Severity::Warning, format!("{kind} {name}"), text.to_owned(), advice);
+    }
+}
+
+pub(super) fn cluster_open(context: &Context<'_>, found: &mut Findings) {
+    let text = "anyone who reaches a peer can start a rollout, which runs hooks on every machine";
+    match context.state.access().mode {
+        SecurityMode::Open if context.state.cluster_id.is_some() => {
+            let advice = "on a peer's machine, run `sudo rollcall cluster secure`";
+            of_cluster(found, Severity::Note, &format!("the cluster is open: {text}"), advice);
+        }
+        SecurityMode::Securing => {
+            let advice = "give a key to each caller that `rollcall cluster status` lists, then run `rollcall cluster secure --finish`";
+            of_cluster(found, Severity::Warning, &format!("securing is not finished: {text}"), advice);
+        }
+        SecurityMode::Open | SecurityMode::Secure => {}
+    }
+}
+
+pub(super) fn key_missing(context: &Context<'_>, found: &mut Findings) {
+    of_callers(found, context.state.callers_without_key(context.now), "it does not connect with a key of its own");
+}
+
+pub(super) fn second_key(context: &Context<'_>, found: &mut Findings) {
+    for node in context.state.access().nodes.values() {
+        let (name, Some(first), Some(second)) = (&node.name, node.key, node.second_key) else { continue };
+        let text = format!(
+            "key {first} enrolled as this node, and key {second} claimed it later; one of them is not the node's"
+        );
+        let advice = format!("`rollcall node replace {name}`, then `sudo rollcall-node join` on the real machine");
+        found.add(Severity::Error, format!("node {name}"), text, advice);
+    }
+}
+
+pub(super) fn ca_expiring(context: &Context<'_>, found: &mut Findings) {
+    let Some(ca) = &context.state.access().ca else { return };
+    let left = Millis(ca.expires_at.0.saturating_sub(context.now.wall_time.0));
+    if left <= CA_WARNING {
+        let severity = if left == Millis(0) { Severity::Error } else { Severity::Warning };
+        let text = format!("the CA certificate is valid until {}", in_words(ca.expires_at));
+        of_cluster(found, severity, &text, "`rollcall cluster rotate-ca`");
+    }
+}
+
+pub(super) fn ca_key_not_exported(context: &Context<'_>, found: &mut Findings) {
+    let access = context.state.access();
+    if access.ca.is_some() && !access.is_ca_exported {
+        let text = "the CA key is only on the peers' disks; if all are lost, every node must join again";
+        of_cluster(
+            found,
+            Severity::Warning,
+            text,
+            "`rollcall cluster export-ca-key FILE`, and keep the file apart from snapshots",
+        );
+    }
+}
+
+pub(super) fn ca_rotation_unfinished(context: &Context<'_>, found: &mut Findings) {
+    if context.state.access().needs_rotation {
+        of_cluster(
+            found,
+            Severity::Warning,
+            "a removed peer may still have the CA key",
+            "`rollcall cluster rotate-ca`",
+        );
+    }
+    of_callers(found, context.state.callers_on_old_ca(), "it still trusts an earlier CA");
+}
+
+pub(super) fn key_expiring(context: &Context<'_>, found: &mut Findings) {
+    let access = context.state.access();
+    for key in access.bearer_keys.values().filter_map(|id| access.keys.get(id)) {
+        if let KeyHolder::Bearer { name, expiry: Some(expiry), .. } = &key.holder
+            && expiry.left(context.now) <= SECRET_WARNING
+        {
+            let text = format!("it is valid until {}", in_words(expiry.0.wall_time));
+            let advice = format!(
+                "`rollcall key create NAME --role ROLE`, give the program the new key, then `rollcall key revoke {name}`"
+            );
+            found.add(Severity::Warning, format!("key {name}"), text, advice);
+        }
+    }
+}
+
+/// Finds a long-lived invitation in the last tenth of its life. Machine images may still depend on it.
+pub(super) fn invitation_expiring(context: &Context<'_>, found: &mut Findings) {
+    for (id, invitation) in context.state.access().invitations.iter().filter(|(_, it)| it.is_usable(context.now)) {
+        let warning = SECRET_WARNING.min(Millis(invitation.ttl.0 / 10));
+        if invitation.ttl.0 > DAY_MS && invitation.expiry.left(context.now) <= warning {
+            let text = format!("it admits {} until {}", invitation.invitee, in_words(invitation.expiry.0.wall_time));
+            let advice =
+                format!("`{}` if it is still needed, then `rollcall invite revoke {id}`", invitation.invitee.command());
+            found.add(Severity::Warning, format!("invitation {id}"), text, advice);
+        }
+    }
+}
+
+pub(super) fn user_suspended(context: &Context<'_>, found: &mut Findings) {
+    let suspended = context.state.access().users.iter().filter(|(_, user)| user.is_suspended);
+    if let Some(names) = few(suspended.map(|(name, _)| name.as_str())) {
+        let advice = "on a peer's machine, run `sudo rollcall user confirm NAME --keep-key ID` or `sudo rollcall --local user remove NAME` for each";
+        of_cluster(found, Severity::Warning, &format!("suspended since the cluster was recovered: {names}"), advice);
+    }
+}
+
+pub(super) fn group_hosts_peer(context: &Context<'_>, found: &mut Findings) {
+    let state = context.state;
+    for group in
+        state.groups.values().filter(|group| state.access().ca.is_some() && state.group_hosts_peer(&group.name))
+    {
+        let (severity, consequence, advice) = if state.access().allows_operators(&group.name) {
+            (
+                Severity::Warning,
+                "its operators are admins in effect",
+                "move the peers to other machines, or limit operators with `rollcall user role NAME operator --groups PATTERN`",
+            )
+        } else {
+            (
+                Severity::Note,
+                "only admins may start its rollouts",
+                "`rollcall group apply -f FILE --allow-operators` lets operators start them too",
+            )
+        };
+        let text = format!("its hooks run on a peer's machine and can read the CA key, so {consequence}");
+        found.add(severity, of_group(group), text, advice.to_owned());
+    }
+}

@@ -1,0 +1,65 @@
+//! Checks of locks and open disruptions.
+
+use rollcall_ident::Feature;
+
+use super::{Context, Findings, Severity, few, of_node};
+use crate::derived::explain::{RepairCycle, recovery_advice};
+use crate::derived::status::lock_waits_for;
+use crate::model::disruption::Stage;
+use crate::model::state::LONG_LOCK;
+
+pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
+    for (id, lock) in context.state.locks().iter().filter(|(_, lock)| lock.phase.is_held()) {
+        let Some((node, (_, granted_at))) = context.state.nodes.get(id).zip(lock.grant) else { continue };
+        let lasts = context.lasts(granted_at);
+        if lock.is_overdue || lasts >= LONG_LOCK {
+            let text =
+                format!("has held a lock for {lasts}, and waits for {}", lock_waits_for(context.state, node, lock));
+            let advice = recovery_advice(node, &context.state.disruptions[id]);
+            found.add(if lock.is_overdue { Severity::Error } else { Severity::Warning }, of_node(node), text, advice);
+        }
+    }
+}
+
+/// Finds a failing `undrain`, and ended work that has left a reboot pending or a service drained.
+pub(super) fn not_recovered(context: &Context<'_>, found: &mut Findings) {
+    for (id, open) in context.state.disruptions.iter() {
+        let (node, has_ended) = (&context.state.nodes[id], open.stage == Stage::Ended);
+        let stuck = open.services.iter().find(|(name, service)| {
+            let is_late = context
+                .state
+                .groups
+                .get(name)
+                .is_none_or(|it| context.since(open.granted_at) > it.policy.healthy_deadline);
+            service.undrain_fails || (has_ended && is_late && service.is_drained && node.runs_sequences)
+        });
+        let reboot = open.waits_for(node).filter(|_| has_ended && open.awaits_reboot);
+        if let Some(on) = reboot.or(stuck.map(|(group, _)| open.waits_for_service(node, group))) {
+            let text = format!("is not back, and uses the budget; it waits for {on}");
+            found.add(Severity::Error, of_node(node), text, recovery_advice(node, open));
+        }
+    }
+}
+
+pub(super) fn repair_cycle(context: &Context<'_>, found: &mut Findings) {
+    for node in context.state.nodes.values().filter(|node| node.services.len() > 1) {
+        if let Some(cycle) = RepairCycle::through(context.state, node).filter(|cycle| cycle.first().id == node.id) {
+            found.add(Severity::Error, of_node(node), cycle.text(), cycle.advice());
+        }
+    }
+}
+
+/// Agents that know locks and reboots, but not the sequence.
+pub(super) fn agent_lacks_guarantees(context: &Context<'_>, found: &mut Findings) {
+    let old = context.state.nodes_by_name(None).filter(|node| node.has_capable_agent() && !node.runs_sequences);
+    if let Some(names) = few(old.map(|node| node.name.as_str())).filter(|_| context.state.has(Feature::Disruptions)) {
+        let text = format!(
+            "the agents of {names} are older than 0.3. Their reboots don't ask ready-to-update of other services, and \
+             ignore a failed drain or undrain. A delayed reboot or the child of a killed command can outlast its turn. \
+             Their locks don't yield, and no repair can take one over. After a failed or replaced step, their soak ends \
+             without a final health check. They report no version, drift, voters, second primary or missing way back, \
+             and leave dependent units down"
+        );
+        found.add(Severity::Warning, "agents".to_owned(), text, "upgrade these agents".to_owned());
+    }
+}

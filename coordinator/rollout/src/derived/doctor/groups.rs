@@ -1,0 +1,168 @@
+//! Checks of groups: their members, budget, order, windows and freezes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Context, Findings, Severity, because, error_if_blocking, few, of_group, of_node};
+use crate::derived::explain::{offer_out, removal};
+use crate::model::answer::WaitingOn;
+use crate::model::policy::{Closed, Order, openness};
+use crate::model::state::{Node, PauseCause, Rollout, RolloutStatus, member_count};
+
+pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups() {
+        let unavailable = group.unavailable.keys().filter_map(|id| context.state.nodes.get(id));
+        let departed: Vec<&Node> =
+            unavailable.filter(|node| node.is_departed() && !group.discounted.contains_key(&node.id)).collect();
+        let budget = group.policy.max_unavailable.of(member_count(group));
+        let is_used_up = departed.len() >= budget as usize;
+        let (true, Some(first), Some(names)) =
+            (is_used_up, departed.first(), few(departed.iter().map(|node| node.name.as_str())))
+        else {
+            continue;
+        };
+        let text =
+            format!("max_unavailable is {budget}, and departed members use it up: {names}; nobody else may go down");
+        let advice = format!(
+            "bring them back{}; if one is permanently lost: {}",
+            offer_out(context.state, first),
+            removal(context.state, first)
+        );
+        found.add(error_if_blocking(rollout), of_group(group), text, advice);
+    }
+}
+
+/// Finds connected, unhealthy members without a step in flight. Disconnected members are reported once they have
+/// departed.
+pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups() {
+        let waits = rollout.filter(|rollout| {
+            let on = rollout.waiting.as_ref().map(|waiting| &waiting.on);
+            on.is_some_and(WaitingOn::is_about_budget) || rollout.pause_causes.contains(&PauseCause::MemberUnhealthy)
+        });
+        let is_moved = |node: &Node| group.updaters.contains_key(&node.id) || group.discounted.contains_key(&node.id);
+        let is_paused = |rollout: &&Rollout| rollout.status == RolloutStatus::Paused;
+        // `rollout_paused` already reports a failed step.
+        let is_reported = |node: &Node| rollout.filter(is_paused).is_some_and(|it| it.failed.contains_key(&node.id));
+        for node in group.unavailable.keys().filter_map(|id| context.state.nodes.get(id)) {
+            if is_moved(node) || is_reported(node) || !node.is_broken(&group.name, group.policy.on_warning) {
+                continue;
+            }
+            let Some(service) = node.services.get(&group.name) else { continue };
+            let (name, health, lasts) = (&node.name, node.health_of(service), context.lasts(service.health_since));
+            let detail = because(Some(service.health_detail.to_string().as_str()).filter(|detail| !detail.is_empty()));
+            let hinders = waits.map_or_else(String::new, |rollout| format!("; {} waits for it", rollout.id));
+            let text = format!("{} is {health} for {lasts}{detail}{hinders}", group.name);
+            let advice = match node.health_override {
+                Some(_) => format!("run `rollcall node set-health {name} auto` to use its health checks again"),
+                None => format!(
+                    "repair it on its machine; if its check is wrong: `rollcall node set-health {name} healthy --reason WHY`"
+                ),
+            };
+            found.add(error_if_blocking(waits), of_node(node), text, advice);
+        }
+    }
+}
+
+pub(super) fn every_member_held(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups() {
+        let mut members = context.state.members(group).map(|(node, _)| node).peekable();
+        let Some(first) = members.peek().map(|node| node.name.clone()) else { continue };
+        if members.all(|node| node.hold.is_some()) {
+            let advice = format!("run `rollcall node release {first}`, and release the others too");
+            found.add(error_if_blocking(rollout), of_group(group), "every member of it is held".to_owned(), advice);
+        }
+    }
+}
+
+pub(super) fn order_does_not_fit(context: &Context<'_>, found: &mut Findings) {
+    for (group, _) in context.groups().filter(|(group, _)| !group.members.is_empty()) {
+        let members: Vec<&Node> = context.state.members(group).map(|(node, _)| node).collect();
+        let problem = match &group.policy.order {
+            Order::Name | Order::Priority => None,
+            Order::Inventory => misfit_of_inventory(&group.policy.inventory, &members),
+            Order::Label(key) => misfit_of_label(key, &members),
+        };
+        let Some(problem) = problem else { continue };
+        let order = group.policy.order.to_string();
+        let text = format!("order = {order:?} doesn't fit its members: {problem}; a rollout is refused");
+        let advice =
+            "change the group file and `rollcall group apply -f FILE`, or the agents' configuration".to_owned();
+        found.add(Severity::Error, of_group(group), text, advice);
+    }
+}
+
+fn misfit_of_inventory(inventory: &[String], members: &[&Node]) -> Option<String> {
+    let listed: BTreeSet<&str> = inventory.iter().map(String::as_str).collect();
+    let present: BTreeSet<&str> = members.iter().map(|node| node.name.as_str()).collect();
+    let missing = few(present.difference(&listed).copied());
+    let unknown = few(listed.difference(&present).copied());
+    match (missing, unknown) {
+        (None, None) => None,
+        (Some(missing), None) => Some(format!("the inventory doesn't name {missing}")),
+        (None, Some(unknown)) => Some(format!("the inventory names nodes that are not members: {unknown}")),
+        (Some(missing), Some(unknown)) => {
+            Some(format!("the inventory doesn't name {missing}, and names nodes that are not members: {unknown}"))
+        }
+    }
+}
+
+fn misfit_of_label(key: &str, members: &[&Node]) -> Option<String> {
+    let without = members.iter().filter(|node| !node.labels.contains_key(key)).map(|node| node.name.as_str());
+    few(without).map(|without| format!("{without} have no label {key:?}"))
+}
+
+pub(super) fn window_never_opens(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups().filter(|(group, _)| !group.windows.is_empty()) {
+        let by_windows = openness(group.windows.values(), [], context.now.wall_time);
+        if by_windows.closed == Some(Closed::OutsideWindow { opens_at: None }) {
+            let advice = format!(
+                "run `rollcall window list {0}`, and remove wrong windows with `rollcall window remove {0} ID`",
+                group.name
+            );
+            let text = "none of its windows opens within the next week".to_owned();
+            found.add(error_if_blocking(rollout), of_group(group), text, advice);
+        }
+    }
+}
+
+pub(super) fn endless_freeze(context: &Context<'_>, found: &mut Findings) {
+    for freeze in context.state.freezes.values() {
+        if freeze.until.is_some() || freeze.from > context.now.wall_time {
+            continue;
+        }
+        let groups: Vec<String> = freeze.groups.iter().map(ToString::to_string).collect();
+        let whom = if groups.is_empty() { "every group".to_owned() } else { groups.join(", ") };
+        let text = format!("{} froze {whom} without an end{}", freeze.by.0, because(freeze.reason.as_deref()));
+        let advice = format!("run `rollcall freeze lift {}` when changes are allowed again", freeze.id);
+        found.add(Severity::Warning, format!("freeze {}", freeze.id), text, advice);
+    }
+}
+
+pub(super) fn group_without_members(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups().filter(|(group, _)| group.members.is_empty()) {
+        let advice = format!(
+            "start an agent with `group = \"{0}\"` in its configuration, or `rollcall group delete {0}`",
+            group.name
+        );
+        found.add(error_if_blocking(rollout), of_group(group), "no node declares it".to_owned(), advice);
+    }
+}
+
+/// Finds groups that agents are configured for but that do not exist. Such a service waits forever.
+pub(super) fn unknown_group(context: &Context<'_>, found: &mut Findings) {
+    let mut unknown = BTreeMap::<_, Vec<&str>>::new();
+    for node in context.state.nodes_by_name(None) {
+        for group in node.services.keys().filter(|group| !context.state.groups.contains_key(group)) {
+            unknown.entry(group).or_default().push(node.name.as_str());
+        }
+    }
+    for (group, nodes) in unknown {
+        let text = format!(
+            "the agent's config on {} names the group {group}, which does not exist",
+            few(nodes).unwrap_or_default()
+        );
+        let advice = "correct `group` in the agent's config (`rollcall group list` shows the names) and restart the agent, or \
+                      declare the group with `rollcall group apply -f FILE`";
+        found.add(Severity::Warning, format!("group {group}"), text, advice.to_owned());
+    }
+}

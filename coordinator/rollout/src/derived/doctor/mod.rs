@@ -1,0 +1,227 @@
+//! The checks of `rollcall doctor` that need only the replicated state.
+//!
+//! [`explain()`](crate::explain()) follows one subject to its causes. These checks cover everything and report only
+//! problems. They run on request, so they may scan the whole state.
+//!
+//! # Deliberately absent
+//! Checks of live peers, disks and clocks. The server adds those.
+
+mod access;
+mod assignments;
+mod disruptions;
+mod groups;
+mod nodes;
+mod peers;
+mod placement;
+mod receivers;
+mod releases;
+mod rollouts;
+
+use rollcall_ident::Millis;
+
+use crate::model::log::Stamp;
+use crate::model::state::{Group, Node, Rollout, State};
+use crate::rules::invariants::check;
+
+/// BOUND: findings per check. The last one says how many were omitted.
+const MAX_OF_ONE_CHECK: usize = 20;
+
+/// BOUND: names in one finding.
+const MAX_NAMED: usize = 5;
+
+/// The severity of a finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum Severity {
+    /// Something is broken and needs an operator.
+    Error,
+    /// Something works but needs attention.
+    Warning,
+    /// Something is worth knowing. It does not change the exit code.
+    Note,
+}
+
+/// A problem, with advice.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Finding {
+    /// The severity.
+    pub severity: Severity,
+    /// The check's name, in snake_case.
+    pub check: &'static str,
+    /// `group redis.default`, `node redis-1`, `rollout r42`, `state`.
+    pub subject: String,
+    /// The problem.
+    pub text: String,
+    /// What to do, with a command if there is one.
+    pub advice: String,
+}
+
+/// One check.
+type Check = fn(&Context<'_>, &mut Findings);
+
+/// The checks by name, in the order of their findings.
+const CHECKS: [(&str, Check); 53] = [
+    ("state_unsound", state_unsound),
+    ("stuck_token", rollouts::stuck_token),
+    ("stuck_lock", disruptions::stuck_lock),
+    ("not_recovered", disruptions::not_recovered),
+    ("repair_cycle", disruptions::repair_cycle),
+    ("rollout_paused", rollouts::rollout_paused),
+    ("target_quarantined", rollouts::target_quarantined),
+    ("release_not_fetched", rollouts::release_not_fetched),
+    ("budget_used_by_departed", groups::budget_used_by_departed),
+    ("member_unhealthy", groups::member_unhealthy),
+    ("every_member_held", groups::every_member_held),
+    ("order_does_not_fit", groups::order_does_not_fit),
+    ("label_missing", placement::label_missing),
+    ("sets_unknown", placement::sets_unknown),
+    ("set_of_one", placement::set_of_one),
+    ("set_not_limited", placement::set_not_limited),
+    ("set_names_alike", placement::set_names_alike),
+    ("set_in_one_domain", placement::set_in_one_domain),
+    ("window_never_opens", groups::window_never_opens),
+    ("endless_freeze", groups::endless_freeze),
+    ("word_pending", rollouts::word_pending),
+    ("stopped_half_way", rollouts::stopped_half_way),
+    ("drift", releases::drift),
+    ("pack_outdated", releases::pack_outdated),
+    ("group_without_members", groups::group_without_members),
+    ("unknown_group", groups::unknown_group),
+    ("assignment_not_taken_up", assignments::not_taken_up),
+    ("adoption_awaits_approval", assignments::awaits_approval),
+    ("node_departed", nodes::node_departed),
+    ("node_held", nodes::node_held),
+    ("node_out", placement::node_out),
+    ("health_overridden", nodes::health_overridden),
+    ("agent_versions", nodes::agent_versions),
+    ("health_not_confirmed", nodes::health_not_confirmed),
+    ("agent_lacks_guarantees", disruptions::agent_lacks_guarantees),
+    ("service_left_behind", nodes::service_left_behind),
+    ("service_remark", nodes::service_remark),
+    ("hosts_no_peer", peers::hosts_no_peer),
+    ("hosts_peer_unconfirmed", peers::hosts_peer_unconfirmed),
+    ("peers_share_a_machine", peers::peers_share_a_machine),
+    ("peers_are_clones", peers::peers_are_clones),
+    ("receiver_failing", receivers::receiver_failing),
+    ("receiver_missed", receivers::receiver_missed),
+    ("second_key", access::second_key),
+    ("cluster_open", access::cluster_open),
+    ("key_missing", access::key_missing),
+    ("user_suspended", access::user_suspended),
+    ("ca_expiring", access::ca_expiring),
+    ("key_expiring", access::key_expiring),
+    ("invitation_expiring", access::invitation_expiring),
+    ("ca_key_not_exported", access::ca_key_not_exported),
+    ("ca_rotation_unfinished", access::ca_rotation_unfinished),
+    ("group_hosts_peer", access::group_hosts_peer),
+];
+
+/// How many checks [`diagnose`] makes.
+pub const STATE_CHECKS: usize = CHECKS.len();
+
+/// All findings in `state`, most severe first. The caller passes `now` because an idle cluster's state has an old time.
+#[must_use]
+pub fn diagnose(state: &State, now: Stamp) -> Vec<Finding> {
+    let context = Context { state, now };
+    let mut found = Vec::new();
+    for (check, examine) in CHECKS {
+        let mut findings = Findings { check, found: Vec::new(), more: 0 };
+        examine(&context, &mut findings);
+        found.extend(findings.finish());
+    }
+    found.sort_by_key(|finding| finding.severity);
+    found
+}
+
+/// The input of a check.
+struct Context<'a> {
+    state: &'a State,
+    now: Stamp,
+}
+
+impl<'a> Context<'a> {
+    fn since(&self, at: Stamp) -> Millis {
+        self.now.cluster_time.since(at.cluster_time)
+    }
+
+    /// The time since `since`, rounded for display.
+    fn lasts(&self, since: Stamp) -> Millis {
+        whole_seconds(self.since(since))
+    }
+
+    fn groups(&self) -> impl Iterator<Item = (&'a Group, Option<&'a Rollout>)> {
+        let state = self.state;
+        state.groups.values().map(move |group| (group, state.active_rollout(&group.name)))
+    }
+
+    fn active_rollouts(&self) -> impl Iterator<Item = &'a Rollout> {
+        self.groups().filter_map(|(_, rollout)| rollout)
+    }
+}
+
+fn whole_seconds(lasts: Millis) -> Millis {
+    if lasts < Millis::from_secs(1) { lasts } else { Millis(lasts.0 - lasts.0 % 1000) }
+}
+
+/// What one check finds.
+struct Findings {
+    check: &'static str,
+    found: Vec<Finding>,
+    more: usize,
+}
+
+impl Findings {
+    fn add(&mut self, severity: Severity, subject: String, text: String, advice: String) {
+        if self.found.len() == MAX_OF_ONE_CHECK {
+            self.more += 1;
+        } else {
+            self.found.push(Finding { severity, check: self.check, subject, text, advice });
+        }
+    }
+
+    fn finish(mut self) -> Vec<Finding> {
+        if let Some(last) = self.found.last_mut().filter(|_| self.more > 0) {
+            last.text.push_str(&format!("; and {} more like this", self.more));
+        }
+        self.found
+    }
+}
+
+fn of_group(group: &Group) -> String {
+    format!("group {}", group.name)
+}
+
+fn of_node(node: &Node) -> String {
+    format!("node {}", node.name)
+}
+
+/// An error if the problem blocks a rollout, and otherwise a warning.
+fn error_if_blocking(rollout: Option<&Rollout>) -> Severity {
+    if rollout.is_some() { Severity::Error } else { Severity::Warning }
+}
+
+/// Lists the first few names, or returns `None` if there are none.
+fn few<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let names: Vec<&str> = names.into_iter().collect();
+    let (named, more) = names.split_at(names.len().min(MAX_NAMED));
+    match (named, more.len()) {
+        ([], _) => None,
+        (named, 0) => Some(named.join(", ")),
+        (named, more) => Some(format!("{} and {more} more", named.join(", "))),
+    }
+}
+
+fn because(reason: Option<&str>) -> String {
+    reason.map_or_else(String::new, |reason| format!(": {reason}"))
+}
+
+fn state_unsound(context: &Context<'_>, found: &mut Findings) {
+    for violation in check(context.state) {
+        let advice = "this is a defect of Rollcall, and a restart won't fix it: pause the rollouts, keep the folder of one \
+                      peer, and report it";
+        found.add(Severity::Error, "state".to_owned(), violation.to_string(), advice.to_owned());
+    }
+}
+
+#[cfg(test)]
+mod test;

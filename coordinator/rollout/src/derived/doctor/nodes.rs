@@ -1,0 +1,91 @@
+//! Checks of nodes and their agents.
+
+use std::collections::BTreeMap;
+
+use super::{Context, Findings, Severity, because, few, of_node};
+use crate::derived::explain::removal;
+use crate::model::state::{Health, Presence};
+
+pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
+    // `node_out` reports the others.
+    for node in context.state.nodes.values().filter(|node| node.out.is_none()) {
+        let Presence::Departed { since } = node.presence else { continue };
+        let text = format!("departed: no contact for {}", context.lasts(since));
+        let advice = format!("start its agent, or {} if the machine is gone for good", removal(context.state, node));
+        found.add(Severity::Warning, of_node(node), text, advice);
+    }
+}
+
+pub(super) fn node_held(context: &Context<'_>, found: &mut Findings) {
+    for node in context.state.nodes.values() {
+        let Some(hold) = node.hold.as_ref().filter(|hold| hold.until.is_none()) else { continue };
+        let (by, lasts) = (&hold.by.0, context.lasts(hold.at));
+        let text = format!("{by} has held it for {lasts}, without an end{}", because(hold.reason.as_deref()));
+        let advice =
+            format!("run `rollcall node release {}`; until then it isn't updated and uses the budget", node.name);
+        found.add(Severity::Warning, of_node(node), text, advice);
+    }
+}
+
+pub(super) fn health_overridden(context: &Context<'_>, found: &mut Findings) {
+    for node in context.state.nodes.values() {
+        let Some(word) = &node.health_override else { continue };
+        let what = if word.is_healthy { "healthy" } else { "unhealthy" };
+        let (by, lasts) = (&word.by.0, context.lasts(word.at));
+        let text = format!("{by} set it to {what} {lasts} ago{}", because(word.reason.as_deref()));
+        let advice = format!("run `rollcall node set-health {} auto` to use its health checks again", node.name);
+        found.add(Severity::Warning, of_node(node), text, advice);
+    }
+}
+
+pub(super) fn agent_versions(context: &Context<'_>, found: &mut Findings) {
+    let mut versions = BTreeMap::<&str, usize>::new();
+    for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
+        *versions.entry(&node.agent_version).or_default() += 1;
+    }
+    if versions.len() > 1 {
+        let counted: Vec<String> = versions.iter().map(|(version, count)| format!("{version} on {count}")).collect();
+        let text = format!("agents of different versions are connected: {}", counted.join(", "));
+        let advice = "finish the update of the agents; `rollcall node list -o json` shows who runs what".to_owned();
+        found.add(Severity::Warning, "agents".to_owned(), text, advice);
+    }
+}
+
+/// Agents of version 0.1.0.
+pub(super) fn health_not_confirmed(context: &Context<'_>, found: &mut Findings) {
+    let nodes = context.state.nodes.values().filter(|node| node.is_soak_unconfirmed);
+    if let Some(names) = few(nodes.map(|node| node.name.as_str())) {
+        let text = format!(
+            "the agents of {names} don't check a service once more at the end of min_healthy_time: a step there succeeds by the \
+             last sample before it"
+        );
+        found.add(Severity::Warning, "agents".to_owned(), text, "upgrade these agents".to_owned());
+    }
+}
+
+pub(super) fn service_left_behind(context: &Context<'_>, found: &mut Findings) {
+    for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
+        for group in &node.left_behind {
+            let text = format!(
+                "{group} was unassigned or taken out of its agent's config: what still runs of it isn't started again, checked or updated"
+            );
+            let advice = format!(
+                "assign it or put its [[service]] back, or stop the agent, run `rollcall-node --config FILE retire {group}` on the machine, \
+                 and start the agent again"
+            );
+            found.add(Severity::Warning, of_node(node), text, advice);
+        }
+    }
+}
+
+/// Finds healthy services for which the agent reports a problem, such as an unreadable role.
+pub(super) fn service_remark(context: &Context<'_>, found: &mut Findings) {
+    for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
+        for (group, service) in node.services.iter() {
+            if service.health == Health::Healthy && !service.health_detail.is_empty() {
+                let text = format!("{group} is healthy, but its agent says: {}", service.health_detail);
+                found.add(Severity::Warning, of_node(node), text, "correct it on the machine".to_owned());
+            }
+        }
+    }
+}

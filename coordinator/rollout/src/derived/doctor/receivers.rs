@@ -1,0 +1,43 @@
+//! Checks of the receivers of notifications.
+
+use rollcall_ident::Millis;
+
+use super::{Context, Findings, Severity};
+use crate::model::notify::{MessageId, Queued};
+
+/// How long a missed message is a finding.
+const MISSED_FOR: Millis = Millis::from_secs(7 * 86_400);
+
+pub(super) fn receiver_failing(context: &Context<'_>, found: &mut Findings) {
+    for (name, receiver) in context.state.receivers().iter() {
+        let Some((since, problem)) = &receiver.failure else { continue };
+        let waiting = listed(receiver.queue.iter(), receiver.queue.len() as u64);
+        let text = format!("it has taken no message for {}: {problem}; waiting: {waiting}", context.lasts(*since));
+        let advice = format!("the leader keeps trying; check it with `rollcall notify test {name}`, or remove it");
+        found.add(Severity::Error, format!("receiver {name}"), text, advice);
+    }
+}
+
+pub(super) fn receiver_missed(context: &Context<'_>, found: &mut Findings) {
+    for (name, receiver) in context.state.receivers().iter() {
+        if receiver.missed_at.is_some_and(|at| context.since(at) < MISSED_FOR) {
+            let latest = receiver.missed.iter().rev().map(|(id, queued)| (id, queued));
+            let text = format!("it will never get these messages: {}", listed(latest, receiver.missed_count));
+            let advice =
+                "check these groups with `rollcall rollout list`; this finding ends after seven days".to_owned();
+            found.add(Severity::Warning, format!("receiver {name}"), text, advice);
+        }
+    }
+}
+
+fn listed<'a>(messages: impl Iterator<Item = (&'a MessageId, &'a Queued)>, total: u64) -> String {
+    let describe = |(id, queued): (&MessageId, &Queued)| match &queued.group {
+        Some(group) => format!("{} of {group} at revision {}", queued.kind, id.revision),
+        None => format!("{} at revision {}", queued.kind, id.revision),
+    };
+    let named: Vec<String> = messages.take(super::MAX_NAMED).map(describe).collect();
+    match total - named.len() as u64 {
+        0 => named.join(", "),
+        more => format!("{} and {more} more", named.join(", ")),
+    }
+}

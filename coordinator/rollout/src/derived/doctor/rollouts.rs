@@ -1,0 +1,131 @@
+//! Checks of rollouts and their tokens.
+
+use rollcall_ident::{Millis, NodeId};
+
+use super::{Context, Findings, Severity, error_if_blocking, of_group, of_node, whole_seconds};
+use crate::derived::explain::{Subject, explain, prefetch_advice};
+use crate::model::answer::WaitingOn;
+use crate::model::policy::Policy;
+use crate::model::state::{AlarmKey, Node, PauseCause, Phase, Presence, RolloutStatus, Token};
+
+/// How long a rollout may wait for an operator before that is a finding.
+const MAX_OPERATOR_WAIT: Millis = Millis::from_secs(3600);
+
+pub(super) fn stuck_token(context: &Context<'_>, found: &mut Findings) {
+    for (id, token) in context.state.tokens().iter().filter(|(id, _)| context.state.step_of(**id).is_some()) {
+        let (Some(node), Some(group)) = (context.state.nodes.get(id), context.state.groups.get(&token.group)) else {
+            continue;
+        };
+        let Some(text) = stuck(context, *id, node, token, &group.policy) else { continue };
+        let (name, rollout) = (&node.name, token.rollout);
+        let advice = format!(
+            "look at the machine; if it won't come back: `rollcall rollout skip {rollout} --node {name}`, or `rollcall \
+             token revoke {name} --force` after checking its state"
+        );
+        found.add(Severity::Error, of_node(node), text, advice);
+    }
+}
+
+/// Describes a token holder that is away beyond `reboot_timeout`, or in one phase for twice its limit.
+fn stuck(context: &Context<'_>, id: NodeId, node: &Node, token: &Token, policy: &Policy) -> Option<String> {
+    if let Presence::Away { since } | Presence::Departed { since } = node.presence {
+        let away = context.since(since);
+        return (away > policy.reboot_timeout).then(|| {
+            let (limit, away) = (policy.reboot_timeout, whole_seconds(away));
+            format!(
+                "holds the token of {} with fence {} and has been away for {away}; reboot_timeout is {limit}",
+                token.group, token.fence
+            )
+        });
+    }
+    let step = context.state.rollouts.get(&token.rollout)?.steps.get(&id)?;
+    let (limit, name) = match step.phase {
+        Phase::Preparing => (policy.ready_timeout, "ready_timeout"),
+        Phase::Draining => (policy.drain_timeout, "drain_timeout"),
+        Phase::Rebooting => (policy.reboot_timeout, "reboot_timeout"),
+        Phase::Verifying => (policy.healthy_deadline, "healthy_deadline"),
+        _ => (policy.progress_deadline, "progress_deadline"),
+    };
+    let lasts = context.since(step.phase_since);
+    (lasts.0 > limit.0.saturating_mul(2)).then(|| {
+        format!("has been {} under fence {} for {}; {name} is {limit}", step.phase, token.fence, whole_seconds(lasts))
+    })
+}
+
+pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
+    for rollout in context.active_rollouts().filter(|rollout| rollout.status == RolloutStatus::Paused) {
+        let ends_by_itself = context.state.alarms.get(&AlarmKey::ResumeRollout(rollout.id)).is_some();
+        let by_operator = rollout.pause_causes.iter().all(|cause| *cause == PauseCause::Operator);
+        if by_operator && ends_by_itself {
+            continue;
+        }
+        let severity = if by_operator { Severity::Warning } else { Severity::Error };
+        let chain = explain(context.state, &Subject::Rollout(rollout.id)).unwrap_or_default();
+        let Some(link) = chain.into_iter().next() else { continue };
+        let text = format!("{} of {}, for {}", link.text, rollout.group, context.lasts(link.since));
+        found.add(severity, format!("rollout {}", rollout.id), text, link.released_by);
+    }
+}
+
+pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
+    for (group, rollout) in context.groups() {
+        let goes_there = rollout.is_some_and(|rollout| rollout.going_back.is_none() && !rollout.kind.is_restart());
+        let catches_up = rollout.is_none() && group.settled && !group.astray.is_empty();
+        let Some(target) = group.target.as_ref().filter(|_| goes_there || catches_up) else { continue };
+        let Some(quarantine) = context.state.quarantined(&group.name, target) else { continue };
+        let text = format!("its target {target} is in quarantine: {}; no step to it begins", quarantine.reason);
+        let advice = match rollout {
+            Some(rollout) => {
+                format!("run `rollcall rollout abort {}`, or start a rollout to a good release", rollout.id)
+            }
+            None => format!("start a rollout to a good release, or `rollcall quarantine remove {target}`"),
+        };
+        found.add(error_if_blocking(rollout), of_group(group), text, advice);
+    }
+}
+
+pub(super) fn release_not_fetched(context: &Context<'_>, found: &mut Findings) {
+    for rollout in context.active_rollouts() {
+        let Some(waiting) = &rollout.waiting else { continue };
+        let advice = match &waiting.on {
+            WaitingOn::PrefetchFailed { why, .. } => prefetch_advice(why),
+            WaitingOn::ContentsDiffer { .. } => {
+                "put one build into every source under a new timestamp, and roll that out"
+            }
+            _ => continue,
+        };
+        let text = format!("{}, for {}", waiting.on, context.lasts(waiting.since));
+        found.add(Severity::Error, format!("rollout {}", rollout.id), text, advice.to_owned());
+    }
+}
+
+pub(super) fn word_pending(context: &Context<'_>, found: &mut Findings) {
+    for rollout in context.active_rollouts() {
+        let Some(waiting) = &rollout.waiting else { continue };
+        let is_ours = matches!(waiting.on, WaitingOn::Approval | WaitingOn::Promotion { .. } | WaitingOn::Next);
+        let lasts = context.since(waiting.since);
+        if is_ours && lasts > MAX_OPERATOR_WAIT {
+            let chain = explain(context.state, &Subject::Rollout(rollout.id)).unwrap_or_default();
+            let advice = chain.into_iter().next().map_or_else(String::new, |link| link.released_by);
+            let text = format!("{} waits on {}, for {}", rollout.group, waiting.on, whole_seconds(lasts));
+            found.add(Severity::Warning, format!("rollout {}", rollout.id), text, advice);
+        }
+    }
+}
+
+/// Finds groups whose last rollout ended before all members reached the target.
+pub(super) fn stopped_half_way(context: &Context<'_>, findings: &mut Findings) {
+    let half_way =
+        context.groups().filter(|(group, rollout)| rollout.is_none() && !group.settled && !group.astray.is_empty());
+    for (group, target) in half_way.filter_map(|(group, _)| Some((group, group.target.as_ref()?))) {
+        let (astray, all) = (group.astray.len(), group.members.len());
+        let text = format!(
+            "its last rollout, to {target}, ended before {astray} of {all} members ran it; no rollout starts automatically"
+        );
+        let advice = format!(
+            "run `rollcall rollout undo {name}`, or `rollcall rollout start {name} --to IDENT`",
+            name = group.name
+        );
+        findings.add(Severity::Warning, of_group(group), text, advice);
+    }
+}

@@ -1,0 +1,53 @@
+//! The links that security adds to a chain.
+
+use super::Chain;
+use crate::model::access::{Role, SecurityMode};
+use crate::model::log::Stamp;
+use crate::model::state::{Group, Node, Rollout, State};
+use crate::rules::access::is_same_person;
+
+/// BOUND: approvers named in one link.
+const MAX_APPROVERS: usize = 5;
+
+/// Says who may approve a rollout.
+pub(super) fn approval_advice(state: &State, rollout: &Rollout) -> String {
+    let starters = Vec::from_iter(state.starters_of(rollout));
+    let advice = format!("run `rollcall rollout approve {}` as someone other than {}", rollout.id, starters.join(", "));
+    if state.access().mode != SecurityMode::Secure {
+        return advice;
+    }
+    let approvers = state.access().users.iter().filter(|(name, user)| {
+        let has_right = user.grant.has(Role::Approver) && user.grant.groups.allow(rollout.group.as_str());
+        let has_started = starters.iter().any(|starter| is_same_person(starter, name.as_str()));
+        has_right && !has_started && !user.is_suspended && !user.keys.is_empty()
+    });
+    let names: Vec<&str> = approvers.take(MAX_APPROVERS).map(|(name, _)| name.as_str()).collect();
+    if names.is_empty() {
+        format!("{advice}; nobody else may approve it, so run `rollcall invite user NAME --role approver`")
+    } else {
+        format!("{advice}, such as {}", names.join(", "))
+    }
+}
+
+impl Chain<'_> {
+    /// Adds that operators can't start the group's next rollout.
+    pub(super) fn admin_only(&mut self, group: &Group) {
+        if self.state.is_admin_only(&group.name) {
+            let text = "it runs on a peer's machine, so only admins may change it or start its rollouts".to_owned();
+            let by = "ask an admin to do it, or to run `rollcall group apply -f FILE --allow-operators`".to_owned();
+            self.link(1, format!("group {}", group.name), "group_hosts_peer", text, self.state.now, by);
+        }
+    }
+
+    /// Adds, once, that a disconnected node would be refused.
+    pub(super) fn missing_key(&mut self, node: &Node, since: Stamp, depth: u32) {
+        const REASON: &str = "key_missing";
+        let (access, subject) = (self.state.access(), format!("node {}", node.name));
+        let is_secure = access.mode == SecurityMode::Secure;
+        let is_refused = is_secure || access.nodes.get(&node.id).is_some_and(|enrolled| !enrolled.allows_clear);
+        let is_listed = self.links.iter().any(|link| link.reason == REASON && link.subject == subject);
+        if let Some(by) = self.state.advice_on_key(node).filter(|_| is_refused && !is_listed) {
+            self.link(depth, subject, REASON, "its agent is refused until it has a valid key".to_owned(), since, by);
+        }
+    }
+}

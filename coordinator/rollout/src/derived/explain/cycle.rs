@@ -1,0 +1,66 @@
+//! Finds repairs that block each other. Each needs a whole machine, on which another group can't spare its member.
+
+use std::collections::BTreeSet;
+
+use rollcall_ident::{GroupName, NodeId};
+
+use crate::model::answer::WaitingOn;
+use crate::model::state::{LockPhase, Node, State};
+use crate::rules::candidate::Candidate;
+use crate::rules::gate::{Point, admit};
+
+/// Nodes, each with the group that blocks it because the next node is down. The lowest name comes first.
+pub(crate) struct RepairCycle<'a>(Vec<(&'a Node, GroupName)>);
+
+impl<'a> RepairCycle<'a> {
+    /// The cycle that `start` is part of.
+    pub fn through(state: &'a State, start: &'a Node) -> Option<Self> {
+        let mut seen: BTreeSet<NodeId> = BTreeSet::new();
+        let mut paths = vec![(start, Vec::new())];
+        while let Some((node, mut path)) = paths.pop() {
+            let Some((group, blockers)) = blockers_of(state, node) else { continue };
+            path.push((node, group));
+            if blockers.iter().any(|blocker| blocker.id == start.id) {
+                let lowest = (0..path.len()).min_by_key(|index| &path[*index].0.name)?;
+                path.rotate_left(lowest);
+                return Some(Self(path));
+            }
+            paths.extend(blockers.into_iter().filter(|it| seen.insert(it.id)).map(|it| (it, path.clone())));
+        }
+        None
+    }
+
+    pub fn first(&self) -> &Node {
+        self.0[0].0
+    }
+
+    pub fn text(&self) -> String {
+        let links = self.0.iter().zip(self.0.iter().cycle().skip(1));
+        let links: Vec<String> = links
+            .map(|((node, group), (next, _))| format!("{} waits for {group} on {}", node.name, next.name))
+            .collect();
+        format!("repairs block each other in a cycle: {}", links.join(", and "))
+    }
+
+    pub fn advice(&self) -> String {
+        let ((first, group), next) = (&self.0[0], &self.0[1].0.name);
+        format!(
+            "repair one service without its machine, or accept a second member of {group} down: run `rollcall node \
+             set-health {next} healthy`, and `rollcall node set-health {next} auto` once the repair of {} runs",
+            first.name
+        )
+    }
+}
+
+/// The group whose budget blocks the node's lock or reboot, and the broken members that use that budget.
+fn blockers_of<'a>(state: &'a State, node: &'a Node) -> Option<(GroupName, Vec<&'a Node>)> {
+    let firsts = node.services.keys().filter_map(|group| Candidate::first(state, state.active_rollout(group)?));
+    let steps = firsts.filter(|first| first.node.id == node.id).map(|first| first.admit(Point::Grant));
+    let lock = state.locks.get(&node.id).filter(|lock| lock.phase == LockPhase::Waiting);
+    steps.chain(lock.map(|_| admit(state, node, None, Point::Grant))).find_map(|verdict| {
+        let Err(WaitingOn::MachineNeeded { group, on, .. }) = verdict else { return None };
+        let blockers = on.nodes().into_iter().filter_map(|name| state.node_named(&name));
+        let broken = blockers.filter(|it| state.needs_repair(&state.groups[&group], it)).collect();
+        Some((group, broken))
+    })
+}

@@ -1,0 +1,383 @@
+//! Explains why a group, rollout or node is waiting, as a chain from the subject to the causes. The reasons come from
+//! the gates.
+
+mod access;
+mod advice;
+mod cycle;
+mod disruption;
+mod placement;
+
+use advice::{AVOID_KILLS, NO_ACTION, away_advice};
+pub(crate) use advice::{adoption_advice, confirmation_advice, drift_advice, prefetch_advice, released_by, removal};
+pub(crate) use cycle::RepairCycle;
+pub(crate) use disruption::recovery_advice;
+pub(crate) use placement::offer_out;
+use std::fmt::Display;
+
+use rollcall_ident::{GroupName, NodeId, RolloutId};
+
+use crate::derived::plan::notes_of_kind;
+use crate::model::answer::{NameList, WaitingOn};
+use crate::model::log::Stamp;
+use crate::model::policy::in_words;
+use crate::model::state::{AlarmKey, Group, Health, Node, PauseCause, Phase, Presence, Rollout, State, Step};
+use crate::rules::candidate::Candidate;
+use crate::rules::fetched;
+use crate::rules::waiting::{away_members, bad_members, step_waiting_on, waiting_on};
+
+/// BOUND: steps or members listed for each kind of cause.
+const MAX_STEPS: usize = 8;
+
+/// What to explain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Subject {
+    /// A group.
+    Group(GroupName),
+    /// A rollout.
+    Rollout(RolloutId),
+    /// A node.
+    Node(NodeId),
+}
+
+/// One link of the chain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Explanation {
+    /// What it is about: `group redis.default`, `rollout r42`, `node redis-1`.
+    pub subject: String,
+    /// The reason's name, in snake_case.
+    pub reason: &'static str,
+    /// The reason as a sentence.
+    pub text: String,
+    /// When this state began.
+    pub since: Stamp,
+    /// What to do, with a command if there is one.
+    pub released_by: String,
+    /// How deep in the chain; 0 is the subject asked for.
+    pub depth: u32,
+}
+
+/// The non-empty chain of reasons for `subject`, or `None` if the subject does not exist.
+#[must_use]
+pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
+    let mut chain = Chain { state, links: Vec::new() };
+    match subject {
+        Subject::Group(name) => chain.group(state.groups.get(name)?),
+        Subject::Rollout(id) => chain.rollout(state.rollouts.get(id)?, 0),
+        Subject::Node(id) => chain.node(state.nodes.get(id)?, 0),
+    }
+    debug_assert!(!chain.links.is_empty(), "explain says nothing of {subject:?}");
+    Some(chain.links)
+}
+
+/// A rollout's steps, each with what it waits for: granted ones by fence, then the queue, then the skipped ones.
+#[must_use]
+pub fn turns<'a>(state: &'a State, rollout: &'a Rollout) -> Vec<(&'a Step, WaitingOn)> {
+    let (mut begun, rest): (Vec<&Step>, Vec<&Step>) =
+        rollout.steps.values().filter(|step| step.rank.is_none()).partition(|step| step.fence.is_some());
+    begun.sort_by_key(|step| step.fence);
+    let queued = rollout.queue.values().filter_map(|node| rollout.steps.get(node));
+    begun.into_iter().chain(queued).chain(rest).map(|step| (step, step_waits_on(state, rollout, step))).collect()
+}
+
+/// What one step of a rollout waits for.
+#[must_use]
+pub fn step_waits_on(state: &State, rollout: &Rollout, step: &Step) -> WaitingOn {
+    Candidate::with_step(state, rollout, step).map_or(WaitingOn::Ended, |candidate| step_waiting_on(&candidate))
+}
+
+fn with_detail(text: String, detail: Option<&impl Display>) -> String {
+    detail.map(|detail| format!("{text}: {detail}")).unwrap_or(text)
+}
+
+/// Builds the chain.
+struct Chain<'a> {
+    state: &'a State,
+    links: Vec<Explanation>,
+}
+
+impl Chain<'_> {
+    fn link(&mut self, depth: u32, subject: String, reason: &'static str, text: String, since: Stamp, by: String) {
+        self.links.push(Explanation { subject, reason, text, since, released_by: by, depth });
+    }
+
+    fn group(&mut self, group: &Group) {
+        let subject = format!("group {}", group.name);
+        let now = self.state.now;
+        if let Some(active) = self.state.active_rollout(&group.name) {
+            let is_blocked = waiting_on(self.state, active).is_blocked();
+            let status = if is_blocked { "blocked".to_owned() } else { active.status.to_string() };
+            let (text, since) = (format!("{} is {status}", active.id), active.started_at);
+            self.link(0, subject, "in_rollout", text, since, "see the rollout below".to_owned());
+            return self.rollout(active, 1);
+        }
+        let start = format!("run `rollcall rollout start {} --to IDENT`", group.name);
+        match (&group.target, group.settled) {
+            (Some(target), _) if group.members.is_empty() => {
+                let text = format!("its target is {target}, and it has no members");
+                let by = format!("add {} to the config of an agent", group.name);
+                self.link(0, subject, "no_members", text, now, by);
+            }
+            (None, _) => {
+                let by = match &group.channel {
+                    Some(channel) => format!("run `rollcall package promote IDENT {channel}`, or {start}"),
+                    None => start,
+                };
+                self.link(0, subject, "no_target", "it has never had a rollout".to_owned(), now, by);
+            }
+            (Some(target), true) => {
+                let left_out: Vec<&NodeId> = group.left_out.keys().collect();
+                let text = match self.names(&left_out) {
+                    None => format!("it runs its target, {target}"),
+                    Some(names) => {
+                        format!("it runs its target, {target}, except for the members left out: {names}")
+                    }
+                };
+                let since = self.last_end(&group.name).unwrap_or(now);
+                self.link(0, subject, "settled", text, since, NO_ACTION.to_owned());
+                for note in notes_of_kind(self.state, group, "drift", |service| service.facts.drift.clone()) {
+                    self.link(1, note.nodes.to_string(), "drift", note.text, now, drift_advice(group));
+                }
+            }
+            (Some(target), false) => {
+                let last = self.state.latest_rollout(&group.name).filter(|last| !last.kind.is_restart());
+                let last = last.and_then(|last| Some((last, last.ended.as_ref()?)));
+                let how =
+                    last.map_or_else(|| "did not finish".to_owned(), |(_, ended)| format!("has ended: {}", ended.why));
+                let text = format!("its last rollout, to {target}, {how}; no rollout starts automatically");
+                let since = last.map_or(now, |(_, ended)| ended.at);
+                let by = if self.state.earlier_target(group).is_some() {
+                    format!("{start}, or `rollcall rollout undo {}`", group.name)
+                } else {
+                    start
+                };
+                self.link(0, subject, "not_settled", text, since, by);
+            }
+        }
+        self.admin_only(group);
+        self.disruptions_in(group, 1);
+        let unhealthy: Vec<_> = group.unavailable.keys().filter_map(|id| self.state.nodes.get(id)).cloned().collect();
+        for node in unhealthy {
+            self.health_of(&node, &group.name, 1);
+        }
+    }
+
+    /// The names of the nodes, or `None` if there are none.
+    fn names(&self, nodes: &[&NodeId]) -> Option<NameList> {
+        let names: Vec<_> = nodes.iter().filter_map(|id| self.state.nodes.get(*id)).map(|node| &node.name).collect();
+        (!names.is_empty()).then(|| NameList::of(names.iter().copied(), names.len()))
+    }
+
+    fn last_end(&self, group: &GroupName) -> Option<Stamp> {
+        self.state.latest_rollout(group).and_then(|rollout| rollout.ended.as_ref()).map(|ended| ended.at)
+    }
+
+    fn rollout(&mut self, rollout: &Rollout, depth: u32) {
+        let subject = format!("rollout {}", rollout.id);
+        if let Some(ended) = &rollout.ended {
+            let text = format!("it has ended, {}: {}", rollout.status, ended.why);
+            self.link(depth, subject, "ended", text, ended.at, "start a new rollout to change the group".to_owned());
+        } else {
+            let on = waiting_on(self.state, rollout);
+            let since = rollout.waiting.as_ref().map_or(rollout.started_at, |waiting| waiting.since);
+            let text = match &on {
+                WaitingOn::Paused { .. } => format!("it is {on}"),
+                _ => format!("it waits on {on}"),
+            };
+            self.link(depth, subject.clone(), on.name(), text, since, released_by(self.state, &on, rollout));
+            if let Some(back) = &rollout.going_back {
+                let text = format!("it is rolling back: {}", back.why);
+                let by = "wait until every updated member is rolled back".to_owned();
+                self.link(depth + 1, subject, "going_back", text, back.at, by);
+            }
+            self.paused_by(rollout, depth + 1);
+            if on == WaitingOn::Approval {
+                self.blockers_after_approval(rollout, depth + 1);
+            }
+            self.no_way_back(rollout, depth + 1);
+            self.causes(&on, rollout, depth + 1);
+        }
+        let failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node)).take(MAX_STEPS);
+        let open: Vec<&Step> = failed.chain(rollout.steps_in_flight().take(MAX_STEPS)).collect();
+        for step in open {
+            self.step(rollout, step, depth + 1);
+        }
+        let killed = rollout.steps.values().filter(|step| step.was_killed);
+        for step in killed.take(MAX_STEPS).collect::<Vec<_>>() {
+            self.kill(rollout, step, depth + 1);
+        }
+        if rollout.is_active() {
+            self.blocked_sets(rollout, depth + 1);
+            self.disruptions_in(&self.state.groups[&rollout.group], depth + 1);
+        }
+    }
+
+    /// Adds that the step's service was killed.
+    fn kill(&mut self, rollout: &Rollout, step: &Step, depth: u32) {
+        let subject = format!("node {}", self.state.name_of(step.node));
+        let text = format!(
+            "its service was killed or ended uncleanly in its stop in {}; unsaved data may be lost",
+            rollout.id
+        );
+        let by = format!("check its data; {AVOID_KILLS}");
+        self.link(depth, subject, "service_killed", text, step.phase_since, by);
+    }
+
+    /// Adds what the members have found that an approval would not remove.
+    fn blockers_after_approval(&mut self, rollout: &Rollout, depth: u32) {
+        for on in fetched::known_blockers(self.state, &self.state.groups[&rollout.group], &rollout.target) {
+            let (text, by) = (format!("after the approval, it waits on {on}"), released_by(self.state, &on, rollout));
+            self.link(depth, format!("rollout {}", rollout.id), on.name(), text, rollout.progress_at, by);
+        }
+    }
+
+    /// Adds the operator who paused the rollout.
+    fn paused_by(&mut self, rollout: &Rollout, depth: u32) {
+        let Some(paused) = &rollout.paused_by else { return };
+        let text = with_detail(format!("{} paused it", paused.by.0), paused.reason.as_ref());
+        let by = match self.state.alarm(&AlarmKey::ResumeRollout(rollout.id)) {
+            Some(until) => format!("wait until {}, or run `rollcall rollout resume {}`", in_words(until), rollout.id),
+            None => format!("run `rollcall rollout resume {}`", rollout.id),
+        };
+        self.link(depth, format!("rollout {}", rollout.id), "operator", text, paused.at, by);
+    }
+
+    /// Adds the members for which the rollout needs a go-ahead.
+    fn no_way_back(&mut self, rollout: &Rollout, depth: u32) {
+        let lacking = rollout.copies.without_way_back.keys().filter(|_| !rollout.accepts_no_way_back).take(MAX_STEPS);
+        for node in lacking.map(|id| &self.state.nodes[id]) {
+            let text = format!("it could not be rolled back: {}", node.services[&rollout.group].fetched.no_way_back);
+            let by = "restore what it names, or see \"The way back\" in the manual; then stop this rollout and start it again".to_owned();
+            self.link(depth, format!("node {}", node.name), "no_way_back", text, rollout.progress_at, by);
+        }
+    }
+
+    /// Adds the health of the members that `on` refers to.
+    fn causes(&mut self, on: &WaitingOn, rollout: &Rollout, depth: u32) {
+        let named: Vec<NodeId> = match on {
+            WaitingOn::Paused { causes } if causes.contains(&PauseCause::MemberUnhealthy) => {
+                bad_members(self.state, rollout.id).keys().copied().collect()
+            }
+            WaitingOn::Paused { causes } if causes.contains(&PauseCause::NodeAway) => away_members(self.state, rollout),
+            _ if on.is_about_budget() || matches!(on, WaitingOn::NodeAway { .. }) => {
+                on.nodes().iter().filter_map(|name| self.state.node_named(name)).map(|node| node.id).collect()
+            }
+            WaitingOn::MachineNeeded { group, .. } => return self.disruptions_in(&self.state.groups[group], depth),
+            _ => return,
+        };
+        let nodes: Vec<Node> =
+            named.iter().take(MAX_STEPS).filter_map(|id| self.state.nodes.get(id)).cloned().collect();
+        for node in nodes {
+            self.health_of(&node, &rollout.group, depth);
+        }
+    }
+
+    fn step(&mut self, rollout: &Rollout, step: &Step, depth: u32) {
+        let Some(candidate) = Candidate::new(self.state, rollout, step.node) else { return };
+        let on = step_waiting_on(&candidate);
+        let subject = format!("node {}", candidate.node.name);
+        let mut text = match (&on, step.phase) {
+            (WaitingOn::StepFailed { reason, .. }, _) => {
+                let phase = step.failure.as_ref().map_or(step.phase, |failure| failure.phase);
+                format!("its step to {} failed while {phase}: {reason}", rollout.target_of(step))
+            }
+            (WaitingOn::Ended, phase) => match step.skipped {
+                Some(cause) => format!("it was left out of {}: {cause}", rollout.id),
+                None => format!("its step in {} has {phase}", rollout.id),
+            },
+            (WaitingOn::StepRuns { .. }, phase) => format!("its step to {} is {phase}", rollout.target_of(step)),
+            (_, phase) => format!("its step to {} is {phase} and waits on {on}", rollout.target_of(step)),
+        };
+        if step.phase.holds_token() && !step.hook_says.is_empty() {
+            text.push_str(&format!("; the node reports: {}", step.hook_says));
+        }
+        self.link(depth, subject, on.name(), text, step.phase_since, released_by(self.state, &on, rollout));
+    }
+
+    fn node(&mut self, node: &Node, depth: u32) {
+        let subject = format!("node {}", node.name);
+        match &node.presence {
+            Presence::Present(session) => {
+                let text = format!("it is connected to peer {}", session.host);
+                self.link(depth, subject, "present", text, session.opened_at, NO_ACTION.to_owned());
+            }
+            Presence::Away { since } | Presence::Departed { since } => {
+                let reason = if node.is_departed() { "departed" } else { "away" };
+                let by = away_advice(self.state, node);
+                self.link(depth, subject, reason, "its agent isn't connected".to_owned(), *since, by);
+                self.missing_key(node, *since, depth + 1);
+            }
+        }
+        self.disruption_of(node, depth + 1);
+        self.lock_request_of(node, depth + 1);
+        self.cycle_through(node, depth + 1);
+        let groups: Vec<GroupName> = node.services.keys().cloned().collect();
+        for group in groups {
+            self.health_of(node, &group, depth + 1);
+            let Some(rollout) = self.state.latest_rollout(&group) else { continue };
+            match rollout.steps.get(&node.id) {
+                Some(step) => {
+                    self.step(rollout, step, depth + 1);
+                    if step.phase == Phase::Queued || step.phase == Phase::Failed {
+                        self.rollout(rollout, depth + 2);
+                    } else if step.was_killed {
+                        self.kill(rollout, step, depth + 1);
+                    }
+                }
+                None if rollout.unchanged.contains_key(&node.id) => {
+                    let text = format!("it runs {} already, so it has no step in {}", rollout.target, rollout.id);
+                    let subject = format!("node {}", node.name);
+                    self.link(depth + 1, subject, "unchanged", text, rollout.started_at, NO_ACTION.to_owned());
+                }
+                None => {
+                    let text = format!("it has no step in {}, the group's latest rollout", rollout.id);
+                    let by = "start a new rollout to include it".to_owned();
+                    self.link(depth + 1, format!("node {}", node.name), "no_step", text, rollout.started_at, by);
+                    self.rollout(rollout, depth + 2);
+                }
+            }
+        }
+    }
+
+    fn hold_of(&mut self, node: &Node, depth: u32) {
+        let Some(hold) = &node.hold else { return };
+        let text = with_detail(format!("{} holds it", hold.by.0), hold.reason.as_ref());
+        let by = match hold.until {
+            Some(until) => format!("wait until {}, or run `rollcall node release {}`", in_words(until), node.name),
+            None => format!("run `rollcall node release {}`", node.name),
+        };
+        self.link(depth, format!("node {}", node.name), "held", text, hold.at, by);
+    }
+
+    fn health_of(&mut self, node: &Node, group: &GroupName, depth: u32) {
+        let Some(service) = node.services.get(group) else { return };
+        self.hold_of(node, depth);
+        self.out_of(node, group, depth);
+        if let Presence::Away { since } | Presence::Departed { since } = node.presence
+            && service.release.is_some()
+        {
+            let text =
+                format!("its agent isn't connected, so the health of {group} is unknown; it was {}", service.health);
+            let by = away_advice(self.state, node);
+            self.link(depth, format!("node {}", node.name), "away", text, since, by);
+            return self.missing_key(node, since, depth + 1);
+        }
+        let health = node.health_of(service);
+        let detail = Some(&service.health_detail).filter(|detail| !detail.is_empty());
+        let mut text = with_detail(format!("{group} is {health}"), detail);
+        if let Some(word) = &node.health_override {
+            text.push_str(&format!("; {} set this, and the checks report {}", word.by.0, service.health));
+        }
+        let by = match health {
+            Health::Healthy | Health::Critical if node.health_override.is_some() => {
+                format!("run `rollcall node set-health {} auto`", node.name)
+            }
+            Health::Healthy => NO_ACTION.to_owned(),
+            Health::Unprovisioned => "start a rollout to install it".to_owned(),
+            Health::Warning | Health::Critical => {
+                format!("repair the service, or wait until its health check passes{}", offer_out(self.state, node))
+            }
+            Health::Unknown => format!("wait for a report from its agent{}", offer_out(self.state, node)),
+        };
+        self.link(depth, format!("node {}", node.name), health.into(), text, service.health_since, by);
+    }
+}

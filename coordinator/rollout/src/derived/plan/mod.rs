@@ -1,0 +1,93 @@
+//! The planner chooses what the leader proposes next. It only reads the state, and `apply` checks its choices. Once
+//! they are applied, planning again changes nothing.
+
+mod ahead;
+mod notes;
+mod preview;
+
+use std::collections::BTreeSet;
+
+use rollcall_ident::PeerId;
+
+pub use ahead::plan_ahead;
+pub use notes::PlanNote;
+pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};
+pub use preview::{PlannedRound, PlannedStep, Preview, WindowFit, preview, time_left};
+
+use crate::model::answer::WaitingOn;
+use crate::model::log::Command;
+use crate::model::state::{Group, RolloutKind, State};
+use crate::rules::candidate::Candidate;
+use crate::rules::gate::{Point, admit};
+use crate::rules::lock_queue::first_in_queues;
+use crate::rules::quorum;
+
+/// The commands to propose now: at most one for each group, and one grant for each node.
+#[must_use]
+pub fn plan(state: &State) -> Vec<Command> {
+    let step_of = |command: &Command| match command {
+        Command::GrantToken { rollout, node, .. } => Candidate::new(state, &state.rollouts[rollout], *node),
+        _ => None,
+    };
+    let mut chosen = BTreeSet::new();
+    let mut has_wide = false;
+    let mut is_free = |command: &Command| match command {
+        Command::GrantToken { node, .. } => {
+            // A step that uses other groups' budgets is the only grant of this round.
+            let is_wide = step_of(command).is_some_and(|step| step.has_wide_scope());
+            let is_alone = chosen.is_empty() || !(is_wide || has_wide);
+            has_wide |= is_wide && is_alone;
+            is_alone && chosen.insert(*node)
+        }
+        _ => true,
+    };
+    let wanted = state.groups.values().filter_map(|group| next_grant(state, group).or_else(|| catch_up(state, group)));
+    let mut commands: Vec<Command> = wanted.collect();
+    // A repair goes first, because another group's reboot of that machine would wait for the broken service.
+    commands.sort_by_key(|command| !step_of(command).is_some_and(|step| step.is_repair()));
+    commands.retain(|command| is_free(command));
+    // Rollouts go first, so that a long queue of locks can't delay a rollback.
+    if commands.is_empty() { next_lock(state).into_iter().collect() } else { commands }
+}
+
+/// The grant for the oldest waiting lock that passes its gates.
+fn next_lock(state: &State) -> Option<Command> {
+    first_in_queues(state)
+        .find(|node| admit(state, node, None, Point::Grant).is_ok())
+        .map(|node| Command::GrantLock { node: node.id })
+}
+
+/// The peers to transfer leadership to, best first. Empty unless the leader's presence on a machine is all that blocks
+/// a step or a lock.
+#[must_use]
+pub fn next_leaders(state: &State) -> Vec<PeerId> {
+    let moving = state.groups.keys().filter_map(|name| state.active_rollout(name)).filter(|it| it.status.is_moving());
+    let mut firsts = moving.filter_map(|rollout| Candidate::first(state, rollout));
+    let held = firsts.find(|first| matches!(first.admit(Point::Grant), Err(WaitingOn::LeaderMoves { .. })));
+    let locking = || {
+        first_in_queues(state)
+            .find(|node| matches!(admit(state, node, None, Point::Grant), Err(WaitingOn::LeaderMoves { .. })))
+    };
+    held.map(|first| first.node).or_else(locking).map(|node| quorum::successors(state, node.id)).unwrap_or_default()
+}
+
+/// The grant for the first step in the queue, if all gates pass.
+fn next_grant(state: &State, group: &Group) -> Option<Command> {
+    let rollout = state.active_rollout(&group.name).filter(|rollout| rollout.status.is_moving())?;
+    let first = Candidate::first(state, rollout)?;
+    first.admit(Point::Grant).ok()?;
+    Some(Command::GrantToken { rollout: rollout.id, node: first.node.id, based_on: state.revision })
+}
+
+/// The catch-up for an idle group that has members off target.
+fn catch_up(state: &State, group: &Group) -> Option<Command> {
+    let is_at_rest = group.active_rollout.is_none() && group.settled && group.policy.catch_up;
+    let target = group.target.as_ref().filter(|_| is_at_rest && !group.astray.is_empty())?;
+    let can_start = state.quarantined(&group.name, target).is_none();
+    can_start.then(|| Command::StartRollout {
+        group: group.name.clone(),
+        target: target.clone(),
+        digest: None,
+        kind: RolloutKind::CatchUp,
+    })
+}

@@ -1,0 +1,99 @@
+//! What an operator should know about the members before a rollout, although it blocks nothing.
+
+use std::collections::BTreeMap;
+
+use rollcall_ident::{NodeName, ReleaseIdent, natural_key};
+
+use crate::model::answer::NameList;
+use crate::model::placement::sets_of;
+use crate::model::state::{Group, Node, Service, State};
+
+/// BOUND: notes of one kind.
+const MAX_OF_ONE_KIND: usize = 8;
+
+/// One remark, and the members that it is true of.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlanNote {
+    /// `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
+    pub kind: &'static str,
+    /// The members.
+    pub nodes: NameList,
+    /// The remark.
+    pub text: String,
+}
+
+/// All notes on the members of `group`.
+pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
+    let is_unknown = |service: &Service| service.release.as_ref().is_some_and(|it| *it.package() != group.package);
+    let no_way_back = |service: &Service| {
+        let text = "it runs no release of this package, so a rollback is refused; `rollcall adopt`, or `adopt` in the agent's config, names one";
+        if is_unknown(service) { text.to_owned() } else { String::new() }
+    };
+    let sets_unknown = |node: &Node, service: &Service| {
+        let counts = group.policy.limits_sets() && service.release.is_some();
+        let problem = counts.then(|| sets_of(&group.policy, node, service).err()).flatten();
+        problem.map(|problem| format!("it goes alone, because its sets are unknown: {problem}")).unwrap_or_default()
+    };
+    let out = |node: &Node, _: &Service| {
+        let later = if group.policy.catch_up { "and is caught up later" } else { "and needs another rollout later" };
+        let text = || format!("it is out, so it is skipped unless it returns in time, {later}");
+        if state.is_set_aside(group, node) { text() } else { String::new() }
+    };
+    [
+        on_members(state, group, "sets_unknown", sets_unknown),
+        on_members(state, group, "out", out),
+        of_kind(state, group, "drift", |service| service.facts.drift.clone()),
+        of_kind(state, group, "dependents", dependents),
+        of_kind(state, group, "no_way_back", no_way_back),
+    ]
+    .concat()
+}
+
+/// What the members check only after a rollout to `target` is approved.
+pub(super) fn not_checked(state: &State, group: &Group, target: &ReleaseIdent) -> Vec<PlanNote> {
+    of_kind(state, group, "not_checked", |service| {
+        let is_fetched = service.prefetch.as_ref().is_some_and(|it| it.release == *target);
+        let hook = "the release's `preflight` hook, which runs after the approval";
+        match (service.release.as_ref() == Some(target), is_fetched) {
+            (true, _) => String::new(),
+            (false, true) => hook.to_owned(),
+            (false, false) => format!("the release's files, and {hook}"),
+        }
+    })
+}
+
+fn dependents(service: &Service) -> String {
+    let groups: Vec<&str> = service.facts.dependent_groups.iter().map(|group| group.as_str()).collect();
+    let budgets = if groups.is_empty() { String::new() } else { format!(", in the budget of {}", groups.join(", ")) };
+    service.facts.dependents.join(", ") + &budgets
+}
+
+/// [`on_members`] for a remark on the service alone.
+pub(crate) fn of_kind(
+    state: &State,
+    group: &Group,
+    kind: &'static str,
+    text_of: impl Fn(&Service) -> String,
+) -> Vec<PlanNote> {
+    on_members(state, group, kind, |_, service| text_of(service))
+}
+
+/// Groups the members by the remark that `text_of` makes. An empty one makes no note.
+pub(crate) fn on_members(
+    state: &State,
+    group: &Group,
+    kind: &'static str,
+    text_of: impl Fn(&Node, &Service) -> String,
+) -> Vec<PlanNote> {
+    let mut by_text = BTreeMap::<String, Vec<&NodeName>>::new();
+    for (node, text) in state.members(group).map(|(node, service)| (node, text_of(node, service))) {
+        if !text.is_empty() {
+            by_text.entry(text).or_default().push(&node.name);
+        }
+    }
+    let note = |(text, mut names): (String, Vec<&NodeName>)| {
+        names.sort_by_cached_key(|name| natural_key(name.as_str()));
+        PlanNote { kind, nodes: NameList::of(names.iter().copied(), names.len()), text }
+    };
+    by_text.into_iter().take(MAX_OF_ONE_KIND).map(note).collect()
+}

@@ -1,0 +1,45 @@
+//! What agents are told about a disruption.
+
+use rollcall_ident::{Fence, GroupName, Revision};
+
+use crate::model::disruption::{Disruption, Stage};
+use crate::model::state::{Node, State};
+use crate::model::testing::planted::{Planted, is_planted};
+
+/// The orders for the passive services of a disruption.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct SequenceOrder {
+    /// The grant, or zero if there are no such services.
+    pub fence: Fence,
+    /// One order for each.
+    pub services: Box<[ServiceOrder]>,
+}
+
+/// The order for one passive service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServiceOrder {
+    /// The service.
+    pub group: GroupName,
+    /// How far it may go. Never `Ended`.
+    pub stage: Stage,
+    /// The cluster does not wait for its `ready-to-update` or `drain`.
+    pub skips_hook: bool,
+    /// Requests a health check.
+    pub confirm: Option<Revision>,
+}
+
+impl Disruption {
+    pub(crate) fn order(&self, state: &State, node: &Node) -> SequenceOrder {
+        let skips_all = |(_, id)| state.rollouts[&id].steps[&node.id].skips_hooks || is_planted(Planted::VetoIgnored);
+        let order_for = |group: &GroupName| {
+            Some(ServiceOrder {
+                stage: self.stage_of(node, group)?,
+                group: group.clone(),
+                skips_hook: self.timed_out.contains(group) || self.step().is_some_and(skips_all),
+                confirm: self.check_request(group),
+            })
+        };
+        let services: Box<[ServiceOrder]> = node.services.keys().filter_map(order_for).collect();
+        SequenceOrder { fence: if services.is_empty() { Fence(0) } else { self.fence }, services }
+    }
+}

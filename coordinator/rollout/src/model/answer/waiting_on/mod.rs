@@ -1,0 +1,417 @@
+//! The reasons why a rollout or a step waits.
+
+mod inner;
+mod words;
+
+pub use inner::InnerWait;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{FreezeId, GroupName, NodeName, PeerId, ReleaseIdent, RolloutId, WallTime};
+
+use super::{NameList, Reason};
+use crate::model::log::Stamp;
+use crate::model::state::{PauseCause, Phase};
+
+/// What a rollout or a step is waiting for.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, strum::VariantNames)]
+#[strum(serialize_all = "snake_case")]
+pub enum WaitingOn {
+    /// The rollout is paused.
+    Paused {
+        /// The pause causes.
+        causes: Vec<PauseCause>,
+    },
+    /// The rollout has ended.
+    Ended,
+    /// A second person must approve the rollout.
+    Approval,
+    /// An operator must promote the next batch.
+    Promotion {
+        /// The batch.
+        batch: u32,
+    },
+    /// The group is in manual mode and needs `rollout next`.
+    Next,
+    /// The delay between batches.
+    Delay,
+    /// The current batch must finish.
+    BatchRuns {
+        /// The batch.
+        batch: u32,
+    },
+    /// None of the group's windows is open.
+    OutsideWindow {
+        /// When the next one opens.
+        opens_at: Option<WallTime>,
+    },
+    /// A change freeze holds.
+    Frozen {
+        /// The freeze.
+        freeze: FreezeId,
+        /// The end, if it has one.
+        until: Option<WallTime>,
+        /// The reason.
+        reason: Option<String>,
+    },
+    /// The target was put into quarantine.
+    Quarantined {
+        /// The target.
+        release: ReleaseIdent,
+    },
+    /// An operator holds the node.
+    NodeHeld {
+        /// The node.
+        node: NodeName,
+        /// Who holds it.
+        by: String,
+        /// The reason.
+        reason: Option<String>,
+    },
+    /// Nodes are fetching the target.
+    Prefetching {
+        /// The nodes.
+        nodes: NameList,
+    },
+    /// Nodes can't get the target.
+    PrefetchFailed {
+        /// The nodes.
+        nodes: NameList,
+        /// What the first of them reports.
+        why: String,
+    },
+    /// The group has reached `max_unavailable`.
+    BudgetExhausted {
+        /// Those that use the budget.
+        nodes: NameList,
+        /// The budget.
+        max_unavailable: u32,
+    },
+    /// The group has reached `max_parallel`.
+    StepsInFlight {
+        /// The nodes.
+        nodes: NameList,
+        /// The limit.
+        max_parallel: u32,
+    },
+    /// Another node is before it in the order.
+    OrderTurn {
+        /// The first node in the queue.
+        before: NodeName,
+    },
+    /// It is the primary, and replicas are still to come.
+    PrimaryLast {
+        /// The queued replicas.
+        before: NameList,
+    },
+    /// The node hosts a peer that the quorum needs.
+    QuorumGuard {
+        /// The node.
+        node: NodeName,
+        /// The peers on its machine.
+        hosted: Vec<PeerId>,
+        /// Other voters that are silent, lagging or on a machine that is being updated.
+        missing: Vec<PeerId>,
+        /// The number of other voters that are available.
+        remaining: u32,
+        /// All voters.
+        voters: u32,
+        /// A majority of them.
+        needed: u32,
+    },
+    /// The node hosts the leader, which must transfer leadership first.
+    LeaderMoves {
+        /// The node.
+        node: NodeName,
+        /// The peer.
+        leader: PeerId,
+    },
+    /// The node isn't connected.
+    NodeAway {
+        /// The node.
+        node: NodeName,
+        /// Whether it has been away for so long that it counts as departed.
+        departed: bool,
+    },
+    /// The node holds the token of another group or rollout.
+    TokenElsewhere {
+        /// The node.
+        node: NodeName,
+        /// The group.
+        group: GroupName,
+        /// The rollout.
+        rollout: RolloutId,
+    },
+    /// The step runs.
+    StepRuns {
+        /// The node.
+        node: NodeName,
+        /// The step's phase.
+        phase: Phase,
+    },
+    /// The step is being turned back.
+    TurningBack {
+        /// The node.
+        node: NodeName,
+    },
+    /// The new process isn't healthy yet.
+    HealthNotGood {
+        /// The node.
+        node: NodeName,
+        /// What the health check says.
+        detail: Reason,
+    },
+    /// Healthy, but not for long enough.
+    Soak {
+        /// The node.
+        node: NodeName,
+    },
+    /// The step has failed.
+    StepFailed {
+        /// The node.
+        node: NodeName,
+        /// The reason.
+        reason: String,
+    },
+    /// Nothing blocks the step. The planner grants it next.
+    Nothing,
+    /// The step takes down another group's service on its machine, and that group needs it.
+    MachineNeeded {
+        /// The node.
+        node: NodeName,
+        /// The group.
+        group: GroupName,
+        /// Why that group can't allow the reboot.
+        on: InnerWait,
+    },
+    /// A command runs under the node's lock. Since feature level 5.
+    NodeLocked {
+        /// The node.
+        node: NodeName,
+    },
+    /// The node's agent does not know restarts and reboots. Since feature level 5.
+    AgentTooOld {
+        /// The node.
+        node: NodeName,
+    },
+    /// Another node that no budget covers has its turn.
+    UncoveredTurn {
+        /// That node.
+        nodes: NameList,
+    },
+    /// The step waits for another service on its machine.
+    OtherService {
+        /// The node.
+        node: NodeName,
+        /// The service's hook or health.
+        on: Reason,
+    },
+    /// Like `Prefetching`, with the progress of one node.
+    #[strum(serialize = "prefetching")]
+    Downloading {
+        /// The nodes that are fetching the target.
+        nodes: NameList,
+        /// One of them.
+        node: NodeName,
+        /// How far it is.
+        progress: Reason,
+    },
+    /// Members have fetched different files under the target's ident.
+    ContentsDiffer {
+        /// Those with the rarer copy, or with another one than the updated members.
+        nodes: NameList,
+        /// Queued members with the other copy.
+        others: NameList,
+    },
+    /// Members could not be rolled back after their update.
+    NoWayBack {
+        /// The members.
+        nodes: NameList,
+        /// What the first of them reports.
+        why: String,
+    },
+    /// The service needs a majority of its voters.
+    MajorityNeeded {
+        /// The voters that are not known to be healthy.
+        nodes: NameList,
+        /// The number of all voters.
+        voters: u32,
+    },
+    /// The step would take down a group outside the limit of whoever started the rollout.
+    RightsMissing {
+        /// The node.
+        node: NodeName,
+        /// That group.
+        group: GroupName,
+    },
+    /// An admin must confirm the node's `hosts_peer`.
+    HostsPeerUnconfirmed {
+        /// The node.
+        node: NodeName,
+    },
+    /// A replica set has reached `max_unavailable_per_set`.
+    SetBudgetExhausted {
+        /// The set.
+        set: String,
+        /// Those that use its budget.
+        nodes: NameList,
+        /// The budget.
+        max_unavailable: u32,
+    },
+    /// A member whose sets are unknown may share one with every other member.
+    SetsUnknown {
+        /// That member: the one that waits, or one of `nodes`.
+        node: NodeName,
+        /// The members that are not known to be healthy.
+        nodes: NameList,
+    },
+    /// It is a primary, and a replica of its set is still to come.
+    #[strum(serialize = "primary_last")]
+    PrimaryLastInSet {
+        /// The set.
+        set: String,
+    },
+    /// The rollout's first step must succeed before others begin.
+    FirstAlone {
+        /// Its node.
+        node: NodeName,
+    },
+    /// Members of another failure domain are not known to be healthy.
+    OtherDomain {
+        /// The policy's `failure_domain`.
+        label: String,
+        /// The domain of the node that waits, if it has the label.
+        own: Option<String>,
+        /// That of the first of `nodes`.
+        other: Option<String>,
+        /// The members.
+        nodes: NameList,
+    },
+    /// A member is out, and the group or one of its sets would lose its majority.
+    OutMajority {
+        /// The set, or `None` for the group.
+        set: Option<String>,
+        /// The members that are not known to be healthy. Those that are out come first.
+        nodes: NameList,
+        /// The number of all members.
+        members: u32,
+    },
+    /// The node is out, and unavailable.
+    NodeOut {
+        /// The node.
+        node: NodeName,
+    },
+}
+
+/// The failures of a prefetch that last until an operator changes the release or the machine.
+const LASTING_FAILURES: [&str; 7] =
+    ["preflight", "unit", "unfit", "hook_not_executable", "wrong_ident", "config", "no_digest"];
+
+impl WaitingOn {
+    /// The name of the reason, in snake_case.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        match self {
+            // The step waits for `ready-to-update`.
+            Self::StepRuns { phase: Phase::Preparing, .. } => "not_ready",
+            _ => self.into(),
+        }
+    }
+
+    /// Whether waiting will not help, although the rollout is not paused.
+    #[must_use]
+    pub fn is_blocked(&self) -> bool {
+        match self {
+            Self::PrefetchFailed { why, .. } => LASTING_FAILURES.contains(&failure_of(why).0),
+            Self::MajorityNeeded { nodes, .. } => nodes.named().is_empty(),
+            Self::MachineNeeded { on, .. } => on.is_blocked(),
+            _ => matches!(
+                self,
+                Self::ContentsDiffer { .. } | Self::RightsMissing { .. } | Self::HostsPeerUnconfirmed { .. }
+            ),
+        }
+    }
+
+    /// Whether [`Self::nodes`] are members that use a budget of their group.
+    pub(crate) fn is_about_budget(&self) -> bool {
+        matches!(
+            self,
+            Self::BudgetExhausted { .. }
+                | Self::MajorityNeeded { .. }
+                | Self::SetBudgetExhausted { .. }
+                | Self::SetsUnknown { .. }
+                | Self::OtherDomain { .. }
+                | Self::OutMajority { .. }
+        )
+    }
+
+    /// The nodes that the reason names.
+    #[must_use]
+    pub fn nodes(&self) -> Vec<NodeName> {
+        match self {
+            Self::Prefetching { nodes }
+            | Self::PrefetchFailed { nodes, .. }
+            | Self::Downloading { nodes, .. }
+            | Self::ContentsDiffer { nodes, .. }
+            | Self::NoWayBack { nodes, .. }
+            | Self::MajorityNeeded { nodes, .. }
+            | Self::UncoveredTurn { nodes }
+            | Self::BudgetExhausted { nodes, .. }
+            | Self::SetBudgetExhausted { nodes, .. }
+            | Self::SetsUnknown { nodes, .. }
+            | Self::OtherDomain { nodes, .. }
+            | Self::OutMajority { nodes, .. }
+            | Self::StepsInFlight { nodes, .. }
+            | Self::PrimaryLast { before: nodes } => nodes.named().to_vec(),
+            Self::OrderTurn { before: node }
+            | Self::NodeAway { node, .. }
+            | Self::NodeHeld { node, .. }
+            | Self::QuorumGuard { node, .. }
+            | Self::LeaderMoves { node, .. }
+            | Self::TokenElsewhere { node, .. }
+            | Self::StepRuns { node, .. }
+            | Self::TurningBack { node }
+            | Self::HealthNotGood { node, .. }
+            | Self::Soak { node }
+            | Self::NodeLocked { node }
+            | Self::FirstAlone { node }
+            | Self::NodeOut { node }
+            | Self::AgentTooOld { node }
+            | Self::RightsMissing { node, .. }
+            | Self::HostsPeerUnconfirmed { node }
+            | Self::OtherService { node, .. }
+            | Self::MachineNeeded { node, .. }
+            | Self::StepFailed { node, .. } => vec![node.clone()],
+            Self::Paused { .. }
+            | Self::Ended
+            | Self::Approval
+            | Self::Promotion { .. }
+            | Self::Next
+            | Self::Delay
+            | Self::BatchRuns { .. }
+            | Self::OutsideWindow { .. }
+            | Self::Frozen { .. }
+            | Self::Quarantined { .. }
+            | Self::PrimaryLastInSet { .. }
+            | Self::Nothing => Vec::new(),
+        }
+    }
+}
+
+/// The name and the detail of a failed prefetch. Agents use one name for a `preflight` that fails and one that waits.
+pub(crate) fn failure_of(why: &str) -> (&str, &str) {
+    match why.split_once(": ").unwrap_or((why, "")) {
+        ("preflight", detail) if detail.split(':').next() == Some("hook preflight exited with 75") => {
+            ("preflight_waits", detail)
+        }
+        failure => failure,
+    }
+}
+
+/// A reason for waiting, and when the wait began.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct Waiting {
+    /// The reason.
+    pub on: WaitingOn,
+    /// When this state began.
+    pub since: Stamp,
+}

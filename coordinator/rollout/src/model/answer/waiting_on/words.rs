@@ -1,0 +1,143 @@
+//! Each reason for waiting as text. It completes the sentence "it waits on …".
+
+use std::fmt;
+
+use rollcall_ident::PeerId;
+
+use super::{WaitingOn, failure_of};
+use crate::model::policy::in_words;
+
+impl fmt::Display for WaitingOn {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Paused { causes } => {
+                let causes: Vec<String> = causes.iter().map(ToString::to_string).collect();
+                write!(f, "paused: {}", causes.join(", "))
+            }
+            Self::Ended => f.write_str("nothing: it has ended"),
+            Self::Approval => f.write_str("the approval of a second person"),
+            Self::Promotion { batch } => write!(f, "the promotion of batch {batch}"),
+            Self::Next => f.write_str("`rollout next`: mode is manual"),
+            Self::Delay => f.write_str("the delay after a batch"),
+            Self::BatchRuns { batch } => write!(f, "the end of batch {batch}"),
+            Self::OutsideWindow { opens_at: Some(at) } => {
+                write!(f, "a maintenance window; the next one opens at {}", in_words(*at))
+            }
+            Self::OutsideWindow { opens_at: None } => f.write_str("a maintenance window"),
+            Self::Frozen { freeze, until, reason } => {
+                write!(f, "freeze {freeze}")?;
+                match until {
+                    Some(until) => write!(f, " until {}", in_words(*until))?,
+                    None => f.write_str(" until it is lifted")?,
+                }
+                reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
+            }
+            Self::Quarantined { release } => write!(f, "the quarantine of {release}"),
+            Self::NodeHeld { node, by, reason } => {
+                write!(f, "{node}, which {by} holds")?;
+                reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
+            }
+            Self::Prefetching { nodes } => write!(f, "{nodes} fetching the release"),
+            Self::Downloading { nodes, node, progress } => {
+                write!(f, "{nodes} fetching the release ({node}: {progress})")
+            }
+            Self::PrefetchFailed { nodes, why } => match failure_of(why) {
+                ("preflight" | "preflight_waits" | "unit", detail) => write!(f, "the checks on {nodes}: {detail}"),
+                _ => write!(f, "the release can't be fetched by {nodes} ({why})"),
+            },
+            Self::ContentsDiffer { nodes, others } if others.named().is_empty() => {
+                write!(f, "{nodes}, whose copy of the release differs from that of the updated members")
+            }
+            Self::ContentsDiffer { nodes, others } => {
+                write!(f, "{nodes}, whose copy of the release differs from that of {others}")
+            }
+            Self::NoWayBack { nodes, why } => write!(f, "a go-ahead, because {nodes} could not be rolled back: {why}"),
+            Self::MajorityNeeded { nodes, voters } if nodes.named().is_empty() => {
+                write!(f, "more voters: the service needs a majority, and has only {voters}")
+            }
+            Self::MajorityNeeded { nodes, voters } => {
+                write!(f, "{nodes} not known healthy; the service needs a majority of its {voters} voters")
+            }
+            Self::BudgetExhausted { nodes, max_unavailable } => {
+                write!(f, "{nodes} not known healthy; max_unavailable is {max_unavailable}")
+            }
+            Self::StepsInFlight { nodes, max_parallel } => {
+                write!(f, "the step of {nodes}; max_parallel is {max_parallel}")
+            }
+            Self::OrderTurn { before } => write!(f, "{before}, which is before it in the order"),
+            Self::PrimaryLast { before } => write!(f, "{before}: the primary goes last"),
+            Self::QuorumGuard { node, hosted, voters: 0, .. } => {
+                write!(f, "the leader's report on the peers: {} on the machine of {node}", peers(hosted))
+            }
+            Self::QuorumGuard { node, hosted, missing, remaining, voters, needed } => {
+                let (hosted, missing) = (peers(hosted), peers(missing));
+                write!(f, "{hosted} on the machine of {node}: without it {remaining} of {voters} peers would be left")?;
+                write!(f, ", and {needed} are needed")?;
+                if missing.is_empty() { Ok(()) } else { write!(f, " ({missing} can't be counted on now)") }
+            }
+            Self::LeaderMoves { node, leader } => {
+                write!(f, "peer {leader} on the machine of {node} to hand its leadership over")
+            }
+            Self::NodeAway { node, departed: false } => write!(f, "{node}, which is not connected"),
+            Self::NodeAway { node, departed: true } => write!(f, "{node}, which has departed"),
+            Self::TokenElsewhere { node, group, rollout } => {
+                write!(f, "{node}, which holds a token of {group} in {rollout}")
+            }
+            Self::StepRuns { node, phase } => write!(f, "{node} {phase}"),
+            Self::TurningBack { node } => write!(f, "{node} turning back"),
+            Self::HealthNotGood { node, detail } if detail.is_empty() => write!(f, "{node} to become healthy"),
+            Self::HealthNotGood { node, detail } => write!(f, "{node} to become healthy: {detail}"),
+            Self::Soak { node } => write!(f, "{node} to stay healthy for min_healthy_time"),
+            Self::StepFailed { node, reason } => write!(f, "{node} failed: {reason}"),
+            Self::NodeLocked { node } => write!(f, "{node}, which holds a lock"),
+            Self::AgentTooOld { node } => write!(f, "{node}, whose agent is too old for restarts and reboots"),
+            Self::UncoveredTurn { nodes } => write!(f, "{nodes}; nodes without a budget go one at a time"),
+            Self::OtherService { node, on } => write!(f, "{node}: {on}"),
+            Self::RightsMissing { node, group } => {
+                write!(f, "missing rights for {group}, whose member on {node} would go down too")
+            }
+            Self::HostsPeerUnconfirmed { node } => write!(f, "the unconfirmed `hosts_peer` of {node}"),
+            Self::SetBudgetExhausted { set, nodes, max_unavailable } => {
+                write!(f, "{nodes} not known healthy in set {set}; max_unavailable_per_set is {max_unavailable}")
+            }
+            Self::SetsUnknown { node, nodes } => {
+                write!(
+                    f,
+                    "{nodes} not known healthy; the sets of {node} are unknown, so it conflicts with every member"
+                )
+            }
+            Self::PrimaryLastInSet { set } => write!(f, "the replicas of set {set}: its primary goes last"),
+            Self::FirstAlone { node } => write!(f, "the step of {node}: the first member goes alone"),
+            Self::OtherDomain { label, own, other, nodes } => {
+                write!(f, "{nodes} not known healthy")?;
+                match other {
+                    Some(other) => write!(f, " in {label} {other}")?,
+                    None => write!(f, ", without the label {label}")?,
+                }
+                match own {
+                    Some(own) => write!(f, "; members of {label} {own} go down only while all others are healthy"),
+                    None => write!(f, "; a member without the label {label} goes alone"),
+                }
+            }
+            Self::OutMajority { set, nodes, members } => {
+                let whole = set.as_ref().map_or_else(|| "the group".to_owned(), |set| format!("set {set}"));
+                write!(f, "{nodes} out or not known healthy; {whole} keeps a majority of its {members} members")
+            }
+            Self::NodeOut { node } => write!(f, "{node}, which is out"),
+            Self::Nothing => f.write_str("nothing"),
+            Self::MachineNeeded { node, group, on } => {
+                write!(f, "{group}, which can't spare its member on the machine of {node}: {on}")
+            }
+        }
+    }
+}
+
+/// `peers 1, 2`; empty for none.
+fn peers(ids: &[PeerId]) -> String {
+    let names: Vec<String> = ids.iter().map(ToString::to_string).collect();
+    match names.len() {
+        0 => String::new(),
+        1 => format!("peer {}", names.join("")),
+        _ => format!("peers {}", names.join(", ")),
+    }
+}

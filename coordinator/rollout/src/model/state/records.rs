@@ -1,0 +1,139 @@
+//! How the state's records are stored. To give one a field, add it to the struct and to the end of `optional` here.
+
+use bincode::record;
+
+use super::{
+    ChannelRelease, FetchFacts, Group, GroupPatch, Lock, Node, Quarantine, Rollout, Service, ServiceFacts, State, Step,
+};
+use crate::model::assignment::{Assignment, AssignmentPatch};
+use crate::model::disruption::{Affected, Disruption, ServiceProgress};
+use crate::model::log::SequenceReport;
+use crate::model::notify::Receiver;
+
+record! { State {
+    required: [revision, now, audit],
+    optional: [
+        1 feature_level, 2 cluster_id, 3 peers, 4 leader, 5 hosts, 6 nodes, 7 node_names, 8 removed_nodes, 9 groups,
+        10 channels, 11 rollouts, 12 disruptions, 13 locks, 14 lock_queues, 15 rebooting_releases, 16 blocked_reboots,
+        17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
+        25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
+        31 notifications,
+    ],
+}}
+
+record! { Group {
+    required: [name, package, update_condition, policy, modified_revision],
+    optional: [
+        1 channel, 2 places, 3 windows, 4 windows_made, 5 closed, 6 config, 7 configs, 8 members, 9 unavailable,
+        10 updaters, 11 disrupted, 12 astray, 13 left_out, 14 target, 15 declined, 16 settled, 17 active_rollout,
+        18 latest_rollout, 19 typical_step, 20 open, 21 voters, 22 contents, 23 digests, 24 target_limit,
+        25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
+        31 layout,
+    ],
+}}
+
+record! { Assignment {
+    required: [selector, assigned_by],
+    optional: [1 unit, 2 adopted],
+}}
+
+record! { AssignmentPatch {
+    required: [],
+    optional: [1 names, 2 labels, 3 is_systemd, 4 unit, 5 adopted],
+}}
+
+record! { GroupPatch {
+    required: [name, policy],
+    optional: [
+        1 package, 2 channel, 3 update_condition, 4 config, 5 windows,
+    ],
+}}
+
+record! { ChannelRelease {
+    required: [promoted_at],
+    optional: [1 digest, 2 groups],
+}}
+
+record! { Quarantine {
+    required: [at, by, reason, modified_revision],
+    optional: [1 groups],
+}}
+
+record! { Node {
+    required: [id, name, boot_id, presence, highest_fence, modified_revision],
+    optional: [
+        1 identity_locus, 2 machine_id, 3 hosts_peer, 4 former_boots, 5 agent_version, 6 is_soak_unconfirmed,
+        7 capable_session, 8 address, 9 labels, 10 hold, 11 health_override, 12 services, 13 left_behind,
+        14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out,
+    ],
+}}
+
+record! { Service {
+    required: [health, health_since],
+    optional: [
+        1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch, 7 fetched, 8 facts, 9 overruled,
+        10 sets, 11 has_doubtful_sets,
+    ],
+}}
+
+record! { ServiceFacts {
+    required: [],
+    optional: [
+        1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
+    ],
+}}
+
+record! { FetchFacts {
+    required: [],
+    optional: [1 rollout, 2 contents, 3 no_way_back, 4 download, 5 is_before_approval],
+}}
+
+record! { Rollout {
+    required: [id, group, target, kind, source, started_by, status, tally, batch, started_at, progress_at, modified_revision],
+    optional: [
+        1 digest, 2 reason, 3 previous, 4 was_settled, 5 left_out_before, 6 approved_by, 7 going_back,
+        8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
+        16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
+        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions,
+    ],
+}}
+
+record! { Step {
+    required: [node, phase, phase_since, way],
+    optional: [
+        1 attempt, 2 failures, 3 fence, 4 from, 5 origin, 6 is_disturbed, 7 batch, 8 skipped, 9 turn,
+        10 skips_hooks, 11 hook_says, 12 kill_asked, 13 was_killed, 14 replaced, 15 instance, 16 healthy_since,
+        17 confirms_health, 18 legacy_soak, 20 is_soaked, 21 is_finishing, 22 reboot,
+        23 reboots, 24 failure, 25 history, 26 timings, 27 rank,
+    ],
+}}
+
+record! { Disruption {
+    required: [work, scope, fence, granted_at, first_fence],
+    optional: [1 stage, 2 services, 3 awaited, 4 is_stage_done, 5 timed_out, 6 awaits_reboot],
+}}
+
+record! { Affected {
+    required: [],
+    optional: [1 soak, 2 instance, 3 confirmed, 4 due, 5 is_drained, 6 undrain_says, 7 undrain_fails, 8 was_down],
+}}
+
+record! { Lock {
+    required: [claim, phase, phase_since, requested_at],
+    optional: [1 is_claimed, 2 grant, 3 is_overdue, 4 legacy_soak, 5 place, 6 not_ready_since, 7 yielded_for],
+}}
+
+record! { SequenceReport {
+    required: [number],
+    optional: [1 claim, 2 skips_drain, 3 fence, 4 services, 5 pending_reboot],
+}}
+
+record! { ServiceProgress {
+    required: [group, stage],
+    optional: [1 is_done, 2 says, 3 failure],
+}}
+
+record! { Receiver {
+    required: [subscription, added_by, added_at],
+    optional: [1 queue, 2 queued_count, 3 delivered_count, 4 missed_count, 5 missed, 6 missed_at, 7 failure],
+}}

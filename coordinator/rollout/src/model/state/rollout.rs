@@ -1,0 +1,416 @@
+//! Rollouts, each of which moves one group to one target.
+
+use std::collections::BTreeSet;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{
+    ChannelName, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, natural_key,
+};
+
+use super::{Copies, Instance, Phase, Rank, Service, State, Step, StepIndex, Tally, Way};
+use crate::model::access::Patterns;
+use crate::model::answer::{Reason, Waiting};
+use crate::model::log::{Actor, RolloutVerb, Stamp};
+use crate::model::map::Map;
+use crate::model::placement::Lanes;
+
+/// BOUND: the commands that a rollout remembers. The history has the older ones.
+const MAX_DECISIONS: usize = 20;
+
+/// Moves a group to one release. Its target and id never change, and an ended rollout never restarts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rollout {
+    /// The revision that started it.
+    pub id: RolloutId,
+    /// The group that it moves.
+    pub group: GroupName,
+    /// The target release.
+    pub target: ReleaseIdent,
+    /// The expected digest.
+    pub digest: Option<Digest>,
+    /// Update, rollback or catch-up.
+    pub kind: RolloutKind,
+    /// What started it.
+    pub source: Source,
+    /// Who started it.
+    pub started_by: Actor,
+    /// That caller's limit. Its steps take down no group outside it.
+    pub(crate) limit: Patterns,
+    /// The reason.
+    pub reason: Option<String>,
+    /// The group's target before this rollout. A rollback restores it.
+    pub previous: Option<ReleaseIdent>,
+    /// Whether the group had reached that target.
+    pub was_settled: bool,
+    /// The members that an operator had skipped for that target. A rollback restores them.
+    pub left_out_before: Vec<NodeId>,
+    /// Who approved it.
+    pub approved_by: Option<Actor>,
+    /// The status.
+    pub status: RolloutStatus,
+    /// Set once a rollback has begun.
+    pub going_back: Option<GoingBack>,
+    /// Why it is paused. Empty unless the status is `Paused`.
+    pub pause_causes: BTreeSet<PauseCause>,
+    /// The operator behind [`PauseCause::Operator`].
+    pub paused_by: Option<PausedBy>,
+    /// One step for each member that needs an update.
+    pub steps: Map<NodeId, Step>,
+    /// The queued steps, in the order in which they will be granted.
+    pub queue: Map<Rank, NodeId>,
+    /// The queued steps by what blocks them, while it is active in a group that limits its sets.
+    pub(crate) lanes: Lanes,
+    /// The steps that hold a token, by fence.
+    pub in_flight: Map<Fence, NodeId>,
+    /// The steps that have failed.
+    pub failed: Map<NodeId, ()>,
+    /// The number of steps in each phase.
+    pub tally: Tally,
+    /// Nodes of queued steps that have not fetched their release yet.
+    pub unfetched: Map<NodeId, ()>,
+    /// What the nodes of its queued steps have fetched, while it is active.
+    pub(crate) copies: Copies,
+    /// An operator has resumed it although a member could not be rolled back.
+    pub(crate) accepts_no_way_back: bool,
+    /// Further sets of its steps, while it is active.
+    pub(crate) step_index: Option<StepIndex>,
+    /// The current batch.
+    pub batch: Batch,
+    /// With `batch_per_domain`: the failure domain of the current batch, from its first grant on.
+    pub(crate) batch_domain: Option<String>,
+    /// With `mode = "manual"`: how many steps `rollout next` has permitted.
+    pub permits: u32,
+    /// The target release forbids a rollback.
+    pub is_one_way: bool,
+    /// Members that ran the target when it started.
+    pub unchanged: Map<NodeId, ()>,
+    /// Whether any step was ever granted.
+    pub begun: bool,
+    /// When it started.
+    pub started_at: Stamp,
+    /// When it ended.
+    pub ended: Option<EndedBy>,
+    /// Who denied, stopped or aborted it, and why.
+    pub end_request: Option<EndRequest>,
+    /// The latest commands of its operators, oldest first.
+    pub decisions: Vec<EndRequest>,
+    /// When it made progress last.
+    pub progress_at: Stamp,
+    /// What it is waiting for.
+    pub waiting: Option<Waiting>,
+    /// The revision that changed it last.
+    pub modified_revision: Revision,
+}
+
+/// When and why a rollout ended.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct EndedBy {
+    /// When it happened.
+    pub at: Stamp,
+    /// The reason.
+    pub why: Reason,
+}
+
+/// An operator's command for a rollout.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct EndRequest {
+    /// The command.
+    pub verb: RolloutVerb,
+    /// The operator.
+    pub by: Actor,
+    /// The time of the command.
+    pub at: Stamp,
+    /// The operator's reason.
+    pub reason: Option<String>,
+}
+
+impl Rollout {
+    /// Whether it has not ended.
+    #[must_use]
+    pub fn is_active(&self) -> bool {
+        self.status.is_active()
+    }
+
+    /// Whether its release allows a rollback, or no member has taken it yet.
+    pub(crate) fn can_go_back(&self) -> bool {
+        !self.is_one_way || !self.steps.values().any(|step| step.is_disturbed)
+    }
+
+    pub(crate) fn note_decision(&mut self, decision: EndRequest) {
+        self.decisions.push(decision);
+        self.decisions.drain(..self.decisions.len().saturating_sub(MAX_DECISIONS));
+    }
+
+    /// The queued step whose turn it is: the first that no replica set blocks, or else the first of all.
+    pub(crate) fn next_in_turn(&self) -> Option<(&Rank, &NodeId)> {
+        self.lanes.head().or_else(|| self.queue.first())
+    }
+
+    /// The steps that hold a token, in the order of their grants.
+    pub fn steps_in_flight(&self) -> impl Iterator<Item = &Step> {
+        self.in_flight.values().filter_map(|node| self.steps.get(node))
+    }
+
+    /// The release that `step` installs.
+    #[must_use]
+    pub fn target_of<'a>(&'a self, step: &'a Step) -> &'a ReleaseIdent {
+        match (step.way, &step.origin) {
+            _ if self.kind.is_restart() => step.from.as_ref().unwrap_or(&self.target),
+            (Way::Back, Some(origin)) => origin,
+            _ => &self.target,
+        }
+    }
+
+    /// The release that its members ran before it, if all that ran one agree.
+    pub(crate) fn common_origin(&self) -> Option<&ReleaseIdent> {
+        let mut origins = self.steps.values().filter_map(|step| step.origin.as_ref());
+        origins.next().filter(|first| origins.all(|other| other == *first))
+    }
+
+    /// INVARIANT I-29: a restart needs a new process, and a reboot needs a new boot.
+    pub(crate) fn proves_restart(&self, step: &Step, instance: &Instance) -> bool {
+        let replaced = step.replaced.as_ref();
+        match self.kind {
+            RolloutKind::Restart => replaced.is_some_and(|old| old.instance.as_ref() != Some(instance)),
+            RolloutKind::Reboot => replaced.is_some_and(|old| old.boot_id != instance.boot_id),
+            RolloutKind::Update | RolloutKind::Rollback | RolloutKind::CatchUp => true,
+        }
+    }
+
+    /// In a round of reboots: the machines that have not rebooted and are not about to.
+    #[must_use]
+    pub fn not_rebooted(&self, state: &State) -> Vec<NodeName> {
+        let steps = self.steps.values().take_while(|_| self.kind == RolloutKind::Reboot);
+        let left = steps.filter(|step| step.reboots == 0 && step.phase != Phase::Succeeded && !step.phase.is_past_b());
+        let mut names: Vec<NodeName> = left.map(|step| state.name_of(step.node)).collect();
+        names.sort_by_cached_key(|name| natural_key(name.as_str()));
+        names
+    }
+
+    /// The status that it has without pause causes.
+    #[must_use]
+    pub fn unpaused(&self) -> RolloutStatus {
+        if self.going_back.is_some() {
+            RolloutStatus::RollingBack
+        } else if self.batch.awaits_promotion {
+            RolloutStatus::AwaitingPromotion
+        } else {
+            RolloutStatus::Running
+        }
+    }
+
+    /// Inserts or replaces a step, and updates the indexes.
+    pub(crate) fn put_step(&mut self, step: Step) {
+        let node = step.node;
+        let before = self.steps.get(&node).map(Indexed::of);
+        self.update_indexes(node, before, Some(Indexed::of(&step)));
+        self.steps.insert(node, step);
+    }
+
+    /// Removes a step, and updates the indexes.
+    pub(crate) fn take_step(&mut self, node: NodeId) -> Option<Step> {
+        let step = self.steps.remove(&node)?;
+        self.update_indexes(node, Some(Indexed::of(&step)), None);
+        Some(step)
+    }
+
+    /// Changes a step and updates the indexes. This is the only way to change a phase, fence or rank.
+    ///
+    /// # Panics
+    /// If the step does not exist.
+    pub(crate) fn change_step<T>(&mut self, node: NodeId, change: impl FnOnce(&mut Step) -> T) -> T {
+        let step = self.steps.get_mut(&node).expect("the caller looked the step up");
+        let before = Indexed::of(step);
+        let out = change(step);
+        let after = Indexed::of(step);
+        if before != after {
+            self.update_indexes(node, Some(before), Some(after));
+        }
+        out
+    }
+
+    fn update_indexes(&mut self, node: NodeId, before: Option<Indexed>, after: Option<Indexed>) {
+        if let Some(Indexed { phase, rank, fence }) = before {
+            self.tally.remove(phase);
+            if let Some(rank) = rank {
+                self.queue.remove(&rank);
+            }
+            if let Some(fence) = fence {
+                self.in_flight.remove(&fence);
+            }
+            if phase == Phase::Failed {
+                self.failed.remove(&node);
+            }
+        }
+        if let Some(Indexed { phase, rank, fence }) = after {
+            self.tally.add(phase);
+            rank.into_iter().for_each(|rank| self.queue.insert(rank, node));
+            fence.into_iter().for_each(|fence| self.in_flight.insert(fence, node));
+            if phase == Phase::Failed {
+                self.failed.insert(node, ());
+            }
+        }
+    }
+
+    /// Whether every step has succeeded or was skipped.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.tally.of(Phase::Succeeded) + self.tally.of(Phase::Skipped) == self.steps.len()
+    }
+}
+
+/// Who paused a rollout.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct PausedBy {
+    /// The operator.
+    pub by: Actor,
+    /// When it happened.
+    pub at: Stamp,
+    /// The reason.
+    pub reason: Option<String>,
+}
+
+/// The fields of a step that the rollout indexes.
+#[derive(PartialEq)]
+struct Indexed {
+    phase: Phase,
+    rank: Option<Rank>,
+    /// While it holds a token.
+    fence: Option<Fence>,
+}
+
+impl Indexed {
+    fn of(step: &Step) -> Self {
+        Self { phase: step.phase, rank: step.rank.clone(), fence: step.fence.filter(|_| step.phase.holds_token()) }
+    }
+}
+
+/// When and why a rollback began.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct GoingBack {
+    /// When it happened.
+    pub at: Stamp,
+    /// The reason.
+    pub why: Reason,
+}
+
+/// The current batch of a rollout. The canary comes before the policy's batches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub struct Batch {
+    /// The number, from 0. The canary, if any, is batch 0.
+    pub number: u32,
+    /// How many more of its steps may begin.
+    pub room: u32,
+    /// Whether it waits for `rollout promote`.
+    pub awaits_promotion: bool,
+    /// Whether all later batches are promoted too.
+    pub is_promoted_in_full: bool,
+}
+
+/// What a rollout is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum RolloutKind {
+    /// To a new release.
+    Update,
+    /// To an earlier one.
+    Rollback,
+    /// Moves new and drifted members to the group's target.
+    CatchUp,
+    /// Restarts each member with the release that it runs. Since feature level 5.
+    Restart,
+    /// Like a restart, and reboots each machine. Since feature level 5.
+    Reboot,
+}
+
+impl RolloutKind {
+    /// Whether it is a restart or a reboot, which changes no release.
+    #[must_use]
+    pub fn is_restart(self) -> bool {
+        matches!(self, Self::Restart | Self::Reboot)
+    }
+
+    /// Whether it installs its target again on a member that has drifted from it. A catch-up must not undo what a person
+    /// has installed, because nobody asked for it.
+    pub(crate) fn repairs_drift_of(self, service: &Service) -> bool {
+        matches!(self, Self::Update | Self::Rollback) && !service.facts.drift.is_empty()
+    }
+}
+
+/// What started a rollout.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub enum Source {
+    /// A person or a program.
+    Operator,
+    /// A channel that the group follows.
+    Channel(ChannelName),
+    /// The coordinator, for members that are off target.
+    CatchUp,
+}
+
+/// The status of a rollout.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display, strum::EnumIter)]
+#[strum(serialize_all = "snake_case")]
+pub enum RolloutStatus {
+    /// It waits for a second person's approval.
+    AwaitingApproval,
+    /// Steps may begin.
+    Running,
+    /// A batch is done, and the next one waits for `rollout promote`.
+    AwaitingPromotion,
+    /// It has at least one pause cause.
+    Paused,
+    /// The updated members are returning to their earlier release.
+    RollingBack,
+    /// Every member runs the target or was skipped.
+    Succeeded,
+    /// Ended by an operator or a demotion; nodes stay as they are.
+    Stopped,
+    /// The updated members run their earlier release again.
+    RolledBack,
+    /// A rollout to another target took its place.
+    Superseded,
+    /// The approval was denied.
+    Denied,
+}
+
+impl RolloutStatus {
+    /// Whether the rollout has not ended.
+    #[must_use]
+    pub fn is_active(self) -> bool {
+        match self {
+            Self::AwaitingApproval | Self::Running | Self::AwaitingPromotion | Self::Paused | Self::RollingBack => true,
+            Self::Succeeded | Self::Stopped | Self::RolledBack | Self::Superseded | Self::Denied => false,
+        }
+    }
+
+    /// Whether steps may begin.
+    #[must_use]
+    pub fn is_moving(self) -> bool {
+        matches!(self, Self::Running | Self::RollingBack)
+    }
+}
+
+/// Why a rollout is paused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display, strum::VariantNames)]
+#[strum(serialize_all = "snake_case")]
+pub enum PauseCause {
+    /// An operator paused it or revoked a token.
+    Operator,
+    /// A step has failed.
+    StepFailed,
+    /// A member that was updated isn't healthy any more.
+    MemberUnhealthy,
+    /// A node is away for too long.
+    NodeAway,
+    /// Nothing has moved for `progress_deadline`.
+    ProgressDeadline,
+    /// More steps have failed than `max_failure_ratio` allows.
+    FailureRatio,
+    /// A step of the rollback has failed.
+    RollbackFailed,
+    /// A service was killed or ended uncleanly during its stop. Since feature level 2.
+    ServiceKilled,
+    /// A member could not be rolled back after its update.
+    NoWayBack,
+}

@@ -1,0 +1,35 @@
+//! The rules for stored releases. Their hooks run as root on the members of every group that uses the package.
+
+use rollcall_ident::ReleaseIdent;
+
+use super::authorize::{Rules, Verdict, refuse_unless};
+use super::{Identity, has_say};
+use crate::model::access::{AccessRejection, Role};
+use crate::model::store::{Need, StoreCommand};
+
+impl Rules<'_> {
+    pub(super) fn may_change_store(&self, command: &StoreCommand) -> Verdict {
+        refuse_unless(self.identity != Identity::Claimed, || AccessRejection::CredentialRequired)?;
+        match command {
+            StoreCommand::Record { release, .. } => self.may_publish(release).and_then(|()| self.may_supply(release)),
+            StoreCommand::Remove { release } => self.may_publish(release),
+            StoreCommand::SetLimits { .. } => self.identity.require(Role::Admin),
+        }
+    }
+
+    /// Needs the role for each group that has a say in the package, and for at least one of its groups.
+    fn may_publish(&self, release: &ReleaseIdent) -> Verdict {
+        self.identity.require(Role::Publisher)?;
+        self.state.groups_running(release).filter(has_say).try_for_each(|group| self.covers(Some(&group.name)))?;
+        self.covers_any(self.state.groups_running(release))
+    }
+
+    /// The first archive of a release that a group already uses runs without another command.
+    fn may_supply(&self, release: &ReleaseIdent) -> Verdict {
+        if self.state.store.digest_of(release).is_some() {
+            return Ok(());
+        }
+        let needs = self.state.needs_for(release.package()).remove(&release.bare()).unwrap_or_default();
+        self.may_change_on_peers(needs.iter().filter_map(Need::group))
+    }
+}

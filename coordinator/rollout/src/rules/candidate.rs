@@ -1,0 +1,128 @@
+//! A step together with the records that the rules read for it.
+
+use rollcall_ident::{GroupName, NodeId, NodeName};
+
+use crate::model::disruption::{Scope, Stage};
+use crate::model::placement::domain_of;
+use crate::model::state::{Group, Node, Prefetch, Rollout, RolloutKind, Service, State, Step, Way};
+use crate::model::testing::planted::{Planted, is_planted};
+
+/// A step with everything that the gates read.
+#[derive(Clone, Copy)]
+pub(crate) struct Candidate<'a> {
+    pub state: &'a State,
+    pub group: &'a Group,
+    pub rollout: &'a Rollout,
+    pub step: &'a Step,
+    pub node: &'a Node,
+    pub service: &'a Service,
+}
+
+impl<'a> Candidate<'a> {
+    /// The step of `node` in `rollout`, if the node is still a member.
+    pub fn new(state: &'a State, rollout: &'a Rollout, node: NodeId) -> Option<Self> {
+        Self::with_step(state, rollout, rollout.steps.get(&node)?)
+    }
+
+    /// Like `new`, for a step that the caller already has.
+    pub fn with_step(state: &'a State, rollout: &'a Rollout, step: &'a Step) -> Option<Self> {
+        let group = state.groups.get(&rollout.group)?;
+        let node = state.nodes.get(&step.node)?;
+        let service = node.services.get(&rollout.group)?;
+        Some(Self { state, group, rollout, step, node, service })
+    }
+
+    /// The node's step in flight.
+    pub fn in_flight(state: &'a State, node: NodeId) -> Option<Self> {
+        Self::new(state, state.rollouts.get(&state.step_of(node)?.1)?, node)
+    }
+
+    /// The queued step whose turn it is.
+    pub fn first(state: &'a State, rollout: &'a Rollout) -> Option<Self> {
+        rollout.next_in_turn().and_then(|(_, node)| Self::new(state, rollout, *node))
+    }
+
+    /// Whether the service is broken. Such a step goes first.
+    pub fn is_repair(&self) -> bool {
+        self.state.needs_repair(self.group, self.node)
+    }
+
+    /// Whether the member is under repair, so that its step waits.
+    pub fn is_set_aside(&self) -> bool {
+        self.state.is_set_aside(self.group, self.node)
+    }
+
+    /// Whether the current batch has room for the step, and is for its failure domain.
+    pub fn fits_batch(&self) -> bool {
+        let (policy, of_batch) = (&self.group.policy, self.rollout.batch_domain.as_deref());
+        let is_its_domain = |domain: &str| domain == domain_of(policy, self.node).unwrap_or_default();
+        self.rollout.batch.room > 0 && (!policy.batch_per_domain || of_batch.is_none_or(is_its_domain))
+    }
+
+    /// Whether the step may take over the open disruption of its node.
+    pub fn may_take_over(&self) -> bool {
+        let Some(open) = self.state.disruptions.get(&self.node.id) else { return false };
+        let is_rollback = self.step.way == Way::Back || self.rollout.kind == RolloutKind::Rollback;
+        // An older agent would undrain for the lock while it drains for the step.
+        let ends_lock = || open.is_work_over() && self.node.runs_sequences && (is_rollback || self.is_repair());
+        (open.stage == Stage::Ended || ends_lock()) && !is_planted(Planted::NoTakeOver)
+    }
+
+    /// Whether the step is known to reboot its machine: its release says so, or has asked for a reboot before.
+    pub fn reboots(&self) -> bool {
+        if self.rollout.kind.is_restart() {
+            return self.rollout.kind == RolloutKind::Reboot;
+        }
+        let known = &self.state.rebooting_releases;
+        !known.is_empty() && known.contains_key(&self.rollout.target_of(self.step).bare())
+    }
+
+    /// What the step takes down.
+    pub fn scope(&self) -> Scope {
+        if self.reboots() && !is_planted(Planted::RebootUnasked) { Scope::Machine } else { self.scope_without_reboot() }
+    }
+
+    /// Its own service, and those that systemd stops with it.
+    pub fn scope_without_reboot(&self) -> Scope {
+        let dependents = self.service.facts.dependent_groups.iter().filter(|_| !is_planted(Planted::DependentsUnasked));
+        Scope::Services(std::iter::once(&self.group.name).chain(dependents).cloned().collect())
+    }
+
+    /// Whether the step may take down more than its own service.
+    pub fn has_wide_scope(&self) -> bool {
+        self.reboots() || !self.service.facts.dependent_groups.is_empty()
+    }
+
+    /// Whether the step takes down the node's service of another `group`.
+    pub fn takes_down(&self, group: &GroupName) -> bool {
+        *group != self.group.name && (self.reboots() || self.service.facts.dependent_groups.contains(group))
+    }
+
+    /// Whether the step would take down another group's primary.
+    pub(super) fn takes_another_primary(&self) -> bool {
+        let mut others = self.state.groups_of(self.node).filter(|(group, _)| self.takes_down(&group.name));
+        self.has_wide_scope() && others.any(|(group, service)| group.policy.primary_last && service.primary)
+    }
+
+    /// Whether the step must wait for the replicas. A rollback ignores roles and runs in reverse order.
+    pub fn is_held_back_as_primary(&self) -> bool {
+        let is_primary = self.group.policy.primary_last && self.service.primary;
+        (is_primary || self.takes_another_primary()) && self.step.way == Way::Forward && !self.is_repair()
+    }
+
+    /// The node's result of fetching the step's release. One for an earlier rollout, or from before the approval, is outdated.
+    pub fn prefetch(&self) -> Option<&'a Prefetch> {
+        let fetched = &self.service.fetched;
+        let is_current = fetched.rollout.is_none_or(|id| id == self.rollout.id) && !fetched.is_before_approval;
+        self.service.prefetch.as_ref().filter(|it| is_current && it.release == *self.rollout.target_of(self.step))
+    }
+
+    /// Whether the node has fetched the step's release.
+    pub fn is_fetched(&self) -> bool {
+        self.rollout.kind.is_restart() || self.prefetch().is_some_and(|fetched| fetched.outcome.is_ok())
+    }
+
+    pub(super) fn name_of(&self, node: &NodeId) -> Option<&'a NodeName> {
+        self.state.nodes.get(node).map(|node| &node.name)
+    }
+}

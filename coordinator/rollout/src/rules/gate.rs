@@ -1,0 +1,233 @@
+//! The gates: the checks that must pass before a node may go down.
+//!
+//! `apply` enforces them, `plan` chooses with them and `explain` reports their reasons, so the three always agree.
+//! Gates read indexes and never scan all members.
+
+use rollcall_ident::{GroupName, NodeId, NodeName};
+
+use crate::model::answer::{InnerWait, NameList, WaitingOn};
+use crate::model::disruption::Cost;
+use crate::model::map::Map;
+use crate::model::policy::{Closed, Mode};
+use crate::model::state::{DeadlineKey, Group, Node, Phase, Rank, Rollout, RolloutStatus, State, Way, member_count};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::budget::{BudgetKey, is_uncovered};
+use crate::rules::candidate::Candidate;
+use crate::rules::lanes::obstacle;
+use crate::rules::node_gates::{has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
+use crate::rules::{fetched, quorum};
+
+/// Where a disruption asks for admission.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Point {
+    Grant,
+    /// Commit point A or B. It repeats the checks whose result can change after the grant.
+    Commit,
+    /// A step past B needs a reboot that it had not announced. Only the other services have a say.
+    Widening,
+}
+
+/// Whether `node` may go down for `step`, or else for the command of its lock.
+///
+/// INVARIANT I-24: every group in the scope must be open and have room in its budget. Nothing waits for admission while
+/// it holds a grant, so two groups can't deadlock.
+pub(crate) fn admit(state: &State, node: &Node, step: Option<&Candidate<'_>>, point: Point) -> Result<(), WaitingOn> {
+    match (step, point) {
+        (_, Point::Commit) if is_planted(Planted::NoCommitPoint) => return Ok(()),
+        (Some(step), Point::Widening) if step.takes_another_primary() => primaries_go_last(step)?,
+        (Some(_), Point::Widening) => {}
+        (Some(step), _) => rollout_allows(step, point)?,
+        (None, Point::Grant) => is_present(node).and(has_no_other_work(state, node)).and(is_not_held(node))?,
+        (None, _) => is_not_held(node)?,
+    }
+    let has_room = |group: &Group| {
+        let (cost, mut keys) = (Cost::of(state, group, node), BudgetKey::of_member(group, node));
+        keys.try_for_each(|key| key.has_room_for(state, node, cost))
+    };
+    match step {
+        Some(step) if point != Point::Widening => has_room(step.group)?,
+        None if is_uncovered(state, node) => {
+            is_open(state.openness_of_uncovered().closed)?;
+            BudgetKey::Uncovered.has_room_for(state, node, Cost::Healthy)?;
+        }
+        _ => {}
+    }
+    let is_passive =
+        |group: &Group| step.is_none_or(|it| it.group.name != group.name && it.scope().contains(&group.name));
+    if let Some(step) = step {
+        is_within_limit(step)?;
+    }
+    for (group, _) in state.groups_of(node).filter(|(group, _)| is_passive(group)) {
+        is_open(state.openness_of(group).closed).and_then(|()| has_room(group)).map_err(|on| {
+            WaitingOn::MachineNeeded { node: node.name.clone(), group: group.name.clone(), on: InnerWait(Box::new(on)) }
+        })?;
+    }
+    // The quorum has counted the machine as down since the grant.
+    if point == Point::Widening { Ok(()) } else { quorum::survives_without(state, node) }
+}
+
+impl Candidate<'_> {
+    /// [`admit`] for this step.
+    pub fn admit(&self, point: Point) -> Result<(), WaitingOn> {
+        admit(self.state, self.node, Some(self), point)
+    }
+}
+
+/// The rollout's own conditions: its status, its order and its pace.
+fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), WaitingOn> {
+    rollout_moves(candidate.state, candidate.rollout)?;
+    is_open(candidate.group.closed.clone())?;
+    if point == Point::Grant {
+        is_its_turn(candidate)?;
+        is_reachable(candidate)?;
+        agent_knows_step(candidate)?;
+        is_idle(candidate)?;
+        fetched::allows(candidate)?;
+        all_reboots_are_within_limit(candidate)?;
+        batch_admits(candidate)?;
+        is_within_parallel(candidate)?;
+        first_goes_alone(candidate)?;
+    }
+    primaries_go_last(candidate)
+}
+
+/// Whether the rollout as a whole lets steps begin.
+pub(crate) fn rollout_moves(state: &State, rollout: &Rollout) -> Result<(), WaitingOn> {
+    match rollout.status {
+        RolloutStatus::Running
+            if !rollout.kind.is_restart() && state.quarantined(&rollout.group, &rollout.target).is_some() =>
+        {
+            Err(WaitingOn::Quarantined { release: rollout.target.clone() })
+        }
+        RolloutStatus::Running | RolloutStatus::RollingBack => Ok(()),
+        RolloutStatus::AwaitingApproval => Err(WaitingOn::Approval),
+        RolloutStatus::AwaitingPromotion => Err(WaitingOn::Promotion { batch: rollout.batch.number }),
+        RolloutStatus::Paused => Err(WaitingOn::Paused { causes: rollout.pause_causes.iter().copied().collect() }),
+        RolloutStatus::Succeeded
+        | RolloutStatus::Stopped
+        | RolloutStatus::RolledBack
+        | RolloutStatus::Superseded
+        | RolloutStatus::Denied => Err(WaitingOn::Ended),
+    }
+}
+
+fn is_open(closed: Option<Closed>) -> Result<(), WaitingOn> {
+    match closed {
+        None => Ok(()),
+        Some(Closed::OutsideWindow { opens_at }) => Err(WaitingOn::OutsideWindow { opens_at }),
+        Some(Closed::Frozen { freeze, until, reason }) => Err(WaitingOn::Frozen { freeze, until, reason }),
+    }
+}
+
+fn is_its_turn(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let first = candidate.rollout.next_in_turn().map(|(_, node)| node);
+    match first.filter(|first| **first != candidate.node.id).and_then(|first| candidate.name_of(first)) {
+        Some(_) if candidate.is_set_aside() => is_reachable(candidate),
+        Some(before) => {
+            Err(obstacle(candidate).map_or_else(|| WaitingOn::OrderTurn { before: before.clone() }, |it| it.1))
+        }
+        None => Ok(()),
+    }
+}
+
+/// With budgets for sets, steps go one at a time until one has succeeded. A bad release then stops at one member.
+fn first_goes_alone(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let Candidate { group, rollout, step, .. } = candidate;
+    let is_trial = group.policy.limits_sets() && step.way == Way::Forward && rollout.tally.of(Phase::Succeeded) == 0;
+    match rollout.in_flight.first().filter(|_| is_trial).and_then(|(_, node)| candidate.name_of(node)) {
+        Some(node) => Err(WaitingOn::FirstAlone { node: node.clone() }),
+        None => Ok(()),
+    }
+}
+
+/// INVARIANT I-35: a step takes down no group outside the limit of whoever started its rollout.
+fn is_within_limit(step: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let is_outside = |group: &&GroupName| !step.rollout.limit.allow(group.as_str()) && step.takes_down(group);
+    match step.node.services.keys().find(is_outside) {
+        Some(group) => Err(WaitingOn::RightsMissing { node: step.node.name.clone(), group: group.clone() }),
+        None => Ok(()),
+    }
+}
+
+/// Keeps a rollout from beginning if it could not finish. Only a limited key's first reboot needs this scan.
+fn all_reboots_are_within_limit(first: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if first.rollout.begun || first.rollout.limit.allow_all() || !first.reboots() {
+        return Ok(());
+    }
+    let mut queued = first.rollout.queue.values().filter_map(|node| Candidate::new(first.state, first.rollout, *node));
+    queued.try_for_each(|step| is_within_limit(&step))
+}
+
+fn agent_knows_step(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if !candidate.rollout.kind.is_restart() || candidate.node.has_capable_agent() {
+        return Ok(());
+    }
+    Err(WaitingOn::AgentTooOld { node: candidate.node.name.clone() })
+}
+
+/// Checks the batch size, the delay between batches and the permits of manual mode.
+fn batch_admits(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let rollout = candidate.rollout;
+    if candidate.state.deadlines.get(&DeadlineKey::Delay(rollout.id)).is_some() {
+        return Err(WaitingOn::Delay);
+    }
+    let is_by_batch = candidate.step.way == Way::Forward && candidate.step.batch.is_none();
+    if is_by_batch && !candidate.fits_batch() {
+        return Err(WaitingOn::BatchRuns { batch: rollout.batch.number });
+    }
+    if candidate.group.policy.mode == Mode::Manual && rollout.permits == 0 {
+        return Err(WaitingOn::Next);
+    }
+    Ok(())
+}
+
+fn is_within_parallel(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let group = candidate.group;
+    let max_parallel = group.policy.max_parallel.of(member_count(group));
+    let (others, total) = others(candidate.state, candidate.node, &group.updaters);
+    if total < max_parallel as usize {
+        return Ok(());
+    }
+    Err(WaitingOn::StepsInFlight { nodes: NameList::of(others, total), max_parallel })
+}
+
+/// Blocks a primary while replicas are queued. Roles change, so every grant and commit point checks this.
+fn primaries_go_last(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if !candidate.is_held_back_as_primary() {
+        return Ok(());
+    }
+    let layout = &candidate.group.layout;
+    let sets = layout.of(candidate.node.id).and_then(|placed| placed.sets.as_ref());
+    // A replica with unknown sets, or one of another group, may be in any set.
+    let is_by_set = candidate.group.policy.limits_sets() && !layout.has_queued_replica_of_unknown_sets();
+    if let Some(sets) = sets.filter(|_| is_by_set && !candidate.takes_another_primary()) {
+        return sets.as_slice().iter().try_for_each(|set| layout.has_no_queued_replica(set));
+    }
+    let queue = &candidate.rollout.queue;
+    let replicas =
+        [false, true].map(|is_new| queue.range(Rank::before_replicas(is_new)..Rank::before_primaries(is_new)));
+    let before: Vec<&NodeName> = replicas
+        .into_iter()
+        .flatten()
+        .filter(|(_, node)| **node != candidate.node.id)
+        .take(NameList::MAX_NAMED)
+        .filter_map(|(_, node)| candidate.name_of(node))
+        .collect();
+    if before.is_empty() {
+        return Ok(());
+    }
+    let total = before.len();
+    Err(WaitingOn::PrimaryLast { before: NameList::of(before, total) })
+}
+
+/// The names (lazily) and the number of the members of `set` other than `node`.
+fn others<'a>(
+    state: &'a State,
+    node: &Node,
+    set: &'a Map<NodeId, ()>,
+) -> (impl Iterator<Item = &'a NodeName> + use<'a>, usize) {
+    let own = node.id;
+    let total = set.len() - usize::from(set.contains_key(&own));
+    let names = set.keys().filter(move |node| **node != own).filter_map(move |node| Some(&state.nodes.get(node)?.name));
+    (names, total)
+}

@@ -1,0 +1,36 @@
+//! The linter's checks of layouts and lanes.
+
+use rollcall_ident::NodeId;
+
+use super::Findings;
+use crate::model::placement::{Lanes, Layout, Placed};
+use crate::model::state::{Group, Rollout, State};
+use crate::rules::candidate::Candidate;
+use crate::rules::lanes::obstacle;
+
+/// Compares the layout with one that is built anew.
+pub(super) fn check_layout(state: &State, group: &Group, found: &mut Findings) {
+    let mut built = Layout::default();
+    for (id, placed) in group.members.keys().filter_map(|id| Some((*id, Placed::of(state, group, *id)?))) {
+        found.require("I-06", group.layout.of(id) == Some(&placed), || {
+            format!("{id} in {}: placed {:?} instead of {placed:?}", group.name, group.layout.of(id))
+        });
+        built.put(id, Some(placed));
+    }
+    found.require("I-06", built == group.layout, || format!("the sets and domains of {} are out of date", group.name));
+}
+
+/// Compares the head of the lanes with the result of a scan.
+pub(super) fn check_lanes(state: &State, rollout: &Rollout, found: &mut Findings) {
+    let (id, lanes) = (rollout.id, &rollout.lanes);
+    if !rollout.is_active() || !state.groups.get(&rollout.group).is_some_and(|group| group.policy.limits_sets()) {
+        return found.require("I-19", *lanes == Lanes::default(), || format!("{id} has lanes that it does not need"));
+    }
+    let is_placed = |(rank, node)| lanes.places.get(node).is_some_and(|(_, placed)| placed == rank);
+    found.require("I-19", lanes.places.len() == rollout.queue.len() && rollout.queue.iter().all(is_placed), || {
+        format!("the lanes of {id} differ from its queue")
+    });
+    let is_free = |node: &&NodeId| Candidate::new(state, rollout, **node).is_none_or(|it| obstacle(&it).is_none());
+    let (head, first_free) = (lanes.head().map(|(_, node)| node), rollout.queue.values().find(is_free));
+    found.require("I-19", head == first_free, || format!("{id} has {head:?} in turn instead of {first_free:?}"));
+}

@@ -1,0 +1,138 @@
+//! Feature levels let all peers change their behaviour at the same log entry.
+//!
+//! The state holds the cluster's level, and a build knows the levels up to [`known_level`]. The leader raises the level
+//! by one ([`next_level`]) once every peer knows the next. Versions can therefore be mixed during an upgrade. An older
+//! peer that starts after the raise stops at the first entry or snapshot that it doesn't know, and never skips one.
+//!
+//! [`rollcall_ident::Feature`] lists what each level brings.
+
+use rollcall_ident::FEATURE_LEVEL;
+
+use crate::model::log::{Command, LogEntry};
+use crate::model::state::{Peer, State};
+
+/// The highest level that this build knows.
+#[must_use]
+pub fn known_level() -> u32 {
+    #[cfg(debug_assertions)]
+    if crate::model::testing::next_release::is_played() {
+        return FEATURE_LEVEL + 1;
+    }
+    FEATURE_LEVEL
+}
+
+/// This build is too old for the cluster's feature level.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the cluster is at feature level {found}, and this binary ({version}) knows levels up to {known}: its peers were \
+     upgraded, and no older release can take part any more. Start this peer with the release that the others run, or a \
+     newer one; its data is as it was",
+    version = env!("CARGO_PKG_VERSION"),
+    known = known_level()
+)]
+pub struct TooOld {
+    /// The level of the cluster.
+    pub found: u32,
+}
+
+/// Checks that this build knows `level`.
+///
+/// # Errors
+/// [`TooOld`]
+pub fn check_level(level: u32) -> Result<(), TooOld> {
+    if level <= known_level() { Ok(()) } else { Err(TooOld { found: level }) }
+}
+
+impl LogEntry {
+    /// Whether this build can apply it.
+    ///
+    /// # Errors
+    /// [`TooOld`]: it raises the level beyond what this build knows.
+    pub fn check_level(&self) -> Result<(), TooOld> {
+        match self.proposal.command {
+            Command::RaiseFeatureLevel { level } => check_level(level),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The next level, if this build and every peer know it.
+#[must_use]
+pub fn next_level(state: &State) -> Option<u32> {
+    let next = state.feature_level + 1;
+    let is_known = next <= known_level() && !state.peers.is_empty() && first_peer_below(state, next).is_none();
+    (state.cluster_id.is_some() && is_known).then_some(next)
+}
+
+/// What the leader proposes as soon as the cluster is at `level`.
+#[must_use]
+pub fn first_of_level(level: u32) -> Option<Command> {
+    #[cfg(debug_assertions)]
+    if level > FEATURE_LEVEL {
+        return Some(Command::TryLevel(crate::model::testing::next_release::NewLevel(level)));
+    }
+    let _ = level;
+    None
+}
+
+/// The first peer that doesn't know `level`, and the level that it has reported, if any.
+pub(crate) fn first_peer_below(state: &State, level: u32) -> Option<(rollcall_ident::PeerId, Option<u32>)> {
+    let known = |peer: &Peer| peer.facts.as_ref().map(|facts| facts.feature_level);
+    state.peers.values().map(|peer| (peer.id, known(peer))).find(|(_, known)| known.is_none_or(|known| known < level))
+}
+
+#[cfg(test)]
+mod tests {
+    use rollcall_ident::{ClusterId, PeerId, Revision};
+
+    use super::*;
+    use crate::model::answer::{Rejection, Reply};
+    use crate::model::log::Proposal;
+    use crate::model::state::PeerFacts;
+
+    fn apply(state: &mut State, command: Command) -> Result<Reply, Rejection> {
+        let entry = LogEntry::new(state.now(), Proposal::internal(command));
+        state.apply(Revision(state.revision().0 + 1), &entry).outcome
+    }
+
+    fn describe(state: &mut State, peer: u64, feature_level: u32) {
+        let facts = PeerFacts { machine_id: String::new(), version: "0.1.0".to_owned(), feature_level };
+        apply(state, Command::DescribePeer { peer: PeerId(peer), facts }).unwrap();
+    }
+
+    #[test]
+    fn level_rises_by_one_when_every_peer_knows_it() {
+        let mut state = State::default();
+        assert_eq!(next_level(&state), None, "there is no cluster");
+        apply(&mut state, Command::InitCluster { cluster_id: ClusterId([1; 16]) }).unwrap();
+        apply(&mut state, Command::AddPeer { address: "p1:1".to_owned() }).unwrap();
+        apply(&mut state, Command::AddPeer { address: "p3:1".to_owned() }).unwrap();
+        let lacks = |known| Err(Rejection::PeerLacksLevel { peer: PeerId(3), known, level: 2 });
+        describe(&mut state, 1, FEATURE_LEVEL + 1);
+        assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), lacks(0), "it hasn't said anything");
+        describe(&mut state, 3, 1);
+        assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), lacks(1));
+        assert_eq!(next_level(&state), None);
+        describe(&mut state, 3, 2);
+        for wrong in [1, 3] {
+            assert!(apply(&mut state, Command::RaiseFeatureLevel { level: wrong }).is_err(), "{wrong}");
+        }
+        assert_eq!(next_level(&state), Some(2));
+        assert_eq!(apply(&mut state, Command::RaiseFeatureLevel { level: 2 }), Ok(Reply::Done));
+        assert_eq!(state.feature_level(), 2);
+        describe(&mut state, 3, FEATURE_LEVEL + 1);
+        for level in 3..=FEATURE_LEVEL {
+            assert_eq!(next_level(&state), Some(level));
+            apply(&mut state, Command::RaiseFeatureLevel { level }).unwrap();
+        }
+        assert_eq!(next_level(&state), None, "this build doesn't ask for what it doesn't know");
+    }
+
+    #[test]
+    fn unknown_level_is_detected_before_apply() {
+        let raise = |level| Proposal::internal(Command::RaiseFeatureLevel { level });
+        let entry = |level| LogEntry::new(State::default().now(), raise(level));
+        assert_eq!(entry(FEATURE_LEVEL).check_level(), Ok(()));
+        assert_eq!(entry(FEATURE_LEVEL + 1).check_level(), Err(TooOld { found: FEATURE_LEVEL + 1 }));
+    }
+}

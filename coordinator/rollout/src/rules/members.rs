@@ -1,0 +1,101 @@
+//! How a member counts in its group: as disrupted, broken, set aside, or as one of two primaries.
+
+use rollcall_ident::{Feature, GroupName, NodeId};
+
+use crate::legacy;
+use crate::model::state::{Group, Health, Node, State};
+use crate::model::testing::planted::{Planted, is_planted};
+
+impl State {
+    /// Whether an open disruption counts the node's service of `group` as down.
+    pub(crate) fn is_disrupted(&self, node: NodeId, group: &GroupName) -> bool {
+        self.disruptions.get(&node).is_some_and(|open| open.covers(group) || legacy::reboots(self, node))
+    }
+
+    /// Whether the node is connected, and its service is unhealthy or can't be undrained.
+    pub(crate) fn needs_repair(&self, group: &Group, node: &Node) -> bool {
+        let affected = self.disruptions.get(&node.id).and_then(|open| open.services.get(&group.name));
+        node.is_broken(&group.name, group.policy.on_warning)
+            || (affected.is_some_and(|service| service.undrain_fails) && node.session().is_some())
+    }
+
+    /// Whether the node is out, and its member of `group` is unavailable or away without an open disruption. Such a
+    /// member gets no step, and uses only the budgets that protect a majority.
+    pub(crate) fn is_set_aside(&self, group: &Group, node: &Node) -> bool {
+        node.out.is_some()
+            && (node.session().is_none() || node.is_unavailable(&group.name, group.policy.on_warning))
+            && !self.is_disrupted(node.id, &group.name)
+    }
+
+    /// The members of `group` that say that they are the only primary of `cluster`.
+    pub(crate) fn sole_primaries_of(&self, group: &GroupName, cluster: &str) -> impl Iterator<Item = NodeId> + use<'_> {
+        let key = |node| (group.clone(), cluster.to_owned(), NodeId(node));
+        self.sole_primaries.range(key([0; 16])..=key([u8::MAX; 16])).map(|((.., node), ())| *node)
+    }
+
+    /// Whether the member and another one are both primaries of one cluster.
+    pub(crate) fn has_rival(&self, id: NodeId, group: &GroupName) -> bool {
+        let cluster = &self.nodes[&id].services[group].facts.sole_primary_of;
+        !cluster.is_empty() && self.sole_primaries_of(group, cluster).any(|other| other != id)
+    }
+}
+
+/// Which of a group's index sets contain a member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct MemberSets {
+    pub is_unavailable: bool,
+    pub is_updater: bool,
+    pub is_open: bool,
+    pub is_disrupted: bool,
+    pub is_discounted: bool,
+    pub is_guarded: bool,
+    pub is_unprovisioned: bool,
+    pub is_voter: bool,
+    pub is_astray: bool,
+}
+
+impl MemberSets {
+    /// Computes the sets that `id` belongs in.
+    pub fn of(state: &State, group: &Group, id: NodeId) -> Self {
+        // A node is a member of each group that its agent declares.
+        let node = state.nodes.get(&id).and_then(|node| Some((node, node.services.get(&group.name)?)));
+        let Some((node, service)) = node else { return Self::default() };
+        let is_taken_for_healthy =
+            is_planted(Planted::UnknownIsHealthy) && (service.health == Health::Unknown || node.session().is_none());
+        let is_unavailable = node.is_unavailable(&group.name, group.policy.on_warning) && !is_taken_for_healthy;
+        let is_updater = state.step_of(id).is_some_and(|(own, _)| *own == group.name);
+        let is_open = service.release.is_some() && state.is_disrupted(id, &group.name);
+        // INVARIANT I-45: an open disruption counts whether or not its node is out.
+        let is_discounted = is_unavailable && state.is_set_aside(group, node);
+        Self {
+            is_unavailable,
+            is_updater,
+            is_open: is_open && state.has(Feature::Disruptions),
+            is_disrupted: (is_unavailable && !is_discounted) || is_open,
+            is_discounted,
+            is_guarded: is_discounted && node.out.as_ref().is_some_and(|out| !out.waives_majority),
+            is_unprovisioned: service.release.is_none() && state.has(Feature::NodesOut),
+            is_voter: service.release.is_some() && service.facts.is_voter(),
+            is_astray: node.session().is_some()
+                && group.target.is_some()
+                && service.release != group.target
+                && !is_discounted
+                && !group.left_out.contains_key(&id),
+        }
+    }
+
+    /// Reads the sets that currently contain `id`.
+    pub fn indexed(group: &Group, id: NodeId) -> Self {
+        Self {
+            is_unavailable: group.unavailable.contains_key(&id),
+            is_updater: group.updaters.contains_key(&id),
+            is_open: group.open.contains_key(&id),
+            is_disrupted: group.disrupted.contains_key(&id),
+            is_discounted: group.discounted.contains_key(&id),
+            is_guarded: group.guarded.contains_key(&id),
+            is_unprovisioned: group.unprovisioned.contains_key(&id),
+            is_voter: group.voters.contains_key(&id),
+            is_astray: group.astray.contains_key(&id),
+        }
+    }
+}

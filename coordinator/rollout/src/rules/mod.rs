@@ -1,0 +1,31 @@
+//! The second floor: functions that read the state and decide.
+//!
+//! A rule says whether a node may go down, which step is next, what it waits on, or who may run a command. `apply` enforces
+//! the answers, and the planner and `explain` ask the same functions. Nothing here changes the state. The rules import only
+//! the model, and no two of these modules import each other, directly or through others.
+//!
+//! Start at [`gate::admit`].
+
+pub(crate) mod access;
+pub(crate) mod assignment;
+pub(crate) mod budget;
+pub(crate) mod candidate;
+pub(crate) mod digests;
+pub(crate) mod disruption;
+pub(crate) mod fetched;
+pub(crate) mod follow;
+pub(crate) mod gate;
+pub(crate) mod invariants;
+pub(crate) mod lanes;
+pub(crate) mod layout;
+pub(crate) mod level;
+pub(crate) mod lock_queue;
+pub(crate) mod members;
+pub(crate) mod node_gates;
+pub(crate) mod order;
+pub(crate) mod quorum;
+pub(crate) mod soak;
+pub(crate) mod start_checks;
+pub(crate) mod step_sets;
+pub(crate) mod store;
+pub(crate) mod waiting;

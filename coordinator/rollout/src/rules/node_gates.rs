@@ -1,0 +1,49 @@
+//! The gates that read only the node itself: it is connected, no operator holds it back, and it has no other work.
+
+use crate::model::answer::WaitingOn;
+use crate::model::disruption::Stage;
+use crate::model::state::{Node, State};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::candidate::Candidate;
+
+/// Checks that the node is connected, and that no operator keeps steps away from it.
+pub(crate) fn is_reachable(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if candidate.is_set_aside() {
+        return Err(WaitingOn::NodeOut { node: candidate.node.name.clone() });
+    }
+    is_not_held(candidate.node).and_then(|()| is_present(candidate.node))
+}
+
+pub(crate) fn is_idle(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if candidate.may_take_over() { Ok(()) } else { has_no_other_work(candidate.state, candidate.node) }
+}
+
+pub(super) fn is_not_held(node: &Node) -> Result<(), WaitingOn> {
+    match &node.hold {
+        Some(_) if is_planted(Planted::HoldIgnored) => Ok(()),
+        Some(hold) => {
+            Err(WaitingOn::NodeHeld { node: node.name.clone(), by: hold.by.0.clone(), reason: hold.reason.clone() })
+        }
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn is_present(node: &Node) -> Result<(), WaitingOn> {
+    if node.session().is_some() {
+        return Ok(());
+    }
+    Err(WaitingOn::NodeAway { node: node.name.clone(), departed: node.is_departed() })
+}
+
+/// INVARIANT I-02: a node has at most one step or lock at a time, over all its groups.
+pub(super) fn has_no_other_work(state: &State, node: &Node) -> Result<(), WaitingOn> {
+    let open =
+        state.disruptions.get(&node.id).filter(|open| open.stage != Stage::Ended || is_planted(Planted::NoTakeOver));
+    match open.map(|open| open.step()) {
+        Some(Some((group, rollout))) => {
+            Err(WaitingOn::TokenElsewhere { node: node.name.clone(), group: group.clone(), rollout })
+        }
+        Some(None) => Err(WaitingOn::NodeLocked { node: node.name.clone() }),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,156 @@
+//! The quorum guard, which keeps steps from taking down a majority of the peers.
+//!
+//! A node hosts a peer if its config says so (`hosts_peer`), or else if their machine ids match. Cloned machines share
+//! an id and are told apart by IP address. A claim is ignored while it names no peer or awaits an admin's confirmation.
+
+use std::net::IpAddr;
+
+use rollcall_ident::{Feature, NodeId, PeerId, is_same_machine};
+
+use crate::legacy;
+use crate::model::answer::WaitingOn;
+use crate::model::disruption::Disruption;
+use crate::model::state::{Node, Peer, PeerStanding, State};
+
+/// Whether `peer` runs on the machine of `node`.
+pub(crate) fn hosts(state: &State, node: &Node, peer: &Peer) -> bool {
+    if has_valid_claim(state, node) { is_named_by(node, peer) } else { has_same_id(state, node, peer) }
+}
+
+/// Whether the node's `hosts_peer` names `peer`.
+pub(crate) fn is_named_by(node: &Node, peer: &Peer) -> bool {
+    node.hosts_peer.as_ref().is_some_and(|named| *named == peer.address || *named == peer.id.0.to_string())
+}
+
+fn has_same_id(state: &State, node: &Node, peer: &Peer) -> bool {
+    if !state.has(Feature::HashedMachineIds) {
+        return legacy::hosts(node, peer);
+    }
+    is_same_machine(machine_of(peer), &node.machine_id)
+        && (clones_of(state, peer).next().is_none() || !are_apart(&node.address, &peer.address))
+}
+
+fn has_valid_claim(state: &State, node: &Node) -> bool {
+    let is_valid = || state.peers.values().any(|peer| is_named_by(node, peer)) && !awaits_confirmation(state, node);
+    node.hosts_peer.is_some() && (!state.has(Feature::ConfirmedHosts) || is_valid())
+}
+
+/// Whether neither an admin nor the machine id supports the node's `hosts_peer`. For a claim that names no peer, the id of
+/// any peer will do.
+pub(crate) fn awaits_confirmation(state: &State, node: &Node) -> bool {
+    node.is_claim_unconfirmed
+        && match state.peers.values().find(|peer| is_named_by(node, peer)) {
+            Some(peer) => !has_same_id(state, node, peer),
+            None => !state.peers.values().any(|peer| has_same_id(state, node, peer)),
+        }
+}
+
+fn machine_of(peer: &Peer) -> &str {
+    peer.facts.as_ref().map_or("", |facts| &facts.machine_id)
+}
+
+/// The peers with the same machine id at another IP address. Their machines are clones.
+pub(crate) fn clones_of<'a>(state: &'a State, peer: &'a Peer) -> impl Iterator<Item = &'a Peer> {
+    let has_its_id = |other: &&Peer| is_same_machine(machine_of(other), machine_of(peer));
+    state.peers.values().filter(has_its_id).filter(|other| are_apart(&other.address, &peer.address))
+}
+
+/// Whether these are two different IP addresses. Host names can't be compared.
+fn are_apart(one: &str, other: &str) -> bool {
+    let ip = |address: &str| address.rsplit_once(':')?.0.trim_matches(['[', ']']).parse::<IpAddr>().ok();
+    ip(one).zip(ip(other)).is_some_and(|(one, other)| one.to_canonical() != other.to_canonical())
+}
+
+/// The peers that go down with `node`. Empty if all peers share its machine, as on a laptop, because nothing can be
+/// guarded then.
+pub(crate) fn hosted(state: &State, node: &Node) -> Vec<PeerId> {
+    if state.hosts.is_empty() {
+        return Vec::new();
+    }
+    let hosted: Vec<PeerId> =
+        state.peers.values().filter(|peer| hosts(state, node, peer)).map(|peer| peer.id).collect();
+    let is_whole_cluster = !has_valid_claim(state, node) && hosted.len() == state.peers.len();
+    if is_whole_cluster { Vec::new() } else { hosted }
+}
+
+impl State {
+    /// The peers that run on the machine of `node`, and go down with it.
+    #[must_use]
+    pub fn peers_on(&self, node: &Node) -> Vec<PeerId> {
+        hosted(self, node)
+    }
+}
+
+/// The nodes on whose machines `peer` runs.
+pub(crate) fn nodes_of(state: &State, peer: PeerId) -> impl Iterator<Item = NodeId> {
+    let all = (peer, NodeId([0; 16]))..=(peer, NodeId([u8::MAX; 16]));
+    state.hosts.range(all).map(|((_, node), ())| *node)
+}
+
+/// Whether a step or a lock on a node other than `but` may take the peer down.
+fn is_at_risk(state: &State, peer: PeerId, but: NodeId) -> bool {
+    nodes_of(state, peer)
+        .any(|node| node != but && state.disruptions.get(&node).is_some_and(Disruption::may_stop_services))
+}
+
+/// Checks that the machine of `node` is not needed for the quorum and does not host the leader.
+///
+/// INVARIANT I-20: a machine of a peer goes down only while the other live, caught-up voters, on machines that stay up,
+/// are a majority, and the leader isn't on it.
+pub(crate) fn survives_without(state: &State, node: &Node) -> Result<(), WaitingOn> {
+    // The claim may be true, so the node stays up. It may be false, so it holds up no other node.
+    if awaits_confirmation(state, node) {
+        return Err(WaitingOn::HostsPeerUnconfirmed { node: node.name.clone() });
+    }
+    let hosted = hosted(state, node);
+    if hosted.is_empty() {
+        return Ok(());
+    }
+    let voters: Vec<&Peer> = state.peers.values().filter(|peer| peer.standing != PeerStanding::Learner).collect();
+    let needed = voters.len() / 2 + 1;
+    let stays = |peer: &Peer| {
+        peer.standing == PeerStanding::CaughtUp && !hosted.contains(&peer.id) && !is_at_risk(state, peer.id, node.id)
+    };
+    let remaining = voters.iter().filter(|peer| stays(peer)).count();
+    let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
+    if remaining < needed {
+        let missing = voters.iter().filter(|peer| !stays(peer) && !hosted.contains(&peer.id)).map(|peer| peer.id);
+        return Err(WaitingOn::QuorumGuard {
+            node: node.name.clone(),
+            missing: missing.collect(),
+            hosted,
+            remaining: count(remaining),
+            voters: count(voters.len()),
+            needed: count(needed),
+        });
+    }
+    match state.leader.filter(|leader| hosted.contains(leader)) {
+        Some(leader) => Err(WaitingOn::LeaderMoves { node: node.name.clone(), leader }),
+        None => Ok(()),
+    }
+}
+
+/// Whether the leader goes down with `node`. That node goes last, so leadership moves only once.
+pub(crate) fn hosts_leader(state: &State, node: &Node) -> bool {
+    state.leader.is_some_and(|leader| hosted(state, node).contains(&leader))
+}
+
+/// The peers that can take over leadership: caught-up voters whose machines stay up. Those without a queued step come
+/// first.
+pub(crate) fn successors(state: &State, leaves: NodeId) -> Vec<PeerId> {
+    let Some(node) = state.nodes.get(&leaves) else { return Vec::new() };
+    let hosted = hosted(state, node);
+    let is_fit = |peer: &&Peer| {
+        peer.standing == PeerStanding::CaughtUp && !hosted.contains(&peer.id) && !is_at_risk(state, peer.id, leaves)
+    };
+    let mut fit: Vec<PeerId> = state.peers.values().filter(is_fit).map(|peer| peer.id).collect();
+    fit.sort_by_key(|peer| nodes_of(state, *peer).any(|node| is_queued(state, node)));
+    fit
+}
+
+/// Whether the node has a queued step.
+fn is_queued(state: &State, id: NodeId) -> bool {
+    let Some(node) = state.nodes.get(&id) else { return false };
+    let mut rollouts = node.services.keys().filter_map(|group| state.active_rollout(group));
+    rollouts.any(|rollout| rollout.steps.get(&id).is_some_and(|step| step.rank.is_some()))
+}

@@ -1,0 +1,95 @@
+//! What a rollout or a step waits on. `apply` stores the answer, and `explain` adds the words and the advice.
+
+use rollcall_ident::{NodeId, RolloutId};
+
+use crate::model::answer::WaitingOn;
+use crate::model::map::Map;
+use crate::model::state::{Node, PauseCause, Phase, Rollout, State, StepSet};
+use crate::rules::candidate::Candidate;
+use crate::rules::fetched;
+use crate::rules::gate::{self, Point};
+
+/// What a rollout is waiting for.
+pub(crate) fn waiting_on(state: &State, rollout: &Rollout) -> WaitingOn {
+    if let Err(on) = gate::rollout_moves(state, rollout)
+        && (rollout.in_flight.is_empty() || !rollout.status.is_moving())
+    {
+        return on;
+    }
+    let in_flight = rollout.in_flight.first().and_then(|(_, node)| Candidate::new(state, rollout, *node));
+    let first = || Candidate::first(state, rollout);
+    in_flight.or_else(first).map_or(WaitingOn::Nothing, |candidate| step_waiting_on(&candidate))
+}
+
+/// What a step is waiting for.
+pub(crate) fn step_waiting_on(candidate: &Candidate<'_>) -> WaitingOn {
+    let (step, node) = (candidate.step, candidate.node.name.clone());
+    let other_service = || candidate.state.disruptions.get(&step.node)?.waits_for(candidate.node);
+    match step.phase {
+        Phase::Queued => match fetched::lacks_way_back(candidate) {
+            Some(on) if candidate.rollout.pause_causes.contains(&PauseCause::NoWayBack) => on,
+            _ => candidate.admit(Point::Grant).err().unwrap_or(WaitingOn::Nothing),
+        },
+        Phase::Succeeded | Phase::Skipped => WaitingOn::Ended,
+        Phase::Failed => {
+            let reason = step.failure.as_ref().map_or_else(String::new, |failure| {
+                if failure.detail.is_empty() {
+                    failure.reason.clone()
+                } else {
+                    format!("{}: {}", failure.reason, failure.detail)
+                }
+            });
+            WaitingOn::StepFailed { node, reason }
+        }
+        _ if candidate.node.session().is_none() && step.phase != Phase::Rebooting => {
+            WaitingOn::NodeAway { node, departed: candidate.node.is_departed() }
+        }
+        _ if step.turn.is_some() => WaitingOn::TurningBack { node },
+        Phase::Verifying if step.healthy_since.is_none() && !step.is_soaked => {
+            WaitingOn::HealthNotGood { node, detail: candidate.service.health_detail.clone() }
+        }
+        phase => match other_service() {
+            Some(on) => WaitingOn::OtherService { node, on },
+            None if phase == Phase::Verifying && !step.is_soaked => WaitingOn::Soak { node },
+            None => WaitingOn::StepRuns { node, phase },
+        },
+    }
+}
+
+/// Members that were updated by a rollout, and aren't healthy any more.
+#[must_use]
+pub(crate) fn bad_members(state: &State, id: RolloutId) -> Map<NodeId, ()> {
+    state.rollouts.get(&id).map(|rollout| StepSet::WentBad.members(state, rollout)).unwrap_or_default()
+}
+
+/// The disconnected nodes that keep a rollout paused: those in flight and the first in the queue.
+pub(crate) fn away_members(state: &State, rollout: &Rollout) -> Vec<NodeId> {
+    let first = Candidate::first(state, rollout).filter(|first| !first.is_set_aside()).map(|first| first.node.id);
+    let away = |node: &NodeId| state.nodes.get(node).is_some_and(|node| node.session().is_none());
+    rollout.in_flight.values().copied().chain(first).filter(away).collect()
+}
+
+impl Rollout {
+    /// Whether it is blocked, or stands at a restriction that has no end. No deadline pauses it then.
+    #[must_use]
+    pub fn is_stuck(&self, state: &State) -> bool {
+        let is_stuck = |on: &WaitingOn| on.is_blocked() || (self.in_flight.is_empty() && is_endless(state, on));
+        self.waiting.as_ref().is_some_and(|waiting| is_stuck(&waiting.on))
+    }
+}
+
+fn is_endless(state: &State, on: &WaitingOn) -> bool {
+    let is_set_aside = |node: &Node| {
+        node.hold.as_ref().is_some_and(|hold| hold.until.is_none())
+            || node.out.as_ref().is_some_and(|out| out.until.is_none())
+    };
+    match on {
+        WaitingOn::Frozen { until, .. } => until.is_none(),
+        WaitingOn::Quarantined { .. } => true,
+        WaitingOn::MachineNeeded { on, .. } => is_endless(state, on),
+        _ if on.is_about_budget() || matches!(on, WaitingOn::NodeHeld { .. }) => {
+            on.nodes().iter().filter_map(|name| state.node_named(name)).any(is_set_aside)
+        }
+        _ => false,
+    }
+}
