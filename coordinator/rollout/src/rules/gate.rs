@@ -6,12 +6,11 @@
 use rollcall_ident::{GroupName, NodeId, NodeName};
 
 use crate::model::answer::{InnerWait, NameList, WaitingOn};
-use crate::model::disruption::Cost;
 use crate::model::map::Map;
 use crate::model::policy::{Closed, Mode};
 use crate::model::state::{DeadlineKey, Group, Node, Phase, Rank, Rollout, RolloutStatus, State, Way, member_count};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::budget::{BudgetKey, is_uncovered};
+use crate::rules::budget::{self, Member, is_uncovered};
 use crate::rules::candidate::Candidate;
 use crate::rules::lanes::obstacle;
 use crate::rules::node_gates::{has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
@@ -40,15 +39,12 @@ pub(crate) fn admit(state: &State, node: &Node, step: Option<&Candidate<'_>>, po
         (None, Point::Grant) => is_present(node).and(has_no_other_work(state, node)).and(is_not_held(node))?,
         (None, _) => is_not_held(node)?,
     }
-    let has_room = |group: &Group| {
-        let (cost, mut keys) = (Cost::of(state, group, node), BudgetKey::of_member(group, node));
-        keys.try_for_each(|key| key.has_room_for(state, node, cost))
-    };
+    let has_room = |group: &Group| budget::check_member(&Member::new(state, group, node));
     match step {
         Some(step) if point != Point::Widening => has_room(step.group)?,
         None if is_uncovered(state, node) => {
             is_open(state.openness_of_uncovered().closed)?;
-            BudgetKey::Uncovered.has_room_for(state, node, Cost::Healthy)?;
+            budget::uncovered_nodes_take_turns(state, node)?;
         }
         _ => {}
     }

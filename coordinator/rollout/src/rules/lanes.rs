@@ -1,9 +1,8 @@
 //! Which lane a queued step belongs in. [`Lanes`](crate::model::placement::Lanes) is the index.
 
 use crate::model::answer::WaitingOn;
-use crate::model::disruption::Cost;
 use crate::model::placement::{Lane, Waiters};
-use crate::rules::budget::BudgetKey;
+use crate::rules::budget::{self, Member};
 use crate::rules::candidate::Candidate;
 use crate::rules::node_gates::{is_idle, is_reachable};
 
@@ -14,10 +13,10 @@ pub(crate) fn obstacle(step: &Candidate<'_>) -> Option<(Lane, WaitingOn)> {
     if let Err(on) = is_reachable(step).and_then(|()| is_idle(step)) {
         return Some((Lane::Node(node.id), on));
     }
-    let cost = Cost::of(state, group, node);
+    let member = Member::new(state, group, node);
     let waiters = if group.disrupted.contains_key(&node.id) { Waiters::Only(node.id) } else { Waiters::Healthy };
     let Some(sets) = &placed.sets else {
-        let on = BudgetKey::of_unknown_sets(group)?.has_room_for(state, node, cost).err()?;
+        let on = budget::unknown_sets_are_up(&member).err()?;
         return Some((Lane::Set(None, waiters), on));
     };
     let is_primary = step.is_held_back_as_primary();
@@ -31,7 +30,7 @@ pub(crate) fn obstacle(step: &Candidate<'_>) -> Option<(Lane, WaitingOn)> {
     let may_block: &mut dyn Iterator<Item = &String> = if is_primary { &mut all } else { &mut in_use };
     own.into_iter().chain(may_block).find_map(|set| {
         let replicas = is_primary.then(|| group.layout.has_no_queued_replica(set).err()).flatten();
-        let budget = || BudgetKey::of_set(group, set).find_map(|key| key.has_room_for(state, node, cost).err());
+        let budget = || budget::check_set(&member, set).err();
         let (waiters, on) = replicas.map(|on| (Waiters::Primaries, on)).or_else(|| Some((waiters, budget()?)))?;
         Some((Lane::Set(Some(set.clone()), waiters), on))
     })

@@ -2,8 +2,8 @@
 
 use rollcall_ident::{GroupName, NodeId};
 
-use crate::model::state::{Group, Node, PeerStanding, State};
-use crate::rules::budget::{provisioned_in, unfilled_votes, voter_count};
+use crate::model::state::{Node, PeerStanding, State};
+use crate::rules::budget::{is_in_set, provisioned_in, unfilled_votes, voter_count};
 use crate::rules::quorum;
 
 /// BOUND: sets listed for each group.
@@ -51,7 +51,8 @@ pub fn redundancy_without(state: &State, node: &Node) -> (Vec<Redundancy>, usize
             let members = provisioned_in(group, None);
             all.push(Redundancy { needed: members, ..entry("unknown_sets", None, members, &|_| true) });
         }
-        let of_set = |set| entry("set", Some(set), provisioned_in(group, Some(set)), &|id| is_in_set(group, id, set));
+        let of_set =
+            |set: &String| entry("set", Some(set), provisioned_in(group, Some(set)), &|id| is_in_set(group, id, set));
         let mut sets: Vec<_> =
             group.layout.sets_of(node.id).into_iter().flat_map(|it| it.as_slice()).map(of_set).collect();
         sets.sort_by_key(|set| (i64::from(set.up) - i64::from(set.needed), set.up));
@@ -78,10 +79,6 @@ fn of_peers(state: &State, node: &Node) -> Option<Redundancy> {
     let up = count(voters().filter(|peer| peer.standing == PeerStanding::CaughtUp && !hosted.contains(&peer.id)));
     let members = count(voters());
     Some(Redundancy { kind: "peers", group: None, set: None, members, up, needed: members / 2 + 1 })
-}
-
-fn is_in_set(group: &Group, id: NodeId, set: &str) -> bool {
-    group.layout.sets_of(id).is_some_and(|sets| sets.contains(set))
 }
 
 fn count(items: impl Iterator) -> u32 {

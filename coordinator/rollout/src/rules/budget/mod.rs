@@ -1,257 +1,212 @@
-//! Budgets, which limit how many nodes with the same key may be down.
+//! Budgets, which limit how many nodes may be down together.
+//!
+//! Each safety rule is one function here. It says when it applies, describes its [`Budget`], and names its refusal.
+//! `count.rs` decides which members use a budget. The rules read the group's indexes, and never scan its members.
+//!
+//! FORMAT: `apply` stores the first refusal, so the order of the rules is fixed within a feature level.
+
+mod count;
+mod votes;
 
 use rollcall_ident::{Feature, NodeId};
 
-use crate::legacy;
+pub(crate) use count::Member;
+use count::{Budget, Overdraft, Sharers};
+pub(crate) use votes::{unfilled_votes, voter_count};
+
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::disruption::Cost;
-use crate::model::map::Map;
 use crate::model::placement::domain_of;
 use crate::model::policy::Amount;
 use crate::model::state::{Group, Node, State, member_count};
 use crate::model::testing::planted::{Planted, is_planted};
 
-/// Names a budget.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum BudgetKey<'a> {
-    Group(&'a Group),
-    /// The members of a group that vote. A majority of them stays up, whatever the policy says.
-    Voters(&'a Group),
-    /// The members of one replica set.
-    Set(&'a Group, &'a String),
-    /// The members that may share a set, because one of the two has unknown sets. None of them may be down.
-    UnknownSets(&'a Group),
-    /// The members outside the node's failure domain. None of them may be down.
-    OtherDomains(&'a Group),
-    /// The members of a group or of one set, counted with those that are out. A majority of them stays up.
-    Majority(&'a Group, Option<&'a String>),
-    /// The nodes that no other budget covers. They go one at a time.
-    Uncovered,
+/// Checks every budget that the member has in its group.
+pub(crate) fn check_member(member: &Member<'_>) -> Result<(), WaitingOn> {
+    group_has_room(member)?;
+    voters_keep_majority(member)?;
+    other_domains_are_up(member)?;
+    unknown_sets_are_up(member)?;
+    majority_stays_beside_out(member, None)?;
+    let layout = &member.group.layout;
+    let Some(sets) = layout.sets_of(member.node.id) else { return Ok(()) };
+    layout.sets_in_use(sets).try_for_each(|set| check_set(member, set))
 }
 
-impl Cost {
-    pub fn of(state: &State, group: &Group, node: &Node) -> Self {
-        if !state.has(Feature::Disruptions) {
-            legacy::cost(group, node)
-        } else if node.services[&group.name].release.is_none() {
-            Self::Unprovisioned
-        } else if !state.needs_repair(group, node) {
-            Self::Healthy
-        } else if node.is_down(&group.name) || is_planted(Planted::UnhealthyIsFree) {
-            Self::Free
-        } else if state.disruptions.get(&node.id).is_some_and(|open| open.has_disturbed(&group.name)) {
-            Self::Repair
+/// Checks the budgets of one of the member's replica sets.
+pub(crate) fn check_set(member: &Member<'_>, set: &str) -> Result<(), WaitingOn> {
+    set_has_room(member, set)?;
+    majority_stays_beside_out(member, Some(set))
+}
+
+/// At most `max_unavailable` members of a group are down, so that the others can carry its load.
+///
+/// INVARIANT I-03: no healthy member goes down while the limit of members are not known to be healthy, and no running
+/// member while the limit of disruptions are open.
+fn group_has_room(member: &Member<'_>) -> Result<(), WaitingOn> {
+    let group = member.group;
+    let max_unavailable = group.policy.max_unavailable.of(member_count(group));
+    let budget = Budget {
+        limit: max_unavailable,
+        sharers: Sharers::All,
+        not_healthy: &[&group.disrupted],
+        not_healthy_count: &|| member.others_in(&group.disrupted),
+        overdraft: Overdraft::InGroup,
+    };
+    budget.check(member).map_err(|users| WaitingOn::BudgetExhausted { nodes: users.names(), max_unavailable })
+}
+
+/// A majority of the voters stays up, whatever the policy says, because the service stops without one. A voter whose
+/// node is out is missing like any other.
+fn voters_keep_majority(member: &Member<'_>) -> Result<(), WaitingOn> {
+    let Member { state, group, node, .. } = *member;
+    if !group.voters.contains_key(&node.id) || is_planted(Planted::MajorityIgnored) {
+        return Ok(());
+    }
+    let voters = voter_count(group, node);
+    // A member that has never said whether it votes may be a voter.
+    let may_vote = |id: NodeId| state.nodes[&id].services[&group.name].facts.voters != Some(0);
+    // No index holds the missing voters, so this counts among the members that are down.
+    let missing_votes = || {
+        let down = group.discounted.keys().chain(group.disrupted.keys());
+        let missing = down.filter(|id| **id != node.id && may_vote(**id)).count();
+        missing.min(unfilled_votes(state, group, node).unwrap_or(usize::MAX))
+    };
+    let budget = Budget {
+        limit: minority_of(voters, member),
+        sharers: Sharers::Only(&may_vote),
+        not_healthy: &[&group.discounted, &group.disrupted],
+        not_healthy_count: &missing_votes,
+        overdraft: Overdraft::InGroup,
+    };
+    budget.check(member).map_err(|users| WaitingOn::MajorityNeeded { nodes: users.names(), voters })
+}
+
+/// INVARIANT I-44: members go down together only within one failure domain, because the service is built to survive the
+/// loss of one. A member without the label shares its domain with nobody.
+fn other_domains_are_up(member: &Member<'_>) -> Result<(), WaitingOn> {
+    let Member { state, group, node, .. } = *member;
+    let policy = &group.policy;
+    if policy.failure_domain.is_empty() || is_planted(Planted::DomainsIgnored) {
+        return Ok(());
+    }
+    let own_domain = domain_of(policy, node);
+    let is_elsewhere = |id: NodeId| own_domain.is_none() || own_domain != domain_of(policy, &state.nodes[&id]);
+    let down_elsewhere = || {
+        let own_usage = own_domain.and_then(|domain| group.layout.domain(domain));
+        member.others_in(&group.disrupted) - own_usage.map_or(0, |usage| member.others_in(&usage.down))
+    };
+    let budget = Budget {
+        limit: 1,
+        sharers: Sharers::Only(&is_elsewhere),
+        not_healthy: &[&group.disrupted],
+        not_healthy_count: &down_elsewhere,
+        overdraft: Overdraft::AmongSharers,
+    };
+    budget.check(member).map_err(|users| WaitingOn::OtherDomain {
+        label: policy.failure_domain.clone(),
+        own: own_domain.map(str::to_owned),
+        other: users.named.first().and_then(|user| domain_of(policy, user)).map(str::to_owned),
+        nodes: users.names(),
+    })
+}
+
+/// INVARIANT I-43: at most `max_unavailable_per_set` members of a replica set are down, so that the others still serve
+/// its data.
+fn set_has_room(member: &Member<'_>, set: &str) -> Result<(), WaitingOn> {
+    let group = member.group;
+    if !limits_sets(group) {
+        return Ok(());
+    }
+    let max_unavailable = match group.policy.max_unavailable_per_set.0 {
+        Some(Amount::Count(count)) => count,
+        Some(share) => share.of(group.layout.member_count(set)),
+        None => u32::MAX,
+    };
+    let down = group.layout.set(set).map(|usage| &usage.down);
+    let budget = Budget {
+        limit: max_unavailable,
+        sharers: Sharers::Only(&|id| is_in_set(group, id, set)),
+        not_healthy: down.as_slice(),
+        not_healthy_count: &|| down.map_or(0, |down| member.others_in(down)),
+        overdraft: Overdraft::AmongSharers,
+    };
+    budget.check(member).map_err(|users| WaitingOn::SetBudgetExhausted {
+        set: set.to_owned(),
+        nodes: users.names(),
+        max_unavailable,
+    })
+}
+
+/// Two members are not down together if the sets of either are unknown, because they may share a set.
+///
+/// A member that is out without a waiver counts too. Nobody can tell whether its sets keep their majority.
+pub(crate) fn unknown_sets_are_up(member: &Member<'_>) -> Result<(), WaitingOn> {
+    let Member { group, node, .. } = *member;
+    if !limits_sets(group) {
+        return Ok(());
+    }
+    let layout = &group.layout;
+    let is_unknown = |id: NodeId| layout.sets_of(id).is_none();
+    let may_share_a_set = |id: NodeId| is_unknown(node.id) || is_unknown(id);
+    let down_count = || {
+        if is_unknown(node.id) {
+            member.others_in(&group.disrupted) + member.others_in(&group.guarded)
         } else {
-            Self::Unhealthy
+            layout.unknown.down.len() + layout.unknown.guarded as usize
         }
-    }
+    };
+    let budget = Budget {
+        limit: 1,
+        sharers: Sharers::Only(&may_share_a_set),
+        not_healthy: &[&group.guarded, &group.disrupted],
+        not_healthy_count: &down_count,
+        overdraft: Overdraft::AmongSharers,
+    };
+    budget.check(member).map_err(|users| {
+        let unknown = [&node].into_iter().chain(&users.named).find(|named| is_unknown(named.id)).unwrap_or(&node);
+        WaitingOn::SetsUnknown { node: unknown.name.clone(), nodes: users.names() }
+    })
 }
 
-impl<'a> BudgetKey<'a> {
-    /// The budgets that may refuse a member of `group`.
-    pub fn of_member(group: &'a Group, node: &Node) -> impl Iterator<Item = Self> + use<'a> {
-        let sets = group.layout.sets_of(node.id).into_iter().flat_map(|sets| group.layout.sets_in_use(sets));
-        let votes = group.voters.contains_key(&node.id) && !is_planted(Planted::MajorityIgnored);
-        let has_domains = !group.policy.failure_domain.is_empty() && !is_planted(Planted::DomainsIgnored);
-        let of_group = [
-            Some(Self::Group(group)),
-            votes.then_some(Self::Voters(group)),
-            has_domains.then_some(Self::OtherDomains(group)),
-            Self::of_unknown_sets(group),
-            Self::majority(group, None),
-        ];
-        of_group.into_iter().flatten().chain(sets.flat_map(|set| Self::of_set(group, set)))
+/// INVARIANT I-45: while a member is out without a waiver, a majority of its group and of each of its sets stays up.
+/// Such a member no longer uses `max_unavailable`, and the service may need a majority without saying so.
+///
+/// Checks `set`, or else the whole group.
+fn majority_stays_beside_out(member: &Member<'_>, set: Option<&str>) -> Result<(), WaitingOn> {
+    let group = member.group;
+    if group.guarded.is_empty() || is_planted(Planted::OutMajorityIgnored) {
+        return Ok(());
     }
-
-    /// The budgets of one replica set.
-    pub fn of_set(group: &'a Group, set: &'a String) -> impl Iterator<Item = Self> + use<'a> {
-        limits_sets(group).then_some(Self::Set(group, set)).into_iter().chain(Self::majority(group, Some(set)))
-    }
-
-    pub fn of_unknown_sets(group: &'a Group) -> Option<Self> {
-        limits_sets(group).then_some(Self::UnknownSets(group))
-    }
-
-    /// The key that protects a majority, while a member is out without a waiver.
-    fn majority(group: &'a Group, set: Option<&'a String>) -> Option<Self> {
-        let has_guarded = |set: &String| group.layout.set(set).is_some_and(|usage| usage.guarded > 0);
-        let is_guarded = !group.guarded.is_empty() && set.is_none_or(has_guarded);
-        (is_guarded && !is_planted(Planted::OutMajorityIgnored)).then_some(Self::Majority(group, set))
-    }
-
-    /// INVARIANT I-03: no healthy member goes down while the limit of members are not known to be healthy, and no
-    /// running member while the limit of disruptions are open. I-43 to I-45 apply this to the further keys.
-    pub fn has_room_for(self, state: &'a State, node: &'a Node, cost: Cost) -> Result<(), WaitingOn> {
-        if matches!(cost, Cost::Free | Cost::Unprovisioned) || is_planted(Planted::NoBudget) {
-            return Ok(());
-        }
-        let limit = self.limit(node, cost);
-        let open = self.group().map_or(&state.uncovered, |group| &group.open);
-        let is_other_user = |id: &&NodeId| **id != node.id && self.counts(state, node, **id);
-        let open_users = || open.keys().filter(is_other_user);
-        let is_overdrawn = || match self {
-            Self::Group(_) | Self::Voters(_) | Self::Uncovered => open.len() > limit as usize,
-            _ => open_users().count() >= limit as usize,
-        };
-        let (total, users): (usize, Box<dyn Iterator<Item = &NodeId>>) = match cost {
-            Cost::Healthy => match self.count_not_healthy(state, node) {
-                total if total < limit as usize => return Ok(()),
-                total => (total, Box::new(self.not_healthy(state).filter(is_other_user))),
-            },
-            Cost::Repair if is_overdrawn() => {
-                let at_work = || open_users().filter(|id| !state.disruptions[id].is_work_over());
-                (at_work().count(), Box::new(at_work()))
-            }
-            _ if matches!(self, Self::Group(_)) => (others_in(open, node), Box::new(open_users())),
-            _ => (open_users().count(), Box::new(open_users())),
-        };
-        if total < limit as usize {
-            return Ok(());
-        }
-        let users: Vec<&Node> = users.take(total.min(NameList::MAX_NAMED)).map(|id| &state.nodes[id]).collect();
-        Err(self.refusal(node, &users, total, limit))
-    }
-
-    fn group(self) -> Option<&'a Group> {
-        match self {
-            Self::Group(group)
-            | Self::Voters(group)
-            | Self::Set(group, _)
-            | Self::UnknownSets(group)
-            | Self::OtherDomains(group)
-            | Self::Majority(group, _) => Some(group),
-            Self::Uncovered => None,
-        }
-    }
-
-    /// How many may be down, counted with `node`.
-    fn limit(self, node: &Node, cost: Cost) -> u32 {
-        // A broken member can be repaired even if the others can't spare one.
-        let minority = |members: u32| (members.saturating_sub(1) / 2).max(u32::from(cost != Cost::Healthy));
-        match self {
-            Self::Group(group) => group.policy.max_unavailable.of(member_count(group)),
-            Self::Voters(group) => minority(voter_count(group, node)),
-            Self::Set(group, set) => match group.policy.max_unavailable_per_set.0 {
-                Some(Amount::Count(count)) => count,
-                limit => limit.map_or(u32::MAX, |limit| limit.of(group.layout.member_count(set))),
-            },
-            Self::Majority(group, set) => minority(provisioned_in(group, set)),
-            Self::UnknownSets(_) | Self::OtherDomains(_) | Self::Uncovered => 1,
-        }
-    }
-
-    /// Whether `other` uses this budget of `node` when it is down.
-    fn counts(self, state: &State, node: &Node, other: NodeId) -> bool {
-        match self {
-            Self::Group(_) | Self::Majority(_, None) | Self::Uncovered => true,
-            // A member that has never said whether it votes may be a voter.
-            Self::Voters(group) => state.nodes[&other].services[&group.name].facts.voters != Some(0),
-            Self::Set(group, set) | Self::Majority(group, Some(set)) => {
-                group.layout.sets_of(other).is_some_and(|sets| sets.contains(set))
-            }
-            Self::UnknownSets(group) => [node.id, other].iter().any(|id| group.layout.sets_of(*id).is_none()),
-            Self::OtherDomains(group) => {
-                let own = domain_of(&group.policy, node);
-                own.is_none() || own != domain_of(&group.policy, &state.nodes[&other])
-            }
-        }
-    }
-
-    /// The members that are not known to be healthy, before [`Self::counts`] selects among them.
-    fn not_healthy(self, state: &'a State) -> impl Iterator<Item = &'a NodeId> {
-        let (counted, out) = match self {
-            Self::Group(group) | Self::OtherDomains(group) => (Some(&group.disrupted), None),
-            Self::Voters(group) | Self::Majority(group, _) => (Some(&group.disrupted), Some(&group.discounted)),
-            Self::Set(group, set) => (group.layout.set(set).map(|usage| &usage.down), None),
-            // Nobody can tell whether a set of such a member keeps its majority.
-            Self::UnknownSets(group) => (Some(&group.disrupted), Some(&group.guarded)),
-            Self::Uncovered => (Some(&state.uncovered), None),
-        };
-        out.into_iter().chain(counted).flat_map(Map::keys)
-    }
-
-    /// The number of users other than `node`, which is healthy or away. Only the voters are not indexed.
-    fn count_not_healthy(self, state: &'a State, node: &Node) -> usize {
-        let others = |members| others_in(members, node);
-        match self {
-            Self::Group(group) => others(&group.disrupted),
-            Self::Voters(group) => {
-                let missing = self.not_healthy(state).filter(|id| **id != node.id && self.counts(state, node, **id));
-                missing.count().min(unfilled_votes(state, group, node).unwrap_or(usize::MAX))
-            }
-            Self::Set(group, set) => group.layout.set(set).map_or(0, |usage| others(&usage.down)),
-            Self::UnknownSets(group) => match group.layout.sets_of(node.id) {
-                Some(_) => group.layout.unknown.down.len() + group.layout.unknown.guarded as usize,
-                None => others(&group.disrupted) + others(&group.guarded),
-            },
-            Self::OtherDomains(group) => {
-                let own = domain_of(&group.policy, node).and_then(|domain| group.layout.domain(domain));
-                others(&group.disrupted) - own.map_or(0, |own| others(&own.down))
-            }
-            Self::Majority(group, None) => others(&group.disrupted) + others(&group.discounted),
-            Self::Majority(group, Some(set)) => {
-                group.layout.set(set).map_or(0, |usage| others(&usage.down) + usage.discounted as usize)
-            }
-            Self::Uncovered => others(&state.uncovered),
-        }
-    }
-
-    fn refusal(self, node: &Node, users: &[&Node], total: usize, limit: u32) -> WaitingOn {
-        let nodes = NameList::of(users.iter().map(|user| &user.name), total);
-        match self {
-            Self::Group(_) => WaitingOn::BudgetExhausted { nodes, max_unavailable: limit },
-            Self::Voters(group) => WaitingOn::MajorityNeeded { nodes, voters: voter_count(group, node) },
-            Self::Set(_, set) => WaitingOn::SetBudgetExhausted { set: set.clone(), nodes, max_unavailable: limit },
-            Self::UnknownSets(group) => {
-                let is_unknown = |it: &&&Node| group.layout.sets_of(it.id).is_none();
-                let unknown = [&node].into_iter().chain(users).find(is_unknown).unwrap_or(&node);
-                WaitingOn::SetsUnknown { node: unknown.name.clone(), nodes }
-            }
-            Self::OtherDomains(group) => {
-                let domain = |node: &Node| domain_of(&group.policy, node).map(str::to_owned);
-                let (label, other) = (group.policy.failure_domain.clone(), users.first().and_then(|it| domain(it)));
-                WaitingOn::OtherDomain { label, own: domain(node), other, nodes }
-            }
-            Self::Majority(group, set) => {
-                WaitingOn::OutMajority { set: set.cloned(), nodes, members: provisioned_in(group, set) }
-            }
-            Self::Uncovered => WaitingOn::UncoveredTurn { nodes },
-        }
-    }
+    let down_count = match set.map(|set| group.layout.set(set)) {
+        None => member.others_in(&group.disrupted) + member.others_in(&group.discounted),
+        Some(Some(usage)) if usage.guarded > 0 => member.others_in(&usage.down) + usage.discounted as usize,
+        // No member of this set is out without a waiver.
+        Some(_) => return Ok(()),
+    };
+    let members = provisioned_in(group, set);
+    let budget = Budget {
+        limit: minority_of(members, member),
+        sharers: Sharers::Only(&|id| set.is_none_or(|set| is_in_set(group, id, set))),
+        not_healthy: &[&group.discounted, &group.disrupted],
+        not_healthy_count: &|| down_count,
+        overdraft: Overdraft::AmongSharers,
+    };
+    budget.check(member).map_err(|users| WaitingOn::OutMajority {
+        set: set.map(str::to_owned),
+        nodes: users.names(),
+        members,
+    })
 }
 
-fn limits_sets(group: &Group) -> bool {
-    group.policy.limits_sets() && !is_planted(Planted::SetsIgnored)
-}
-
-fn others_in(members: &Map<NodeId, ()>, node: &Node) -> usize {
-    members.len() - usize::from(!members.is_empty() && members.contains_key(&node.id))
-}
-
-/// The provisioned members of the group, or of one of its sets.
-pub(crate) fn provisioned_in(group: &Group, set: Option<&String>) -> u32 {
-    let of_group = || u32::try_from(group.members.len() - group.unprovisioned.len()).unwrap_or(u32::MAX);
-    set.map_or_else(of_group, |set| group.layout.member_count(set))
-}
-
-/// How many votes no available member holds, if more members claim a vote than the service has. That happens when a
-/// replica takes over the vote of a crashed primary. `None` if the members may belong to several clusters.
-pub(crate) fn unfilled_votes(state: &State, group: &Group, voter: &Node) -> Option<usize> {
-    let reported = |node: &Node| node.services[&group.name].facts.voters;
-    let votes = reported(voter)? as usize;
-    let has_surplus = (votes + 1..2 * votes).contains(&group.voters.len());
-    if !has_surplus || group.voters.keys().any(|id| reported(&state.nodes[id]) != reported(voter)) {
-        return None;
+/// Nodes that no group's budget covers go down one at a time, because nothing says how many of them can be spared.
+pub(crate) fn uncovered_nodes_take_turns(state: &State, node: &Node) -> Result<(), WaitingOn> {
+    let other_count = state.uncovered.len() - usize::from(state.uncovered.contains_key(&node.id));
+    if other_count == 0 || is_planted(Planted::NoBudget) {
+        return Ok(());
     }
-    let is_up =
-        |id: &&NodeId| **id == voter.id || !(group.disrupted.contains_key(id) || group.discounted.contains_key(id));
-    Some(votes.saturating_sub(group.voters.keys().filter(is_up).count()))
-}
-
-/// The number of voters beside and including `voter`. The service knows it best. A 1 leaves the count to the group.
-pub(crate) fn voter_count(group: &Group, voter: &Node) -> u32 {
-    let reported = voter.services[&group.name].facts.voters.filter(|voters| *voters > 1);
-    reported.unwrap_or_else(|| u32::try_from(group.voters.len()).unwrap_or(u32::MAX))
+    let others = state.uncovered.keys().filter(|id| **id != node.id).take(NameList::MAX_NAMED);
+    Err(WaitingOn::UncoveredTurn { nodes: NameList::of(others.map(|id| &state.nodes[id].name), other_count) })
 }
 
 /// Whether no group's budget covers the node.
@@ -259,4 +214,25 @@ pub(crate) fn is_uncovered(state: &State, node: &Node) -> bool {
     state.has(Feature::Disruptions)
         && !is_planted(Planted::UncoveredIsFree)
         && state.groups_of(node).all(|(_, service)| service.release.is_none())
+}
+
+/// The provisioned members of the group, or of one of its sets.
+pub(crate) fn provisioned_in(group: &Group, set: Option<&str>) -> u32 {
+    let of_group = || u32::try_from(group.members.len() - group.unprovisioned.len()).unwrap_or(u32::MAX);
+    set.map_or_else(of_group, |set| group.layout.member_count(set))
+}
+
+/// How many of `size` members may be down beside a majority. A broken member can be repaired even if the others can't
+/// spare one.
+fn minority_of(size: u32, member: &Member<'_>) -> u32 {
+    let minority = size.saturating_sub(1) / 2;
+    if member.cost == Cost::Healthy { minority } else { minority.max(1) }
+}
+
+fn limits_sets(group: &Group) -> bool {
+    group.policy.limits_sets() && !is_planted(Planted::SetsIgnored)
+}
+
+pub(crate) fn is_in_set(group: &Group, id: NodeId, set: &str) -> bool {
+    group.layout.sets_of(id).is_some_and(|sets| sets.contains(set))
 }

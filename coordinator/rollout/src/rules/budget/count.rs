@@ -1,0 +1,162 @@
+//! Which members use a budget. The answer depends on the [`Cost`] of the member that asks, and is the same for every rule.
+
+use rollcall_ident::{Feature, NodeId};
+
+use crate::legacy;
+use crate::model::answer::NameList;
+use crate::model::disruption::Cost;
+use crate::model::map::Map;
+use crate::model::state::{Group, Node, State};
+use crate::model::testing::planted::{Planted, is_planted};
+
+/// A member that asks to go down.
+#[derive(Clone, Copy)]
+pub(crate) struct Member<'a> {
+    pub(super) state: &'a State,
+    pub(super) group: &'a Group,
+    pub(super) node: &'a Node,
+    pub(super) cost: Cost,
+}
+
+/// One limit on the members that are down together.
+pub(super) struct Budget<'a> {
+    /// How many may be down, counted with the member that asks.
+    pub limit: u32,
+    pub sharers: Sharers<'a>,
+    /// The indexes that hold the sharers that are not known to be healthy. A refusal names them in this order.
+    pub not_healthy: &'a [&'a Map<NodeId, ()>],
+    /// Their number, without the member that asks. It comes from the indexes' sizes, and is exact only if that member is
+    /// healthy or away.
+    pub not_healthy_count: &'a dyn Fn() -> usize,
+    pub overdraft: Overdraft,
+}
+
+/// The members that use a budget when they are down.
+pub(super) enum Sharers<'a> {
+    All,
+    Only(&'a dyn Fn(NodeId) -> bool),
+}
+
+/// When more disruptions are open than a budget allows. A repair then waits only for work that still runs.
+pub(super) enum Overdraft {
+    /// The open disruptions of the whole group exceed the limit.
+    InGroup,
+    /// Those of the other sharers reach the limit.
+    AmongSharers,
+}
+
+/// The other members that have used a budget up.
+pub(super) struct Users<'a> {
+    /// The first few.
+    pub named: Vec<&'a Node>,
+    count: usize,
+}
+
+impl Cost {
+    pub fn of(state: &State, group: &Group, node: &Node) -> Self {
+        if !state.has(Feature::Disruptions) {
+            legacy::cost(group, node)
+        } else if node.services[&group.name].release.is_none() {
+            Self::Unprovisioned
+        } else if !state.needs_repair(group, node) {
+            Self::Healthy
+        } else if node.is_down(&group.name) || is_planted(Planted::UnhealthyIsFree) {
+            Self::Free
+        } else if state.disruptions.get(&node.id).is_some_and(|open| open.has_disturbed(&group.name)) {
+            Self::Repair
+        } else {
+            Self::Unhealthy
+        }
+    }
+}
+
+impl<'a> Member<'a> {
+    pub fn new(state: &'a State, group: &'a Group, node: &'a Node) -> Self {
+        Self { state, group, node, cost: Cost::of(state, group, node) }
+    }
+
+    /// The number of other members in an index.
+    pub(super) fn others_in(&self, index: &Map<NodeId, ()>) -> usize {
+        index.len() - usize::from(!index.is_empty() && index.contains_key(&self.node.id))
+    }
+}
+
+impl Budget<'_> {
+    /// Checks that the budget has room for `member`.
+    pub fn check<'m>(&self, member: &Member<'m>) -> Result<(), Users<'m>> {
+        if is_planted(Planted::NoBudget) {
+            return Ok(());
+        }
+        match member.cost {
+            Cost::Free | Cost::Unprovisioned => Ok(()),
+            Cost::Healthy => self.check_not_healthy(member),
+            Cost::Repair if self.is_overdrawn(member) => self.check_at_work(member),
+            Cost::Repair | Cost::Unhealthy => self.check_open(member),
+        }
+    }
+
+    /// Counts the sharers that are not known to be healthy.
+    fn check_not_healthy<'m>(&self, member: &Member<'m>) -> Result<(), Users<'m>> {
+        let users = self.not_healthy.iter().flat_map(|index| self.other_sharers_in(index, member));
+        self.check_limit(member, (self.not_healthy_count)(), users)
+    }
+
+    /// Counts the sharers with an open disruption.
+    fn check_open<'m>(&self, member: &Member<'m>) -> Result<(), Users<'m>> {
+        self.check_limit(member, self.open_count(member), self.other_sharers_in(&member.group.open, member))
+    }
+
+    /// Counts the sharers whose disruption is still at work.
+    fn check_at_work<'m>(&self, member: &Member<'m>) -> Result<(), Users<'m>> {
+        let is_at_work = |id: &NodeId| !member.state.disruptions[id].is_work_over();
+        let users = || self.other_sharers_in(&member.group.open, member).filter(is_at_work);
+        self.check_limit(member, users().count(), users())
+    }
+
+    /// Reads `users` only for a refusal, and only as many as it names.
+    fn check_limit<'m>(
+        &self,
+        member: &Member<'m>,
+        count: usize,
+        users: impl Iterator<Item = NodeId>,
+    ) -> Result<(), Users<'m>> {
+        if count < self.limit as usize {
+            return Ok(());
+        }
+        let named = users.take(count.min(NameList::MAX_NAMED)).map(|id| &member.state.nodes[&id]).collect();
+        Err(Users { named, count })
+    }
+
+    fn is_overdrawn(&self, member: &Member<'_>) -> bool {
+        match self.overdraft {
+            Overdraft::InGroup => member.group.open.len() > self.limit as usize,
+            Overdraft::AmongSharers => self.open_count(member) >= self.limit as usize,
+        }
+    }
+
+    fn open_count(&self, member: &Member<'_>) -> usize {
+        match self.sharers {
+            Sharers::All => member.others_in(&member.group.open),
+            Sharers::Only(_) => self.other_sharers_in(&member.group.open, member).count(),
+        }
+    }
+
+    fn other_sharers_in(&self, index: &Map<NodeId, ()>, member: &Member<'_>) -> impl Iterator<Item = NodeId> {
+        index.keys().copied().filter(move |id| *id != member.node.id && self.sharers.contain(*id))
+    }
+}
+
+impl Sharers<'_> {
+    fn contain(&self, id: NodeId) -> bool {
+        match self {
+            Self::All => true,
+            Self::Only(is_sharer) => is_sharer(id),
+        }
+    }
+}
+
+impl Users<'_> {
+    pub fn names(&self) -> NameList {
+        NameList::of(self.named.iter().map(|user| &user.name), self.count)
+    }
+}
