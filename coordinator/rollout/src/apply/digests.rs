@@ -14,7 +14,8 @@ impl State {
     pub(crate) fn pin_digest(&mut self, id: RolloutId) {
         let rollout = &self.rollouts[&id];
         let Some(digest) = rollout.digest.filter(|_| self.has(Feature::PinnedDigests)) else { return };
-        let (name, release) = (rollout.group.clone(), rollout.target.bare());
+        let name = rollout.group.clone();
+        let release = rollout.target.bare();
         let unneeded = self.oldest_unused_digest(&self.groups[&name]);
         let Some(group) = self.groups.get_mut(&name) else { return };
         unneeded.into_iter().for_each(|release| group.digests.put(release, None));

@@ -33,7 +33,8 @@ impl Transition<'_> {
     /// Updates the group's index sets for one member.
     fn update_member_sets(&mut self, name: &GroupName, id: NodeId) {
         let Some(group) = self.state.groups.get(name) else { return };
-        let (before, now) = (MemberSets::indexed(group, id), MemberSets::of(self.state, group, id));
+        let before = MemberSets::indexed(group, id);
+        let now = MemberSets::of(self.state, group, id);
         if before.is_open && !now.is_open {
             self.drop_kept_sets(id, name);
         }

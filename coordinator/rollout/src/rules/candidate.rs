@@ -54,7 +54,8 @@ impl<'a> Candidate<'a> {
 
     /// Whether the current batch has room for the step, and is for its failure domain.
     pub fn fits_batch(&self) -> bool {
-        let (policy, of_batch) = (&self.group.policy, self.rollout.batch_domain.as_deref());
+        let policy = &self.group.policy;
+        let of_batch = self.rollout.batch_domain.as_deref();
         let is_its_domain = |domain: &str| domain == domain_of(policy, self.node).unwrap_or_default();
         self.rollout.batch.room > 0 && (!policy.batch_per_domain || of_batch.is_none_or(is_its_domain))
     }

@@ -35,7 +35,8 @@ impl Disruption {
 
     /// What an affected service still lacks.
     pub(crate) fn waits_for_service(&self, node: &Node, group: &GroupName) -> Reason {
-        let (service, detail) = (&self.services[group], node.services.get(group).map(|it| it.health_detail.causes()));
+        let service = &self.services[group];
+        let detail = node.services.get(group).map(|it| it.health_detail.causes());
         match service.soak {
             Soak::NotBegun => Cause::NotHealthyYet { group: group.clone() }.because(detail.unwrap_or_default()),
             Soak::NotNeeded | Soak::Complete => hook_of(group, Stage::Undrain, &service.undrain_says),

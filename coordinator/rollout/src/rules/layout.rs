@@ -8,7 +8,8 @@ use crate::model::state::{Group, State};
 impl Placed {
     /// What the layout should say of a member. Reads the group's other indexes.
     pub fn of(state: &State, group: &Group, id: NodeId) -> Option<Self> {
-        let (policy, node) = (&group.policy, state.nodes.get(&id)?);
+        let policy = &group.policy;
+        let node = state.nodes.get(&id)?;
         let service = node.services.get(&group.name).filter(|service| service.release.is_some())?;
         let has_sets = service.sets.is_some() || !policy.set_label.is_empty();
         if !has_sets && !policy.limits_sets() && policy.failure_domain.is_empty() {

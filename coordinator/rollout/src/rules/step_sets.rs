@@ -9,7 +9,8 @@ use crate::model::state::{Phase, Rollout, State, StepSet};
 impl StepSet {
     /// Whether the step of `id` belongs in this set. Does not use the index.
     pub fn includes(self, state: &State, rollout: &Rollout, id: NodeId) -> bool {
-        let (step, node) = (|| rollout.steps.get(&id), || state.nodes.get(&id));
+        let step = || rollout.steps.get(&id);
+        let node = || state.nodes.get(&id);
         match self {
             Self::Fetching => {
                 let is_out = |node| state.is_set_aside(&state.groups[&rollout.group], node);

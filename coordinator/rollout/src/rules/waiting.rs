@@ -23,7 +23,8 @@ pub(crate) fn waiting_on(state: &State, rollout: &Rollout) -> WaitingOn {
 
 /// What a step is waiting for.
 pub(crate) fn step_waiting_on(candidate: &Candidate<'_>) -> WaitingOn {
-    let (step, node) = (candidate.step, candidate.node.name.clone());
+    let step = candidate.step;
+    let node = candidate.node.name.clone();
     let other_service = || candidate.state.disruptions.get(&step.node)?.waits_for(candidate.node);
     match step.phase {
         Phase::Queued => match fetched::lacks_way_back(candidate) {

@@ -25,7 +25,8 @@ pub(crate) fn removal(state: &State, node: &Node) -> String {
 
 /// What to do about a node that is not connected.
 pub(super) fn away_advice(state: &State, node: &Node) -> String {
-    let (wait, out) = (wait_or_start(state, Some(node)), offer_out(state, node));
+    let wait = wait_or_start(state, Some(node));
+    let out = offer_out(state, node);
     format!("{wait}{out}; if it is permanently lost, run {}", removal(state, node))
 }
 
@@ -86,7 +87,8 @@ pub(crate) fn prefetch_advice(why: &str) -> &'static str {
 
 /// What to do about a pause.
 fn advice_on_pause(state: &State, cause: PauseCause, rollout: &Rollout) -> String {
-    let (id, past) = (rollout.id, skip_drain_hint(rollout));
+    let id = rollout.id;
+    let past = skip_drain_hint(rollout);
     let resume = format!("run `rollcall rollout resume {id}`");
     let can_roll_back = !rollout.is_one_way && !rollout.kind.is_restart() && rollout.going_back.is_none();
     let abort = if can_roll_back { format!(" roll back with `rollcall rollout abort {id}`,") } else { String::new() };

@@ -106,7 +106,8 @@ impl Chain<'_> {
         if let Some(active) = self.state.active_rollout(&group.name) {
             let is_blocked = waiting_on(self.state, active).is_blocked();
             let status = if is_blocked { "blocked".to_owned() } else { active.status.to_string() };
-            let (text, since) = (format!("{} is {status}", active.id), active.started_at);
+            let text = format!("{} is {status}", active.id);
+            let since = active.started_at;
             self.link(0, subject, "in_rollout", text, since, "see the rollout below".to_owned());
             return self.rollout(active, 1);
         }
@@ -225,7 +226,8 @@ impl Chain<'_> {
     /// Adds what the members have found that an approval would not remove.
     fn blockers_after_approval(&mut self, rollout: &Rollout, depth: u32) {
         for on in fetched::known_blockers(self.state, &self.state.groups[&rollout.group], &rollout.target) {
-            let (text, by) = (format!("after the approval, it waits on {on}"), released_by(self.state, &on, rollout));
+            let text = format!("after the approval, it waits on {on}");
+            let by = released_by(self.state, &on, rollout);
             self.link(depth, format!("rollout {}", rollout.id), on.name(), text, rollout.progress_at, by);
         }
     }
@@ -246,7 +248,9 @@ impl Chain<'_> {
         let lacking = rollout.copies.without_way_back.keys().filter(|_| !rollout.accepts_no_way_back).take(MAX_STEPS);
         for node in lacking.map(|id| &self.state.nodes[id]) {
             let text = format!("it could not be rolled back: {}", node.services[&rollout.group].fetched.no_way_back);
-            let by = "restore what it names, or see \"The way back\" in the manual; then stop this rollout and start it again".to_owned();
+            let by = "restore what it names, or see \"The way back\" in the manual; \
+                      then stop this rollout and start it again"
+                .to_owned();
             self.link(depth, format!("node {}", node.name), "no_way_back", text, rollout.progress_at, by);
         }
     }

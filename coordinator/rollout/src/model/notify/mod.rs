@@ -146,7 +146,8 @@ impl Receiver {
         self.queue.remove(&id);
         self.missed.push((id, queued));
         self.missed.drain(..self.missed.len().saturating_sub(MAX_MISSED_NAMED));
-        (self.missed_count, self.missed_at) = (self.missed_count + 1, Some(now));
+        self.missed_count += 1;
+        self.missed_at = Some(now);
     }
 }
 

@@ -87,7 +87,10 @@ impl Lanes {
         };
         let woken: Vec<Lane> = match sets {
             Some(sets) if sets.as_slice().len() > self.blocked.len() => {
-                let waits = |lane: &&Lane| matches!(lane, Lane::Set(set, _) if set.as_ref().is_none_or(|set| sets.contains(set)));
+                let waits = |lane: &&Lane| match lane {
+                    Lane::Set(set, _) => set.as_ref().is_none_or(|set| sets.contains(set)),
+                    Lane::Unchecked | Lane::Node(_) => false,
+                };
                 self.blocked.keys().filter(waits).cloned().collect()
             }
             _ => {

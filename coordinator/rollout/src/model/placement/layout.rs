@@ -71,7 +71,8 @@ fn recount(count: &mut u32, counted_before: bool, counts_now: bool) {
 impl Usage {
     /// Replaces a member's share.
     fn change(&mut self, id: NodeId, before: Option<Share>, now: Option<Share>) {
-        let (before, now) = (before.unwrap_or_default(), now.unwrap_or_default());
+        let before = before.unwrap_or_default();
+        let now = now.unwrap_or_default();
         recount(&mut self.discounted, before.is_discounted, now.is_discounted);
         recount(&mut self.guarded, before.is_guarded, now.is_guarded);
         recount(&mut self.open, before.is_open, now.is_open);

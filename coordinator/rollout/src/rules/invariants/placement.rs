@@ -22,7 +22,8 @@ pub(super) fn check_layout(state: &State, group: &Group, found: &mut Findings) {
 
 /// Compares the head of the lanes with the result of a scan.
 pub(super) fn check_lanes(state: &State, rollout: &Rollout, found: &mut Findings) {
-    let (id, lanes) = (rollout.id, &rollout.lanes);
+    let id = rollout.id;
+    let lanes = &rollout.lanes;
     if !rollout.is_active() || !state.groups.get(&rollout.group).is_some_and(|group| group.policy.limits_sets()) {
         return found.require("I-19", *lanes == Lanes::default(), || format!("{id} has lanes that it does not need"));
     }
@@ -31,6 +32,7 @@ pub(super) fn check_lanes(state: &State, rollout: &Rollout, found: &mut Findings
         format!("the lanes of {id} differ from its queue")
     });
     let is_free = |node: &&NodeId| Candidate::new(state, rollout, **node).is_none_or(|it| obstacle(&it).is_none());
-    let (head, first_free) = (lanes.head().map(|(_, node)| node), rollout.queue.values().find(is_free));
+    let head = lanes.head().map(|(_, node)| node);
+    let first_free = rollout.queue.values().find(is_free);
     found.require("I-19", head == first_free, || format!("{id} has {head:?} in turn instead of {first_free:?}"));
 }

@@ -1,5 +1,6 @@
 //! The answer to a command that had no effect.
 
+mod about;
 mod maintenance;
 
 pub use maintenance::MaintenanceRejection;
@@ -67,7 +68,8 @@ pub enum Rejection {
     },
     /// Nodes still declare the group.
     #[error(
-        "group {group} still has {count} members; empty `nodes` and `labels` in its [members], take it out of their agents' configuration, or remove the nodes"
+        "group {group} still has {count} members; empty `nodes` and `labels` in its [members], \
+         take it out of their agents' configuration, or remove the nodes"
     )]
     GroupHasMembers {
         /// The group.
@@ -147,7 +149,8 @@ pub enum Rejection {
     },
     /// The group has no earlier target.
     #[error(
-        "group {group} has no earlier release on record: {problem}; `rollcall rollout history {group}` shows what there is"
+        "group {group} has no earlier release on record: {problem}; \
+         `rollcall rollout history {group}` shows what there is"
     )]
     NothingToUndo {
         /// The group.
@@ -157,7 +160,8 @@ pub enum Rejection {
     },
     /// The release forbids a rollback.
     #[error(
-        "nodes that run {release} can't go back (`rollback = false` in its rollcall.toml); `rollcall rollout stop {rollout}`, or go on to a good release"
+        "nodes that run {release} can't go back (`rollback = false` in its rollcall.toml); \
+         `rollcall rollout stop {rollout}`, or go on to a good release"
     )]
     RollbackForbidden {
         /// The release.
@@ -167,7 +171,8 @@ pub enum Rejection {
     },
     /// The operator who started a rollout can't approve it.
     #[error(
-        "{rollout} was started by {actor}, so somebody else must approve it; `--actor` or your certificate identifies you"
+        "{rollout} was started by {actor}, so somebody else must approve it; \
+         `--actor` or your certificate identifies you"
     )]
     ApprovalBySamePerson {
         /// The rollout.
@@ -205,7 +210,8 @@ pub enum Rejection {
     AlreadySo(Reason),
     /// The active rollout already has this target.
     #[error(
-        "{group} is already going to {target} in {rollout} ({status}); see `rollcall rollout status {rollout}`, and `resume` or `retry` where it is paused"
+        "{group} is already going to {target} in {rollout} ({status}); see `rollcall rollout status {rollout}`, \
+         and `resume` or `retry` where it is paused"
     )]
     AlreadyGoingThere {
         /// The group.
@@ -266,7 +272,8 @@ pub enum Rejection {
     NodePresent(NodeName),
     /// The node may be down in the middle of its step.
     #[error(
-        "node {node} holds the token with fence {fence} past its commit point; it may return and continue its step. Use `--force` if it is permanently lost"
+        "node {node} holds the token with fence {fence} past its commit point; it may return and continue its step. \
+         Use `--force` if it is permanently lost"
     )]
     TokenPastCommitPoint {
         /// The node.
@@ -279,7 +286,8 @@ pub enum Rejection {
     NoToken(NodeName),
     /// Revoking a token needs `--force`.
     #[error(
-        "node {node} is {phase} under fence {fence}: once its token is revoked, another node may go down while this node's state is unknown. Check it, then use `--force`"
+        "node {node} is {phase} under fence {fence}: once its token is revoked, \
+         another node may go down while this node's state is unknown. Check it, then use `--force`"
     )]
     RevokeNeedsForce {
         /// The node.
@@ -291,7 +299,8 @@ pub enum Rejection {
     },
     /// The step can't be skipped in this phase.
     #[error(
-        "the step of node {node} is {phase}: it can be skipped before it begins, once it has failed, or when its node is away"
+        "the step of node {node} is {phase}: it can be skipped before it begins, once it has failed, \
+         or when its node is away"
     )]
     StepNotSkippable {
         /// The node.
@@ -304,7 +313,9 @@ pub enum Rejection {
     NotGrantable(WaitingOn),
     /// The same identity is in use elsewhere.
     #[error(
-        "identity {node} is in use: {name} at {address} has it, and {other_name} at {other_address} came with a copy of it. Empty the copy's data folder so that it becomes a node of its own"
+        "identity {node} is in use: {name} at {address} has it, \
+         and {other_name} at {other_address} came with a copy of it. \
+         Empty the copy's data folder so that it becomes a node of its own"
     )]
     IdentityInUse {
         /// The identity.
@@ -320,7 +331,8 @@ pub enum Rejection {
     },
     /// Another node has the name.
     #[error(
-        "the name {name} belongs to node {node}, and this is node {claimant}; choose another name, or `rollcall node replace {name} {claimant}` if this machine replaces a permanently lost one"
+        "the name {name} belongs to node {node}, and this is node {claimant}; choose another name, \
+         or `rollcall node replace {name} {claimant}` if this machine replaces a permanently lost one"
     )]
     NameTaken {
         /// The name.
@@ -332,7 +344,8 @@ pub enum Rejection {
     },
     /// The group has no such configuration, or doesn't keep it any more.
     #[error(
-        "{group} has no configuration {config}, or doesn't keep it any more; name the release without it for the present one, or declare it again: `rollcall group apply`"
+        "{group} has no configuration {config}, or doesn't keep it any more; \
+         name the release without it for the present one, or declare it again: `rollcall group apply`"
     )]
     UnknownConfig {
         /// The group.
@@ -416,7 +429,8 @@ pub enum Rejection {
     },
     /// The table of request outcomes is full. Since feature level 3.
     #[error(
-        "the cluster is busy: too many writes with a request id arrived in the last ten minutes. This one was not applied; try again in {retry_after}"
+        "the cluster is busy: too many writes with a request id arrived in the last ten minutes. \
+         This one was not applied; try again in {retry_after}"
     )]
     Busy {
         /// The time until the next outcome expires.
@@ -424,7 +438,8 @@ pub enum Rejection {
     },
     /// The request's id is so old that its first outcome may have expired. Since feature level 3.
     #[error(
-        "request id {id} is too old: it was made more than ten minutes before {now}, the leader's time. Check whether the first attempt took effect, then use a new id. If the id is new, correct the client's clock",
+        "request id {id} is too old: it was made more than ten minutes before {now}, the leader's time. \
+         Check whether the first attempt took effect, then use a new id. If the id is new, correct the client's clock",
         now = in_words(*.leader_time)
     )]
     RequestTooOld {
@@ -448,35 +463,4 @@ pub enum Rejection {
     /// A change of the receivers is refused. Since feature level 6.
     #[error(transparent)]
     Notify(#[from] NotifyRejection),
-}
-
-impl Rejection {
-    pub(crate) fn reason_mut(&mut self) -> Option<&mut Reason> {
-        match self {
-            Self::AlreadySo(reason)
-            | Self::InvalidGroup { problem: reason, .. }
-            | Self::Quarantined { reason, .. }
-            | Self::InventoryMismatch { problem: reason, .. }
-            | Self::NothingToUndo { problem: reason, .. }
-            | Self::InvalidTime { problem: reason, .. }
-            | Self::NotInThisState { instead: reason, .. }
-            | Self::CauseHolds { instead: reason, .. }
-            | Self::Access(AccessRejection::InvalidArgument { problem: reason, .. }) => Some(reason),
-            _ => None,
-        }
-    }
-
-    /// The name of the reason, in snake_case: the contract of the API.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::NotGrantable(waiting_on) => waiting_on.name(),
-            Self::Access(rejection) => rejection.into(),
-            Self::Maintenance(rejection) => rejection.into(),
-            Self::Store(rejection) => rejection.into(),
-            Self::Assignment(rejection) => rejection.into(),
-            Self::Notify(rejection) => rejection.into(),
-            other => other.into(),
-        }
-    }
 }
