@@ -1,4 +1,6 @@
-//! Source tree rules that the compiler does not check: allowed dependencies, purity, file length and forbidden text.
+//! Source tree rules that the compiler does not check: allowed dependencies, purity, floors, file length and forbidden text.
+
+mod floors;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -230,14 +232,10 @@ fn wrapped_crates_are_named_in_one_place() {
 }
 
 #[test]
-fn apply_never_asks_the_planner() {
-    let files: Vec<PathBuf> =
-        source_files(&["rs"]).into_iter().filter(|file| file.starts_with("coordinator/rollout/src/apply")).collect();
-    assert!(!files.is_empty(), "where has apply gone?");
-    for file in files {
-        let asks = |after: &str| !after.starts_with(|next: char| next.is_alphanumeric() || next == '_');
-        assert!(!text_of(&file).split("crate::plan").skip(1).any(asks), "{} asks the planner", file.display());
-    }
+fn state_machine_imports_only_go_down() {
+    let sources = floors::read_sources(&root().join("coordinator/rollout/src"));
+    let violations = floors::violations(&sources);
+    assert!(violations.is_empty(), "ARCHITECTURE.md explains the floors:\n{}", violations.join("\n"));
 }
 
 #[test]
