@@ -129,7 +129,7 @@ pub struct Run {
     #[arg(long, value_enum, value_name = "FAULT")]
     pub plant: Option<Plant>,
 
-    /// Plant a fault in each peer, by its name (rollout/src/planted.rs)
+    /// Plant a fault in each peer, by its name (rollout/src/model/testing/planted.rs)
     #[arg(long, value_name = "FAULT")]
     pub plant_in_peers: Option<String>,
 
