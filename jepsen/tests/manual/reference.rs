@@ -102,7 +102,7 @@ fn metric_tables_list_every_metric() {
 
 #[test]
 fn doctor_tables_list_every_check() {
-    let source = sources("coordinator", "src/doctor");
+    let source = sources("coordinator", "/doctor/");
     let lists = source.split("const CHECKS: [").skip(1).map(|rest| rest.split_once("];").unwrap().0);
     let entries = lists.flat_map(|list| list.lines().skip(1));
     let names = entries.filter_map(|entry| entry.split(|c| !is_name_character(c)).find(|word| !word.is_empty()));
