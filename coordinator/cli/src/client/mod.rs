@@ -3,20 +3,22 @@
 //! An unanswered call is retried at the next peer with the same request id, for which the cluster returns the first
 //! outcome. Refusals are not retried.
 
+mod attempt;
+mod attempts;
 mod peer;
 mod renewal;
 mod request;
+mod retries;
 mod services;
 mod status;
 mod transport;
 mod write;
 
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rollcall_ident::Endpoint;
 use rollcall_proto::v1;
-use rollcall_tls::TrustError;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 use tracing::debug;
@@ -32,18 +34,13 @@ use crate::args::ReadArgs;
 use crate::config::Config;
 use crate::contexts::Context;
 use crate::failure::Failure;
+use attempt::Attempt;
+use attempts::Attempts;
 use peer::Peer;
 use request::ApiRequest;
-use status::{AttemptError, AttemptResult, COMPACTED, classify};
+use retries::{LONGEST_BACKOFF, Retries};
+use status::{AttemptError, COMPACTED, Setback, classify};
 
-/// BOUND: the wait for a silent peer before the next one is tried.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
-/// With less time left than this, the deadline counts as reached.
-const DEADLINE_TOLERANCE: Duration = Duration::from_millis(20);
-const FIRST_BACKOFF: Duration = Duration::from_millis(50);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(1);
-/// BOUND: how often a call gets its whole timeout again, because a transfer broke off after it had run for a while.
-const MAX_BROKEN_TRANSFERS: usize = 4;
 /// The delay before a broken stream is reopened.
 pub const RECONNECT_AFTER: Duration = Duration::from_millis(250);
 
@@ -61,15 +58,6 @@ pub struct Client {
     has_request_id: bool,
     /// The peer that answered last. It is tried first.
     preferred: Mutex<usize>,
-}
-
-/// A call's deadline and its last error at each peer.
-struct Attempts {
-    deadline: Instant,
-    last: Vec<Option<AttemptError>>,
-    /// Whether an unanswered attempt may have taken effect.
-    may_have_applied: bool,
-    broken_transfer_count: usize,
 }
 
 impl Client {
@@ -128,55 +116,26 @@ impl Client {
     }
 
     /// Sends a request until a peer answers it. `request` is the same at each try, so a write must carry a request id.
+    ///
+    /// Each call site compiles its own copy of this function, so all decisions are in [`Retries`].
     pub async fn call<Req, Res>(
         &self,
         mut request: Req,
         send: impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
     ) -> Result<Res, Failure>
     where
-        Req: ApiRequest,
+        Req: ApiRequest + Clone,
     {
-        let mut attempts = self.attempts();
-        let mut may_renew_id = !self.has_request_id;
-        let mut backoff = FIRST_BACKOFF;
+        let mut retries = Retries::new(self);
         loop {
-            let first = self.preferred();
-            for index in (0..self.peers.len()).map(|offset| (first + offset) % self.peers.len()) {
-                let started_at = Instant::now();
-                match self.attempt(index, &attempts, request.clone(), &send).await {
-                    AttemptResult::Final(answer) => {
-                        self.prefer(index);
-                        return answer;
-                    }
-                    // This machine's clock is behind. A new id is safe only if no earlier attempt can have been applied.
-                    AttemptResult::IdTooOld(leader_time, refusal) => match request.request_id() {
-                        Some(id) if may_renew_id && !attempts.may_have_applied => {
-                            *id = write::new_request_id(leader_time);
-                            may_renew_id = false;
-                        }
-                        _ => return Err(refusal),
-                    },
-                    AttemptResult::Retry(error) => {
-                        debug!(peer = %self.peers[index].address, ?error, "no answer");
-                        let was_sending = request.is_transfer() && started_at.elapsed() > LONGEST_BACKOFF;
-                        if was_sending && !matches!(error, AttemptError::Unreachable(_)) {
-                            attempts.restart_after_transfer(self.timeout);
-                        }
-                        attempts.note(index, error);
-                    }
+            let attempt = retries.connect(&mut request).await?;
+            match attempt.send(request.clone(), &send).await {
+                Ok(response) => {
+                    retries.prefer_this_peer();
+                    return Ok(response);
                 }
-                if attempts.remaining().is_zero() {
-                    return Err(self.give_up(&attempts, request.request_id().map(|id| id.as_str())));
-                }
+                Err(setback) => retries.go_on_after(setback, &mut request).await?,
             }
-            if attempts.last.iter().all(|error| error.as_ref().is_some_and(|error| self.is_final(error))) {
-                return Err(self.give_up(&attempts, request.request_id().map(|id| id.as_str())));
-            }
-            if let Some(refusal) = attempts.all_blank() {
-                return Err(refusal);
-            }
-            tokio::time::sleep(backoff.min(attempts.remaining())).await;
-            backoff = (backoff * 2).min(LONGEST_BACKOFF);
         }
     }
 
@@ -188,20 +147,26 @@ impl Client {
         send: impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
     ) -> Result<Res, Failure>
     where
-        Req: ApiRequest,
+        Req: ApiRequest + Clone,
     {
-        let mut attempts = self.attempts();
+        let mut attempts = Attempts::new(self);
         loop {
-            let error = match self.attempt(0, &attempts, request.clone(), &send).await {
-                AttemptResult::Final(answer) => return answer,
-                // No other peer is tried, so this refusal is final.
-                AttemptResult::Retry(AttemptError::Blank(refusal)) | AttemptResult::IdTooOld(_, refusal) => {
-                    return Err(refusal);
-                }
-                AttemptResult::Retry(error) => error,
+            let answer = match Attempt::connect(self, 0, attempts.remaining(), &request).await {
+                Ok(attempt) => attempt.send(request.clone(), &send).await,
+                Err(setback) => Err(setback),
+            };
+            let error = match answer {
+                Ok(response) => return Ok(response),
+                // No other peer is tried, so each refusal is final.
+                Err(
+                    Setback::Final(refusal)
+                    | Setback::Retry(AttemptError::Blank(refusal))
+                    | Setback::IdTooOld(_, refusal),
+                ) => return Err(refusal),
+                Err(Setback::Retry(error)) => error,
             };
             let is_certainly_unsent = matches!(error, AttemptError::Unreachable(_) | AttemptError::ConnectFailed(_));
-            if is_certainly_unsent && attempts.last[0].is_none() {
+            if is_certainly_unsent && !attempts.has_tried(0) {
                 crate::output::print_note(&format!(
                     "{}: {error}; waiting for the peer to start",
                     self.label(&self.peers[0].address)
@@ -209,7 +174,7 @@ impl Client {
             }
             attempts.note(0, error);
             if !is_certainly_unsent || attempts.remaining().is_zero() {
-                return Err(self.give_up(&attempts, None));
+                return Err(attempts.give_up(self, None));
             }
             tokio::time::sleep(LONGEST_BACKOFF.min(attempts.remaining())).await;
         }
@@ -220,134 +185,12 @@ impl Client {
         self.prefer((self.preferred() + 1) % self.peers.len());
     }
 
-    async fn attempt<Req, Res>(
-        &self,
-        index: usize,
-        attempts: &Attempts,
-        request: Req,
-        send: &impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
-    ) -> AttemptResult<Res>
-    where
-        Req: ApiRequest,
-    {
-        let peer = &self.peers[index];
-        let has_another = self.peers.len() > 1 && !request.is_slow();
-        let limit = if has_another { ATTEMPT_TIMEOUT } else { self.timeout };
-        let limit = limit.min(attempts.remaining());
-        let channel = match peer.connect(&self.transport, limit).await {
-            Ok(channel) => channel,
-            Err(AttemptError::Fatal(failure)) => return AttemptResult::Final(Err(failure)),
-            Err(error) => return AttemptResult::Retry(error),
-        };
-        let limit = if request.is_transfer() { Duration::MAX } else { limit };
-        let mut request = Request::new(request);
-        if limit < Duration::MAX {
-            request.set_timeout(limit);
-        }
-        if let Transport::Key(_, Some(bearer)) = &self.transport {
-            request.metadata_mut().insert("authorization", bearer.clone());
-        }
-        match tokio::time::timeout(limit, send(channel, request)).await {
-            Ok(Ok(response)) => AttemptResult::Final(Ok(response.into_inner())),
-            Ok(Err(status)) => classify(status),
-            Err(_) => AttemptResult::Retry(AttemptError::Silent),
-        }
-    }
-
-    /// Whether another attempt at the same endpoint is pointless.
-    fn is_final(&self, error: &AttemptError) -> bool {
-        matches!(error, AttemptError::NotGrpc | AttemptError::Untrusted(_))
-            || (matches!(error, AttemptError::ConnectFailed(_)) && !self.wait_for_peers)
-    }
-
-    fn attempts(&self) -> Attempts {
-        let last = self.peers.iter().map(|_| None).collect();
-        Attempts { deadline: Instant::now() + self.timeout, last, may_have_applied: false, broken_transfer_count: 0 }
-    }
-
-    fn give_up(&self, attempts: &Attempts, request_id: Option<&str>) -> Failure {
-        let mut text = "no peer answered".to_owned();
-        if attempts.remaining() < DEADLINE_TOLERANCE {
-            text.push_str(&format!(" within {}", crate::output::duration(self.timeout)));
-        }
-        for (peer, error) in self.peers.iter().zip(&attempts.last) {
-            if let Some(error) = error {
-                text.push_str(&format!("\n  {}: {error}", self.label(&peer.address)));
-            }
-        }
-        if let Some(id) = request_id.filter(|_| attempts.may_have_applied) {
-            text.push_str(&format!(
-                "\n  it may have been done: for ten minutes, the same command with --request-id {id} tells you the outcome"
-            ));
-        }
-        let has = |is: fn(&AttemptError) -> bool| attempts.last.iter().flatten().any(is);
-        if has(|error| {
-            matches!(error, AttemptError::Silent | AttemptError::OutcomeUnknown(_) | AttemptError::Unavailable(_))
-        }) {
-            return Failure::TimedOut(text);
-        }
-        if has(|error| matches!(error, AttemptError::Untrusted(_)))
-            && !has(|error| matches!(error, AttemptError::NoLeader(_)))
-        {
-            if let Transport::Context(Context { name, .. }) = &self.transport
-                && !has(|error| matches!(error, AttemptError::Untrusted(TrustError::Clock { .. })))
-            {
-                text.push_str(&format!(
-                    "\n  if the cluster of context {name} is gone, run `rollcall context remove {name}`"
-                ));
-            }
-            return Failure::Failed(text.replacen("no peer", "no trusted peer", 1));
-        }
-        text.push_str(if has(|error| matches!(error, AttemptError::NoLeader(_))) {
-            "\n  a majority of the peers must run and see each other: `rollcall cluster status --stale` shows which do"
-        } else if matches!(self.transport, Transport::Local(_)) {
-            "\n  run this on the machine of a running peer; --local=DATA_DIR names its data folder"
-        } else {
-            "\n  check --endpoints or ROLLCALL_ENDPOINTS; --wait-for-peers waits for peers that are starting"
-        });
-        Failure::Unreachable(text)
-    }
-
     fn preferred(&self) -> usize {
         *self.preferred.lock().expect("no holder of this lock panics")
     }
 
     fn prefer(&self, index: usize) {
         *self.preferred.lock().expect("no holder of this lock panics") = index;
-    }
-}
-
-impl Attempts {
-    /// Records why a peer did not answer. If the deadline cut the attempt short, the peer's earlier error is kept.
-    fn note(&mut self, index: usize, error: AttemptError) {
-        self.may_have_applied |= matches!(error, AttemptError::Silent | AttemptError::OutcomeUnknown(_));
-        let is_cut_short = matches!(error, AttemptError::Silent) && self.remaining() < DEADLINE_TOLERANCE;
-        if self.last[index].is_none() || !is_cut_short {
-            self.last[index] = Some(error);
-        }
-    }
-
-    fn restart_after_transfer(&mut self, timeout: Duration) {
-        if self.broken_transfer_count < MAX_BROKEN_TRANSFERS {
-            self.broken_transfer_count += 1;
-            self.deadline = Instant::now() + timeout;
-        }
-    }
-
-    /// Returns the refusal if every peer has said that it has no cluster.
-    fn all_blank(&mut self) -> Option<Failure> {
-        let is_blank = |error: &Option<AttemptError>| matches!(error, Some(AttemptError::Blank(_)));
-        if !self.last.iter().all(is_blank) {
-            return None;
-        }
-        self.last.drain(..).flatten().find_map(|error| match error {
-            AttemptError::Blank(refusal) => Some(refusal),
-            _ => None,
-        })
-    }
-
-    fn remaining(&self) -> Duration {
-        self.deadline.saturating_duration_since(Instant::now())
     }
 }
 
@@ -364,10 +207,11 @@ pub fn is_compacted(failure: &Failure) -> bool {
 
 /// Classifies a stream error. A refusal is final; `Ok` means that another peer should be tried.
 pub fn refusal_of_stream(status: Status) -> Result<(), Failure> {
-    match classify::<()>(status) {
-        AttemptResult::Final(answer) => answer,
-        AttemptResult::Retry(AttemptError::Blank(refusal)) | AttemptResult::IdTooOld(_, refusal) => Err(refusal),
-        AttemptResult::Retry(error) => {
+    match classify(status) {
+        Setback::Final(refusal) | Setback::Retry(AttemptError::Blank(refusal)) | Setback::IdTooOld(_, refusal) => {
+            Err(refusal)
+        }
+        Setback::Retry(error) => {
             debug!(?error, "a stream broke");
             Ok(())
         }

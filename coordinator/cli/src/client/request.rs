@@ -3,7 +3,7 @@
 use rollcall_proto::v1;
 
 /// A request of the API.
-pub trait ApiRequest: Clone {
+pub trait ApiRequest: Send + Sync {
     /// Returns the id of a write that the cluster deduplicates.
     fn request_id(&mut self) -> Option<&mut String> {
         None

@@ -13,10 +13,10 @@ use crate::failure::Failure;
 /// The refusal reason for revisions that a peer no longer keeps.
 pub const COMPACTED: &str = "compacted";
 
-/// The result of one attempt at one peer.
-pub enum AttemptResult<T> {
-    /// The cluster's response or refusal.
-    Final(Result<T, Failure>),
+/// Why an attempt at one peer has no response.
+pub enum Setback {
+    /// The cluster's refusal, or another failure that no retry can change.
+    Final(Failure),
     /// Another peer, or the same one later, may answer.
     Retry(AttemptError),
     /// The request id is too old by the leader's clock, which shows this time. The call had no effect.
@@ -66,37 +66,35 @@ impl fmt::Display for AttemptError {
 }
 
 /// Classifies the status of a failed call.
-pub fn classify<T>(status: Status) -> AttemptResult<T> {
+pub fn classify(status: Status) -> Setback {
     if let Some(error) = TrustError::find(&status) {
-        return AttemptResult::Retry(AttemptError::Untrusted(error.clone()));
+        return Setback::Retry(AttemptError::Untrusted(error.clone()));
     }
     // Either side may report the deadline.
     if matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled) {
-        return AttemptResult::Retry(AttemptError::Silent);
+        return Setback::Retry(AttemptError::Silent);
     }
     // tonic reports a plain HTTP/2 answer and an HTTP/1 answer only by these texts.
     if status.message().ends_with("HTTP status code 404") || root_cause(&status).contains("frame with invalid size") {
-        return AttemptResult::Retry(AttemptError::NotGrpc);
+        return Setback::Retry(AttemptError::NotGrpc);
     }
     // Only a status that was created locally, from a connection error, has a source.
     if status.source().is_some() {
-        return AttemptResult::Retry(AttemptError::OutcomeUnknown(root_cause(&status)));
+        return Setback::Retry(AttemptError::OutcomeUnknown(root_cause(&status)));
     }
     let reason = status.get_details_error_info().map(|info| info.reason).unwrap_or_default();
     match (status.code(), snake_case(&reason).as_str()) {
-        (_, "unknown") => AttemptResult::Retry(AttemptError::OutcomeUnknown(message_of(&status))),
+        (_, "unknown") => Setback::Retry(AttemptError::OutcomeUnknown(message_of(&status))),
         (_, "not_proposed" | "no_leader" | "not_confirmed") | (Code::Unavailable, "") => {
-            AttemptResult::Retry(AttemptError::NoLeader(message_of(&status)))
+            Setback::Retry(AttemptError::NoLeader(message_of(&status)))
         }
-        (Code::Unavailable, _) => AttemptResult::Retry(AttemptError::Unavailable(message_of(&status))),
-        (code, "not_initialized") => {
-            AttemptResult::Retry(AttemptError::Blank(refusal(code, reason, message_of(&status))))
-        }
+        (Code::Unavailable, _) => Setback::Retry(AttemptError::Unavailable(message_of(&status))),
+        (code, "not_initialized") => Setback::Retry(AttemptError::Blank(refusal(code, reason, message_of(&status)))),
         (code, "request_too_old") if let Some(now) = leader_time(&status) => {
-            AttemptResult::IdTooOld(now, refusal(code, reason, message_of(&status)))
+            Setback::IdTooOld(now, refusal(code, reason, message_of(&status)))
         }
-        (_, COMPACTED) => AttemptResult::Final(Err(compacted(&status, reason))),
-        (code, _) => AttemptResult::Final(Err(refusal(code, reason, message_of(&status)))),
+        (_, COMPACTED) => Setback::Final(compacted(&status, reason)),
+        (code, _) => Setback::Final(refusal(code, reason, message_of(&status))),
     }
 }
 
@@ -176,8 +174,7 @@ mod tests {
 
     #[test]
     fn refusals_are_answers() {
-        let AttemptResult::Final(Err(failure)) = classify::<()>(status(Code::FailedPrecondition, "BudgetExhausted"))
-        else {
+        let Setback::Final(failure) = classify(status(Code::FailedPrecondition, "BudgetExhausted")) else {
             panic!("expected an answer");
         };
         assert_eq!(failure.to_string(), "refused: BudgetExhausted: why");
@@ -186,15 +183,12 @@ mod tests {
 
     #[test]
     fn unavailable_is_tried_elsewhere() {
-        assert!(matches!(classify::<()>(Status::unavailable("x")), AttemptResult::Retry(AttemptError::NoLeader(_))));
+        assert!(matches!(classify(Status::unavailable("x")), Setback::Retry(AttemptError::NoLeader(_))));
         assert!(matches!(
-            classify::<()>(status(Code::Unavailable, "NotProposed")),
-            AttemptResult::Retry(AttemptError::NoLeader(_))
+            classify(status(Code::Unavailable, "NotProposed")),
+            Setback::Retry(AttemptError::NoLeader(_))
         ));
-        assert!(matches!(
-            classify::<()>(status(Code::Unknown, "unknown")),
-            AttemptResult::Retry(AttemptError::OutcomeUnknown(_))
-        ));
+        assert!(matches!(classify(status(Code::Unknown, "unknown")), Setback::Retry(AttemptError::OutcomeUnknown(_))));
     }
 
     #[test]

@@ -1,0 +1,64 @@
+//! One attempt of a call, at one peer.
+
+use std::time::Duration;
+
+use tonic::metadata::MetadataMap;
+use tonic::transport::Channel;
+use tonic::{Extensions, Request, Response, Status};
+
+use super::request::ApiRequest;
+use super::status::{AttemptError, Setback, classify};
+use super::{Client, Transport};
+
+/// BOUND: the wait for a silent peer before the next one is tried.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A connection on which one request may be sent.
+pub struct Attempt {
+    channel: Channel,
+    /// The request's timeout and bearer key.
+    metadata: MetadataMap,
+    time_limit: Duration,
+}
+
+impl Attempt {
+    /// Connects to the client's peer at `index`.
+    pub async fn connect(
+        client: &Client,
+        index: usize,
+        remaining: Duration,
+        request: &dyn ApiRequest,
+    ) -> Result<Self, Setback> {
+        let has_another = client.peers.len() > 1 && !request.is_slow();
+        let time_limit = if has_another { ATTEMPT_TIMEOUT } else { client.timeout }.min(remaining);
+        let channel = match client.peers[index].connect(&client.transport, time_limit).await {
+            Ok(channel) => channel,
+            Err(AttemptError::Fatal(failure)) => return Err(Setback::Final(failure)),
+            Err(error) => return Err(Setback::Retry(error)),
+        };
+        let time_limit = if request.is_transfer() { Duration::MAX } else { time_limit };
+        let mut headers = Request::new(());
+        if time_limit < Duration::MAX {
+            headers.set_timeout(time_limit);
+        }
+        if let Transport::Key(_, Some(bearer)) = &client.transport {
+            headers.metadata_mut().insert("authorization", bearer.clone());
+        }
+        let (metadata, ..) = headers.into_parts();
+        Ok(Self { channel, metadata, time_limit })
+    }
+
+    /// Sends the request and waits for its response.
+    pub async fn send<Req, Res>(
+        self,
+        message: Req,
+        send: &impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
+    ) -> Result<Res, Setback> {
+        let request = Request::from_parts(self.metadata, Extensions::new(), message);
+        match tokio::time::timeout(self.time_limit, send(self.channel, request)).await {
+            Ok(Ok(response)) => Ok(response.into_inner()),
+            Ok(Err(status)) => Err(classify(status)),
+            Err(_) => Err(Setback::Retry(AttemptError::Silent)),
+        }
+    }
+}
