@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::support::writer::{Writers, assert_none_failed_or_lost};
-use crate::support::{PeerMachine, Peers, done, eventually, get, metric, rollcall};
+use crate::support::{PeerMachine, Peers, done, eventually, get, metric, rollcall, stderr};
 
 const SLOW: &str = "250 1000";
 const STALLED: &str = "-1 -1";
@@ -99,7 +99,13 @@ fn peer_rejoins_after_its_disk_stalled_during_a_vote() {
 
     set_disk(&peers.machines[stalled], STALLED);
     let successor = peers.peer_at(&peers.machines[other].grpc);
-    done(&rollcall(&peers.programs, &peers.machines[leader].grpc, &["cluster", "transfer-leader", &successor]));
+    // On a busy machine the successor can miss heartbeats, and the leader then refuses without starting a vote.
+    let transfer = eventually("the leader hears its successor", || {
+        let output =
+            rollcall(&peers.programs, &peers.machines[leader].grpc, &["cluster", "transfer-leader", &successor]);
+        (!stderr(&output).contains("has not answered the leader lately")).then_some(output)
+    });
+    done(&transfer);
     // The length of the fault.
     std::thread::sleep(Duration::from_secs(12));
     set_disk(&peers.machines[stalled], FAST);

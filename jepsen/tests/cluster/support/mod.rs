@@ -20,6 +20,9 @@ use serde_json::Value;
 
 /// BOUND: any wait, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
+const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
+/// BOUND: a state that lasts for a second, such as a short soak, is still seen.
+const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 
 /// One machine that hosts a peer: its disk, and its process while it runs.
 pub struct PeerMachine {
@@ -317,14 +320,15 @@ pub fn metric(machine: &PeerMachine, name: &str) -> u64 {
     value.unwrap_or_else(|| panic!("no {name} in {page}")).parse().unwrap()
 }
 
-/// Polls until `look` returns a value.
+/// Polls until `look` returns a value. Most looks start the CLI, so the pause grows with the length of the wait.
 pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let began_at = Instant::now();
     loop {
         if let Some(seen) = look() {
             return seen;
         }
-        assert!(Instant::now() < deadline, "not within {PATIENCE:?}: {what}");
-        std::thread::sleep(Duration::from_millis(20));
+        let waited = began_at.elapsed();
+        assert!(waited < PATIENCE, "not within {PATIENCE:?}: {what}");
+        std::thread::sleep((waited / 4).clamp(SHORTEST_PAUSE, LONGEST_PAUSE));
     }
 }

@@ -1,7 +1,9 @@
 //! A scripted coordinator. It pushes orders, records and acknowledges reports, and can drive a step.
 
+use std::io::ErrorKind;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use rollcall_proto::v1::agent_message::Kind as FromAgent;
 use rollcall_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
@@ -14,6 +16,7 @@ use rollcall_proto::v1::{
 };
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
+use tokio::time::sleep;
 use tokio_stream::Stream;
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::{Request, Response, Status, Streaming};
@@ -202,8 +205,18 @@ impl Coordinator {
     }
 
     /// Restarts at the same address.
+    ///
+    /// A process that another test is starting holds a copy of the old listener until its `exec`, so this waits for the port.
     pub async fn restart(&self) {
-        self.serve(TcpListener::bind(&self.address).await.unwrap());
+        let binding = async {
+            loop {
+                match TcpListener::bind(&self.address).await {
+                    Err(error) if error.kind() == ErrorKind::AddrInUse => sleep(Duration::from_millis(5)).await,
+                    bound => return bound.unwrap(),
+                }
+            }
+        };
+        self.serve(within("the port is free", binding).await);
     }
 
     pub fn address(&self) -> String {
