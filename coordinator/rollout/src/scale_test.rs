@@ -1,7 +1,7 @@
 //! Checks that the cost per member does not grow with the size of a group.
 //!
 //! Each scenario runs at two sizes and counts map reads and allocations for each stage, so the result does not depend on timing.
-//! With `ROLLCALL_FULL=1` the sizes are 10,000 and 20,000 members; `--nocapture` prints the costs.
+//! `--nocapture` prints the costs.
 
 use std::cell::Cell;
 
@@ -240,10 +240,21 @@ impl Fleet {
     }
 }
 
+/// The numbers of members to compare.
+fn sizes() -> [u128; 2] {
+    let is_set = |variable| std::env::var_os(variable).is_some_and(|value| value == "1");
+    if is_set("ROLLCALL_FULL") {
+        [10_000, 20_000]
+    } else if is_set("ROLLCALL_SAMPLE") {
+        [60, 180]
+    } else {
+        [200, 600]
+    }
+}
+
 /// Fails if a stage costs a third more per member in the larger group. That margin allows for deeper trees.
 fn assert_flat(policy: PolicyPatch, scenario: impl Fn(&mut Fleet)) {
-    let is_full = std::env::var_os("ROLLCALL_FULL").is_some_and(|value| value == "1");
-    let [small, large] = if is_full { [10_000, 20_000] } else { [200, 600] }.map(|size| {
+    let [small, large] = sizes().map(|size| {
         let mut fleet = Fleet::new(size, policy.clone());
         scenario(&mut fleet);
         fleet.costs

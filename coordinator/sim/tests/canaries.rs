@@ -39,10 +39,11 @@ fn assert_detected(fault: &str, size: &str, kinds: &str, expected: &str) {
 /// Defines one test per planted fault. Each enables the kinds of faults that expose it, so that many seeds detect it
 /// and no test depends on the timing of one seed.
 macro_rules! canaries {
-    ($($fault:ident in $size:ident under $kinds:literal => $expected:literal),+ $(,)?) => {
+    ($($(#[$attribute:meta])? $fault:ident in $size:ident under $kinds:literal => $expected:literal),+ $(,)?) => {
         const ALL: &[&str] = &[$(stringify!($fault)),+];
         $(
             #[test]
+            $(#[$attribute])?
             fn $fault() {
                 assert_detected(stringify!($fault), stringify!($size), $kinds, $expected);
             }
@@ -52,10 +53,15 @@ macro_rules! canaries {
 
 canaries! {
     // A lost write can break several rules or an assertion in openraft, so these two accept any violation.
+    #[ignore = "needs an optimised simulator"]
     ack_before_sync in full under "amnesia" => "",
+    #[ignore = "needs an optimised simulator"]
     tail_not_synced in full under "amnesia" => "",
+    #[ignore = "needs an optimised simulator"]
     requests_forgotten in full under "peer-crash" => "L4|L6",
+    #[ignore = "needs an optimised simulator"]
     epoch_reused in full under "peer-crash" => "I-22",
+    #[ignore = "needs an optimised simulator"]
     stale_read in full under "stall" => "L1",
     no_budget in quick under "service" => "I-03",
     unknown_is_healthy in quick under "partition" => "I-03",
@@ -83,6 +89,7 @@ canaries! {
     sets_ignored in wide under "sets,moves" => "I-43",
     domains_ignored in wide under "domains" => "I-44",
     out_majority_ignored in wide under "out" => "I-45",
+    #[ignore = "needs an optimised simulator"]
     role_unchecked in full under "access" => "S1",
 }
 

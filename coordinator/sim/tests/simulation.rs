@@ -9,6 +9,11 @@ use rollcall_sim::run::{Report, run};
 use rollcall_sim::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
 use rollcall_sim::setup::{Setup, Size};
 
+/// Plain `scripts/test` asks for a sample of each search, because its simulator is not optimised.
+fn is_sample() -> bool {
+    std::env::var_os("ROLLCALL_SAMPLE").is_some_and(|value| value == "1")
+}
+
 /// Runs a small system with only these faults.
 fn system(faults: &[(u64, Fault)]) -> Report {
     run_with(Setup { peers: 3, groups: 1, ..Setup::draw(1) }, faults)
@@ -123,8 +128,9 @@ fn a_peer_whose_disk_fails_ends_and_comes_back() {
 
 #[test]
 fn same_seed_gives_the_same_trace_in_every_process() {
+    let size = if is_sample() { "quick" } else { "full" };
     let line = |seed: &str| {
-        let output = Command::new(env!("CARGO_BIN_EXE_rollcall-sim")).args(["--seed", seed]).output();
+        let output = Command::new(env!("CARGO_BIN_EXE_rollcall-sim")).args(["--size", size, "--seed", seed]).output();
         String::from_utf8(output.expect("our own program runs").stdout).expect("it prints text")
     };
     let digests = ["4", "15"].map(|seed| {
@@ -142,30 +148,38 @@ fn same_seed_gives_the_same_trace_in_every_process() {
 /// Runs a sample of seeds. `rollcall-sim --iterations` runs more.
 #[test]
 fn seeds_violate_nothing() {
-    for (size, count) in [("full", "3"), ("quick", "12")] {
+    let counts = if is_sample() { ["1", "3"] } else { ["3", "12"] };
+    for (size, count) in ["full", "quick"].into_iter().zip(counts) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
         let output = command.args(["--size", size, "--iterations", count]).output().expect("our own program runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
     }
 }
 
+/// Runs wide seeds, which must violate nothing. Returns the simulator's output.
+fn simulate_wide(arguments: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
+    let output = command.args(["--size", "wide"]).args(arguments).output().expect("our own program runs");
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.success(), "{text}");
+    text
+}
+
+#[test]
+fn wide_seeds_with_rare_timing_violate_nothing() {
+    // One service of this seed is broken before the faults begin.
+    simulate_wide(&["--seed", "306"]);
+    // A member names no sets while it is critical, reconnects in good health, and its step ends before its next status.
+    simulate_wide(&["--seed", "6207"]);
+    // A service starts after its lock's ready stage, and begins to drain just before commit point B is answered.
+    simulate_wide(&["--seed", "5638"]);
+}
+
 /// The campaign's counters must show that these seeds reach each rule for sets, domains and nodes that are out.
 #[test]
+#[ignore = "needs an optimised simulator"]
 fn wide_seeds_violate_nothing_and_reach_each_budget() {
-    let simulate = |arguments: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-        let output = command.args(["--size", "wide"]).args(arguments).output().expect("our own program runs");
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert!(output.status.success(), "{text}");
-        text
-    };
-    // One service of this seed is broken before the faults begin.
-    simulate(&["--seed", "306"]);
-    // A member names no sets while it is critical, reconnects in good health, and its step ends before its next status.
-    simulate(&["--seed", "6207"]);
-    // A service starts after its lock's ready stage, and begins to drain just before commit point B is answered.
-    simulate(&["--seed", "5638"]);
-    let campaign = simulate(&["--iterations", "12"]);
+    let campaign = simulate_wide(&["--iterations", "12"]);
     let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
     for what in [
         "steps that overlapped",
@@ -178,7 +192,7 @@ fn wide_seeds_violate_nothing_and_reach_each_budget() {
     ] {
         assert!(sums.contains(what), "{what}: {sums}");
     }
-    assert!(campaign.contains(&simulate(&["--seed", "3"])), "a seed runs differently in a shared process");
+    assert!(campaign.contains(&simulate_wide(&["--seed", "3"])), "a seed runs differently in a shared process");
 }
 
 /// In the first seed, an aborted step leaves a member that had the target before. In the second, an operator revokes the

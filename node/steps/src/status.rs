@@ -8,7 +8,7 @@
 //!         └─ closed            ending also follows any boundary, by order                    ending ◄────┘
 //! ```
 //!
-//! [`TRANSITIONS`] is this diagram as data. `tests/tables.rs` compares it with
+//! [`TRANSITIONS`] is this diagram as data. `tests/steps/tables.rs` compares it with
 //! [`StepState::apply`](crate::StepState::apply).
 
 use rollcall_ident::BootId;

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use rollcall_ident::Millis;
 use rollcall_rollout::{
-    Applied, CheckedStatus, Health, Report, StepEvent, StepReport, Subject, Way, explain, next_leaders, preview,
+    Applied, CheckedStatus, Health, Report, State, StepEvent, StepReport, Subject, Way, explain, next_leaders, preview,
 };
 
 use crate::ordinary::shorten;
@@ -80,7 +80,7 @@ fn run(world: &mut World, line: &str) -> String {
         }
     }
     let words: Vec<&str> = line.split_whitespace().collect();
-    let mut before = world.log.len();
+    let mut before = world.state.clone();
     if let Some(applied) = script::operator(world, &words).or_else(|| script::node(world, &words)) {
         return show(&applied);
     }
@@ -175,11 +175,11 @@ fn run(world: &mut World, line: &str) -> String {
         // Like `run`, without output.
         ["run-quietly"] => {
             world.run_to_end(true);
-            before = world.log.len();
+            before = world.state.clone();
         }
         ref other => panic!("unknown command {other:?}"),
     }
-    shown_since(world, &mut before)
+    shown_since(world, before)
 }
 
 fn report_with_fence(world: &mut World, name: &str, fence: &str) -> String {
@@ -197,20 +197,12 @@ fn report_with_fence(world: &mut World, name: &str, fence: &str) -> String {
     }
 }
 
-/// Formats the events from log position `before` onwards, one per line.
-fn shown_since(world: &World, before: &mut usize) -> String {
-    let mut state = World::new().state;
-    let mut out = String::new();
-    for (i, (revision, entry)) in world.log.iter().enumerate() {
-        if *revision <= state.revision() {
-            continue;
-        }
-        let applied = state.apply(*revision, entry);
-        if i >= *before {
-            out.push_str(&show_events(&applied));
-        }
-    }
-    *before = world.log.len();
+/// Formats the events of the entries that follow `state`, one per line.
+fn shown_since(world: &World, mut state: State) -> String {
+    let first = world.log.partition_point(|(revision, _)| *revision <= state.revision());
+    let shown = world.log[first..].iter().map(|(revision, entry)| show_events(&state.apply(*revision, entry)));
+    let out = shown.collect();
+    assert_eq!(state, world.state, "the same entries gave another state");
     out
 }
 

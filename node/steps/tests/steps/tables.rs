@@ -1,7 +1,5 @@
 //! Compares the transition table with the code: every pair of status and event is either listed or rejected.
 
-#![allow(clippy::unwrap_used)]
-
 use rollcall_ident::{BootId, Fence, RolloutId};
 use rollcall_steps::{
     Ending, Event, Failure, FailureReason, Hook, HookMark, Instance, Outcome, Phase, Reason, RunToken, Status,

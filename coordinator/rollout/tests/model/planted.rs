@@ -1,23 +1,18 @@
 //! Tests that the model check detects planted faults.
 
-// Release builds have no planted faults.
-#![cfg(debug_assertions)]
-#![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
-
-mod model_check;
-mod support;
-
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{PoisonError, RwLockWriteGuard};
 
-use model_check::Cluster;
-use model_check::search::{
-    Bounds, DEPENDENTS, DOMAINS, LOCKS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR, SETS, UNCOVERED, VOTERS, exhaust,
-};
 use rollcall_rollout::{Planted, PolicyPatch, disable_linter, plant};
 use strum::IntoEnumIterator as _;
-use support::group;
-use support::shared_machines::{self, REBOOTS, etcd};
+
+use crate::PLANTING;
+use crate::model_check::Cluster;
+use crate::model_check::search::{
+    Bounds, DEPENDENTS, DOMAINS, LOCKS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR, SETS, UNCOVERED, VOTERS, exhaust,
+};
+use crate::support::group;
+use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
 const NOT_OF_THE_MODEL: [Planted; 6] = [
@@ -29,7 +24,7 @@ const NOT_OF_THE_MODEL: [Planted; 6] = [
     Planted::RoleUnchecked,
 ];
 
-/// Each fault of the model, the bounds that `model.rs` exhausts without it, and the rule that it breaks.
+/// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.
 const OF_THE_MODEL: [(Planted, Bounds, &str); 25] = [
     (Planted::NoBudget, ONE_FAULT, "is unhealthy"),
     (Planted::NoCommitPoint, ONE_FAULT, "is unhealthy"),
@@ -58,11 +53,19 @@ const OF_THE_MODEL: [(Planted, Bounds, &str); 25] = [
     (Planted::OutMajorityIgnored, OUT, "no majority stays up"),
 ];
 
-/// A fault is planted for the whole process, so the tests take turns.
-fn take_turn() -> MutexGuard<'static, ()> {
-    static TURN: Mutex<()> = Mutex::new(());
-    let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
-    plant(None);
+/// The right to plant faults. Dropping it removes the fault, also when a test fails.
+struct Turn {
+    _alone: RwLockWriteGuard<'static, ()>,
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        plant(None);
+    }
+}
+
+fn take_turn() -> Turn {
+    let turn = Turn { _alone: PLANTING.write().unwrap_or_else(PoisonError::into_inner) };
     // An assertion in `apply` would hide whether the model's own rules notice the fault.
     disable_linter();
     turn

@@ -1,7 +1,5 @@
 //! Property tests of the step machine, with any number of crashes at any point.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;

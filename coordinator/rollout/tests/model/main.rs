@@ -3,7 +3,13 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
 
 mod model_check;
+// Release builds have no planted faults.
+#[cfg(debug_assertions)]
+mod planted;
+#[path = "../support/mod.rs"]
 mod support;
+
+use std::sync::{PoisonError, RwLock};
 
 use model_check::Cluster;
 use model_check::search::{
@@ -15,7 +21,11 @@ use support::agent::Suffers;
 
 const TWO_NODES: Bounds = Bounds { nodes: 2, max_states: 2_000_000, ..ONE_FAULT };
 
+/// A fault is planted for the whole process. A test that plants one holds this lock alone, and the others share it.
+static PLANTING: RwLock<()> = RwLock::new(());
+
 fn assert_holds(bounds: Bounds) {
+    let _nothing_planted = PLANTING.read().unwrap_or_else(PoisonError::into_inner);
     // The model lints each state itself.
     #[cfg(debug_assertions)]
     rollcall_rollout::disable_linter();

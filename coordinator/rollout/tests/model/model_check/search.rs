@@ -1,7 +1,5 @@
 //! The bounds of the model check, and a search that visits every state within them.
 
-#![allow(dead_code, reason = "each test binary uses its part")]
-
 use rollcall_rollout::FailureAction;
 use stateright::{Checker as _, HasDiscoveries, Model as _};
 

@@ -1,7 +1,5 @@
 //! Golden bytes of journal records. Journals are stored on disks, so released bytes never change.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
-
 use std::fmt::Write as _;
 
 use bincode::Kind;
@@ -12,7 +10,7 @@ use rollcall_steps::{
 };
 
 /// Written by version 0.1.0. Each line holds a record's bytes and its debug form.
-const RECORDED: &str = include_str!("format_1.txt");
+const RECORDED: &str = include_str!("../format_1.txt");
 
 const BOOT: BootId = BootId([1; 16]);
 

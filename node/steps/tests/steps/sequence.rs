@@ -1,7 +1,5 @@
 //! The orders and reports that [`Sequence`] derives for a node with the services `web` and `db`.
 
-#![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
-
 use rollcall_ident::{BootId, Fence};
 use rollcall_steps::{
     Action, Baseline, Event, Facts, Failure, FailureReason, GroupOrders, Health, LockAnswer, LockOrder, LockPhase,
