@@ -8,8 +8,16 @@ export CARGO_TARGET_DIR=$TARGET CARGO_TERM_QUIET=false
 # RUSTFLAGS replaces the flags of .cargo/config.toml, which the simulator needs.
 [[ ${RUSTFLAGS-tokio_unstable} = *tokio_unstable* ]] || RUSTFLAGS+=" --cfg tokio_unstable"
 
+# rustc allocates with jemalloc, and is faster with huge pages. Many kernels give them only to a program that asks.
+COMPILER_ENVIRONMENT=(env)
+! grep -qsF '[madvise]' /sys/kernel/mm/transparent_hugepage/enabled ||
+    COMPILER_ENVIRONMENT+=("MALLOC_CONF=${MALLOC_CONF:-thp:always,metadata_thp:always}")
+
 # The package `rollcall` repeats the programs' names for `cargo install`.
 WORKSPACE=(--workspace --exclude rollcall --locked)
+# With one small test, cargo selects the same features as for all tests, which can then reuse a build.
+WITH_TEST_FEATURES=(--test versions)
+PRODUCT_PROGRAMS=(rollcall rollcall-coordinator rollcall-node)
 PROGRESS_SECONDS=15
 
 # profile_folder PROFILE: where cargo puts the programs.
@@ -28,7 +36,7 @@ print_estimate() {
 
 # Turns cargo's progress bar into a line every few seconds, and passes warnings and errors on.
 print_progress() {
-    local line partial='' status='fetching the crates' began=$SECONDS printed=$SECONDS
+    local line partial='' status='fetching the crates, or waiting for another build' began=$SECONDS printed=$SECONDS
     while IFS= read -r -t 1 line || { [ $? -gt 128 ] && partial+=$line && line=$'\r'; }; do
         if [ "$line" != $'\r' ]; then
             line=$partial$line partial=
@@ -38,7 +46,7 @@ print_progress() {
                 echo "$line"
             fi
         fi
-        if [ $((SECONDS - printed)) -ge $PROGRESS_SECONDS ]; then
+        if [ $((SECONDS - printed)) -ge "$PROGRESS_SECONDS" ]; then
             printf '%5d s  %s\n' $((SECONDS - began)) "$status"
             printed=$SECONDS
         fi
@@ -48,32 +56,54 @@ print_progress() {
 # cargo_with_progress ARGUMENT…: shows progress in a pipe or a log too.
 cargo_with_progress() {
     if [ -t 2 ]; then
-        cargo "$@"
+        "${COMPILER_ENVIRONMENT[@]}" cargo "$@"
     else
-        CARGO_TERM_COLOR=never CARGO_TERM_PROGRESS_WHEN=always CARGO_TERM_PROGRESS_WIDTH=120 cargo "$@" 2>&1 |
-            stdbuf -oL tr '\r' '\n' | print_progress >&2
+        {
+            CARGO_TERM_COLOR=never CARGO_TERM_PROGRESS_WHEN=always CARGO_TERM_PROGRESS_WIDTH=120 \
+                "${COMPILER_ENVIRONMENT[@]}" cargo "$@" 2>&1 >&3 | stdbuf -oL tr '\r' '\n' | print_progress >&2
+        } 3>&1
     fi
 }
 
-# build_programs PROFILE [PROGRAM…]: without names, builds all programs.
-build_programs() {
-    local profile=$1 options=(--bins) cpu_minutes
-    shift
-    [ $# = 0 ] || options=("${@/#/--bin=}")
-    case $profile in
-        # With one small test, cargo selects the same features as for all tests, which can then reuse this build.
-        dev) cpu_minutes=7 options+=(--test versions) ;;
-        light) cpu_minutes=14 options+=(--test versions) ;;
-        checked) cpu_minutes=25 options+=(--test versions) ;;
-        # The simulator would have tokio's virtual clock built into the released programs.
-        *) cpu_minutes=22 options+=(--exclude rollcall-sim) ;;
+# build_minutes PROFILE: the CPU time of a first build of the programs.
+build_minutes() {
+    case $1 in
+        dev) echo 7 ;;
+        light) echo 14 ;;
+        *) echo 22 ;;
     esac
-    print_estimate "${*:-all programs}" $cpu_minutes
-    cargo_with_progress build --profile "$profile" "${WORKSPACE[@]}" "${options[@]}"
 }
 
-# With a target folder of its own, clippy doesn't hold the lock that running tests wait for.
+# are_products PROGRAM…
+are_products() {
+    local program
+    for program; do
+        [[ " ${PRODUCT_PROGRAMS[*]} " = *" $program "* ]] || return 1
+    done
+}
+
+# build_programs PROFILE PROGRAM…
+build_programs() {
+    local profile=$1 packages
+    shift
+    if [[ $profile =~ ^(dev|light|checked)$ ]]; then
+        packages=("${WORKSPACE[@]}" "${WITH_TEST_FEATURES[@]}")
+    elif [ "$profile" = release ] && are_products "$@"; then
+        # The selected packages decide the features. These are those of `cargo build --release`, so the two share a build.
+        packages=(--locked)
+    elif [[ " $* " = *" rollcall-sim "* ]]; then
+        echo "The simulator needs the assertions of another profile: ROLLCALL_PROFILE=checked scripts/release rollcall-sim" >&2
+        return 2
+    else
+        # The simulator would have tokio's virtual clock built into the released programs.
+        packages=("${WORKSPACE[@]}" --exclude rollcall-sim)
+    fi
+    print_estimate "$*" "$(build_minutes "$profile")"
+    cargo_with_progress build --profile "$profile" "${packages[@]}" "${@/#/--bin=}"
+}
+
+# In the profile of the tests, clippy reuses their macros, build scripts and C libraries.
 lint_rust() {
     cargo fmt --all --check
-    cargo clippy --target-dir "$TARGET/lint" --workspace --all-targets --all-features --locked --quiet -- -D warnings
+    "${COMPILER_ENVIRONMENT[@]}" cargo clippy --profile "${ROLLCALL_PROFILE:-dev}" --workspace --all-targets --all-features --locked --quiet -- -D warnings
 }

@@ -46,16 +46,21 @@ exit_on_help() {
     [[ ! " $* " =~ \ (-h|--help)\  ]] || { print_usage && exit; }
 }
 
+# plan_installer FUNCTION DESCRIPTION: several suites may need the same thing, which is installed once.
+plan_installer() {
+    [[ " ${installers[*]} " != *" $1 "* ]] || return 0
+    installers+=("$1")
+    installer_descriptions+=("$2")
+}
+
 # plan_tool FUNCTION DESCRIPTION: the function installs something inside the checkout.
 plan_tool() {
-    installers+=("$1")
-    installer_descriptions+=("$2, in $TOOLS")
+    plan_installer "$1" "$2, in $TOOLS"
 }
 
 # plan_change FUNCTION DESCRIPTION: the function changes something outside the checkout.
 plan_change() {
-    installers+=("$1")
-    installer_descriptions+=("$2")
+    plan_installer "$1" "$2"
     changes_machine=yes
 }
 
@@ -73,7 +78,7 @@ install_needs() {
     fi
     if [ ${#unmet_needs[@]} -gt 0 ]; then
         echo "This can't run here, and nothing was installed."
-        printf -- '- %s\n' "${unmet_needs[@]}"
+        printf -- '- %s\n' "${unmet_needs[@]}" | awk '!seen[$0]++'
         exit 1
     fi
     [ ${#installers[@]} -gt 0 ] || return 0

@@ -7,8 +7,7 @@ need_node_modules() {
     need_tool node nodejs
     need_tool npm npm
     if ! cmp -s jepsen/browser/package-lock.json "$NODE_MODULES/installed.json"; then
-        installers+=(install_node_modules)
-        installer_descriptions+=("Playwright, axe-core, the library of Standard Webhooks, Biome and TypeScript, in $NODE_MODULES")
+        plan_installer install_node_modules "Playwright, axe-core, the library of Standard Webhooks, Biome and TypeScript, in $NODE_MODULES"
     fi
 }
 
@@ -19,5 +18,6 @@ install_node_modules() {
 
 # The tests find Chromium on the PATH, or where CHROMIUM says.
 need_browser() {
+    need_node_modules
     [ -n "${CHROMIUM:-}" ] || need_tool chromium chromium
 }

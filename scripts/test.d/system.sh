@@ -1,114 +1,243 @@
 # shellcheck shell=bash
-# The suites that `scripts/test --system` adds.
+# shellcheck disable=SC2154 # scripts/test sets the variables of its options.
+# What `scripts/test --system` adds: the ignored tests, and suites that are no test program of cargo.
 
-need_system_tools() {
-    need_test_tools
-    need_fault_injection
-    need_systemd_machines
-    need_linters
-    need_browser
-    need_prometheus
-    need_tool python3 python3
-    # Only the benchmark's own run may have its etcd on the PATH.
-    PATH=$PATH need_etcd
-    [ -n "${ROLLCALL_FULL:-}" ] || return 0
-    need_fuzzer
-    need_emulator
-    has micromamba || unmet_needs+=("Put micromamba on the PATH. It installs other versions of the database servers.")
+# The suites by the time at which they run. See the lanes in scripts/test.
+COMPUTING_SUITES=(lint fuzz seeds)
+SOLITARY_SUITES=(alerts demo all-packs power-cuts jepsen planted build-scripts)
+LAST_SUITES=(check)
+SYSTEM_SUITES=("${COMPUTING_SUITES[@]}" "${SOLITARY_SUITES[@]}" "${LAST_SUITES[@]}")
+FULL_RUN_SUITES=(fuzz all-packs)
+
+declare -A SUITE_SUMMARIES=(
+    [lint]="scripts/lint"
+    [fuzz]="a short run of scripts/fuzz"
+    [seeds]="more seeds of the simulator"
+    [alerts]="the alert rules and the dashboard, with Prometheus"
+    [demo]="scripts/demo, with Redis"
+    [all-packs]="the packs with more set-ups and versions"
+    [power-cuts]="a Redis rollout through power cuts"
+    [jepsen]="Jepsen's workloads under all faults"
+    [planted]="Jepsen must detect a planted fault"
+    [build-scripts]="scripts/build, release, package and bench"
+    [check]="scripts/check"
+)
+
+# The programs that a suite starts, beside the product's three.
+declare -A SUITE_PROGRAMS=(
+    [seeds]=rollcall-sim
+    [demo]=rollcall-demo
+    [power-cuts]=rollcall-powercut
+    [jepsen]=rollcall-jepsen
+    [planted]=rollcall-jepsen
+)
+
+is_system_suite() {
+    is_one_of "$1" "${SYSTEM_SUITES[@]}"
+}
+
+# runs_unnamed SUITE: whether a run without names includes this system suite.
+runs_unnamed() {
+    [ -n "$with_system" ] && { [ -n "${ROLLCALL_FULL:-}" ] || ! is_one_of "$1" "${FULL_RUN_SUITES[@]}"; }
+}
+
+# runs_ignored_test NAME
+runs_ignored_test() {
+    case $1 in
+        # The crash test starts this one itself.
+        storage_crash::child_process) false ;;
+        machines::oom_kill* | *deep::*) [ -n "${ROLLCALL_FULL:-}" ] ;;
+        *) [ -n "$with_system" ] ;;
+    esac
+}
+
+print_system_suites() {
+    local suite option
+    for suite in "${SYSTEM_SUITES[@]}"; do
+        option=--system
+        ! is_one_of "$suite" "${FULL_RUN_SUITES[@]}" || option=--full
+        printf '%-14s %s (%s)\n' "$suite" "${SUITE_SUMMARIES[$suite]}" $option
+    done
 }
 
 print_left_out() {
+    [ -s "$LOGS/skipped" ] || return 0
     echo "Left out; scripts/test --system runs these:"
-    ignored_tests | sort | uniq -c | sed -E 's/^ *([0-9]+) (.*)/- tests that need \2 (\1)/'
-    printf -- '- %s\n' "the demos (Redis)" "power cuts and Jepsen (root, FUSE)" "the alerts and the dashboard (Prometheus)" \
-        "the lints (clippy, shellcheck, ruff, mypy, Biome, TypeScript)" \
-        "more seeds of the simulator, and the scripts that build releases (further builds)"
+    sort "$LOGS/skipped" | uniq -c | sed -E 's/^ *([0-9]+) (.*)/- tests that need \2 (\1)/'
+    [ ${#named_suites[@]} -gt 0 ] || echo "- the demo, power cuts, Jepsen, the lints and the other suites that --list marks"
 }
 
-# These two compile in other folders than the tests, so they hold no lock that the tests need.
-lint_suite() {
-    suite "scripts/lint" scripts/lint ${ROLLCALL_FULL:+--docs}
+need_for_ignored_tests() {
+    need_test_tools
+    need_fault_injection
+    need_systemd_machines
+    need_browser
+    need_tool python3 python3
+    [ -z "${ROLLCALL_FULL:-}" ] || need_emulator
 }
 
-fuzz_suite() {
-    suite "scripts/fuzz" scripts/fuzz --dev 1 envelope
+# need_for_system_suites SUITE…
+need_for_system_suites() {
+    local suite
+    for suite; do
+        case $suite in
+            lint) need_linters ;;
+            fuzz) need_fuzzer ;;
+            alerts) need_prometheus && need_tool python3 python3 ;;
+            power-cuts) need_fault_injection && need_packages redis-server ;;
+            jepsen | planted) need_fault_injection ;;
+            # Only the benchmark's own run may have its etcd on the PATH.
+            build-scripts) need_packaging deb rpm && PATH=$PATH need_etcd ;;
+            all-packs)
+                need_for_ignored_tests
+                PATH=$PATH need_etcd
+                has micromamba || unmet_needs+=("Put micromamba on the PATH. It installs other versions of the database servers.")
+                ;;
+        esac
+    done
 }
 
-seed_suites() {
-    local last_full=7 last_quick=30 last_wide=40 new=$((100000 + RANDOM * 32768 + RANDOM)) simulator=$TARGET/light/rollcall-sim
+# programs_of_system_suites SUITE…
+programs_of_system_suites() {
+    local suite
+    for suite; do
+        is_one_of "$suite" "${COMPUTING_SUITES[@]}" || printf '%s\n' "${PRODUCT_PROGRAMS[@]}"
+        [ -z "${SUITE_PROGRAMS[$suite]:-}" ] || echo "${SUITE_PROGRAMS[$suite]}"
+    done
+}
+
+# Jobs have no terminal on which sudo could ask for the password again.
+keep_sudo_alive() {
+    [ "$(id -u)" != 0 ] && sudo -n true 2>/dev/null || return 0
+    while kill -0 $$ && sudo -n true; do sleep 60; done &>/dev/null &
+}
+
+# commit_number PURPOSE: a number that follows from the commit. A run on the same commit thus makes the same choices, and
+# different commits cover all of them. A copy without git's files takes its sources in place of the commit.
+commit_number() {
+    { echo "$1" && { git rev-parse HEAD 2>/dev/null || cat Cargo.lock CHANGELOG.md; }; } | cksum | cut -d ' ' -f 1
+}
+
+# sample PURPOSE CHOICE…: prints the choice of this commit, or all of them in a full run.
+sample() {
+    local choices=("${@:2}")
+    [ -n "${ROLLCALL_FULL:-}" ] || choices=("${choices[$(commit_number "$1") % ${#choices[@]}]}")
+    printf '%s\n' "${choices[@]}"
+}
+
+# queue_system_suites SUITE…: prints their jobs. Each job's name is a command that repeats it.
+queue_system_suites() {
+    local suite programs as_root=()
+    programs=$(profile_folder "$PROFILE")
+    [ "$(id -u)" = 0 ] || as_root=(sudo -n env "PATH=$PATH")
+    for suite; do
+        "queue_${suite//-/_}"
+    done
+}
+
+# queue_script SCRIPT ARGUMENT…: the script makes its real calls of cargo, in the profile that is built already.
+queue_script() {
+    job "$suite" "$*" . env ROLLCALL_PROFILE="$PROFILE" "$@"
+}
+
+queue_lint() {
+    queue_script scripts/lint ${ROLLCALL_FULL:+--docs}
+}
+
+queue_fuzz() {
+    queue_script scripts/fuzz --dev 1 envelope
+}
+
+queue_seeds() {
+    local last_full=7 last_quick=30 last_wide=40 simulator=$programs/rollcall-sim
     if [ -n "${ROLLCALL_FULL:-}" ]; then
         last_full=10000 last_quick=10000 last_wide=10000 simulator=$TARGET/checked/rollcall-sim
-        suite "optimised simulator" build_programs checked rollcall-sim
+        build_programs checked rollcall-sim
     fi
     # The simulator's own tests run the first 3 full seeds, and the first 12 quick and wide ones.
-    suite "seeds 4 to $last_full" "$simulator" --seed 4 --iterations $((last_full - 3))
-    suite "quick seeds 13 to $last_quick" "$simulator" --size quick --seed 13 --iterations $((last_quick - 12))
-    suite "wide seeds 13 to $last_wide" "$simulator" --size wide --seed 13 --iterations $((last_wide - 12))
-    suite "new seeds $new to $((new + 2))" "$simulator" --seed "$new" --iterations 3
+    queue_simulator --seed 4 --iterations $((last_full - 3))
+    queue_simulator --size quick --seed 13 --iterations $((last_quick - 12))
+    queue_simulator --size wide --seed 13 --iterations $((last_wide - 12))
+    queue_simulator --seed $((100000 + $(commit_number seeds))) --iterations 3
 }
 
-system_suites() {
-    local demo demos=("" --failing-release --on-peers) plant cluster clusters=("" --secure) jepsen=(--full) runner=()
+queue_simulator() {
+    job seeds "rollcall-sim $*" . "$simulator" "$@"
+}
+
+queue_alerts() {
+    job alerts jepsen/monitoring/check.py . jepsen/monitoring/check.py "$programs"
+}
+
+queue_demo() {
+    local option
+    while read -r option; do
+        queue_script scripts/demo ${option:+"$option"}
+    done < <(sample demo "" --failing-release --on-peers)
+}
+
+queue_all_packs() {
+    local script=jepsen/tests/cluster/packs/run-full
+    job all-packs $script . "${as_root[@]}" env PATH="$programs:$PATH" $script
+}
+
+queue_power_cuts() {
+    job power-cuts "rollcall-powercut${ROLLCALL_FULL:+ --full}" . "${as_root[@]}" "$programs/rollcall-powercut" ${ROLLCALL_FULL:+--full}
+}
+
+queue_jepsen() {
+    local cluster
+    while read -r cluster; do
+        if [ -n "${ROLLCALL_FULL:-}" ]; then
+            queue_jepsen_run --full ${cluster:+"$cluster"}
+            queue_jepsen_run --workload budgets --nemesis all --time-limit 600 ${cluster:+"$cluster"}
+        else
+            # The seed fixes the fault schedule. The processes' timing still differs from run to run.
+            # This schedule leaves a majority healthy for its first 13 s, which is enough evidence for A1.
+            queue_jepsen_run --workload "watch,rollout,maintenance,releases" --nemesis all --time-limit 90 --seed 627 ${cluster:+"$cluster"}
+        fi
+    done < <(sample cluster "" --secure)
+}
+
+queue_jepsen_run() {
+    job jepsen "scripts/jepsen run $*" . scripts/jepsen run "$@" --out "$TARGET/jepsen"
+}
+
+queue_planted() {
+    local plant options
     local plants=(stale-reads no-request-ids lost-writes silence_counts
         drained_is_free veto_ignored passive_soak_skipped unhealthy_is_free command_not_awaited
         sets_ignored domains_ignored out_majority_ignored)
-    # The crash test starts child_process itself.
-    local skipped=(--skip storage_crash::child_process)
-    if [ -z "${ROLLCALL_FULL:-}" ]; then
-        # The seed fixes the fault schedule. The processes' timing still differs from run to run.
-        # This schedule leaves a majority healthy for its first 13 s, which is enough evidence for A1.
-        jepsen=(--workload "watch,rollout,maintenance,releases" --nemesis all --time-limit 90 --seed 627)
-        plants=("${plants[RANDOM % ${#plants[@]}]}")
-        clusters=("${clusters[RANDOM % ${#clusters[@]}]}")
-        skipped+=(--skip machines::oom_kill --skip deep::)
-        demos=("${demos[RANDOM % ${#demos[@]}]}")
-    fi
-    [ "$(id -u)" = 0 ] || runner=(--config "target.'cfg(all())'.runner=['sudo', '-E', 'env', '''PATH=$PATH''']")
-    suite "system tests" cargo_test "${runner[@]}" --lib --bins --tests -- --ignored "${skipped[@]}"
-    suite "alerts and dashboard" jepsen/monitoring/check.py "$TARGET/light"
-    for demo in "${demos[@]}"; do
-        suite "scripts/demo${demo:+ $demo}" env ROLLCALL_PROFILE=light scripts/demo ${demo:+"$demo"}
-    done
-    [ -z "${ROLLCALL_FULL:-}" ] || suite "packs with more set-ups and versions" \
-        as_root env PATH="$TARGET/light:$PATH" jepsen/tests/cluster/packs/run-full
-    suite "power cuts" as_root "$TARGET/light/rollcall-powercut" ${ROLLCALL_FULL:+--full}
-    for cluster in "${clusters[@]}"; do
-        suite "jepsen${cluster:+ $cluster}" scripts/jepsen run "${jepsen[@]}" ${cluster:+"$cluster"} --out "$TARGET/jepsen"
-        [ -z "${ROLLCALL_FULL:-}" ] || suite "jepsen budgets${cluster:+ $cluster}" \
-            scripts/jepsen run --workload budgets --nemesis all --time-limit 600 ${cluster:+"$cluster"} --out "$TARGET/jepsen"
-    done
-    for plant in "${plants[@]}"; do
-        suite "jepsen detects $plant" detects "$plant"
+    for plant in $(sample plant "${plants[@]}"); do
+        # The rounds that end each workload show a fault in the peers.
+        options=(--nemesis none --time-limit 1 --plant-in-peers "$plant")
+        case $plant in
+            # Stale reads are reliably visible only on a partitioned peer.
+            stale-reads | no-request-ids | lost-writes) options=(--nemesis "kill,partition" --time-limit 15 --plant "$plant") ;;
+            silence_counts) options+=(--workload rollout) ;;
+            sets_ignored | domains_ignored | out_majority_ignored)
+                options=(--workload budgets --nemesis none --time-limit 0 --clients 2 --plant-in-peers "$plant")
+                ;;
+            *) options+=(--workload maintenance --nodes 2 --clients 2) ;;
+        esac
+        options+=(--seed "$(commit_number "$plant")")
+        # Exit code 1 says that Jepsen has found a violation.
+        job planted "scripts/jepsen run ${options[*]}" . bash -c '"$@"; [ $? = 1 ]' - \
+            "${as_root[@]}" "$programs/rollcall-jepsen" run "${options[@]}" --out "$TARGET/jepsen"
     done
 }
 
-# Passes if Jepsen reports a violation for the planted fault.
-detects() {
-    # The rounds that end each workload show a fault in the peers.
-    local code=0 options=(--nemesis none --time-limit 1 --plant-in-peers "$1")
-    case $1 in
-        # Stale reads are reliably visible only on a partitioned peer.
-        stale-reads | no-request-ids | lost-writes) options=(--nemesis "kill,partition" --time-limit 15 --plant "$1") ;;
-        silence_counts) options+=(--workload rollout) ;;
-        sets_ignored | domains_ignored | out_majority_ignored)
-            options=(--workload budgets --nemesis none --time-limit 0 --clients 2 --plant-in-peers "$1")
-            ;;
-        *) options+=(--workload maintenance --nodes 2 --clients 2) ;;
-    esac
-    as_root "$TARGET/light/rollcall-jepsen" run "${options[@]}" --out "$TARGET/jepsen" || code=$?
-    [ "$code" = 1 ]
+queue_build_scripts() {
+    queue_script scripts/build
+    queue_script scripts/release
+    job build-scripts scripts/package . env ROLLCALL_PROFILE="$PROFILE" scripts/package --out "$LOGS/packages"
+    # These programs may miss a goal, which is exit code 1.
+    # shellcheck disable=SC2016 # The inner shell expands it.
+    job build-scripts "scripts/bench P3 --quick" . env ROLLCALL_PROFILE="$PROFILE" bash -c \
+        '{ scripts/bench P3 --quick --out "$1" || [ $? = 1 ]; } && grep -q "\"P3\." "$1/report.json"' - "$LOGS/bench"
 }
 
-# Runs the other scripts with their real calls of cargo, in the profile that is built already.
-script_suites() {
-    local -x ROLLCALL_PROFILE=light
-    suite "scripts/build" scripts/build
-    suite "scripts/release" scripts/release rollcall rollcall-coordinator rollcall-node
-    suite "scripts/package" scripts/package --out "$LOGS/packages"
-    suite "scripts/bench" benchmark_measures
-}
-
-# These programs may miss a goal, which is exit code 1.
-benchmark_measures() {
-    { scripts/bench P3 --quick --out "$LOGS/bench" || [ $? = 1 ]; } && grep -q '"P3\.' "$LOGS/bench/report.json"
+# Its tests have run in their own suites, so a few of them show that it works.
+queue_check() {
+    job check "scripts/check level_rises" . env ROLLCALL_PROFILE="$PROFILE" ROLLCALL_TEST_OUT="$LOGS/check" scripts/check level_rises
 }

@@ -1,0 +1,127 @@
+//! Tests of the scripts that build and test Rollcall.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+/// Runs a bash script in the workspace's folder, with an empty folder in `$SCRATCH`. Returns its exit code and stdout.
+fn bash(script: &str) -> (i32, String) {
+    let scratch = tempfile::tempdir().unwrap();
+    let output = Command::new("bash")
+        .args(["-euo", "pipefail", "-c", script])
+        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
+        .env("SCRATCH", scratch.path())
+        .env("ROLLCALL_TEST_OUT", scratch.path())
+        .env_remove("ROLLCALL_FULL")
+        .env_remove("ROLLCALL_PROFILE")
+        .output()
+        .unwrap();
+    eprintln!("{}", String::from_utf8_lossy(&output.stderr));
+    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+}
+
+fn output_of(script: &str) -> String {
+    let (code, output) = bash(script);
+    assert_eq!(code, 0, "{output}");
+    output
+}
+
+/// Runs jobs as `scripts/test` does, with a time limit in seconds.
+fn run_jobs(time_limit: u32, jobs: &str) -> (i32, String) {
+    bash(&format!(
+        ". scripts/needs.sh; . scripts/test.d/jobs.sh
+        begin_run {time_limit}
+        {{ {jobs}; }} | run_jobs 1 normal
+        print_result"
+    ))
+}
+
+#[test]
+fn list_names_each_test_program_once() {
+    let list = output_of("scripts/test --list");
+    let suites: Vec<&str> = list.lines().map(|line| line.split(' ').next().unwrap()).collect();
+    assert_eq!(BTreeSet::from_iter(&suites).len(), suites.len(), "{list}");
+    let metadata: Value = serde_json::from_str(&output_of("cargo metadata --format-version 1 --no-deps")).unwrap();
+    let targets =
+        metadata["packages"].as_array().unwrap().iter().flat_map(|package| package["targets"].as_array().unwrap());
+    let programs = targets.filter(|target| target["kind"][0] == "test").map(|target| target["name"].as_str().unwrap());
+    for suite in programs.chain(["units", "jepsen", "lint"]) {
+        assert!(suites.contains(&suite), "{suite} is missing: {list}");
+    }
+}
+
+#[test]
+fn unknown_suite_is_refused_with_the_valid_names() {
+    let (code, message) = bash("scripts/test tidy clusters 2>&1");
+    assert_eq!(code, 2, "{message}");
+    assert!(message.contains("no suite 'clusters'") && message.contains(" cluster "), "{message}");
+}
+
+#[test]
+fn job_that_hangs_is_killed_with_its_children_and_the_next_one_runs() {
+    // The second job gets the lock only if the child of the first one has ended.
+    let (code, output) = run_jobs(
+        2,
+        r#"job sample hangs . bash -c 'flock "$SCRATCH/lock" sleep 600 & echo "last words"; wait'
+        job sample follows . flock "$SCRATCH/lock" true"#,
+    );
+    assert_eq!(code, 1, "{output}");
+    for expected in ["last words", "longer than its limit of 2 s", "FAILED  sample: hangs\n", "1 passed, 1 failed"] {
+        assert!(output.contains(expected), "{expected}: {output}");
+    }
+}
+
+#[test]
+fn run_passes_only_if_it_has_jobs_and_all_of_them_pass() {
+    assert_eq!(run_jobs(60, r#"job sample "two words; '\$x'" . true"#).0, 0);
+    assert_eq!(run_jobs(60, "job sample first . false; job sample second . true").0, 1);
+    assert_eq!(run_jobs(60, "job sample missing . no-such-program").0, 1);
+    assert_eq!(run_jobs(60, "true").0, 1);
+}
+
+#[test]
+fn commit_decides_the_demo_and_the_planted_fault() {
+    let choices = output_of(
+        r#". scripts/needs.sh; . scripts/cargo.sh; . scripts/test.d/jobs.sh; . scripts/test.d/system.sh
+        PROFILE=light
+        git() { echo "commit $commit"; }
+        for commit in {1..20}; do
+            for _ in first second; do queue_system_suites demo planted jepsen seeds | paste -s; done
+        done"#,
+    );
+    let runs: Vec<&str> = choices.lines().collect();
+    assert!(runs.chunks(2).all(|of_commit| of_commit[0] == of_commit[1]), "{choices}");
+    for choice in ["--failing-release", "--on-peers", "--secure", "--plant-in-peers"] {
+        let count = runs.iter().filter(|run| run.contains(choice)).count();
+        assert!(0 < count && count < runs.len(), "{count} of {} runs have {choice}", runs.len());
+    }
+}
+
+/// Cargo's unit graph lists each crate that a build compiles, with its features and settings.
+#[test]
+fn release_script_compiles_the_same_crates_as_cargo_build_release() {
+    let graph_of = |command: &str| -> Value {
+        let printed = output_of(&format!(
+            r#"printf '#!/bin/sh\nexec "%s" "$@" -Z unstable-options --unit-graph\n' "$(command -v cargo)" >"$SCRATCH/cargo"
+            chmod +x "$SCRATCH/cargo"
+            PATH=$SCRATCH:$PATH RUSTC_BOOTSTRAP=1 {command}"#
+        ));
+        serde_json::from_str(&printed).unwrap()
+    };
+    let crates_of = |graph: &Value| -> BTreeSet<String> {
+        let describe = |unit: &Value| {
+            format!("{} {} {} {}", unit["pkg_id"], unit["target"]["kind"], unit["features"], unit["profile"])
+        };
+        graph["units"].as_array().unwrap().iter().map(describe).collect()
+    };
+    let of_cargo = crates_of(&graph_of("cargo build --release"));
+    let of_script = crates_of(&graph_of("scripts/release"));
+    assert_eq!(Vec::from_iter(of_cargo.symmetric_difference(&of_script)), Vec::<&String>::new());
+    assert!(crates_of(&graph_of("scripts/release rollcall-node")).is_subset(&of_cargo));
+    let with_a_tool = crates_of(&graph_of("scripts/release rollcall-demo"));
+    assert!(with_a_tool.iter().any(|unit| unit.contains("rollcall-jepsen")));
+}
