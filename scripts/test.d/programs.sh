@@ -9,8 +9,10 @@ COMPUTING_PROGRAMS=(simulation canaries model rollout steps)
 SLOWEST_PROGRAMS=(manual cluster agent server)
 
 # The tests run without cargo, which would take the seed from its config and tell insta where the workspace is.
-PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$(sed -n 's/^PROPTEST_RNG_SEED = "\(.*\)"/\1/p' .cargo/config.toml)}
-export PROPTEST_RNG_SEED INSTA_WORKSPACE_ROOT=$PWD
+export_test_environment() {
+    PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$(sed -n 's/^PROPTEST_RNG_SEED = "\(.*\)"/\1/p' .cargo/config.toml)}
+    export PROPTEST_RNG_SEED INSTA_WORKSPACE_ROOT=$PWD
+}
 
 # targets KIND: prints the name and the source file of each cargo target of that kind that has tests.
 targets() {
