@@ -75,7 +75,7 @@ pub fn kill_processes_of(path: &Path) -> Result<usize> {
         if empty_scans == EMPTY_SCANS {
             return Ok(killed.len());
         }
-        if begun.elapsed() > GONE_WITHIN {
+        if !living.is_empty() && begun.elapsed() > GONE_WITHIN {
             bail!("processes of {} outlive SIGKILL: {living:?}", path.display());
         }
         for pid in living {
