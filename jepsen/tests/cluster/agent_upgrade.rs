@@ -74,7 +74,8 @@ impl SelfUpgradingCluster {
     /// The pid of the web service on each node.
     fn web(&self) -> Vec<u64> {
         let pid = |name: &&str| fs::read_to_string(self.peers.path().join(name).join("data/svc/web.default/data/pid"));
-        NODES.iter().map(|name| pid(name).unwrap().trim().parse().unwrap()).collect()
+        let written = |name| eventually("the service has written its pid", || pid(name).ok()?.trim().parse().ok());
+        NODES.iter().map(written).collect()
     }
 
     /// Which program each agent runs.
