@@ -27,7 +27,8 @@ macro_rules! features {
     };
 }
 
-// Version 0.1.0 has level 1, and version 0.2.0 has level 5. A released level never changes.
+// Version 0.1.0 has level 1, version 0.2.0 has level 5, and version 0.3.0 has level 6.
+// A released level never changes.
 features! {
     level 2 {
         /// A soak ends with a health check that the cluster asks for.
@@ -117,6 +118,26 @@ features! {
         Notifications,
         /// A rollout records the commands of its operators.
         Decisions,
+    }
+    level 7 {
+        /// An unhealthy member that runs waits for the members that are worse off, and the worst off go first.
+        OrderedHealth,
+        /// Only a passing check outside a turn takes a member out of a set or a failure domain.
+        KeptPlacement,
+        /// A member that a rollout has updated counts for that rollout, although its node was out before.
+        UpdatedWhileOut,
+        /// Steps and locks wait in one queue.
+        OneQueue,
+        /// A reboot passes the machines that another group's replica set blocks.
+        OtherGroupsLanes,
+        /// No step installs a lower version unless an operator asked for it, or the group has left the higher one.
+        DowngradeGuard,
+        /// A step that skips `ready-to-update` and `drain` still passes the agent's other checks.
+        ChecksPastHooks,
+        /// Commit point B follows a fresh health check.
+        FreshCheck,
+        /// A member can say that it can't be drained. It then waits without a turn.
+        UndrainableMembers,
     }
 }
 
