@@ -80,7 +80,7 @@ writes! { RemoveStoredRequest, SetStoreLimitsRequest }
 writes! {
     AllowClearRequest, AllowOperatorsRequest, CreateKeyRequest, FinishSecuringRequest, InviteRequest, RevokeRequest,
     ConfirmPeerRequest, SetRolesRequest, UserRequest,
-    ApproveAssignmentRequest, AssignRequest, BringNodeInRequest, TakeNodeOutRequest,
+    ApproveAssignmentRequest, AssignRequest, BringNodeInRequest, LetNodeGoRequest, TakeNodeOutRequest,
     AddWindowRequest, ApplyGroupRequest, CreateChannelRequest, CreateFreezeRequest, DeleteChannelRequest,
     DeleteGroupRequest, DemoteRequest, HoldNodeRequest, LiftFreezeRequest, PromoteRequest, QuarantineRequest,
     ReleaseNodeRequest, RemoveNodeRequest, RemoveWindowRequest, ReplaceNodeRequest, RevokeTokenRequest, RolloutVerbRequest,

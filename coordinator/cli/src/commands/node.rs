@@ -113,6 +113,20 @@ majority of its group and of each of its sets, counted with it, still stays up. 
         #[command(flatten)]
         write: WriteArgs,
     },
+    /// Let an unhealthy member take its next turn although other members are worse off
+    #[command(after_help = "\
+Example:
+  rollcall node let-go redis-2 --reason 'the fix needs a restart; the outage is agreed'
+
+An unhealthy member may still serve, so its step or lock waits for the members that are worse off. This command gives up \
+that protection, and the service may stop. It ends with that turn, or when the node's services are healthy.")]
+    LetGo {
+        /// The node's name or id
+        #[arg(value_name = "NODE")]
+        node: String,
+        #[command(flatten)]
+        write: WriteArgs,
+    },
     /// Override the health of a node's services
     #[command(after_help = "\
 Examples:
@@ -167,6 +181,7 @@ pub async fn run(command: NodeCommand, app: &App) -> Outcome {
         NodeCommand::Release { node, write } => release(node, write, app).await,
         NodeCommand::Out(args) => node_out::take_out(args, app).await,
         NodeCommand::In { node, write } => node_out::bring_in(node, write, app).await,
+        NodeCommand::LetGo { node, write } => node_out::let_go(node, write, app).await,
         NodeCommand::SetHealth { node, health, write } => set_health(node, health, write, app).await,
     }
 }

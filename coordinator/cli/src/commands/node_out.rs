@@ -1,4 +1,4 @@
-//! `rollcall node out` and `node in`: a machine under repair does not use the budgets.
+//! `rollcall node out`, `node in` and `node let-go`: the exceptions to the budgets for a machine under repair.
 
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
@@ -58,6 +58,14 @@ pub async fn bring_in(node: String, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::BringNodeInRequest { node, options: Some(write.into_wire()) };
     let call = app.client.call(request, async |channel, request| nodes(channel).bring_in(request).await);
     node::show_changed(call.await.map_err(|failure| naming_version(failure, "node in"))?, "is in again", app)
+}
+
+/// Runs `node let-go`.
+pub async fn let_go(node: String, write: WriteArgs, app: &App) -> Outcome {
+    let request = v1::LetNodeGoRequest { node, options: Some(write.into_wire()) };
+    let call = app.client.call(request, async |channel, request| nodes(channel).let_node_go(request).await);
+    let answer = call.await.map_err(|failure| naming_version(failure, "node let-go"))?;
+    node::show_changed(answer, "may go down in its next turn, although other members are worse off", app)
 }
 
 /// Fetches the members of a group whose nodes are out.

@@ -238,6 +238,10 @@ impl NodeService for Service {
         self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
     }
 
+    async fn let_node_go(&self, request: Request<LetNodeGoRequest>) -> Result<Response<NodeVerbResponse>, Status> {
+        self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
+    }
+
     async fn confirm_peer(&self, request: Request<ConfirmPeerRequest>) -> Result<Response<NodeVerbResponse>, Status> {
         self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
     }

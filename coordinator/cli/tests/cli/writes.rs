@@ -152,6 +152,7 @@ fn every_other_write_works() {
         "node remove redis-3 --force",
         "node release redis-3",
         "node in redis-3",
+        "node let-go redis-3",
         "node set-health redis-3 unhealthy",
         "quarantine add acme/redis/7.2.1/20261130101500",
         "quarantine remove acme/redis/7.2.1/20261130101500",

@@ -87,15 +87,18 @@ impl Transition<'_> {
         }
     }
 
-    /// Returns the batch slot and the permit of a step that was queued again without failing.
-    pub(super) fn return_batch_slot(&mut self, id: RolloutId, had_batch_slot: bool) {
-        let is_manual = self.policy_of(id).mode == Mode::Manual;
-        let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
-        if had_batch_slot && rollout.batch.is_limited() {
-            rollout.batch.room += 1;
+    /// Returns the batch slot of a step that was queued again.
+    pub(super) fn return_batch_slot(&mut self, id: RolloutId) {
+        let batch = &mut self.rollout_mut(id).batch;
+        if batch.is_limited() {
+            batch.room += 1;
         }
-        if is_manual {
-            rollout.permits += 1;
+    }
+
+    /// Returns the permit of a step that was queued again without failing.
+    pub(super) fn return_permit(&mut self, id: RolloutId) {
+        if self.policy_of(id).mode == Mode::Manual {
+            self.rollout_mut(id).permits += 1;
         }
     }
 }

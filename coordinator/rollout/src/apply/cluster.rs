@@ -1,6 +1,6 @@
 //! Cluster initialisation, feature levels and the registry of peers.
 
-use rollcall_ident::{ChannelName, ClusterId, PeerId};
+use rollcall_ident::{ChannelName, ClusterId, Feature, PeerId};
 
 use super::Transition;
 use crate::legacy;
@@ -37,6 +37,9 @@ impl Transition<'_> {
         self.state.feature_level = level;
         self.emit(Event::FeatureLevelRaised { level });
         self.migrate_disruptions();
+        if level == Feature::OneQueue.level() {
+            self.rebuild_indexes();
+        }
         if legacy::migrate(self.state) {
             self.find_hosts();
         }

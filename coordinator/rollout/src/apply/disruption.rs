@@ -60,6 +60,9 @@ impl Transition<'_> {
                 (affected.soak, affected.due, affected.undrain_fails) = (Soak::NotBegun, None, false);
             }
         }
+        if left == Stage::Act && stage > Stage::Act {
+            self.end_let_go(id);
+        }
         // The cost of a waiting lock depends on what the work has disturbed.
         self.refresh_lock(id);
     }

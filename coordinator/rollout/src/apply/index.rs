@@ -36,7 +36,7 @@ impl Transition<'_> {
         let before = MemberSets::indexed(group, id);
         let now = MemberSets::of(self.state, group, id);
         if before.is_open && !now.is_open {
-            self.drop_kept_sets(id, name);
+            self.drop_kept_placement(id, name);
         }
         if now != before
             && let Some(group) = self.state.groups.get_mut(name)
@@ -46,6 +46,8 @@ impl Transition<'_> {
             mark(&mut group.updaters, now.is_updater);
             mark(&mut group.open, now.is_open);
             mark(&mut group.disrupted, now.is_disrupted);
+            mark(&mut group.worse_than_warning, now.is_worse_than_warning);
+            mark(&mut group.worse_than_critical, now.is_worse_than_critical);
             mark(&mut group.discounted, now.is_discounted);
             mark(&mut group.guarded, now.is_guarded);
             mark(&mut group.unprovisioned, now.is_unprovisioned);
@@ -74,6 +76,12 @@ impl Transition<'_> {
         for id in members {
             self.touch_member(name, id);
         }
+    }
+
+    /// Updates the indexes of all groups and locks, because a new level has changed the rules that fill them.
+    pub(super) fn rebuild_indexes(&mut self) {
+        self.state.lock_queues.clone().keys().for_each(|place| self.index_lock(place.clone(), Some(())));
+        self.state.groups.clone().keys().for_each(|group| self.touch_all_members(group));
     }
 
     /// Updates a queued step's place in the queue, and whether its node has the release.

@@ -4,7 +4,7 @@ use rollcall_ident::{Feature, NodeId, SessionEpoch};
 
 use super::Transition;
 use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
-use crate::model::disruption::{Scope, Stage, Work};
+use crate::model::disruption::{Scope, Work};
 use crate::model::history::Event;
 use crate::model::policy::{Policy, TimeoutAction};
 use crate::model::state::{AlarmKey, DeadlineKey, Lock, LockChange, LockClaim, LockPhase, LockProgress, QueuePlace};
@@ -194,20 +194,17 @@ impl Transition<'_> {
         let left = std::mem::replace(&mut lock.phase, phase);
         lock.phase_since = now;
         let after = |limit| Some(now.cluster_time + self.shortest_timeout(id, limit));
-        let (stage, due) = match phase {
-            LockPhase::Preparing => (Stage::Ready, after(|policy| policy.ready_timeout)),
-            LockPhase::Draining => (Stage::Drain, after(|policy| policy.drain_timeout)),
-            LockPhase::Running => (Stage::Act, None),
-            LockPhase::Verifying => (Stage::Verify, self.state.deadlines.get(&timeout)),
-            LockPhase::Finishing => (Stage::Undrain, self.state.deadlines.get(&timeout)),
-            LockPhase::TurningBack => (Stage::Undrain, None),
-            LockPhase::Waiting | LockPhase::Revoked => (Stage::Ended, None),
+        let due = match phase {
+            LockPhase::Preparing => after(|policy| policy.ready_timeout),
+            LockPhase::Draining => after(|policy| policy.drain_timeout),
+            LockPhase::Verifying | LockPhase::Finishing => self.state.deadlines.get(&timeout),
+            LockPhase::Running | LockPhase::TurningBack | LockPhase::Waiting | LockPhase::Revoked => None,
         };
         self.state.deadlines.put(timeout, due);
         self.legacy_enter_lock_phase(id, left);
         self.emit_lock(id, change);
         if phase.is_held() {
-            self.enter_stage(id, stage);
+            self.enter_stage(id, phase.stage());
         } else if left.is_held() {
             self.end_work(id);
         }
@@ -220,7 +217,7 @@ impl Transition<'_> {
         self.emit_lock(id, LockChange::Released);
         let Some(lock) = self.state.locks.remove(&id) else { return };
         if let Some(place) = lock.place {
-            self.state.lock_queues.remove(&place);
+            self.index_lock(place, None);
         }
         self.state.deadlines.clear(&DeadlineKey::LockTimeout(id));
         if lock.phase.is_held() {
@@ -235,11 +232,19 @@ impl Transition<'_> {
         let place = QueuePlace::of(self.state, &self.state.nodes[&id], lock);
         if place != lock.place {
             if let Some(before) = std::mem::replace(&mut self.lock_mut(id).place, place.clone()) {
-                self.state.lock_queues.remove(&before);
+                self.index_lock(before, None);
             }
-            place.into_iter().for_each(|place| self.state.lock_queues.insert(place, ()));
+            place.into_iter().for_each(|place| self.index_lock(place, Some(())));
         }
         self.legacy_verify_lock(id);
+    }
+
+    /// Adds a waiting lock to the indexes, or removes it.
+    pub(super) fn index_lock(&mut self, place: QueuePlace, entry: Option<()>) {
+        if self.state.has(Feature::OneQueue) {
+            place.keys_in_order().for_each(|key| self.state.locks_in_order.put(key, entry));
+        }
+        self.state.lock_queues.put(place, entry);
     }
 
     /// Sets the alarm that wakes the planner when a window or a freeze changes for a waiting lock.

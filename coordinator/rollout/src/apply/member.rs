@@ -3,11 +3,10 @@
 use rollcall_ident::{GroupName, NodeId};
 
 use super::Transition;
+use super::kept_placement::Trust;
 use crate::model::answer::{Cause, Reason, Rejection};
 use crate::model::history::Event;
 use crate::model::log::ServiceStatus;
-use crate::model::placement::SetReport;
-use crate::model::policy::WarningPolicy;
 use crate::model::state::{Health, Service, ServiceFacts};
 
 impl Transition<'_> {
@@ -38,6 +37,7 @@ impl Transition<'_> {
         if let Some(found) = self.state.groups.get_mut(group) {
             found.members.remove(&id);
             found.left_out.remove(&id);
+            found.updated_while_out.remove(&id);
         }
         self.touch_member(group, id);
         self.emit(Event::MemberLeft { node: id, name, group: group.clone() });
@@ -51,7 +51,7 @@ impl Transition<'_> {
         facts: Option<&ServiceFacts>,
     ) -> Result<(), Rejection> {
         let not_a_member = || Rejection::NotAMember { node: id, group: status.group.clone() };
-        let is_disrupted = self.state.is_disrupted(id, &status.group);
+        let trust = Trust::of(self.state, id, &status.group);
         let node = self.state.nodes.get_mut(&id).ok_or_else(not_a_member)?;
         let (name, group) = (node.name.clone(), &status.group);
         let service = node.services.get_mut(group).ok_or_else(not_a_member)?;
@@ -70,14 +70,9 @@ impl Transition<'_> {
         };
         if !is_hello {
             facts.sets = facts.sets.resolved(&service.facts.sets);
-            let is_complete = match facts.sets {
-                SetReport::Missing => health == Health::Healthy,
-                // A process that has just started may not have joined all its sets again.
-                _ => health.is_good(WarningPolicy::Pass) && !is_disrupted,
-            };
-            service.has_doubtful_sets = facts.sets != SetReport::Missing && !health.is_good(WarningPolicy::Pass);
-            service.sets = facts.sets.known(service.sets.as_ref().filter(|_| !is_complete));
+            trust.store_sets(service, &facts.sets, health);
         }
+        trust.store_labels(service, health);
         let from = std::mem::replace(&mut service.release, status.release.clone());
         let was_primary = std::mem::replace(&mut service.primary, status.primary);
         service.instance.clone_from(&status.instance);
@@ -94,18 +89,6 @@ impl Transition<'_> {
         }
         self.on_service_changed(id, group);
         Ok(())
-    }
-
-    /// Drops the sets that a running member has kept only because of a disruption, which has ended.
-    pub(super) fn drop_kept_sets(&mut self, id: NodeId, group: &GroupName) {
-        let Some(service) = self.state.nodes.get(&id).and_then(|node| node.services.get(group)) else { return };
-        if let SetReport::Named(named) = &service.facts.sets
-            && service.health.is_good(WarningPolicy::Pass)
-            && !service.has_doubtful_sets
-            && service.sets.as_ref() != Some(named)
-        {
-            self.service_mut(id, group).sets = Some(named.clone());
-        }
     }
 
     /// Stores the result of a health check. A second primary overrules it.
@@ -143,6 +126,7 @@ impl Transition<'_> {
     /// Updates the indexes and the soak after a service's status, hold or health override has changed.
     pub(super) fn on_service_changed(&mut self, id: NodeId, group: &GroupName) {
         self.clear_left_out_if_on_target(id, group);
+        self.end_let_go_if_recovered(id);
         self.touch_member(group, id);
         match self.state.step_of(id) {
             Some((own, rollout)) if own == group => self.observe_health(rollout, id),

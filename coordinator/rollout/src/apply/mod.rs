@@ -26,6 +26,8 @@ mod digests;
 mod disruption;
 mod group;
 mod index;
+mod kept_placement;
+mod let_go;
 mod lock;
 mod machine;
 mod member;
@@ -268,6 +270,7 @@ impl Transition<'_> {
                 self.take_node_out(*node, *until, *waives_majority)
             }
             Command::BringNodeIn { node } => self.bring_node_in(*node),
+            Command::LetNodeGo { node } => self.let_node_go(*node),
             Command::SetHealth { node, is_healthy } => self.set_health(*node, *is_healthy),
             Command::RevokeToken { node, force } => self.revoke_token(*node, *force),
             Command::ReplaceNode { old, new, force } => self.replace_node(*old, *new, *force),

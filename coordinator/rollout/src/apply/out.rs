@@ -1,6 +1,6 @@
 //! `node out` and `node in`: a machine under repair does not use the budgets while it is unavailable.
 
-use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, WallTime};
 
 use super::Transition;
 use crate::model::answer::{Cause, Rejection, Reply};
@@ -20,9 +20,11 @@ impl Transition<'_> {
         self.expect_node_unchanged(id)?;
         let reason = self.reason.map(str::to_owned);
         let out = Out { by: self.actor.clone(), at: self.now, reason, until, waives_majority };
+        let was_updated = self.forget_update_while_out(id);
         let node = self.node_mut(id)?;
         let name = node.name.clone();
-        if node.out.as_ref().is_some_and(|known| (known.until, known.waives_majority) == (until, waives_majority)) {
+        let is_known = |known: &Out| (known.until, known.waives_majority) == (until, waives_majority);
+        if node.out.as_ref().is_some_and(is_known) && !was_updated {
             return Err(Rejection::AlreadySo(Cause::NodeIsOut { node: name }.into()));
         }
         node.out = Some(out);
@@ -55,8 +57,37 @@ impl Transition<'_> {
         node.out = None;
         let name = node.name.clone();
         self.state.alarms.clear(&AlarmKey::BringNodeIn(id));
+        self.forget_update_while_out(id);
         self.emit(Event::NodeBroughtIn { node: id, name });
         self.touch_groups_of(id);
+    }
+
+    /// Makes a member count for the rollout that stops it. Its `node out` is about an earlier fault, and must not hide one
+    /// of the new release.
+    pub(super) fn note_update_while_out(&mut self, name: &GroupName, id: NodeId) {
+        if self.state.has(Feature::UpdatedWhileOut)
+            && self.state.nodes[&id].out.is_some()
+            && let Some(group) = self.state.groups.get_mut(name)
+        {
+            group.updated_while_out.insert(id, ());
+        }
+    }
+
+    /// Ends that in all groups of the node. Returns whether there was any.
+    fn forget_update_while_out(&mut self, id: NodeId) -> bool {
+        let mut was_updated = false;
+        for name in self.state.group_names_of(id) {
+            if let Some(group) = self.state.groups.get_mut(&name) {
+                was_updated |= group.updated_while_out.remove(&id).is_some();
+            }
+        }
+        was_updated
+    }
+
+    /// Ends that for all members of a group whose rollout has ended.
+    pub(super) fn forget_updates_while_out(&mut self, name: &GroupName) {
+        let Some(group) = self.state.groups.get_mut(name) else { return };
+        std::mem::take(&mut group.updated_while_out).keys().for_each(|id| self.touch_member(name, *id));
     }
 
     /// Skips the members that are out once nothing else is left to do. Until then they can return to their place.

@@ -3,9 +3,10 @@
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
-use crate::model::placement::{Lane, Placed};
+use crate::model::placement::{Lane, Lanes, Placed};
+use crate::model::state::Group;
 use crate::rules::candidate::Candidate;
-use crate::rules::lanes::obstacle;
+use crate::rules::lanes::{has_lanes, obstacle};
 
 impl Transition<'_> {
     /// [`Self::place_member`] for the node of a step.
@@ -23,27 +24,75 @@ impl Transition<'_> {
 
     /// Updates the member's entry in the layout, and has its step and the steps that wait for its sets checked again.
     pub(super) fn place_member(&mut self, name: &GroupName, id: NodeId) {
+        self.watch_other_groups(name, id);
         let Some(group) = self.state.groups.get(name).filter(|_| self.state.has(Feature::Placement)) else { return };
-        let (before, now) = (group.layout.of(id).cloned(), Placed::of(self.state, group, id));
-        let (limits_sets, rollout) = (group.policy.limits_sets(), self.state.active_rollout(name));
-        let rollout = rollout.filter(|rollout| limits_sets || !rollout.lanes.is_empty());
-        let step = rollout.and_then(|rollout| rollout.steps.get(&id)).filter(|_| limits_sets);
+        let before = group.layout.of(id).cloned();
+        let now = Placed::of(self.state, group, id);
+        // The layout does not say how unhealthy a member is, on which the other unhealthy members depend.
+        let is_unhealthy = now.as_ref().and_then(|placed| placed.share).is_some_and(|it| it.is_down && !it.is_open);
+        let wakes_others = before != now || (is_unhealthy && self.state.has(Feature::OrderedHealth));
+        let rollout = self.state.active_rollout(name).filter(|it| has_lanes(group, it) || !it.lanes.is_empty());
+        let step = rollout.filter(|it| has_lanes(group, it)).and_then(|rollout| rollout.steps.get(&id));
         let rank = step.and_then(|step| step.rank.clone());
-        let rollout =
-            rollout.filter(|it| before != now || rank.is_some() || it.lanes.lane_of(id).is_some()).map(|it| it.id);
-        if let Some(rollout) = rollout {
-            let lanes = &mut self.rollout_mut(rollout).lanes;
+        let rollout = rollout.filter(|it| wakes_others || rank.is_some() || it.lanes.lane_of(id).is_some());
+        let woken = || [&before, &now].into_iter().flatten().filter(|_| wakes_others);
+        if let Some(rollout) = rollout.map(|rollout| rollout.id) {
+            let lanes = self.lanes_to_sort(rollout);
             lanes.put(id, rank.map(|rank| (Lane::Unchecked, rank)));
-            if before != now {
-                before.iter().chain(&now).for_each(|placed| lanes.wake(placed.sets.as_ref()));
-            }
-            self.unsorted.insert(name.clone());
-            self.touch(name);
+            woken().for_each(|placed| lanes.wake(None, placed.sets.as_ref()));
+        }
+        for watcher in self.watchers_of(name).into_iter().filter(|_| wakes_others) {
+            let lanes = self.lanes_to_sort(watcher);
+            woken().for_each(|placed| lanes.wake(Some(name), placed.sets.as_ref()));
         }
         if before != now
             && let Some(group) = self.state.groups.get_mut(name)
         {
             group.layout.put(id, now);
+        }
+    }
+
+    /// The rollout's lanes, which are sorted again at the end of the entry.
+    fn lanes_to_sort(&mut self, id: RolloutId) -> &mut Lanes {
+        let group = self.state.rollouts[&id].group.clone();
+        self.touch(&group);
+        self.unsorted.insert(group);
+        &mut self.rollout_mut(id).lanes
+    }
+
+    /// The rollouts of other groups whose steps the sets of this group can block.
+    fn watchers_of(&self, name: &GroupName) -> Vec<RolloutId> {
+        if self.state.set_watchers.is_empty() {
+            return Vec::new();
+        }
+        let all = (name.clone(), RolloutId(0))..=(name.clone(), RolloutId(u64::MAX));
+        self.state.set_watchers.range(all).map(|((_, rollout), ())| *rollout).collect()
+    }
+
+    /// Has the group's rollout watch the sets of the other groups that the node's queued step takes down.
+    fn watch_other_groups(&mut self, name: &GroupName, id: NodeId) {
+        let rollout = self.state.active_rollout(name).filter(|_| self.state.has(Feature::OtherGroupsLanes));
+        let Some(step) = rollout.and_then(|rollout| Candidate::new(self.state, rollout, id)) else { return };
+        let is_new = |group: &&Group| group.policy.limits_sets() && !step.rollout.watched_groups.contains(&group.name);
+        let others = step.other_groups().map(|(group, _)| group).filter(is_new);
+        let others: Vec<GroupName> = others.map(|group| group.name.clone()).collect();
+        if others.is_empty() || step.step.rank.is_none() {
+            return;
+        }
+        let rollout = step.rollout.id;
+        let queue = step.rollout.queue.clone();
+        let lanes = self.lanes_to_sort(rollout);
+        queue.iter().for_each(|(rank, node)| lanes.put(*node, Some((Lane::Unchecked, rank.clone()))));
+        for other in others {
+            self.state.set_watchers.insert((other.clone(), rollout), ());
+            self.rollout_mut(rollout).watched_groups.insert(other);
+        }
+    }
+
+    /// Ends that for a rollout that has ended.
+    pub(super) fn stop_watching_sets(&mut self, id: RolloutId) {
+        for other in std::mem::take(&mut self.rollout_mut(id).watched_groups) {
+            self.state.set_watchers.remove(&(other, id));
         }
     }
 

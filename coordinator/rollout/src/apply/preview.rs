@@ -9,7 +9,7 @@ use super::Transition;
 use crate::model::answer::WaitingOn;
 use crate::model::log::Actor;
 use crate::model::state::{
-    DeadlineKey, Group, Health, PeerStanding, Phase, Prefetch, Presence, RolloutStatus, Session, State,
+    DeadlineKey, Group, Health, PauseCause, PeerStanding, Phase, Prefetch, Presence, RolloutStatus, Session, State,
 };
 use crate::rules::quorum;
 use crate::rules::waiting::bad_members;
@@ -82,6 +82,12 @@ impl Transition<'_> {
             WaitingOn::MajorityNeeded { nodes: missing, .. } if missing.named().is_empty() => {
                 nodes.extend(first_in_queue(self.state, id));
                 nodes.iter().for_each(|node| self.service_mut(*node, &group).facts.voters = None);
+            }
+            WaitingOn::EarlierWaiter { rollout: Some(earlier), .. } => {
+                self.add_pause_cause(*earlier, PauseCause::Operator)
+            }
+            WaitingOn::EarlierWaiter { node, rollout: None } => {
+                self.state.node_names.get(node).copied().into_iter().for_each(|node| self.release_lock(node));
             }
             WaitingOn::LeaderMoves { leader, .. } => {
                 let leaves = quorum::nodes_of(self.state, *leader).next();

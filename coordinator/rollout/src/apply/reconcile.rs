@@ -221,6 +221,7 @@ impl Transition<'_> {
             | WaitingOn::Quarantined { .. }
             | WaitingOn::MachineNeeded { .. }
             | WaitingOn::NodeLocked { .. }
+            | WaitingOn::EarlierWaiter { .. }
             | WaitingOn::RightsMissing { .. }
             | WaitingOn::HostsPeerUnconfirmed { .. }
             | WaitingOn::NodeHeld { .. } => true,

@@ -198,6 +198,7 @@ impl Transition<'_> {
             steps: Map::default(),
             queue: Map::default(),
             lanes: Default::default(),
+            watched_groups: Default::default(),
             in_flight: Map::default(),
             failed: Map::default(),
             tally: Tally::default(),
@@ -303,6 +304,7 @@ impl Transition<'_> {
         if status == RolloutStatus::Succeeded {
             self.state.pin_digest(id);
         }
+        self.stop_watching_sets(id);
         self.clear_rollout_timers(id);
         self.note_needed_machine(id, None);
         self.state.alarms.clear(&AlarmKey::Openness(name.clone()));
@@ -325,6 +327,7 @@ impl Transition<'_> {
             self.touch_all_members(&name);
         }
         self.touch(&name);
+        self.forget_updates_while_out(&name);
         self.place_all_members(&name);
         self.turn_back_uncommitted(id);
         if status == RolloutStatus::Superseded && !is_restart {

@@ -69,12 +69,14 @@ impl Transition<'_> {
             modified_revision: self.revision,
             hold: before.as_ref().and_then(|before| before.hold.clone()),
             out: before.as_ref().and_then(|before| before.out.clone()),
+            is_let_go: before.as_ref().is_some_and(|before| before.is_let_go),
             health_override: before.as_ref().and_then(|before| before.health_override.clone()),
             services: before.as_ref().map(|before| before.services.clone()).unwrap_or_default(),
             // The agent reports these services again if they still exist.
             left_behind: Vec::new(),
         };
         self.state.nodes.insert(id, node);
+        before.iter().for_each(|before| self.keep_labelled_placement(before));
         self.note_session_proof(hello);
         self.note_peer_claim(id, before.as_ref())?;
         self.find_hosted(id);

@@ -64,12 +64,14 @@ impl Transition<'_> {
     /// If [`Phase::may_become`] forbids the transition. Callers check first.
     pub(crate) fn enter(&mut self, id: RolloutId, node: NodeId, phase: Phase) {
         let (now, revision) = (self.now, self.revision);
+        let orders_retries_by_role = self.state.orders_retries_by_role();
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         let (left, is_given_back, had_batch_slot, granted_at) = rollout.change_step(node, |step| {
             assert!(step.phase.may_become(phase), "{id} {node}: {} can't become {phase}", step.phase);
             let left = std::mem::replace(&mut step.phase, phase);
             let is_given_back = phase == Phase::Queued && left != Phase::Failed;
-            let had_batch_slot = is_given_back && step.batch.take().is_some();
+            let leaves_batch = is_given_back || (phase == Phase::Queued && orders_retries_by_role);
+            let had_batch_slot = leaves_batch && step.batch.take().is_some();
             step.phase_since = now;
             // An agent that must turn back at the next phase boundary may first report the phase that it completed.
             let is_on_its_way = matches!(phase, Phase::Installing | Phase::Rebooting);
@@ -98,8 +100,14 @@ impl Transition<'_> {
             _ if left.holds_token() && !phase.holds_token() => self.end_token(id, node),
             _ => {}
         }
+        if had_batch_slot {
+            self.return_batch_slot(id);
+        }
         if is_given_back {
-            self.return_batch_slot(id, had_batch_slot);
+            self.return_permit(id);
+        }
+        if phase == Phase::Stopping {
+            self.note_update_while_out(&group, node);
         }
         if phase == Phase::Succeeded {
             self.update_typical_step(&group, granted_at.filter(|_| !self.is_restart(id)));

@@ -156,7 +156,7 @@ released! {
     }
     lacks [
         open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment, discounted,
-        guarded, unprovisioned, layout
+        guarded, unprovisioned, layout, worse_than_warning, worse_than_critical, updated_while_out
     ]
 }
 
@@ -207,7 +207,7 @@ released! {
     }
     lacks [
         former_boots, is_soak_unconfirmed, capable_session, left_behind, runs_sequences, last_sequence_report,
-        is_claim_unconfirmed, out
+        is_claim_unconfirmed, out, is_let_go
     ]
 }
 
@@ -222,7 +222,7 @@ released! {
         priority: Option<u64>,
         prefetch: Option<Prefetch>,
     }
-    lacks [fetched, facts, overruled, sets, has_doubtful_sets]
+    lacks [fetched, facts, overruled, sets, has_doubtful_sets, formerly_labelled_sets, former_domain]
 }
 
 released! {
@@ -259,7 +259,10 @@ released! {
         waiting: Option<Waiting>,
         modified_revision: Revision,
     }
-    lacks [left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions]
+    lacks [
+        left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
+        watched_groups
+    ]
 }
 
 released! {

@@ -1,10 +1,10 @@
 //! A step together with the records that the rules read for it.
 
-use rollcall_ident::{GroupName, NodeId, NodeName};
+use rollcall_ident::{Feature, GroupName, NodeId, NodeName};
 
-use crate::model::disruption::{Scope, Stage};
+use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::placement::domain_of;
-use crate::model::state::{Group, Node, Prefetch, Rollout, RolloutKind, Service, State, Step, Way};
+use crate::model::state::{Group, Node, Prefetch, Rollout, RolloutKind, Service, State, Step, Urgency, Way};
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// A step with everything that the gates read.
@@ -45,6 +45,17 @@ impl<'a> Candidate<'a> {
     /// Whether the service is broken. Such a step goes first.
     pub fn is_repair(&self) -> bool {
         self.state.needs_repair(self.group, self.node)
+    }
+
+    pub fn urgency(&self) -> Urgency {
+        if !self.is_repair() {
+            return Urgency::Healthy;
+        }
+        match Cost::of(self.state, self.group, self.node) {
+            Cost::Warning => Urgency::Warning,
+            Cost::Critical => Urgency::Critical,
+            Cost::Free | Cost::Healthy | Cost::Unhealthy | Cost::Repair | Cost::Unprovisioned => Urgency::Broken,
+        }
     }
 
     /// Whether the member is under repair, so that its step waits.
@@ -101,14 +112,30 @@ impl<'a> Candidate<'a> {
 
     /// Whether the step would take down another group's primary.
     pub(super) fn takes_another_primary(&self) -> bool {
-        let mut others = self.state.groups_of(self.node).filter(|(group, _)| self.takes_down(&group.name));
-        self.has_wide_scope() && others.any(|(group, service)| group.policy.primary_last && service.primary)
+        self.has_wide_scope()
+            && self.other_groups().any(|(group, service)| group.policy.primary_last && service.primary)
     }
 
-    /// Whether the step must wait for the replicas. A rollback ignores roles and runs in reverse order.
+    /// The other groups whose member the step takes down, with the node's service in each.
+    pub fn other_groups(&self) -> impl Iterator<Item = (&'a Group, &'a Service)> {
+        self.state.groups_of(self.node).filter(|(group, _)| self.takes_down(&group.name))
+    }
+
+    pub(super) fn is_own_primary(&self) -> bool {
+        self.group.policy.primary_last && self.service.primary
+    }
+
+    /// Whether the step must wait for the replicas that are as well off as its member. A rollback ignores roles and runs in reverse order.
     pub fn is_held_back_as_primary(&self) -> bool {
-        let is_primary = self.group.policy.primary_last && self.service.primary;
-        (is_primary || self.takes_another_primary()) && self.step.way == Way::Forward && !self.is_repair()
+        // The replicas wait for the end of its turn.
+        let blocks_replicas = || {
+            let open = self.state.disruptions.get(&self.node.id).filter(|_| self.state.orders_retries_by_role());
+            open.is_some_and(|open| open.has_disturbed(&self.group.name))
+        };
+        (self.is_own_primary() || self.takes_another_primary())
+            && self.step.way == Way::Forward
+            && self.urgency() != Urgency::Broken
+            && !blocks_replicas()
     }
 
     /// The node's result of fetching the step's release. One for an earlier rollout, or from before the approval, is outdated.
@@ -125,5 +152,13 @@ impl<'a> Candidate<'a> {
 
     pub(super) fn name_of(&self, node: &NodeId) -> Option<&'a NodeName> {
         self.state.nodes.get(node).map(|node| &node.name)
+    }
+}
+
+impl State {
+    /// Whether the retry of a failed step goes first only among the members of its own health and role. It then needs a
+    /// new place in a batch.
+    pub(crate) fn orders_retries_by_role(&self) -> bool {
+        self.has(Feature::OneQueue) && !is_planted(Planted::RetryBeforeReplicas)
     }
 }

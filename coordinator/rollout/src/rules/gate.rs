@@ -8,18 +8,22 @@ use rollcall_ident::{GroupName, NodeId, NodeName};
 use crate::model::answer::{InnerWait, NameList, WaitingOn};
 use crate::model::map::Map;
 use crate::model::policy::{Closed, Mode};
-use crate::model::state::{DeadlineKey, Group, Node, Phase, Rank, Rollout, RolloutStatus, State, Way, member_count};
+use crate::model::state::{DeadlineKey, Group, Node, Phase, Rollout, RolloutStatus, State, Way, member_count};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::{self, Member, is_uncovered};
 use crate::rules::candidate::Candidate;
 use crate::rules::lanes::obstacle;
 use crate::rules::node_gates::{has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
+use crate::rules::primary_last::primaries_go_last;
+use crate::rules::turn_queue::{Prospect, Waiter};
 use crate::rules::{fetched, quorum};
 
 /// Where a disruption asks for admission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Point {
     Grant,
+    /// The grant, as it would be answered if the running turns had ended well.
+    AfterRunningTurns,
     /// Commit point A or B. It repeats the checks whose result can change after the grant.
     Commit,
     /// A step past B needs a reboot that it had not announced. Only the other services have a say.
@@ -31,15 +35,43 @@ pub(crate) enum Point {
 /// INVARIANT I-24: every group in the scope must be open and have room in its budget. Nothing waits for admission while
 /// it holds a grant, so two groups can't deadlock.
 pub(crate) fn admit(state: &State, node: &Node, step: Option<&Candidate<'_>>, point: Point) -> Result<(), WaitingOn> {
+    meets_conditions(state, node, step, point)?;
+    if point == Point::Grant { Waiter { state, node, step: step.copied() }.has_no_earlier(prospect_of) } else { Ok(()) }
+}
+
+fn prospect_of(waiter: &Waiter<'_>) -> Prospect {
+    let Waiter { state, node, step } = waiter;
+    let blockers = match meets_conditions(state, node, step.as_ref(), Point::Grant) {
+        Ok(()) => Vec::new(),
+        Err(_) if meets_conditions(state, node, step.as_ref(), Point::AfterRunningTurns).is_err() => {
+            return Prospect::Blocked;
+        }
+        Err(WaitingOn::MachineNeeded { on, .. }) => on.nodes(),
+        Err(on) => on.nodes(),
+    };
+    let blockers = blockers.iter().filter_map(|name| state.node_names.get(name).copied());
+    Prospect::After(blockers.filter(|id| state.has_running_turn(*id)).collect())
+}
+
+/// Every gate except the queue.
+fn meets_conditions(state: &State, node: &Node, step: Option<&Candidate<'_>>, point: Point) -> Result<(), WaitingOn> {
     match (step, point) {
         (_, Point::Commit) if is_planted(Planted::NoCommitPoint) => return Ok(()),
         (Some(step), Point::Widening) if step.takes_another_primary() => primaries_go_last(step)?,
         (Some(_), Point::Widening) => {}
         (Some(step), _) => rollout_allows(step, point)?,
-        (None, Point::Grant) => is_present(node).and(has_no_other_work(state, node)).and(is_not_held(node))?,
-        (None, _) => is_not_held(node)?,
+        (None, Point::AfterRunningTurns) if state.has_running_turn(node.id) => {
+            is_present(node).and(is_not_held(node))?
+        }
+        (None, Point::Grant | Point::AfterRunningTurns) => {
+            is_present(node).and(has_no_other_work(state, node)).and(is_not_held(node))?
+        }
+        (None, Point::Commit | Point::Widening) => is_not_held(node)?,
     }
-    let has_room = |group: &Group| budget::check_member(&Member::new(state, group, node));
+    let has_room = |group: &Group| {
+        let member = Member::new(state, group, node);
+        budget::check_member(&if point == Point::AfterRunningTurns { member.after_running_turns() } else { member })
+    };
     match step {
         Some(step) if point != Point::Widening => has_room(step.group)?,
         None if is_uncovered(state, node) => {
@@ -73,11 +105,13 @@ impl Candidate<'_> {
 fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), WaitingOn> {
     rollout_moves(candidate.state, candidate.rollout)?;
     is_open(candidate.group.closed.clone())?;
-    if point == Point::Grant {
+    if matches!(point, Point::Grant | Point::AfterRunningTurns) {
         is_its_turn(candidate)?;
         is_reachable(candidate)?;
         agent_knows_step(candidate)?;
-        is_idle(candidate)?;
+        if point == Point::Grant || !candidate.state.has_running_turn(candidate.node.id) {
+            is_idle(candidate)?;
+        }
         fetched::allows(candidate)?;
         all_reboots_are_within_limit(candidate)?;
         batch_admits(candidate)?;
@@ -185,35 +219,6 @@ fn is_within_parallel(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
         return Ok(());
     }
     Err(WaitingOn::StepsInFlight { nodes: NameList::of(others, total), max_parallel })
-}
-
-/// Blocks a primary while replicas are queued. Roles change, so every grant and commit point checks this.
-fn primaries_go_last(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    if !candidate.is_held_back_as_primary() {
-        return Ok(());
-    }
-    let layout = &candidate.group.layout;
-    let sets = layout.of(candidate.node.id).and_then(|placed| placed.sets.as_ref());
-    // A replica with unknown sets, or one of another group, may be in any set.
-    let is_by_set = candidate.group.policy.limits_sets() && !layout.has_queued_replica_of_unknown_sets();
-    if let Some(sets) = sets.filter(|_| is_by_set && !candidate.takes_another_primary()) {
-        return sets.as_slice().iter().try_for_each(|set| layout.has_no_queued_replica(set));
-    }
-    let queue = &candidate.rollout.queue;
-    let replicas =
-        [false, true].map(|is_new| queue.range(Rank::before_replicas(is_new)..Rank::before_primaries(is_new)));
-    let before: Vec<&NodeName> = replicas
-        .into_iter()
-        .flatten()
-        .filter(|(_, node)| **node != candidate.node.id)
-        .take(NameList::MAX_NAMED)
-        .filter_map(|(_, node)| candidate.name_of(node))
-        .collect();
-    if before.is_empty() {
-        return Ok(());
-    }
-    let total = before.len();
-    Err(WaitingOn::PrimaryLast { before: NameList::of(before, total) })
 }
 
 /// The names (lazily) and the number of the members of `set` other than `node`.

@@ -2,8 +2,8 @@
 
 use rollcall_ident::NodeId;
 
-use crate::model::placement::{Placed, Share, domain_of, sets_of};
-use crate::model::state::{Group, State};
+use crate::model::placement::{Placed, Share, sets_of, shared_domain_of};
+use crate::model::state::{Group, State, Urgency};
 
 impl Placed {
     /// What the layout should say of a member. Reads the group's other indexes.
@@ -25,9 +25,11 @@ impl Placed {
         };
         Some(Self {
             sets: sets_of(policy, node, service).ok(),
-            domain: domain_of(policy, node).map(str::to_owned),
+            domain: shared_domain_of(group, node).map(str::to_owned),
             share: Some(share).filter(|share| *share != Share::default()),
-            is_queued_replica: step.and_then(|step| step.rank.as_ref()).is_some_and(|rank| rank.is_replica()),
+            is_queued_replica: step
+                .and_then(|step| step.rank.as_ref())
+                .is_some_and(|rank| rank.is_replica(Urgency::Healthy)),
             is_at_work: is_open && state.disruptions.get(&id).is_some_and(|open| !open.is_work_over()),
         })
     }

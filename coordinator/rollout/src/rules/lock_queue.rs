@@ -9,7 +9,7 @@ use bincode::Kind;
 use rollcall_ident::{ClusterTime, Feature, NodeId};
 
 use crate::model::disruption::Cost;
-use crate::model::placement::domain_of;
+use crate::model::placement::shared_domain_of;
 use crate::model::state::{DeadlineKey, Lock, LockPhase, Node, Queue, QueuePlace, State};
 use crate::rules::quorum;
 
@@ -42,8 +42,7 @@ impl QueuePlace {
 
 /// A digest of the node's sets and failure domains, if it has any.
 fn placement_digest(state: &State, node: &Node) -> Option<NodeId> {
-    let places =
-        state.groups_of(node).map(|(group, _)| (group.layout.sets_of(node.id), domain_of(&group.policy, node)));
+    let places = state.groups_of(node).map(|(group, _)| (group.layout.sets_of(node.id), shared_domain_of(group, node)));
     let places: Vec<_> = places.collect();
     let digest = || blake3::hash(&bincode::seal(Kind::SNAPSHOT, &places));
     let is_placed = places.iter().any(|(sets, domain)| sets.is_some() || domain.is_some());

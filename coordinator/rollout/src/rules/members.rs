@@ -3,6 +3,7 @@
 use rollcall_ident::{Feature, GroupName, NodeId};
 
 use crate::legacy;
+use crate::model::disruption::Stage;
 use crate::model::state::{Group, Health, Node, State};
 use crate::model::testing::planted::{Planted, is_planted};
 
@@ -25,6 +26,14 @@ impl State {
         node.out.is_some()
             && (node.session().is_none() || node.is_unavailable(&group.name, group.policy.on_warning))
             && !self.is_disrupted(node.id, &group.name)
+            && !group.updated_while_out.contains_key(&node.id)
+    }
+
+    /// Whether the node has a turn that should end without an operator.
+    pub(crate) fn has_running_turn(&self, id: NodeId) -> bool {
+        self.disruptions.get(&id).is_some_and(|open| open.stage != Stage::Ended)
+            && !self.held_lock(id).is_some_and(|lock| lock.is_overdue)
+            && !self.nodes[&id].is_departed()
     }
 
     /// The members of `group` that say that they are the only primary of `cluster`.
@@ -40,6 +49,32 @@ impl State {
     }
 }
 
+/// How well a provisioned member is, from best to worst. A member that runs may serve, whatever its check says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Condition {
+    Healthy,
+    Warning,
+    /// Its check fails, or has no result.
+    Critical,
+    /// It is stopped, has no session, or is held.
+    Down,
+}
+
+impl Condition {
+    pub fn of(group: &Group, node: &Node) -> Self {
+        let health = node.health_of(&node.services[&group.name]);
+        if node.session().is_none() || node.hold.is_some() || node.is_down(&group.name) {
+            Self::Down
+        } else if health.is_good(group.policy.on_warning) {
+            Self::Healthy
+        } else if health == Health::Warning {
+            Self::Warning
+        } else {
+            Self::Critical
+        }
+    }
+}
+
 /// Which of a group's index sets contain a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct MemberSets {
@@ -47,6 +82,8 @@ pub(crate) struct MemberSets {
     pub is_updater: bool,
     pub is_open: bool,
     pub is_disrupted: bool,
+    pub is_worse_than_warning: bool,
+    pub is_worse_than_critical: bool,
     pub is_discounted: bool,
     pub is_guarded: bool,
     pub is_unprovisioned: bool,
@@ -67,11 +104,17 @@ impl MemberSets {
         let is_open = service.release.is_some() && state.is_disrupted(id, &group.name);
         // INVARIANT I-45: an open disruption counts whether or not its node is out.
         let is_discounted = is_unavailable && state.is_set_aside(group, node);
+        let is_disrupted = (is_unavailable && !is_discounted) || is_open;
+        let is_worse_than = |condition: Condition| {
+            is_disrupted && state.has(Feature::OrderedHealth) && (is_open || Condition::of(group, node) > condition)
+        };
         Self {
             is_unavailable,
             is_updater,
             is_open: is_open && state.has(Feature::Disruptions),
-            is_disrupted: (is_unavailable && !is_discounted) || is_open,
+            is_disrupted,
+            is_worse_than_warning: is_worse_than(Condition::Warning),
+            is_worse_than_critical: is_worse_than(Condition::Critical),
             is_discounted,
             is_guarded: is_discounted && node.out.as_ref().is_some_and(|out| !out.waives_majority),
             is_unprovisioned: service.release.is_none() && state.has(Feature::NodesOut),
@@ -91,6 +134,8 @@ impl MemberSets {
             is_updater: group.updaters.contains_key(&id),
             is_open: group.open.contains_key(&id),
             is_disrupted: group.disrupted.contains_key(&id),
+            is_worse_than_warning: group.worse_than_warning.contains_key(&id),
+            is_worse_than_critical: group.worse_than_critical.contains_key(&id),
             is_discounted: group.discounted.contains_key(&id),
             is_guarded: group.guarded.contains_key(&id),
             is_unprovisioned: group.unprovisioned.contains_key(&id),

@@ -9,6 +9,9 @@ use crate::model::state::{Rank, Way};
 use crate::rules::candidate::Candidate;
 use crate::rules::quorum::{awaits_confirmation, hosts_leader};
 
+/// Sorts after the empty label of a step that goes first, and before every other label, which has two separators.
+const RETRY_LABEL: &str = "\0";
+
 impl Rank {
     /// The current rank of a step.
     pub(crate) fn of(candidate: &Candidate<'_>) -> Self {
@@ -25,8 +28,11 @@ impl Rank {
             && (candidate.step.way == Way::Forward || candidate.is_repair());
         let is_forward = candidate.step.way == Way::Forward;
         let hosts_leader = is_forward && hosts_leader(candidate.state, node);
+        let orders_retries_by_role = candidate.state.orders_retries_by_role();
         let (hosts_leader, place, label) = if goes_first {
             Default::default()
+        } else if is_forward && orders_retries_by_role && candidate.step.failures > 0 {
+            (false, 0, RETRY_LABEL.to_owned())
         } else if is_forward && !candidate.group.policy.failure_domain.is_empty() {
             let domain = domain_of(&candidate.group.policy, node).unwrap_or_default();
             (false, 0, format!("{}\0{domain}\0{}{place:016x}{label}", natural_key(domain), u8::from(hosts_leader)))
@@ -35,8 +41,8 @@ impl Rank {
         };
         Self {
             is_held: node.hold.is_some() || candidate.is_set_aside() || awaits_confirmation(candidate.state, node),
-            is_new: candidate.step.batch.is_none(),
-            is_sound: !candidate.is_repair(),
+            is_new: orders_retries_by_role || candidate.step.batch.is_none(),
+            urgency: candidate.urgency(),
             is_primary: candidate.is_held_back_as_primary(),
             hosts_leader,
             place,

@@ -13,8 +13,8 @@ use std::sync::{PoisonError, RwLock};
 
 use model_check::Cluster;
 use model_check::search::{
-    Bounds, DEPENDENTS, DOMAINS, FaultKind, LOCKS, NEIGHBOURS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR, SETS,
-    UNCOVERED, VOTERS, Work, exhaust,
+    Bounds, DEGRADED, DEPENDENTS, DOMAINS, FaultKind, LOCKS, NEIGHBOURS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR,
+    SETS, UNCOVERED, VOTERS, Work, exhaust,
 };
 use rollcall_rollout::FailureAction;
 use support::agent::Suffers;
@@ -119,6 +119,11 @@ fn failure_domains_hold_under_a_fault() {
 #[test]
 fn node_that_is_out_keeps_the_majority_and_catches_up() {
     assert_holds(OUT);
+}
+
+#[test]
+fn member_that_fails_its_check_keeps_serving_beside_a_lost_one() {
+    assert_holds(DEGRADED);
 }
 
 #[test]

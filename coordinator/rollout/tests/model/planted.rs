@@ -9,23 +9,25 @@ use strum::IntoEnumIterator as _;
 use crate::PLANTING;
 use crate::model_check::Cluster;
 use crate::model_check::search::{
-    Bounds, DEPENDENTS, DOMAINS, LOCKS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR, SETS, UNCOVERED, VOTERS, exhaust,
+    Bounds, DEGRADED, DEPENDENTS, DOMAINS, LOCKS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR, SETS, UNCOVERED, VOTERS,
+    exhaust,
 };
 use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 6] = [
+const NOT_OF_THE_MODEL: [Planted; 7] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
     Planted::TailNotSynced,
     Planted::StaleRead,
     Planted::RoleUnchecked,
+    Planted::RetryBeforeReplicas,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.
-const OF_THE_MODEL: [(Planted, Bounds, &str); 25] = [
+const OF_THE_MODEL: [(Planted, Bounds, &str); 26] = [
     (Planted::NoBudget, ONE_FAULT, "is unhealthy"),
     (Planted::NoCommitPoint, ONE_FAULT, "is unhealthy"),
     (Planted::NoFence, ONE_FAULT, "with a stale fence was accepted"),
@@ -51,6 +53,7 @@ const OF_THE_MODEL: [(Planted, Bounds, &str); 25] = [
     (Planted::SetsIgnored, SETS, "is down in its set"),
     (Planted::DomainsIgnored, DOMAINS, "is down in another domain"),
     (Planted::OutMajorityIgnored, OUT, "no majority stays up"),
+    (Planted::UnhealthyCountsOnlyTurns, DEGRADED, "is down and not out"),
 ];
 
 /// The right to plant faults. Dropping it removes the fault, also when a test fails.

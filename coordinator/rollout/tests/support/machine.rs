@@ -46,6 +46,8 @@ pub struct Service {
     pub is_drained: bool,
     /// Its health check fails until the test says otherwise, or a step replaces the process.
     pub is_sick: bool,
+    /// The same for a warning.
+    pub is_degraded: bool,
     /// A command has broken it, and only a command repairs it.
     pub is_damaged: bool,
     /// The hook that does not succeed when it is called.
@@ -72,6 +74,7 @@ impl Service {
             confirmed: Revision(0),
             is_drained: false,
             is_sick: false,
+            is_degraded: false,
             is_damaged: false,
             bad_hook: None,
             passed: None,

@@ -86,7 +86,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Group", "Get" | "List") => (Viewer, UntilFinished),
         ("Group", "Apply" | "Replace" | "Preview" | "Delete") => (Operator, UntilFinished),
         ("Node", "List" | "Get") => (Viewer, UntilFinished),
-        ("Node", "Hold" | "Release" | "TakeOut" | "BringIn" | "SetHealth") => (Operator, UntilFinished),
+        ("Node", "Hold" | "Release" | "TakeOut" | "BringIn" | "LetNodeGo" | "SetHealth") => (Operator, UntilFinished),
         ("Node", "Remove" | "Replace" | "ConfirmPeer") => (Admin, UntilFinished),
         // A receiver learns of every group, and makes the leader send requests.
         ("Notification", "Add" | "List" | "Test" | "Remove") => (Admin, WhileOpen),

@@ -126,6 +126,13 @@ impl NodeService for Nodes {
         self.write_for_node(&caller, &node, options, |node| Command::BringNodeIn { node }).await
     }
 
+    async fn let_node_go(&self, request: Request<v1::LetNodeGoRequest>) -> Verb {
+        let caller = Caller::of(&request);
+        let v1::LetNodeGoRequest { node, options } = request.into_inner();
+        self.0.expect_feature(Feature::OrderedHealth, "node let-go")?;
+        self.write_for_node(&caller, &node, options, |node| Command::LetNodeGo { node }).await
+    }
+
     async fn set_health(&self, request: Request<v1::SetHealthRequest>) -> Verb {
         let caller = Caller::of(&request);
         let v1::SetHealthRequest { node, health, options } = request.into_inner();

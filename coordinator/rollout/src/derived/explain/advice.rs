@@ -210,7 +210,7 @@ pub(crate) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> S
             skip(node)
         ),
         WaitingOn::HostsPeerUnconfirmed { node } => confirmation_advice(node),
-        WaitingOn::UncoveredTurn { .. } => "wait for its turn".to_owned(),
+        WaitingOn::UncoveredTurn { .. } | WaitingOn::EarlierWaiter { .. } => "wait for its turn".to_owned(),
         WaitingOn::OtherService { .. } => {
             "wait for that service, or repair it; the timeouts of its own group apply".to_owned()
         }

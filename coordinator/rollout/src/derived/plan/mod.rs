@@ -46,7 +46,7 @@ pub fn plan(state: &State) -> Vec<Command> {
     // A repair goes first, because another group's reboot of that machine would wait for the broken service.
     commands.sort_by_key(|command| !step_of(command).is_some_and(|step| step.is_repair()));
     commands.retain(|command| is_free(command));
-    // Rollouts go first, so that a long queue of locks can't delay a rollback.
+    // The gate decides between a step and a lock that compete. Any other lock follows in the next round.
     if commands.is_empty() { next_lock(state).into_iter().collect() } else { commands }
 }
 

@@ -129,7 +129,10 @@ pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Resul
                 // These waits are a normal part of a rollout and are not listed as blockers.
                 WaitingOn::Promotion { .. } => awaits_promotion = true,
                 WaitingOn::Approval if is_approved => {}
-                WaitingOn::Delay | WaitingOn::Next | WaitingOn::LeaderMoves { .. } => {}
+                WaitingOn::Delay
+                | WaitingOn::Next
+                | WaitingOn::LeaderMoves { .. }
+                | WaitingOn::EarlierWaiter { .. } => {}
                 blocker if !listed.insert(format!("{blocker:?}")) => {}
                 blocker => preview.blockers.push(blocker),
             }

@@ -3,7 +3,7 @@
 use rollcall_ident::{GroupName, NodeId};
 
 use crate::model::state::{Node, PeerStanding, State};
-use crate::rules::budget::{is_in_set, provisioned_in, unfilled_votes, voter_count};
+use crate::rules::budget::{Member, is_in_set, provisioned_in, unfilled_votes, voter_count};
 use crate::rules::quorum;
 
 /// BOUND: sets listed for each group.
@@ -62,7 +62,7 @@ pub fn redundancy_without(state: &State, node: &Node) -> (Vec<Redundancy>, usize
             let may_vote = |id| state.nodes[&id].services[&group.name].facts.voters != Some(0);
             let mut voters = entry("voters", None, voter_count(group, node), &may_vote);
             // A replica has taken over a vote, perhaps that of this node.
-            if unfilled_votes(state, group, node).is_some() {
+            if unfilled_votes(&Member::new(state, group, node)).is_some() {
                 let up = group.voters.keys().filter(|id| **id != node.id && !missing.contains(id));
                 voters.up = count(up).min(voters.members);
             }

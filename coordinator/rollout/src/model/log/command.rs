@@ -306,6 +306,11 @@ pub enum Command {
     },
     /// Changes the receivers of notifications or their queues. Since feature level 6.
     Notify(Box<NotifyCommand>),
+    /// Lets the node's unhealthy services take their next turn although other members are worse off. Since feature level 7.
+    LetNodeGo {
+        /// The node.
+        node: NodeId,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

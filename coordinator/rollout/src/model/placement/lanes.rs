@@ -7,7 +7,7 @@
 use std::ops::Bound;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{NodeId, SetNames};
+use rollcall_ident::{GroupName, NodeId, SetNames};
 
 use crate::model::map::Map;
 use crate::model::state::Rank;
@@ -20,6 +20,27 @@ pub(crate) enum Lane {
     Node(NodeId),
     /// The members of a set. `None` stands for unknown sets, and so for all members.
     Set(Option<String>, Waiters),
+    /// The same in another group, whose member the step takes down too.
+    OtherSet(GroupName, Option<String>, Waiters),
+}
+
+impl Lane {
+    /// The lane for a set of the rollout's own group, or else of `other_group`.
+    pub fn of_set(other_group: Option<&GroupName>, set: Option<String>, waiters: Waiters) -> Self {
+        match other_group {
+            Some(group) => Self::OtherSet(group.clone(), set, waiters),
+            None => Self::Set(set, waiters),
+        }
+    }
+
+    /// The set that it waits for, if that is one of `other_group`, or else of the rollout's own group.
+    pub fn set_in(&self, other_group: Option<&GroupName>) -> Option<&Option<String>> {
+        match self {
+            Self::Set(set, _) => Some(set).filter(|_| other_group.is_none()),
+            Self::OtherSet(group, set, _) => Some(set).filter(|_| other_group == Some(group)),
+            Self::Unchecked | Self::Node(_) => None,
+        }
+    }
 }
 
 /// Steps for which one set gives the same answer.
@@ -79,17 +100,17 @@ impl Lanes {
         self.blocked.insert(lane, ());
     }
 
-    /// Has the lanes checked again that wait for a member with these sets.
-    pub fn wake(&mut self, sets: Option<&SetNames>) {
+    /// Has the lanes checked again that wait for a member with these sets, in the rollout's own group or else in `other_group`.
+    pub fn wake(&mut self, other_group: Option<&GroupName>, sets: Option<&SetNames>) {
         let of_set = |set: Option<String>| {
-            let last = Lane::Set(set.clone(), Waiters::Only(NodeId([u8::MAX; 16])));
-            self.blocked.range((Bound::Included(Lane::Set(set, Waiters::Healthy)), Bound::Included(last)))
+            let last = Lane::of_set(other_group, set.clone(), Waiters::Only(NodeId([u8::MAX; 16])));
+            self.blocked
+                .range((Bound::Included(Lane::of_set(other_group, set, Waiters::Healthy)), Bound::Included(last)))
         };
         let woken: Vec<Lane> = match sets {
             Some(sets) if sets.as_slice().len() > self.blocked.len() => {
-                let waits = |lane: &&Lane| match lane {
-                    Lane::Set(set, _) => set.as_ref().is_none_or(|set| sets.contains(set)),
-                    Lane::Unchecked | Lane::Node(_) => false,
+                let waits = |lane: &&Lane| {
+                    lane.set_in(other_group).is_some_and(|set| set.as_ref().is_none_or(|set| sets.contains(set)))
                 };
                 self.blocked.keys().filter(waits).cloned().collect()
             }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use bincode::{Decode, Encode};
 use rollcall_ident::{NodeId, SetNames};
 
-use crate::model::answer::WaitingOn;
 use crate::model::map::Map;
 
 /// What the layout knows of a provisioned member.
@@ -168,12 +167,9 @@ impl Layout {
         self.unknown_size.queued_replicas > 0
     }
 
-    /// Checks that the set's primary may go.
-    pub fn has_no_queued_replica(&self, set: &str) -> Result<(), WaitingOn> {
-        match self.sizes.named(set) {
-            Some(size) if size.queued_replicas > 0 => Err(WaitingOn::PrimaryLastInSet { set: set.to_owned() }),
-            _ => Ok(()),
-        }
+    /// Whether a healthy replica of the set has a queued step.
+    pub fn has_queued_replica(&self, set: &str) -> bool {
+        self.sizes.named(set).is_some_and(|size| size.queued_replicas > 0)
     }
 
     /// Sets or removes a member's entry.

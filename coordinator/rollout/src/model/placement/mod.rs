@@ -13,7 +13,7 @@ pub use report::SetReport;
 use rollcall_ident::SetNames;
 
 use crate::model::policy::Policy;
-use crate::model::state::{Node, Service};
+use crate::model::state::{Group, Node, Service};
 
 /// The value of a node's label. A blank one counts as missing.
 pub(crate) fn label_of<'a>(node: &'a Node, label: &str) -> Option<&'a str> {
@@ -25,8 +25,23 @@ pub(crate) fn domain_of<'a>(policy: &Policy, node: &'a Node) -> Option<&'a str> 
     label_of(node, &policy.failure_domain)
 }
 
-/// The sets that a member reports, and those of its label. The error says why they are unknown.
+/// The failure domain in which a member may go down with others. One that may be in two has none.
+pub(crate) fn shared_domain_of<'a>(group: &Group, node: &'a Node) -> Option<&'a str> {
+    let has_moved = node.services.get(&group.name).is_some_and(|service| service.former_domain.is_some());
+    domain_of(&group.policy, node).filter(|_| !has_moved)
+}
+
+/// The sets in whose budgets a member counts. The error says why they are unknown.
 pub(crate) fn sets_of(policy: &Policy, node: &Node, service: &Service) -> Result<SetNames, String> {
+    let named = named_sets_of(policy, node, service)?;
+    match &service.formerly_labelled_sets {
+        Some(former) => named.union(former).map_err(|problem| problem.to_string()),
+        None => Ok(named),
+    }
+}
+
+/// The sets that a member reports, and those of its label.
+fn named_sets_of(policy: &Policy, node: &Node, service: &Service) -> Result<SetNames, String> {
     let labelled = label_of(node, &policy.set_label).map(SetNames::from_list).transpose();
     let labelled = labelled.map_err(|problem| format!("label {}: {problem}", policy.set_label))?;
     match (&service.sets, labelled, &service.facts.sets) {

@@ -52,6 +52,12 @@ pub struct Group {
     pub open: Map<NodeId, ()>,
     /// Members that use the budget: those in an open disruption, and unavailable ones that are not discounted.
     pub disrupted: Map<NodeId, ()>,
+    /// Those of them that a member with a warning counts: the ones in an open disruption, critical or down.
+    pub(crate) worse_than_warning: Map<NodeId, ()>,
+    /// Those of them that a critical member counts: the ones in an open disruption or down.
+    pub(crate) worse_than_critical: Map<NodeId, ()>,
+    /// Members that the active rollout has stopped while their node was out. They are not discounted.
+    pub(crate) updated_while_out: Map<NodeId, ()>,
     /// Unavailable members without an open disruption whose node is out.
     pub discounted: Map<NodeId, ()>,
     /// Discounted members for which the majority was not waived.

@@ -16,6 +16,7 @@ use rollcall_ident::{ClusterTime, Fence, GroupName, Millis};
 use super::QueuePlace;
 use crate::legacy;
 use crate::model::answer::Reason;
+use crate::model::disruption::Stage;
 use crate::model::log::Stamp;
 
 /// How long a node may hold a lock before `doctor` and the receivers hear of it.
@@ -73,6 +74,18 @@ impl LockPhase {
     #[must_use]
     pub fn is_held(self) -> bool {
         !matches!(self, Self::Waiting | Self::Revoked)
+    }
+
+    /// The stage of the lock's disruption.
+    pub(crate) fn stage(self) -> Stage {
+        match self {
+            Self::Preparing => Stage::Ready,
+            Self::Draining => Stage::Drain,
+            Self::Running => Stage::Act,
+            Self::Verifying => Stage::Verify,
+            Self::Finishing | Self::TurningBack => Stage::Undrain,
+            Self::Waiting | Self::Revoked => Stage::Ended,
+        }
     }
 }
 

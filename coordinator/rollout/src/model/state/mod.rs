@@ -36,8 +36,9 @@ pub(crate) use outcomes::Outcomes;
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
 pub use quarantine::Quarantine;
-pub(crate) use queue_place::{Queue, QueuePlace};
+pub(crate) use queue_place::{Queue, QueuePlace, Seniority};
 pub use rank::Rank;
+pub(crate) use rank::Urgency;
 pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
 };
@@ -92,6 +93,10 @@ pub struct State {
     pub(crate) locks: Map<NodeId, Lock>,
     /// The waiting locks of connected nodes.
     pub(crate) lock_queues: Map<QueuePlace, ()>,
+    /// The same locks for each of their groups, in the order of their turns.
+    pub(crate) locks_in_order: Map<(GroupName, Seniority), ()>,
+    /// The other groups whose replica sets can block a step of each rollout. See [`Rollout::watched_groups`].
+    pub(crate) set_watchers: Map<(GroupName, RolloutId), ()>,
     /// Releases, without configuration, that announce a reboot or have asked for one.
     pub(crate) rebooting_releases: Map<ReleaseIdent, ()>,
     /// Rollouts whose next reboot is blocked, and the group that blocks it.

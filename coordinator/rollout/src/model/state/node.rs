@@ -56,6 +56,8 @@ pub struct Node {
     pub hold: Option<Hold>,
     /// Set while an operator has taken it out.
     pub out: Option<Out>,
+    /// An operator has let its unhealthy services go down in their next turn, although other members are worse off.
+    pub is_let_go: bool,
     /// An operator's override of its health checks.
     pub health_override: Option<HealthOverride>,
     /// Its services by group.
@@ -232,6 +234,10 @@ pub struct Service {
     pub sets: Option<SetNames>,
     /// It was not running well when it last named its sets, so that list may be incomplete.
     pub(crate) has_doubtful_sets: bool,
+    /// The sets of its earlier labels. It stays in them until a check passes outside a turn.
+    pub(crate) formerly_labelled_sets: Option<SetNames>,
+    /// The failure domain of its earlier label. Until such a check, it shares a domain with no other member.
+    pub(crate) former_domain: Option<String>,
     /// The health and the message of its check, while a second primary makes it critical.
     pub(crate) overruled: Option<Box<(Health, Reason)>>,
 }
@@ -263,6 +269,8 @@ impl Service {
             facts: ServiceFacts::default(),
             sets: None,
             has_doubtful_sets: false,
+            formerly_labelled_sets: None,
+            former_domain: None,
             overruled: None,
         }
     }

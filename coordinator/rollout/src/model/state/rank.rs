@@ -1,5 +1,7 @@
 //! The sort key of a rollout's queue.
 
+use std::cmp::Ordering;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bincode::{Decode, Encode};
@@ -10,10 +12,10 @@ use rollcall_ident::{NodeId, NodeName};
 pub struct Rank {
     /// Nodes that are held, out or await an admin's confirmation go last, so that they don't block the others.
     pub(crate) is_held: bool,
-    /// The step has no batch yet. Retries of failed steps go first.
+    /// False only below level 7, for the retry of a failed step. It then sorts before worse members and before replicas.
     pub(crate) is_new: bool,
-    /// The service is not broken. Broken ones are updated first.
-    pub(crate) is_sound: bool,
+    /// The worst off go first.
+    pub(crate) urgency: Urgency,
     /// It is the primary.
     pub(crate) is_primary: bool,
     /// The leader runs on its machine.
@@ -29,32 +31,58 @@ pub struct Rank {
     pub(crate) is_departed: bool,
 }
 
+/// How badly a member needs its step.
+///
+/// FORMAT: the first two variants have the bytes of the `bool` that earlier levels store here.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub(crate) enum Urgency {
+    /// It is stopped, its own turn has broken it, or an operator has let it go. Below level 7, any unhealthy member.
+    Broken,
+    Healthy,
+    Critical,
+    Warning,
+}
+
+impl Ord for Urgency {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let position = |urgency: &Self| match urgency {
+            Self::Broken => 0,
+            Self::Critical => 1,
+            Self::Warning => 2,
+            Self::Healthy => 3,
+        };
+        position(self).cmp(&position(other))
+    }
+}
+
+impl PartialOrd for Urgency {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
 impl Rank {
     /// Whether the step is behind all that could run now.
     pub(crate) fn goes_last(&self) -> bool {
         self.is_held
     }
 
-    /// Whether primaries wait for the step.
-    pub(crate) fn is_replica(&self) -> bool {
-        !self.is_held && self.is_sound && !self.is_primary
+    /// Whether the primaries with this urgency wait for the step.
+    pub(crate) fn is_replica(&self, urgency: Urgency) -> bool {
+        !self.is_held && self.urgency == urgency && !self.is_primary
     }
 
-    /// Below all sound replicas that aren't held, of the first batch or a later one.
-    pub(crate) fn before_replicas(is_new: bool) -> Self {
-        Self { is_new, is_sound: true, ..Self::lowest() }
-    }
-
-    /// Below all sound primaries that aren't held, and above the replicas.
-    pub(crate) fn before_primaries(is_new: bool) -> Self {
-        Self { is_primary: true, ..Self::before_replicas(is_new) }
+    /// The ranks of the replicas with this urgency that aren't held.
+    pub(crate) fn of_replicas(is_new: bool, urgency: Urgency) -> Range<Self> {
+        let first = Self { is_new, urgency, ..Self::lowest() };
+        first.clone()..Self { is_primary: true, ..first }
     }
 
     fn lowest() -> Self {
         Self {
             is_held: false,
             is_new: false,
-            is_sound: false,
+            urgency: Urgency::Broken,
             is_primary: false,
             hosts_leader: false,
             place: 0,

@@ -17,7 +17,8 @@ record! { State {
         10 channels, 11 rollouts, 12 disruptions, 13 locks, 14 lock_queues, 15 rebooting_releases, 16 blocked_reboots,
         17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
-        31 notifications,
+        31 notifications, 32 locks_in_order,
+        33 set_watchers,
     ],
 }}
 
@@ -29,6 +30,7 @@ record! { Group {
         18 latest_rollout, 19 typical_step, 20 open, 21 voters, 22 contents, 23 digests, 24 target_limit,
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout,
+        32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out,
     ],
 }}
 
@@ -64,7 +66,7 @@ record! { Node {
     optional: [
         1 identity_locus, 2 machine_id, 3 hosts_peer, 4 former_boots, 5 agent_version, 6 is_soak_unconfirmed,
         7 capable_session, 8 address, 9 labels, 10 hold, 11 health_override, 12 services, 13 left_behind,
-        14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out,
+        14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out, 18 is_let_go,
     ],
 }}
 
@@ -72,7 +74,7 @@ record! { Service {
     required: [health, health_since],
     optional: [
         1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch, 7 fetched, 8 facts, 9 overruled,
-        10 sets, 11 has_doubtful_sets,
+        10 sets, 11 has_doubtful_sets, 12 formerly_labelled_sets, 13 former_domain,
     ],
 }}
 
@@ -94,7 +96,7 @@ record! { Rollout {
         1 digest, 2 reason, 3 previous, 4 was_settled, 5 left_out_before, 6 approved_by, 7 going_back,
         8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
         16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
-        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions,
+        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups,
     ],
 }}
 

@@ -60,6 +60,8 @@ pub struct Rollout {
     pub queue: Map<Rank, NodeId>,
     /// The queued steps by what blocks them, while it is active in a group that limits its sets.
     pub(crate) lanes: Lanes,
+    /// The other groups that limit their sets, and that its steps take down. It then has lanes too.
+    pub(crate) watched_groups: BTreeSet<GroupName>,
     /// The steps that hold a token, by fence.
     pub in_flight: Map<Fence, NodeId>,
     /// The steps that have failed.

@@ -68,6 +68,10 @@ pub enum Planted {
     DomainsIgnored,
     /// A node that is out does not count for the majority of its group and its sets.
     OutMajorityIgnored,
+    /// An unhealthy member that runs counts only the open disruptions.
+    UnhealthyCountsOnlyTurns,
+    /// The retry of a failed step stays first in the queue although its member has become the primary.
+    RetryBeforeReplicas,
 }
 
 #[cfg(debug_assertions)]

@@ -8,6 +8,7 @@ use crate::model::disruption::Cost;
 use crate::model::map::Map;
 use crate::model::state::{Group, Node, State};
 use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::members::Condition;
 
 /// A member that asks to go down.
 #[derive(Clone, Copy)]
@@ -16,6 +17,8 @@ pub(crate) struct Member<'a> {
     pub(super) group: &'a Group,
     pub(super) node: &'a Node,
     pub(super) cost: Cost,
+    /// It asks what the answer will be when the running turns have ended well.
+    ignores_running_turns: bool,
 }
 
 /// One limit on the members that are down together.
@@ -26,7 +29,7 @@ pub(super) struct Budget<'a> {
     /// The indexes that hold the sharers that are not known to be healthy. A refusal names them in this order.
     pub not_healthy: &'a [&'a Map<NodeId, ()>],
     /// Their number, without the member that asks. It comes from the indexes' sizes, and is exact only if that member is
-    /// healthy or away.
+    /// healthy or away. Otherwise it is an upper bound.
     pub not_healthy_count: &'a dyn Fn() -> usize,
     pub overdraft: Overdraft,
 }
@@ -64,15 +67,46 @@ impl Cost {
             Self::Free
         } else if state.disruptions.get(&node.id).is_some_and(|open| open.has_disturbed(&group.name)) {
             Self::Repair
-        } else {
+        } else if counts_only_turns(state, group, node) {
             Self::Unhealthy
+        } else if Condition::of(group, node) == Condition::Warning {
+            Self::Warning
+        } else {
+            Self::Critical
         }
     }
 }
 
+/// Whether an unhealthy member that runs ignores the members that are worse off.
+fn counts_only_turns(state: &State, group: &Group, node: &Node) -> bool {
+    !state.has(Feature::OrderedHealth)
+        || node.is_let_go
+        || state.is_set_aside(group, node)
+        || is_planted(Planted::UnhealthyCountsOnlyTurns)
+}
+
 impl<'a> Member<'a> {
     pub fn new(state: &'a State, group: &'a Group, node: &'a Node) -> Self {
-        Self { state, group, node, cost: Cost::of(state, group, node) }
+        Self { state, group, node, cost: Cost::of(state, group, node), ignores_running_turns: false }
+    }
+
+    pub fn after_running_turns(self) -> Self {
+        Self { ignores_running_turns: true, ..self }
+    }
+
+    /// For a member that warns or is critical: those in an open disruption or worse off, without the discounted ones.
+    fn worse_off(&self) -> Option<&'a Map<NodeId, ()>> {
+        match self.cost {
+            Cost::Warning => Some(&self.group.worse_than_warning),
+            Cost::Critical => Some(&self.group.worse_than_critical),
+            Cost::Free | Cost::Healthy | Cost::Unhealthy | Cost::Repair | Cost::Unprovisioned => None,
+        }
+    }
+
+    /// Whether another member is missing from a majority, for this one.
+    pub(crate) fn misses(&self, other: NodeId) -> bool {
+        self.worse_off().unwrap_or(&self.group.disrupted).contains_key(&other)
+            || self.group.discounted.contains_key(&other)
     }
 
     /// The number of other members in an index.
@@ -90,6 +124,8 @@ impl Budget<'_> {
         match member.cost {
             Cost::Free | Cost::Unprovisioned => Ok(()),
             Cost::Healthy => self.check_not_healthy(member),
+            Cost::Warning => self.check_worse_off(member, &member.group.worse_than_warning),
+            Cost::Critical => self.check_worse_off(member, &member.group.worse_than_critical),
             Cost::Repair if self.is_overdrawn(member) => self.check_at_work(member),
             Cost::Repair | Cost::Unhealthy => self.check_open(member),
         }
@@ -99,6 +135,24 @@ impl Budget<'_> {
     fn check_not_healthy<'m>(&self, member: &Member<'m>) -> Result<(), Users<'m>> {
         let users = self.not_healthy.iter().flat_map(|index| self.other_sharers_in(index, member));
         self.check_limit(member, (self.not_healthy_count)(), users)
+    }
+
+    /// Counts the sharers that are in an open disruption, out, or worse off than the member.
+    fn check_worse_off<'m>(&self, member: &Member<'m>, worse_off: &Map<NodeId, ()>) -> Result<(), Users<'m>> {
+        let missing = [&member.group.discounted, worse_off];
+        let users = || {
+            let pairs = self.not_healthy.iter().flat_map(|index| missing.map(|missing| (*index, missing)));
+            pairs.flat_map(|(index, missing)| {
+                // Either can hold the whole group.
+                let (smaller, larger) = if index.len() < missing.len() { (index, missing) } else { (missing, index) };
+                self.other_sharers_in(smaller, member).filter(|id| larger.contains_key(id))
+            })
+        };
+        let count = match self.sharers {
+            Sharers::All => member.others_in(worse_off),
+            Sharers::Only(_) => users().take((self.not_healthy_count)()).count(),
+        };
+        self.check_limit(member, count, users())
     }
 
     /// Counts the sharers with an open disruption.
@@ -122,6 +176,10 @@ impl Budget<'_> {
     ) -> Result<(), Users<'m>> {
         if count < self.limit as usize {
             return Ok(());
+        }
+        if member.ignores_running_turns {
+            let lasting = users.filter(|id| !member.state.has_running_turn(*id)).take(self.limit as usize).count();
+            return if lasting < self.limit as usize { Ok(()) } else { Err(Users { named: Vec::new(), count }) };
         }
         let named = users.take(count.min(NameList::MAX_NAMED)).map(|id| &member.state.nodes[&id]).collect();
         Err(Users { named, count })

@@ -16,7 +16,7 @@ pub(crate) use votes::{unfilled_votes, voter_count};
 
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::disruption::Cost;
-use crate::model::placement::domain_of;
+use crate::model::placement::{domain_of, shared_domain_of};
 use crate::model::policy::Amount;
 use crate::model::state::{Group, Node, State, member_count};
 use crate::model::testing::planted::{Planted, is_planted};
@@ -41,8 +41,8 @@ pub(crate) fn check_set(member: &Member<'_>, set: &str) -> Result<(), WaitingOn>
 
 /// At most `max_unavailable` members of a group are down, so that the others can carry its load.
 ///
-/// INVARIANT I-03: no healthy member goes down while the limit of members are not known to be healthy, and no running
-/// member while the limit of disruptions are open.
+/// INVARIANT I-03: no running member goes down while the limit of members are in an open disruption or worse off than
+/// itself. A group in which all are equally unhealthy thus still moves.
 fn group_has_room(member: &Member<'_>) -> Result<(), WaitingOn> {
     let group = member.group;
     let max_unavailable = group.policy.max_unavailable.of(member_count(group));
@@ -69,8 +69,8 @@ fn voters_keep_majority(member: &Member<'_>) -> Result<(), WaitingOn> {
     // No index holds the missing voters, so this counts among the members that are down.
     let missing_votes = || {
         let down = group.discounted.keys().chain(group.disrupted.keys());
-        let missing = down.filter(|id| **id != node.id && may_vote(**id)).count();
-        missing.min(unfilled_votes(state, group, node).unwrap_or(usize::MAX))
+        let missing = down.filter(|id| **id != node.id && member.misses(**id) && may_vote(**id)).count();
+        missing.min(unfilled_votes(member).unwrap_or(usize::MAX))
     };
     let budget = Budget {
         limit: minority_of(voters, member),
@@ -90,8 +90,8 @@ fn other_domains_are_up(member: &Member<'_>) -> Result<(), WaitingOn> {
     if policy.failure_domain.is_empty() || is_planted(Planted::DomainsIgnored) {
         return Ok(());
     }
-    let own_domain = domain_of(policy, node);
-    let is_elsewhere = |id: NodeId| own_domain.is_none() || own_domain != domain_of(policy, &state.nodes[&id]);
+    let own_domain = shared_domain_of(group, node);
+    let is_elsewhere = |id: NodeId| own_domain.is_none() || own_domain != shared_domain_of(group, &state.nodes[&id]);
     let down_elsewhere = || {
         let own_usage = own_domain.and_then(|domain| group.layout.domain(domain));
         member.others_in(&group.disrupted) - own_usage.map_or(0, |usage| member.others_in(&usage.down))
@@ -103,10 +103,16 @@ fn other_domains_are_up(member: &Member<'_>) -> Result<(), WaitingOn> {
         not_healthy_count: &down_elsewhere,
         overdraft: Overdraft::AmongSharers,
     };
+    let own_label = domain_of(policy, node);
+    let domain_elsewhere = |user: &Node| {
+        let current = domain_of(policy, user);
+        let former = user.services[&group.name].former_domain.clone().filter(|_| current == own_label);
+        former.or(current.map(str::to_owned))
+    };
     budget.check(member).map_err(|users| WaitingOn::OtherDomain {
         label: policy.failure_domain.clone(),
-        own: own_domain.map(str::to_owned),
-        other: users.named.first().and_then(|user| domain_of(policy, user)).map(str::to_owned),
+        own: own_label.map(str::to_owned),
+        other: users.named.first().and_then(|user| domain_elsewhere(user)),
         nodes: users.names(),
     })
 }
@@ -222,11 +228,11 @@ pub(crate) fn provisioned_in(group: &Group, set: Option<&str>) -> u32 {
     set.map_or_else(of_group, |set| group.layout.member_count(set))
 }
 
-/// How many of `size` members may be down beside a majority. A broken member can be repaired even if the others can't
-/// spare one.
+/// How many of `size` members may be down beside a majority. A broken or critical member can be repaired even if the
+/// others can't spare one.
 fn minority_of(size: u32, member: &Member<'_>) -> u32 {
     let minority = size.saturating_sub(1) / 2;
-    if member.cost == Cost::Healthy { minority } else { minority.max(1) }
+    if matches!(member.cost, Cost::Healthy | Cost::Warning) { minority } else { minority.max(1) }
 }
 
 fn limits_sets(group: &Group) -> bool {

@@ -6,9 +6,10 @@ mod placement;
 mod receivers;
 mod store;
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use rollcall_ident::RolloutId;
+use rollcall_ident::{Feature, RolloutId};
 
 use access::check_access;
 use placement::{check_lanes, check_layout};
@@ -109,12 +110,22 @@ fn check_locks(state: &State, found: &mut Findings) {
         let is_counted =
             state.disruptions.get(id).is_some_and(|it| it.work == Work::Command && it.stage != Stage::Ended);
         found.require("I-30", is_counted == lock.phase.is_held(), || format!("the lock of {id} is outside a budget"));
+        let stage =
+            state.disruptions.get(id).filter(|_| is_counted && state.has(Feature::Disruptions)).map(|it| it.stage);
+        found.require("I-30", stage.is_none_or(|stage| stage == lock.phase.stage()), || {
+            format!("the lock of {id} is {}, and its disruption is at {stage:?}", lock.phase)
+        });
         let is_placed =
             lock.place == QueuePlace::of(state, node, lock) && lock.place.iter().all(|it| queues.contains_key(it));
         found.require("I-19", is_placed, || format!("the lock of {id} is in the wrong queue"));
     }
     let queued = state.locks().values().filter(|lock| lock.place.is_some()).count();
     found.require("I-19", queued == queues.len(), || "a queue holds a lock that does not wait".to_owned());
+    let places = queues.keys().filter(|_| state.has(Feature::OneQueue));
+    let in_order: BTreeSet<_> = places.flat_map(QueuePlace::keys_in_order).collect();
+    found.require("I-19", state.locks_in_order.keys().eq(&in_order), || {
+        "the order of the locks is out of date".to_owned()
+    });
 }
 
 fn check_rollouts(state: &State, found: &mut Findings) {
@@ -232,6 +243,9 @@ fn check_members(state: &State, found: &mut Findings) {
             discounted,
             guarded,
             &group.unprovisioned,
+            &group.worse_than_warning,
+            &group.worse_than_critical,
+            &group.updated_while_out,
             voters,
             astray,
             left_out,

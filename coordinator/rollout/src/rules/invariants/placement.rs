@@ -1,12 +1,12 @@
 //! The linter's checks of layouts and lanes.
 
-use rollcall_ident::NodeId;
+use rollcall_ident::{GroupName, NodeId};
 
 use super::Findings;
 use crate::model::placement::{Lanes, Layout, Placed};
 use crate::model::state::{Group, Rollout, State};
 use crate::rules::candidate::Candidate;
-use crate::rules::lanes::obstacle;
+use crate::rules::lanes::{has_lanes, obstacle};
 
 /// Compares the layout with one that is built anew.
 pub(super) fn check_layout(state: &State, group: &Group, found: &mut Findings) {
@@ -24,7 +24,9 @@ pub(super) fn check_layout(state: &State, group: &Group, found: &mut Findings) {
 pub(super) fn check_lanes(state: &State, rollout: &Rollout, found: &mut Findings) {
     let id = rollout.id;
     let lanes = &rollout.lanes;
-    if !rollout.is_active() || !state.groups.get(&rollout.group).is_some_and(|group| group.policy.limits_sets()) {
+    let is_watching = |other: &GroupName| rollout.is_active() && state.set_watchers.contains_key(&(other.clone(), id));
+    found.require("I-19", rollout.watched_groups.iter().all(is_watching), || format!("{id} misses changes of a set"));
+    if !rollout.is_active() || !state.groups.get(&rollout.group).is_some_and(|group| has_lanes(group, rollout)) {
         return found.require("I-19", *lanes == Lanes::default(), || format!("{id} has lanes that it does not need"));
     }
     let is_placed = |(rank, node)| lanes.places.get(node).is_some_and(|(_, placed)| placed == rank);

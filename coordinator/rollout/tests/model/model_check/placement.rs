@@ -75,9 +75,11 @@ pub fn adjust_actions(bounds: Bounds, world: &World, [may_fail, may_command]: [b
             Some(DeadlineKey::MinHealthyTime(..) | DeadlineKey::StaleAfter(_) | DeadlineKey::LostAfter(_))
         ),
         Action::Disconnect(node) => bounds.work == Work::Out && *node == 0,
-        Action::ToggleHealth(node) => {
-            (bounds.work, *node) == (Work::Sets, 1) || (bounds.work, *node) == (Work::Domains, 2)
-        }
+        Action::ToggleHealth(node) => match bounds.work {
+            Work::Sets => *node == 1,
+            Work::Domains => *node == 2,
+            _ => *node == 1 && bounds.faults > 1,
+        },
         _ => false,
     });
     if bounds.work == Work::Sets && may_fail {
@@ -118,17 +120,17 @@ impl Places {
         }
     }
 
-    /// Checks each healthy member that gets a token or passes a commit point in the transition from `before` to `after`.
+    /// Checks each serving member that gets a token or passes a commit point in the transition from `before` to `after`.
     pub fn violation(&self, work: Work, before: &World, after: &World) -> Option<String> {
         let is_admitted = |node: &usize| {
             let [was, is] = [before, after].map(|world| judge::phase(&world.state, world.id(NAMES[*node])));
             was != is && matches!(is, Some(Phase::Granted | Phase::Draining | Phase::Stopping))
         };
         (0..NAMES.len()).filter(is_admitted).find_map(|node| {
-            let why = if is_healthy(before, node) {
-                self.objection(work, before, after, node)?
+            let why = if !is_healthy(before, node) && self.out[node].is_some() && !is_open(before, node) {
+                "it is out and unavailable".to_owned()
             } else {
-                (self.out[node].is_some() && !is_open(before, node)).then(|| "it is out and unavailable".to_owned())?
+                serves(before, node).then(|| self.objection(work, before, after, node))??
             };
             Some(format!("{} is admitted while {why}", NAMES[node]))
         })
@@ -140,7 +142,10 @@ impl Places {
             return (rollout.steps[&after.id(NAMES[node])].failures == 0).then(|| "it has the target".to_owned());
         }
         let is_proved = after.state.active_rollout(&group())?.steps.values().any(|step| step.phase == Phase::Succeeded);
-        let is_down = |other: &usize| *other != node && (is_open(after, *other) || !is_healthy(before, *other));
+        // Nobody can tell which of two members serves if both fail their check.
+        let seems_worse =
+            |other: usize| !serves(before, other) || (!is_healthy(before, other) && is_healthy(before, node));
+        let is_down = |other: &usize| *other != node && (is_open(after, *other) || seems_worse(*other));
         (0..NAMES.len()).filter(is_down).find_map(|other| {
             let (own_set, other_set) = (self.sets[node], self.sets[other]);
             let why = match (work, self.out[other]) {
@@ -164,10 +169,14 @@ impl Places {
     }
 }
 
-fn is_healthy(world: &World, node: usize) -> bool {
+/// A process that runs serves, whatever its check says.
+fn serves(world: &World, node: usize) -> bool {
     let machine = &world.machines[NAMES[node]];
-    let service = &machine.services[&group()];
-    machine.connected && service.instance.is_some() && service.health == Health::Healthy
+    machine.connected && machine.services[&group()].instance.is_some()
+}
+
+fn is_healthy(world: &World, node: usize) -> bool {
+    serves(world, node) && world.machines[NAMES[node]].services[&group()].health == Health::Healthy
 }
 
 fn is_open(world: &World, node: usize) -> bool {

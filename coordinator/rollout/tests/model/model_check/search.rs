@@ -100,6 +100,8 @@ pub const NEIGHBOURS: Bounds = Bounds { work: Work::RestartAndLock, ..REPAIR };
 pub const SETS: Bounds = Bounds { work: Work::Sets, ..ONE_FAULT };
 pub const DOMAINS: Bounds = Bounds { work: Work::Domains, ..ONE_FAULT };
 pub const OUT: Bounds = Bounds { work: Work::Out, commands: 2, ..ONE_FAULT };
+/// One node is lost, and another fails its check while it still serves.
+pub const DEGRADED: Bounds = Bounds { commands: 1, faults: 2, ..OUT };
 
 /// A broken rule, and a path to it.
 #[derive(Debug)]

@@ -156,7 +156,10 @@ impl Fleet {
             ("forget", []) => agent::of(world, name).caller = None,
             ("reboot", []) => agent::boot(world, name),
             ("fail", []) => drop(agent::fail_step(world, name, "hook_failed")),
-            (health @ ("sick" | "well"), []) => world.service(name).is_sick = health == "sick",
+            (health @ ("sick" | "warns" | "well"), []) => {
+                world.service(name).is_sick = health == "sick";
+                world.service(name).is_degraded = health == "warns";
+            }
             ("hook", ["passes"]) => world.machine(name).services.values_mut().for_each(|it| it.bad_hook = None),
             ("hook", [hook, setback]) => {
                 let stages = [("ready", Stage::Ready), ("drain", Stage::Drain), ("undrain", Stage::Undrain)];

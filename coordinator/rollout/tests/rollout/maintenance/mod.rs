@@ -7,6 +7,8 @@ pub mod notify;
 mod properties;
 mod waves;
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use rollcall_ident::Revision;
 use rollcall_rollout::{LockClaim, LockProgress, LogEntry, Report, orders_changed, orders_for};
 
@@ -26,6 +28,8 @@ const SETS: &str = include_str!("../../maintenance/sets.txt");
 const DOMAINS: &str = include_str!("../../maintenance/domains.txt");
 const OUT: &str = include_str!("../../maintenance/out.txt");
 const NOTIFY: &str = include_str!("../../maintenance/notify.txt");
+const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
+const QUEUE: &str = include_str!("../../maintenance/queue.txt");
 
 /// Replaces every agent with one that runs sequences.
 const UPGRADE: &str = "upgrade a b c d";
@@ -53,7 +57,8 @@ pub fn logs() -> Vec<Log> {
     let older = [run("", RESTARTS), run("", LOCKS), vec![rights()]].concat();
     let budgets = [run(UNLIMITED, SETS), run(UNLIMITED, DOMAINS), run(UPGRADE, OUT)].concat();
     let sequences = [run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS)].concat();
-    [older, sequences, level_change::logs(), budgets, run(SUBSCRIBED, NOTIFY)].concat()
+    let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE)].concat();
+    [older, sequences, level_change::logs(), budgets, run(SUBSCRIBED, NOTIFY), turns].concat()
 }
 
 #[test]
@@ -94,6 +99,52 @@ fn domain_scenarios_hold() {
 #[test]
 fn scenarios_with_nodes_out_hold() {
     run(UPGRADE, OUT);
+}
+
+#[test]
+fn scenarios_with_unhealthy_members_hold() {
+    run(UNLIMITED, CONDITIONS);
+}
+
+#[test]
+fn queue_scenarios_hold() {
+    run(UNLIMITED, QUEUE);
+}
+
+/// Shows that each scenario tests a rule of level 7, unless it says that it holds at every level.
+#[test]
+fn scenarios_of_level_7_fail_at_level_6() {
+    let mut fresh = Fleet::at_level(6);
+    fresh.expect(UNLIMITED);
+    for script in [CONDITIONS, QUEUE].iter().flat_map(|scenarios| scenarios.split("\n\n")) {
+        let holds = catch_unwind(AssertUnwindSafe(|| fresh.clone().expect(script))).is_ok();
+        assert_eq!(holds, script.starts_with("# At every level"), "{script}");
+    }
+}
+
+#[test]
+fn waiting_steps_and_locks_follow_the_new_rules_when_level_7_begins() {
+    let mut fleet = Fleet::at_level(6);
+    fleet.expect(UNLIMITED);
+    fleet.expect(
+        "group max_unavailable=1
+         lock d
+         run
+         warns a
+         sick b
+         lock a
+         start 3
+         run
+         let-go a => level_too_low",
+    );
+    fleet.world.raise_level();
+    fleet.expect(
+        "end d
+         run
+         clock 10s
+         run
+         ? open => - b - -",
+    );
 }
 
 #[test]
@@ -212,7 +263,10 @@ fn rights() -> Log {
          oli node-out b
          ona node-out a
          oli node-in a => group_not_allowed
-         ona node-in a",
+         ona node-in a
+         vic let-go b => role_missing
+         oli let-go a => group_not_allowed
+         ona let-go a => already_so",
     );
     scenario.world.log
 }

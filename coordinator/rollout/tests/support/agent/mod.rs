@@ -168,6 +168,8 @@ fn true_health(world: &World, name: &str, of: &GroupName, service: &Service) -> 
         Health::Critical
     } else if world.machines.iter().any(|(other, it)| other != name && is_missed(it)) {
         if *of == group() { Health::Critical } else { Health::Warning }
+    } else if service.is_degraded {
+        Health::Warning
     } else {
         Health::Healthy
     }

@@ -76,6 +76,7 @@ fn advance(world: &mut World, name: &str, order: &StepOrder) -> bool {
             let service = world.service(name);
             service.is_drained |= phase == Phase::Stopping;
             service.is_sick &= phase != Phase::Starting;
+            service.is_degraded &= phase != Phase::Starting;
             if phase == Phase::Starting && !order.kind.is_restart() {
                 service.facts.drift.clear();
             }

@@ -208,6 +208,8 @@ causes! {
     111 NeedsFailureDomain => "needs a failure_domain, such as \"zone\"";
     112 NodeIsOut { node: NodeName } => "node {node} is out";
     113 NodeNotOut { node: NodeName } => "node {node} is not out";
+    114 NodeIsLetGo { node: NodeName } => "node {node} is let go";
+    115 NothingToLetGo { node: NodeName } => "node {node} runs no unhealthy service that waits for other members";
 }
 
 fn except(skipped: u64) -> String {

@@ -300,6 +300,13 @@ pub enum WaitingOn {
         /// The node.
         node: NodeName,
     },
+    /// A step or a lock that is ahead in the queue needs the same budget. Since feature level 7.
+    EarlierWaiter {
+        /// Its node.
+        node: NodeName,
+        /// The rollout of its step, or `None` for a lock.
+        rollout: Option<RolloutId>,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -375,6 +382,7 @@ impl WaitingOn {
             | Self::NodeLocked { node }
             | Self::FirstAlone { node }
             | Self::NodeOut { node }
+            | Self::EarlierWaiter { node, .. }
             | Self::AgentTooOld { node }
             | Self::RightsMissing { node, .. }
             | Self::HostsPeerUnconfirmed { node }

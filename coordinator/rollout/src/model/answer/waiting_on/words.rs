@@ -124,6 +124,10 @@ impl fmt::Display for WaitingOn {
                 write!(f, "{nodes} out or not known healthy; {whole} keeps a majority of its {members} members")
             }
             Self::NodeOut { node } => write!(f, "{node}, which is out"),
+            Self::EarlierWaiter { node, rollout: Some(rollout) } => {
+                write!(f, "the step of {node} in {rollout}, which is ahead in the queue")
+            }
+            Self::EarlierWaiter { node, rollout: None } => write!(f, "the lock of {node}, which is ahead in the queue"),
             Self::Nothing => f.write_str("nothing"),
             Self::MachineNeeded { node, group, on } => {
                 write!(f, "{group}, which can't spare its member on the machine of {node}: {on}")

@@ -78,6 +78,7 @@ impl Event {
             | Self::NodeReleased { .. }
             | Self::NodeTakenOut { .. }
             | Self::NodeBroughtIn { .. }
+            | Self::NodeLetGo { .. }
             | Self::HealthOverridden { .. }
             | Self::NodeJoined { .. }
             | Self::NodeReplaced { .. }
@@ -137,6 +138,7 @@ impl Event {
             | Self::NodeReleased { node, name }
             | Self::NodeTakenOut { node, name, .. }
             | Self::NodeBroughtIn { node, name }
+            | Self::NodeLetGo { node, name }
             | Self::HealthOverridden { node, name, .. }
             | Self::StepQueued { node, name, .. }
             | Self::StepEntered { node, name, .. }

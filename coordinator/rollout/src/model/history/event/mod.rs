@@ -422,6 +422,11 @@ pub enum Event {
     },
     /// Since feature level 6.
     Notify(NotifyEvent),
+    /// Its unhealthy services may take their next turn although other members are worse off. Since feature level 7.
+    NodeLetGo {
+        node: NodeId,
+        name: NodeName,
+    },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {

@@ -98,6 +98,7 @@ impl fmt::Display for Event {
                 if *waives_majority { f.write_str(", with the majority waived") } else { Ok(()) }
             }
             Self::NodeBroughtIn { name, .. } => write!(f, "{name} brought in"),
+            Self::NodeLetGo { name, .. } => write!(f, "{name} may go down although other members are worse off"),
             Self::HealthOverridden { name, is_healthy, .. } => match is_healthy {
                 Some(true) => write!(f, "an operator set {name} to healthy"),
                 Some(false) => write!(f, "an operator set {name} to unhealthy"),
