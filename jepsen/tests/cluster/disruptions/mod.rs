@@ -1,6 +1,7 @@
 //! Locks and reboots keep the budget as updates do. The tests steer the hooks through files, and judge their trace.
 
 mod budgets;
+mod checks;
 mod commands;
 mod neighbours;
 mod placement;

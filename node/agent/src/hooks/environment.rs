@@ -110,6 +110,8 @@ pub struct HookEnvironment {
     pub reason: HookReason,
     /// The open step, if any.
     pub step: Option<StepFacts>,
+    /// A step, a lock or a reboot covers the service.
+    pub is_in_turn: bool,
 }
 
 impl HookEnvironment {
@@ -153,6 +155,9 @@ impl HookEnvironment {
             .env("ROLLCALL_ATTEMPT", step.attempt.to_string())
             .env("ROLLCALL_FENCE", step.fence.to_string())
             .env("ROLLCALL_REBOOTS", step.reboots.to_string());
+        if self.is_in_turn {
+            command.env("ROLLCALL_IN_TURN", "1");
+        }
         add_config_variables(command, config_variables);
         Ok(())
     }

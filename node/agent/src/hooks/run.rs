@@ -181,6 +181,7 @@ mod tests {
                 release: "acme/app/1.0/20260101000000".to_owned(),
                 reason: HookReason::Start,
                 step: None,
+                is_in_turn: false,
                 unit: None,
                 unit_command: Default::default(),
                 pid: None,

@@ -203,6 +203,7 @@ impl ServiceContext {
             pid: process.instance.as_ref().map(|instance| instance.pid),
             reason,
             step,
+            is_in_turn: self.node.sequencer.is_in_turn(&self.group),
         }
     }
 

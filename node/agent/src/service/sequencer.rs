@@ -60,6 +60,12 @@ impl Sequencer {
         self.sequence.borrow().is_at_rest()
     }
 
+    /// See [`Sequence::is_in_turn`].
+    #[must_use]
+    pub fn is_in_turn(&self, group: &GroupName) -> bool {
+        self.sequence.borrow().is_in_turn(group)
+    }
+
     /// Waits until `find` returns a value.
     pub async fn until<T>(&self, mut find: impl FnMut(&Sequence) -> Option<T>) -> T {
         let mut sequence = self.sequence.subscribe();

@@ -197,13 +197,24 @@ impl Sequence {
     /// Whether no service is in a step or drained, and none is ordered to be.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
-        let is_busy = |member: &Member| {
-            member.state.open_step().is_some()
-                || member.state.drained.is_some()
-                || member.orders.as_ref().is_some_and(|orders| orders.step.is_some())
-                || self.order_of(member).is_some()
-        };
-        self.held_lock().is_none() && !self.members.iter().any(is_busy)
+        self.held_lock().is_none() && !self.members.iter().any(|member| self.is_busy(member))
+    }
+
+    /// Whether a step, a lock or a reboot covers the service of `group`, from the grant until it is verified and undrained.
+    #[must_use]
+    pub fn is_in_turn(&self, group: &GroupName) -> bool {
+        // A restarted agent knows of the command before it has orders.
+        let has_run = |turn: &Turn| !matches!(turn.state, TurnState::Asking | TurnState::Withdrawn);
+        self.held_lock().is_some()
+            || self.turn.as_ref().is_some_and(has_run)
+            || self.members.iter().any(|member| member.group == *group && self.is_busy(member))
+    }
+
+    fn is_busy(&self, member: &Member) -> bool {
+        member.state.open_step().is_some()
+            || member.state.drained.is_some()
+            || member.orders.as_ref().is_some_and(|orders| orders.step.is_some())
+            || self.order_of(member).is_some()
     }
 
     /// Describes a service that is unhealthy or drained.
