@@ -112,7 +112,7 @@ fn service_context(
         unit: UnitRecord::load(&service).name.parse().ok(),
         process: Default::default(),
         preflight_turn: Arc::default(),
-        wants_sample: Default::default(),
+        fresh_checks: Default::default(),
         health_check_interval: rollcall_ident::Millis::from_secs(30),
         layout: service,
     })

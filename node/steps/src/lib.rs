@@ -42,7 +42,7 @@ pub use health::{Health, HealthRules};
 pub use milestone::Milestone;
 pub use orders::{
     Direction, GroupOrders, OrderedStep, PrefetchFor, RebootPermission, Target, abandons_hook, journal_is_behind,
-    order_for, wanted,
+    order_for, skips_hooks, wanted,
 };
 pub use phase::{Ending, Go, Hook, Phase, Reason};
 pub use policy::{Rerun, Settled, rerun_policy, settle};
@@ -53,8 +53,8 @@ pub use report::{
 };
 pub use report_queue::ReportQueue;
 pub use sequence::{
-    LockAnswer, LockClaim, LockOrder, LockPhase, LockProgress, MachineOrders, Member, Sequence, ServiceOrder, Stage,
-    Turn, TurnState,
+    Drains, LockAnswer, LockClaim, LockOrder, LockPhase, LockProgress, MachineOrders, Member, Sequence, ServiceOrder,
+    Stage, Turn, TurnState,
 };
 pub use service::{OpenRefusal, ServiceState, check_open};
 pub use status::{Impossible, Status, StatusKind, TRANSITIONS};

@@ -20,6 +20,9 @@ pub struct GroupOrders {
     pub are_current: bool,
     /// The order for a service that a lock or another service's step disrupts. [`crate::Sequence`] sets it.
     pub passive: Option<ServiceOrder>,
+    /// Every service in the scope was checked after the last drain, so the step may ask for commit point B.
+    /// [`crate::Sequence`] sets it.
+    pub is_checked: bool,
 }
 
 /// The rollout that waits for a prefetch.
@@ -85,7 +88,7 @@ pub struct OrderedStep {
     pub soak_request: u64,
     /// Whether to kill the process that is being stopped.
     pub kill: bool,
-    /// An operator skips `ready-to-update` and `drain`, so the agent must not start them.
+    /// End a running `ready-to-update` or `drain`, and start none. Every other check still applies.
     pub skip_hooks: bool,
     /// Whether the machine may be rebooted.
     pub reboot: RebootPermission,
@@ -158,9 +161,15 @@ fn wanted_by_orders(step: &StepState, orders: Option<&GroupOrders>) -> Wanted {
     }
 }
 
+/// Whether the orders let `step` proceed without `ready-to-update` and `drain`.
+#[must_use]
+pub fn skips_hooks(step: &StepState, orders: Option<&GroupOrders>) -> bool {
+    order_for(step, orders).is_some_and(|ordered| ordered.skip_hooks && !ordered.turns_back())
+}
+
 /// Whether the orders no longer wait for `hook`, which guards the commit point before `next`.
 ///
-/// That is so if they let the step pass the commit point. If they end the step, they abandon `ready-to-update` at once,
+/// That is so if they skip it, or let the step pass the commit point. If they end the step, they abandon `ready-to-update` at once,
 /// but `drain` only after its timeout.
 #[must_use]
 pub fn abandons_hook(step: &StepState, orders: Option<&GroupOrders>, hook: Hook, next: Go) -> bool {
@@ -169,7 +178,7 @@ pub fn abandons_hook(step: &StepState, orders: Option<&GroupOrders>, hook: Hook,
     let is_skipped = orders.and_then(|orders| orders.passive).is_some_and(|order| order.skips_hook);
     let may_kill =
         hook == Hook::ReadyToUpdate || is_skipped || direction == Some(Direction::TurnBack { kill_drain: true });
-    wanted.allows(next) || (wanted.ends_step() && may_kill)
+    wanted.allows(next) || skips_hooks(step, orders) || (wanted.ends_step() && may_kill)
 }
 
 /// Whether the log shows more progress of `step` than the journal does. `running` is the service's process.

@@ -108,6 +108,20 @@ pub struct ServiceFacts {
     pub sets: Option<Result<SetNames, String>>,
 }
 
+impl ServiceFacts {
+    /// The facts of a failed check whose service still counts as healthy, because of `failure_threshold`. The cluster
+    /// trusts a healthy status to be complete, so this one keeps the sets and the vote that were reported `before`.
+    #[must_use]
+    pub fn of_tolerated_failure(self, before: &Self) -> Self {
+        let sets = match (self.sets, &before.sets) {
+            (Some(Ok(now)), Some(Ok(before))) => Some(now.union(before).map_err(|problem| problem.to_string())),
+            (Some(Err(problem)), _) => Some(Err(problem)),
+            (_, before) => before.clone(),
+        };
+        Self { sets, voters: self.voters.or(before.voters), ..self }
+    }
+}
+
 impl ServiceStatus {
     /// The status before the first sample.
     #[must_use]

@@ -2,13 +2,14 @@
 //! a reconnect.
 //!
 //! The queue keeps only a service's latest status and the last unhealthy one before it. A bad sample must reach the
-//! coordinator, because it restarts the soak.
+//! coordinator, because it restarts the soak. A status goes before an unanswered request for commit point B, because it
+//! may have replaced the status that the request must follow.
 
 use std::collections::VecDeque;
 
 use rollcall_ident::GroupName;
 
-use crate::{Health, Report, ReportReply, ServiceStatus};
+use crate::{Health, LockClaim, LockProgress, Milestone, Report, ReportReply, ServiceStatus, Stage, TurnState};
 
 /// The refusal of a report whose session the log has already closed or replaced.
 const STALE_SESSION: &str = "stale_session";
@@ -48,7 +49,17 @@ impl<T> ReportQueue<T> {
             Report::Step(_) => {}
         }
         self.last_number += 1;
-        self.entries.push_back(Entry { number: self.last_number, report, is_sent: false, on_reply });
+        let request = self.open_request_for_b().filter(|_| matches!(report, Report::Status(_)));
+        let place = request.unwrap_or(self.entries.len());
+        self.entries.insert(place, Entry { number: self.last_number, report, is_sent: false, on_reply });
+    }
+
+    /// The place of the first request for commit point B. A later milestone shows that the cluster has decided it.
+    fn open_request_for_b(&self) -> Option<usize> {
+        let is_other_milestone = |report: &Report| matches!(report, Report::Step(_)) && !asks_for_b(report);
+        let newest_first = self.entries.iter().map(|entry| &entry.report).enumerate().rev();
+        let undecided = newest_first.take_while(|(_, report)| !is_other_milestone(report));
+        undecided.filter(|(_, report)| asks_for_b(report)).map(|(place, _)| place).min()
     }
 
     fn drop_statuses_before(&mut self, new: &ServiceStatus) {
@@ -90,6 +101,20 @@ impl<T> ReportQueue<T> {
     }
 }
 
+fn asks_for_b(report: &Report) -> bool {
+    match report {
+        Report::Step(step) => step.milestone == Milestone::Drained,
+        Report::Machine(machine) => {
+            let draining = || machine.services.iter().filter(|progress| progress.stage == Stage::Drain);
+            let has_drained = draining().next().is_some() && draining().all(|progress| progress.is_done);
+            let asks =
+                |claim: &LockClaim| claim.progress == LockProgress::Drained && claim.turn.state == TurnState::Asking;
+            has_drained || machine.claim.as_ref().is_some_and(asks)
+        }
+        Report::Status(_) | Report::Prefetch(_) | Report::Download(_) => false,
+    }
+}
+
 /// The group whose prefetch the report is about.
 fn fetches_for(report: &Report) -> Option<&GroupName> {
     match report {
@@ -101,8 +126,27 @@ fn fetches_for(report: &Report) -> Option<&GroupName> {
 
 #[cfg(test)]
 mod tests {
+    use rollcall_ident::{Fence, RolloutId};
+
     use super::*;
     use crate::Health::{Critical, Healthy, Unknown};
+    use crate::{MachineReport, ServiceProgress, StepMilestone};
+
+    fn step(milestone: Milestone) -> Report {
+        let group = "app.default".parse().expect("a literal");
+        Report::Step(Box::new(StepMilestone { group, rollout: RolloutId(3), fence: Fence(7), attempt: 1, milestone }))
+    }
+
+    fn passive_service_drained() -> Report {
+        let group = "app.default".parse().expect("a literal");
+        Report::Machine(Box::new(MachineReport {
+            claim: None,
+            has_sequence: true,
+            fence: Fence(7),
+            services: vec![ServiceProgress { group, stage: Stage::Drain, is_done: true, setback: None }],
+            pending_reboot: Fence(0),
+        }))
+    }
 
     fn status(group: &str, health: Health) -> Report {
         let unknown = ServiceStatus::unknown(group.parse().expect("a literal"));
@@ -128,6 +172,24 @@ mod tests {
         queue.push(status("app.default", Unknown), None);
         queue.begin_session();
         assert_eq!(send(&mut queue), [1, 7]);
+    }
+
+    #[test]
+    fn newer_status_is_resent_before_the_request_for_commit_point_b() {
+        for request in [step(Milestone::Drained), passive_service_drained()] {
+            let mut queue = ReportQueue::default();
+            queue.push(status("app.default", Healthy), None);
+            queue.push(request, None);
+            assert_eq!(send(&mut queue), [1, 2]);
+            queue.push(status("app.default", Critical), None);
+            queue.begin_session();
+            assert_eq!(send(&mut queue), [3, 2]);
+
+            queue.push(step(Milestone::Stopped { killed: false }), None);
+            queue.push(status("app.default", Healthy), None);
+            queue.begin_session();
+            assert_eq!(send(&mut queue), [3, 2, 4, 5], "the request is decided");
+        }
     }
 
     #[test]

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use rollcall_ident::BootId;
 
 use crate::{
-    Ending, Event, Failure, FailureReason, Hook, Impossible, Instance, Milestone, Outcome, Phase, RunToken, Status,
-    StepOpened,
+    Ending, Event, Failure, FailureReason, GroupOrders, Hook, Impossible, Instance, Milestone, Outcome, Phase,
+    RunToken, Status, StepOpened,
 };
 
 /// A hook that was started.
@@ -179,9 +179,20 @@ impl StepState {
         })
     }
 
+    /// Whether the step has drained, and nothing has happened since.
+    pub(crate) fn stands_at_b(&self) -> bool {
+        self.status == Status::Ended { phase: Phase::Draining }
+    }
+
     /// The milestones that have no reply yet, with their indexes. [`crate::Sequence`] reports for a passive step.
     pub fn unreported(&self) -> impl Iterator<Item = (u32, &Milestone)> {
         (0u32..).zip(&self.milestones).skip(self.reported as usize).filter(|_| !self.opened.reason.is_passive())
+    }
+
+    /// Those of [`Self::unreported`] that may be sent now. The request for commit point B waits for a fresh check.
+    pub fn reportable(&self, orders: Option<&GroupOrders>) -> impl Iterator<Item = (u32, &Milestone)> + use<'_> {
+        let awaits_check = self.stands_at_b() && !orders.is_some_and(|orders| orders.is_checked);
+        self.unreported().filter(move |(_, milestone)| !(awaits_check && **milestone == Milestone::Drained))
     }
 
     /// Folds one event into the state.

@@ -50,6 +50,7 @@ pub fn group_orders(wire: &v1::GroupOrders) -> Result<(GroupName, GroupOrders), 
         // Set by `GroupOrders::at_revision`, which needs the node's fence.
         are_current: false,
         passive: None,
+        is_checked: false,
     };
     Ok((wire.group.parse()?, orders))
 }

@@ -44,6 +44,7 @@ impl Engine {
     /// Decides and executes one action.
     async fn turn(&mut self) {
         let orders = self.orders.borrow_and_update().clone();
+        self.service.report_milestones();
         let Some(step) = self.service.open_step() else {
             if !self.open_if_ordered(orders.and_then(|orders| orders.step)).await && !self.undrain_if_due().await {
                 self.orders_changed().await;

@@ -5,6 +5,7 @@
 
 mod agent;
 mod engine;
+mod fresh_check;
 mod lock;
 mod machine;
 mod model;

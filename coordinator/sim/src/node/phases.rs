@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rollcall_steps::{
     Action, Ending, Event, Facts, FailureReason, Go, Hook, Outcome, Phase, Reason, Settled, Status, StepState, Wanted,
-    decide, order_for, rerun_policy, settle,
+    decide, rerun_policy, settle, skips_hooks,
 };
 use tokio::time::sleep;
 
@@ -128,7 +128,7 @@ impl Engine {
 
     fn override_by_orders(&mut self, next: Go) -> Option<Polled> {
         let step = self.service.step();
-        let is_skipped = order_for(&step, self.orders.borrow().as_ref()).is_some_and(|ordered| ordered.skip_hooks);
+        let is_skipped = skips_hooks(&step, self.orders.borrow().as_ref());
         match self.wanted(&step) {
             wanted if wanted.allows(next) => Some(Polled::Forced),
             Wanted::Proceed(_) if is_skipped => Some(Polled::Forced),

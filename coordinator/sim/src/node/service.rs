@@ -63,6 +63,7 @@ impl Service {
         service.sample();
         spawn_local(supervise(service.clone()));
         spawn_local(watch_health(service.clone()));
+        spawn_local(super::fresh_check::run(service.clone()));
         spawn_local(prefetch(service.clone()));
         spawn_local(engine::run(service.clone()));
         service
@@ -190,7 +191,8 @@ impl Service {
         let state = self.state.borrow();
         let Some(step) = &state.step else { return };
         let key = step.opened.key();
-        for (index, milestone) in step.unreported().skip_while(|(index, _)| *index < self.submitted_count.get()) {
+        let reportable = step.reportable(self.orders.borrow().as_ref());
+        for (index, milestone) in reportable.skip_while(|(index, _)| *index < self.submitted_count.get()) {
             self.judge.witness(|witness, _| {
                 witness.milestone_reported(&self.name, step.opened.fence, milestone);
                 None
@@ -236,7 +238,7 @@ impl Service {
     }
 
     /// Takes a health sample, updates `status`, and tells the judge.
-    fn sample(&self) {
+    pub fn sample(&self) {
         let (mut model, mut status, state) = (self.model.borrow_mut(), self.status.borrow_mut(), self.state.borrow());
         let is_good = model.is_well(self.judge.now_ms());
         let instance = model.process.as_ref().map(|process| process.instance.clone());

@@ -10,7 +10,7 @@ use rollcall_steps::{Fences, Hook, RunToken};
 use tokio::sync::watch;
 
 use super::adoption::{is_placeholder, load_placeholder};
-use super::{Configs, Sequencer};
+use super::{Configs, FreshChecks, Sequencer};
 use crate::contain::Containers;
 use crate::disk::ServiceLayout;
 use crate::driver::ProcessView;
@@ -162,8 +162,8 @@ pub struct ServiceContext {
     pub process: watch::Sender<ProcessView>,
     /// Held while `preflight` runs, because both the prefetch and the step call it.
     pub preflight_turn: Arc<tokio::sync::Mutex<()>>,
-    /// Set to request a health sample at once. The sampler clears it when that sample is published.
-    pub wants_sample: watch::Sender<bool>,
+    /// The requests for a health check ahead of the schedule.
+    pub fresh_checks: FreshChecks,
 }
 
 impl ServiceContext {

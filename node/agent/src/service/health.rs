@@ -79,6 +79,8 @@ pub struct HealthView {
     pub confirmed: u64,
     /// What the hooks say about the instance.
     pub facts: ServiceFacts,
+    /// The last of the [`FreshChecks`](super::FreshChecks) that this view answers. Without a process it answers all.
+    pub answered: u64,
 }
 
 impl Default for HealthView {
@@ -93,6 +95,7 @@ impl Default for HealthView {
             is_pending: false,
             confirmed: 0,
             facts: ServiceFacts::default(),
+            answered: u64::MAX,
         }
     }
 }
@@ -101,12 +104,17 @@ impl HealthView {
     /// The view before the first sample.
     pub(super) fn pending() -> Self {
         let detail = "not sampled yet".to_owned();
-        Self { health: Health::Unknown, detail, is_pending: true, ..Self::default() }
+        Self { health: Health::Unknown, detail, is_pending: true, answered: 0, ..Self::default() }
+    }
+
+    fn of(instance: &Instance, sample: Sample) -> Self {
+        let Sample { health, detail, primary, priority, facts } = sample;
+        Self { instance: Some(instance.clone()), health, detail, primary, priority, facts, ..Self::default() }
     }
 
     fn unsampled(instance: &Instance) -> Self {
         let detail = "not sampled yet".to_owned();
-        Self { instance: Some(instance.clone()), health: Health::Unknown, detail, ..Self::default() }
+        Self { instance: Some(instance.clone()), health: Health::Unknown, detail, answered: 0, ..Self::default() }
     }
 }
 
@@ -185,23 +193,24 @@ async fn watch_instance(
     let interval = Duration::from_millis(context.health_check_interval.0);
     let mut backoff = Backoff::new(FIRST_DELAY, interval);
     let mut streaks = Streaks::default();
-    let mut wants_sample = context.wants_sample.subscribe();
+    let mut requests = context.fresh_checks.requests.subscribe();
     loop {
-        let is_requested = *wants_sample.borrow();
-        let Some(sample) = sample_detached(context, instance, since.elapsed()).await else { return };
+        let requested = *requests.borrow();
+        let has_new_hooks = requested.last_with_new_hooks > view.borrow().answered;
+        let Some(mut sample) = sample_detached(context, instance, since.elapsed()).await else { return };
         let sampled_at = Instant::now();
         let now = *settings.borrow_and_update();
         let HealthSettings { rules, mut mode, mut soak_request } = now;
         let (before, confirmed) = (view.borrow().health, view.borrow().confirmed);
-        // A requested sample comes from other hooks, so a bad one counts at once.
-        let before = if is_requested && !sample.health.is_good(rules) { Health::Unknown } else { before };
+        let before = if has_new_hooks && !sample.health.is_good(rules) { Health::Unknown } else { before };
         let health = streaks.record(sample.health, before, now.effective_rules());
         // A sample confirms the soak if it began while the service was healthy and ended after the request arrived.
         let confirms_soak = before.is_good(rules) && health.is_good(rules) && sample.health.is_good(rules);
-        publish(view, instance, health, sample, if confirms_soak { soak_request.max(confirmed) } else { confirmed });
-        if is_requested {
-            context.wants_sample.send_replace(false);
+        let confirmed = if confirms_soak { soak_request.max(confirmed) } else { confirmed };
+        if health.is_good(rules) && !sample.health.is_good(rules) {
+            sample.facts = sample.facts.of_tolerated_failure(&view.borrow().facts);
         }
+        publish(view, HealthView { health, confirmed, answered: requested.last, ..HealthView::of(instance, sample) });
         loop {
             let delay = match (health.is_good(rules), mode) {
                 (true, SamplingMode::Idle) => interval,
@@ -210,7 +219,7 @@ async fn watch_instance(
             };
             tokio::select! {
                 () = tokio::time::sleep_until(sampled_at + delay) => break,
-                _ = wants_sample.wait_for(|is_wanted| *is_wanted) => break,
+                _ = requests.wait_for(|requests| requests.last > requested.last) => break,
                 changed = settings.changed() => if changed.is_err() { return },
             }
             let now = *settings.borrow_and_update();
@@ -239,10 +248,7 @@ fn retry_delay(backoff: &mut Backoff, since: Instant, interval: Duration) -> Dur
     }
 }
 
-fn publish(view: &watch::Sender<HealthView>, instance: &Instance, health: Health, sample: Sample, confirmed: u64) {
-    let Sample { detail, primary, priority, facts, .. } = sample;
-    let instance = Some(instance.clone());
-    let next = HealthView { instance, health, detail, primary, priority, is_pending: false, confirmed, facts };
+fn publish(view: &watch::Sender<HealthView>, next: HealthView) {
     view.send_if_modified(|view| {
         let is_new = *view != next;
         *view = next;

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::sample::read_voters;
 use super::status::effective_voters;
-use super::{HealthView, ServiceContext, is_placeholder, new_token};
+use super::{ServiceContext, is_placeholder, new_token};
 use crate::disk::Journal;
 use crate::driver::{UnitRecord, prepare_unit};
 use crate::hooks::{Exit, HookEnd, HookReason, StepFacts};
@@ -46,7 +46,6 @@ pub async fn run_preflight(
 /// Checks a prefetched release, so that a problem on any node is known before the first one stops.
 pub(super) struct EarlyChecks {
     pub journal: Arc<Mutex<Journal>>,
-    pub health: watch::Receiver<HealthView>,
     pub status: watch::Receiver<ServiceStatus>,
     pub target_voters: watch::Sender<Option<u32>>,
 }
@@ -88,31 +87,10 @@ impl EarlyChecks {
         if state.current.as_ref().is_some_and(is_placeholder) && !is_placeholder(target) {
             context.hand_over(&release);
             UnitRecord::update(&context.layout, |record| record.hooks_from = Some(target.to_string()))?;
-            let sampled = tokio::time::timeout(SAMPLE_LIMIT, self.report_new_sample(context)).await;
+            // ORDER: the cluster must know the health, the role and the sets before the prefetch report lets the rollout begin.
+            let sampled = tokio::time::timeout(SAMPLE_LIMIT, context.fresh_checks.take_with_new_hooks()).await;
             sampled.map_err(|_| FetchError::Unit("the first health check has not ended yet".to_owned()))?;
         }
         Ok(end.as_ref().and_then(|end| end.output.status("no_way_back")).unwrap_or_default().to_owned())
-    }
-
-    /// ORDER: the cluster must know the health, the role and the sets before the prefetch report lets the rollout begin.
-    async fn report_new_sample(&self, context: &ServiceContext) {
-        context.wants_sample.send_replace(true);
-        let (mut wanted, mut health) = (context.wants_sample.subscribe(), self.health.clone());
-        tokio::select! {
-            _ = wanted.wait_for(|is_wanted| !is_wanted) => {}
-            _ = health.wait_for(|view| view.instance.is_none() && !view.is_pending) => {}
-        }
-        let is_current = |status: &ServiceStatus| {
-            let view = health.borrow();
-            (status.health, status.primary, status.priority, &status.facts.sets, status.facts.voters)
-                == (
-                    Some(view.health),
-                    view.primary,
-                    view.priority,
-                    &view.facts.sets,
-                    effective_voters(view.facts.voters, *self.target_voters.borrow()),
-                )
-        };
-        let _ = self.status.clone().wait_for(is_current).await;
     }
 }

@@ -252,7 +252,7 @@ impl Roster {
             unit: config.unit.clone(),
             process: Default::default(),
             preflight_turn: Arc::default(),
-            wants_sample: Default::default(),
+            fresh_checks: Default::default(),
             health_check_interval: config.health_check_interval,
         }))
     }

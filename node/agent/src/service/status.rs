@@ -130,6 +130,8 @@ pub(super) async fn publish_status(
             status_requests = requests;
             continue;
         }
+        // ORDER: after the outbox has the status. Only a changed message can still be missing.
+        context.fresh_checks.reported.send_replace(inputs.health.borrow().answered);
         tokio::select! {
             changed = inputs.changed() => if changed.is_err() { return },
             () = until(due_at) => {}

@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 
 use super::ServiceContext;
 use super::adoption::{ReleaseToAdopt, check_same_driver, placeholder, register_unit};
+use super::fresh_check::check_before_commit_point_b;
 use super::health::{HealthSettings, HealthView, watch_health};
 use super::post_run::run_post_run;
 use super::prefetch::{fetch, run_prefetch};
@@ -144,12 +145,8 @@ impl Service {
         part("post-run", Box::pin(run_post_run(Arc::clone(&context), supervisor.view())));
         part("status", Box::pin(publish_status(Arc::clone(&context), inputs, status)));
         part("facts", Box::pin(repeat_facts(Arc::clone(&context), status_seen.clone())));
-        let checks = EarlyChecks {
-            journal: Arc::clone(&journal),
-            health: health_seen.clone(),
-            status: status_seen.clone(),
-            target_voters,
-        };
+        part("fresh check", Box::pin(check_before_commit_point_b(Arc::clone(&context))));
+        let checks = EarlyChecks { journal: Arc::clone(&journal), status: status_seen.clone(), target_voters };
         let prefetch = run_prefetch(Arc::clone(&context), orders_seen.clone(), checks, prefetched);
         part("prefetch", Box::pin(prefetch));
         let channels = EngineChannels {

@@ -110,6 +110,7 @@ impl Engine {
         loop {
             self.update_sampling();
             let orders = self.orders.borrow_and_update().clone();
+            self.report_milestones();
             let Some(step) = self.open_step() else {
                 if !self.open_if_ordered(orders.and_then(|orders| orders.step)).await? && !self.undrain_if_due().await?
                 {
@@ -326,7 +327,8 @@ impl Engine {
         let journal = lock(&self.journal);
         let Some(step) = &journal.state().step else { return };
         let key = step.opened.key();
-        let fresh: Vec<_> = step.unreported().skip_while(|(index, _)| *index < self.submitted_count).collect();
+        let reportable = step.reportable(self.orders.borrow().as_ref());
+        let fresh: Vec<_> = reportable.skip_while(|(index, _)| *index < self.submitted_count).collect();
         for (index, milestone) in fresh {
             let report = StepMilestone::new(&self.context.group, &step.opened, milestone.clone());
             let on_reply = record_reply(Arc::clone(&self.journal), self.replied_count.clone(), key, index + 1);

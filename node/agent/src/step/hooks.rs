@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_steps::{Event, Failure, FailureReason, Go, Hook, Phase, RunToken, Setback, StepState, Wanted, order_for};
+use rollcall_steps::{
+    Event, Failure, FailureReason, Go, Hook, Phase, RunToken, Setback, StepState, Wanted, skips_hooks,
+};
 
 use super::engine::{Engine, lock, until_abandoned};
 use crate::disk::JournalError;
@@ -97,7 +99,7 @@ impl Engine {
         polled
     }
 
-    /// Polls the target's `preflight` hook.
+    /// Polls the target's `preflight` hook. Orders can end the step meanwhile, but none gets it past this hook.
     pub(super) async fn poll_preflight(&mut self, target: &Release) -> Polled {
         let step = self.step();
         let mut backoff = hook_backoff();
@@ -121,8 +123,8 @@ impl Engine {
             }
         });
         let polled = loop {
-            if let Some(polled) = self.override_by_orders(Go::Drain) {
-                break polled;
+            if self.wanted(&step).ends_step() {
+                break Polled::Interrupted;
             }
             tokio::select! {
                 polled = &mut polling => break polled,
@@ -215,10 +217,9 @@ impl Engine {
     /// The result that the orders impose, or `None` if they still wait for the hook.
     fn override_by_orders(&mut self, next: Go) -> Option<Polled> {
         let step = self.step();
-        let is_skipped = order_for(&step, self.orders.borrow().as_ref()).is_some_and(|ordered| ordered.skip_hooks);
+        let is_skipped = skips_hooks(&step, self.orders.borrow().as_ref());
         match self.wanted(&step) {
             wanted if wanted.allows(next) => Some(Polled::Forced),
-            // Otherwise the hook could fail the step before the order to move on arrives.
             Wanted::Proceed(_) if is_skipped => Some(Polled::Forced),
             Wanted::Proceed(_) | Wanted::NoOrders => None,
             Wanted::TurnBack | Wanted::Withdrawn | Wanted::Superseded => Some(Polled::Interrupted),

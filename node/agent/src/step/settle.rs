@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use rollcall_steps::{Ending, Event, FailureReason, Go, Hook, Phase, Rerun, RunToken, Settled, Status, settle};
+use rollcall_steps::{
+    Ending, Event, FailureReason, Go, Hook, Phase, Rerun, RunToken, Settled, Status, settle, skips_hooks,
+};
 
 use super::engine::{Engine, failure, until_abandoned};
 use crate::disk::JournalError;
@@ -20,6 +22,9 @@ impl Engine {
         }
         if self.is_outcome_irrelevant(hook) {
             return Ok(());
+        }
+        if hook == Hook::Drain && skips_hooks(&step, self.orders.borrow().as_ref()) {
+            return self.drain().await;
         }
         let settled = match &release {
             Some(release) => self.apply_policy(release, hook).await?,

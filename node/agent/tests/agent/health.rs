@@ -142,6 +142,21 @@ async fn sets_of_the_health_check_win_and_are_reported_only_when_they_change() {
 }
 
 #[tokio::test]
+async fn tolerated_failure_of_a_check_drops_no_set_and_no_vote() {
+    let check = "[ -e $GATES/sick ] && { echo status sets=a,c; exit 2; }; echo status sets=a,b; echo status voters=3";
+    let (machine, coordinator, _agent) = running(Package::new(1).hook("health-check", check)).await;
+    coordinator.order(|orders| orders.failure_threshold = 1_000);
+    let ordered = format!("orders revision={}\n", coordinator.revision());
+    eventually("the threshold", || machine.log().contains(&ordered).then_some(())).await;
+    machine.open("sick");
+    let has_new_set = |said: &crate::support::Said| sets(said).is_some_and(|(names, _)| names.contains(&"c".into()));
+    let said = coordinator.until("the failed check", has_new_set).await;
+    let status = said.status().unwrap();
+    assert_eq!((status.health(), status.facts.as_ref().unwrap().voters), (Health::Healthy, Some(3)));
+    assert_eq!(sets(&said).unwrap().0, ["a", "b", "c"]);
+}
+
+#[tokio::test]
 async fn without_a_check_a_process_that_stays_up_is_healthy() {
     let (_machine, coordinator, _agent) = running(Package::new(1).without("health-check")).await;
     assert!(coordinator.said().is_healthy(1));

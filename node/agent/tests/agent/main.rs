@@ -9,6 +9,7 @@ mod containment;
 mod crashes;
 mod digests;
 mod downloads;
+mod fresh_check;
 mod health;
 mod hook_limits;
 mod housekeeping;

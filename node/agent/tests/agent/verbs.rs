@@ -194,6 +194,26 @@ async fn a_drain_that_never_ends_is_forced_after_a_crash() {
 }
 
 #[tokio::test]
+async fn order_to_skip_ends_a_running_hook_also_after_a_crash() {
+    for (hook, dies) in [("ready-to-update", false), ("drain", false), ("drain", true)] {
+        let old = hanging(hook).manifest("[hooks.drain]\nrerun = \"fail\"\n");
+        let (machine, coordinator, mut agent) = running(old, Package::new(2)).await;
+        coordinator.drive(true);
+        coordinator.order_step(2, Some(1), 20, Go::Prepare);
+        let child = child_of(&machine).await;
+        if dies {
+            agent.kill();
+            agent = machine.start(&coordinator);
+        }
+        coordinator.order(|orders| orders.step.as_mut().unwrap().skip_hooks = true);
+        coordinator.until_finished(20).await;
+        eventually("the end of the child", || read_stat(child).is_none_or(|stat| stat.is_zombie).then_some(())).await;
+        assert_eq!(machine.starts(hook, 1), 1);
+        drop(agent);
+    }
+}
+
+#[tokio::test]
 async fn nothing_starts_when_the_grant_is_lost_after_the_stop() {
     for (hook, release) in [("install", 1), ("init", 2)] {
         let (machine, coordinator, agent) = inside(hook).await;

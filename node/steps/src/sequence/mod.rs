@@ -10,10 +10,12 @@
 //!   undrain in reverse.
 //! - A service that is not running is not asked. If it starts in time for its `drain`, the work waits for that hook.
 
+mod check;
 mod legacy;
 mod orders;
 mod turn;
 
+pub use check::Drains;
 pub use orders::{LockOrder, LockPhase, MachineOrders, ServiceOrder, Stage};
 use rollcall_ident::{BootId, Fence, GroupName, RolloutId};
 pub use turn::{LockAnswer, LockClaim, LockProgress, Turn, TurnState};
@@ -53,13 +55,24 @@ pub struct Member {
     pub needs_machine: bool,
     /// Why the hook that it is retrying has not succeeded.
     pub setback: Option<Setback>,
+    /// The drains that its last check for commit point B has followed. See [`Sequence::check_due`].
+    pub checked_after: Option<Drains>,
 }
 
 impl Member {
     /// A service that has just been recovered. It counts as running until the agent knows better.
     #[must_use]
     pub fn new(group: GroupName, state: ServiceState) -> Self {
-        Self { group, orders: None, state, is_up: true, health: Health::Unknown, needs_machine: false, setback: None }
+        Self {
+            group,
+            orders: None,
+            state,
+            is_up: true,
+            health: Health::Unknown,
+            needs_machine: false,
+            setback: None,
+            checked_after: None,
+        }
     }
 
     fn is_healthy(&self) -> bool {
@@ -151,6 +164,7 @@ impl Sequence {
         let member = &self.members[index];
         let mut orders = member.orders.clone()?;
         orders.passive = self.order_of(member);
+        orders.is_checked = self.is_checked();
         let mut before = &self.members[..];
         if let Some(order) = orders.passive.as_mut() {
             let reason = if self.held_lock().is_some() { Reason::Lock } else { Reason::OtherReboot };
@@ -181,11 +195,16 @@ impl Sequence {
         self.machine.as_ref().filter(|machine| machine.has_locks)?;
         let ordered = || self.members.iter().filter_map(|member| Some((member, self.cluster_order_of(member)?)));
         let pending = self.members.iter().filter_map(|member| member.state.pending_reboot);
+        let mut services: Vec<_> = ordered().map(|(member, order)| member.progress(order)).collect();
+        // The end of the last drain is the request for commit point B.
+        if let Some(last) = services.iter_mut().rfind(|progress| progress.stage == Stage::Drain) {
+            last.is_done &= !self.passive_services_await_check();
+        }
         Some(MachineReport {
             claim: self.claim(),
             has_sequence: !self.is_legacy(),
             fence: ordered().map(|(_, order)| order.fence).max().unwrap_or_default(),
-            services: ordered().map(|(member, order)| member.progress(order)).collect(),
+            services,
             pending_reboot: pending
                 .filter(|(_, boot_id)| *boot_id == self.boot_id)
                 .map(|(fence, _)| fence)

@@ -105,6 +105,9 @@ impl Sequence {
         let progress = match (turn.state, self.own_lock().map(|lock| lock.phase), awaited) {
             (TurnState::Asking, Some(LockPhase::Held(Stage::Ready)), None)
             | (TurnState::Asking, Some(LockPhase::Held(Stage::Drain)), Some(_)) => LockProgress::Prepared,
+            (TurnState::Asking, Some(LockPhase::Held(Stage::Drain)), None) if self.passive_services_await_check() => {
+                LockProgress::Prepared
+            }
             (TurnState::Asking, Some(LockPhase::Held(Stage::Drain | Stage::Act)), _)
             | (TurnState::Running | TurnState::AwaitsReboot, ..) => LockProgress::Drained,
             (TurnState::Asking, ..) => LockProgress::Requested,

@@ -17,6 +17,8 @@ struct Node {
     has_level_6: bool,
     /// The service whose `drain` fails.
     failing: Option<usize>,
+    /// The checks before commit point B do not end.
+    has_slow_checks: bool,
 }
 
 impl Node {
@@ -31,8 +33,12 @@ impl Node {
                 ..Member::new(format!("{name}.main").parse().unwrap(), state.unwrap())
             }
         });
-        let mut node =
-            Self { sequence: Sequence { members: members.into(), ..Sequence::new(BOOT) }, has_level_6, failing: None };
+        let mut node = Self {
+            sequence: Sequence { members: members.into(), ..Sequence::new(BOOT) },
+            has_level_6,
+            failing: None,
+            has_slow_checks: false,
+        };
         node.begin_turn(7);
         node
     }
@@ -78,8 +84,19 @@ impl Node {
         for index in [DB, WEB, WEB, DB].repeat(10) {
             let events = self.next_events(index, &mut hooks);
             events.iter().for_each(|event| self.sequence.members[index].state.apply(event).unwrap());
+            if !self.has_slow_checks {
+                self.check(index);
+            }
         }
         hooks
+    }
+
+    /// Takes the check before commit point B. Returns whether it was due.
+    fn check(&mut self, index: usize) -> bool {
+        let due = self.sequence.check_due(&self.sequence.members[index].group);
+        let member = &mut self.sequence.members[index];
+        member.checked_after = due.or(member.checked_after);
+        due.is_some()
     }
 
     fn next_events(&self, index: usize, hooks: &mut Vec<String>) -> Vec<Event> {
@@ -156,6 +173,40 @@ fn command_waits_for_the_drain_of_a_service_that_started_late() {
     assert_eq!(node.sequence.answer(), None);
     node.run();
     assert_eq!(node.sequence.answer(), Some(LockAnswer::Run(Fence(7))));
+}
+
+#[test]
+fn lock_asks_for_commit_point_b_after_a_check_of_each_service() {
+    for has_level_6 in [false, true] {
+        let mut node = Node { has_slow_checks: true, ..Node::new(has_level_6) };
+        node.order(Stage::Ready);
+        assert!(!node.check(WEB), "it has not drained");
+        node.order(Stage::Drain);
+        assert!(node.check(WEB));
+        assert_eq!(node.progress(), Some(LockProgress::Prepared));
+        let has_drained = |node: &Node| node.sequence.report().unwrap().services.iter().all(|it| it.is_done);
+        assert!(!has_level_6 || !has_drained(&node));
+
+        node.sequence.members[DB].health = Health::Critical;
+        assert!(node.check(DB));
+        assert_eq!(node.progress(), Some(LockProgress::Drained), "a failed check is no veto");
+        assert!(has_drained(&node));
+        assert!(!node.check(WEB));
+    }
+}
+
+#[test]
+fn late_drain_needs_new_checks() {
+    let mut node = Node::new(true);
+    node.sequence.members[DB].is_up = false;
+    node.order(Stage::Ready);
+    node.order(Stage::Drain);
+    node.has_slow_checks = true;
+    node.sequence.members[DB].is_up = true;
+    assert_eq!(node.run(), ["db.main preparing", "db.main draining"]);
+    assert_eq!(node.progress(), Some(LockProgress::Prepared));
+    assert!(node.check(WEB) && node.check(DB));
+    assert_eq!(node.progress(), Some(LockProgress::Drained));
 }
 
 #[test]

@@ -52,7 +52,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         unit: None,
         process: Default::default(),
         preflight_turn: Arc::default(),
-        wants_sample: Default::default(),
+        fresh_checks: Default::default(),
         health_check_interval: Millis::from_secs(1),
     })
 }
