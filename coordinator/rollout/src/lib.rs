@@ -32,6 +32,7 @@ mod rules;
 mod scale_test;
 
 pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_revision};
+pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
 pub use derived::doctor::{Finding, STATE_CHECKS, Severity, diagnose};
 pub use derived::explain::{Explanation, Subject, explain, step_waits_on, turns};
 pub use derived::message::Message;

@@ -3,6 +3,7 @@
 use rollcall_proto::v1;
 use serde::Serialize;
 
+use super::advice::AdviceView;
 use super::common::empty_as_none;
 
 /// What the checks found.
@@ -26,8 +27,10 @@ pub struct FindingView {
     /// `peer 3`, `node redis-1`, `group redis.default`, `state`.
     pub subject: String,
     pub text: String,
-    /// The suggested fix, with a command if there is one.
+    /// The advice as one sentence.
     pub advice: Option<String>,
+    /// The suggested fixes, best first. Empty from a peer older than 0.4.
+    pub advice_list: Vec<AdviceView>,
 }
 
 impl From<v1::DoctorResponse> for DoctorView {
@@ -46,6 +49,7 @@ impl From<v1::Finding> for FindingView {
             subject: finding.subject,
             text: finding.text,
             advice: empty_as_none(finding.advice),
+            advice_list: finding.advice_list.into_iter().map(AdviceView::from).collect(),
         }
     }
 }

@@ -3,6 +3,7 @@
 use rollcall_proto::v1;
 use serde::Serialize;
 
+use super::advice::AdviceView;
 use super::common::{cluster_ms, empty_as_none, wall};
 
 /// From the subject down to the root causes.
@@ -22,8 +23,10 @@ pub struct ExplanationView {
     pub text: String,
     pub since_at: Option<String>,
     pub since_at_cluster_ms: Option<u64>,
-    /// What would unblock it, with a command if there is one.
+    /// The advice as one sentence.
     pub released_by: Option<String>,
+    /// What would unblock it, best first. Empty from a peer older than 0.4.
+    pub advice: Vec<AdviceView>,
     /// 0 is the subject that was asked for.
     pub depth: u32,
 }
@@ -37,6 +40,7 @@ impl ExplainView {
             reason: link.reason,
             text: link.text,
             released_by: empty_as_none(link.released_by),
+            advice: link.advice.into_iter().map(AdviceView::from).collect(),
             depth: link.depth,
         });
         Self {

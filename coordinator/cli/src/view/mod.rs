@@ -8,6 +8,7 @@
 //! Fields may be added; none is renamed, removed or given another meaning.
 
 mod access;
+mod advice;
 mod assignment;
 mod audit;
 mod channel;

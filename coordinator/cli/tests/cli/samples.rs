@@ -153,6 +153,7 @@ pub fn findings() -> Vec<Finding> {
         subject: subject.to_owned(),
         text: text.to_owned(),
         advice: advice.to_owned(),
+        advice_list: Vec::new(),
     };
     vec![
         finding(
@@ -396,12 +397,20 @@ pub fn events() -> Vec<Event> {
 }
 
 pub fn explanations() -> Vec<Explanation> {
+    let retry = |line: &str| rollcall_proto::v1::Advice {
+        action: "retry".to_owned(),
+        rollout_id: "r1000".to_owned(),
+        command: line.split(' ').map(str::to_owned).collect(),
+        text: format!("run `{line}`"),
+        ..Default::default()
+    };
     let link = |subject: &str, reason: &str, text: &str, ms, released_by: &str, depth| Explanation {
         subject: subject.to_owned(),
         reason: reason.to_owned(),
         text: text.to_owned(),
         since: ago(ms),
         released_by: released_by.to_owned(),
+        advice: Vec::from_iter((!released_by.is_empty()).then(|| retry(released_by))),
         depth,
     };
     vec![

@@ -11,14 +11,8 @@ const DRASTIC_AFTER_MS: u64 = 60_000;
 /// The first link as a sentence, and the others as its causes. The same cause or advice stands only once.
 pub fn explanation(chain: &[v1::Explanation], now: Option<v1::Moment>) -> Markup {
     let Some((first, causes)) = chain.split_first() else { return html! {} };
-    let has_advice = |index: usize| {
-        let text = &chain[index].released_by;
-        let is_timely = !is_drastic(text) || lasted_ms(now, chain[index].since) >= DRASTIC_AFTER_MS;
-        !text.is_empty()
-            && text != "no action needed"
-            && is_timely
-            && !chain[..index].iter().any(|earlier| earlier.released_by == *text)
-    };
+    let all_advice: Vec<String> = chain.iter().map(|link| timely_advice(link, now)).collect();
+    let has_advice = |index: usize| !all_advice[index].is_empty() && !all_advice[..index].contains(&all_advice[index]);
     let is_new = |index: usize| {
         !chain[..index]
             .iter()
@@ -31,17 +25,29 @@ pub fn explanation(chain: &[v1::Explanation], now: Option<v1::Moment>) -> Markup
                 @for (index, cause) in causes.iter().enumerate().filter(|(index, _)| is_new(index + 1)) {
                     li {
                         (subject(&cause.subject)) ": " (plain(&cause.text))
-                        @if has_advice(index + 1) { div.soft { (advice(&cause.released_by)) } }
+                        @if has_advice(index + 1) { div.soft { (advice(&all_advice[index + 1])) } }
                     }
                 }
             }
         }
-        @if has_advice(0) { p.advice { strong { "What to do: " } (advice(&first.released_by)) } }
+        @if has_advice(0) { p.advice { strong { "What to do: " } (advice(&all_advice[0])) } }
     }
 }
 
-fn is_drastic(advice: &str) -> bool {
-    ["--kill", "token revoke", "skip the hook"].iter().any(|words| advice.contains(words))
+/// The link's advice, or nothing if no action is needed. A short wait lacks the advice that gives up a guarantee.
+fn timely_advice(link: &v1::Explanation, now: Option<v1::Moment>) -> String {
+    // A peer older than 0.4 sends only the sentence.
+    let Some(best) = link.advice.first() else { return link.released_by.clone() };
+    let is_early = best.action == "wait" && lasted_ms(now, link.since) < DRASTIC_AFTER_MS;
+    let harmless: Vec<&str> =
+        link.advice.iter().filter(|it| it.gives_up.is_empty()).map(|it| it.text.as_str()).collect();
+    if best.action == "none" {
+        String::new()
+    } else if is_early && harmless.len() < link.advice.len() {
+        harmless.join("; ")
+    } else {
+        link.released_by.clone()
+    }
 }
 
 /// The other links carry the time of the view, or of an end.
@@ -69,8 +75,16 @@ mod tests {
     #[test]
     fn force_is_suggested_only_after_a_long_wait() {
         let at = |cluster_time_ms| Some(v1::Moment { cluster_time_ms, ..Default::default() });
+        let one = |action: &str, text: &str, gives_up: &str| v1::Advice {
+            action: action.to_owned(),
+            text: text.to_owned(),
+            gives_up: gives_up.to_owned(),
+            ..Default::default()
+        };
+        let advice = vec![one("wait", "wait for the stop", ""), one("kill", "use `--kill`", "unsaved_data")];
         let released_by = "wait for the stop, or use `--kill`".to_owned();
-        let chain = [v1::Explanation { released_by, since: at(1_000), ..Default::default() }];
+        let chain = [v1::Explanation { released_by, advice, since: at(1_000), ..Default::default() }];
+        assert!(explanation(&chain, at(2_000)).into_string().contains("wait for the stop"));
         let is_suggested = |now| explanation(&chain, at(now)).into_string().contains("--kill");
         assert_eq!([2_000, 61_000].map(is_suggested), [false, true]);
     }

@@ -37,7 +37,7 @@ pub fn spaced(code: &str) -> String {
     code.replace('_', " ")
 }
 
-/// Advice, with what stands in backticks as code.
+/// Advice, with what stands in backticks set as code. That is only markup: commands come from [`v1::Advice`].
 pub fn advice(text: &str) -> Markup {
     html! {
         @for (index, piece) in plain(text).split('`').enumerate() {

@@ -2,7 +2,8 @@
 
 use rollcall_ident::NodeName;
 
-use crate::derived::explain::{adoption_advice, recovery_advice, released_by};
+use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::derived::explain::{adoption_advice, advice_on, recovery_advice};
 use crate::derived::status::lock_waits_for;
 use crate::model::notify::{Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
@@ -15,35 +16,42 @@ pub struct Message {
     pub summary: String,
     /// Why.
     pub cause: String,
-    /// What to do, with commands in backticks.
-    pub advice: String,
-    /// The first of these commands.
-    pub command: String,
+    /// What to do.
+    pub advice: AdviceList,
+}
+
+impl Message {
+    /// The command of the best advice. If that has none, a command that shows more.
+    #[must_use]
+    pub fn command(&self) -> Option<String> {
+        let mut actions = self.advice.as_slice().iter().map(|advice| &advice.action);
+        let best = actions.next()?;
+        best.command_line().or_else(|| actions.find(|action| matches!(action, Action::Look { .. }))?.command_line())
+    }
 }
 
 impl Notice {
     /// The summary and the cause are those of the notice's time. The advice fits `state`, because a message can be late.
     #[must_use]
     pub fn message(&self, state: &State) -> Message {
-        let (cause, advice, fallback) = match &self.topic {
-            Topic::Rollout(facts) => {
-                (self.cause_in(facts), self.advice_on(facts, state), format!("rollcall explain {}", facts.id))
-            }
+        let (cause, advice, subject) = match &self.topic {
+            Topic::Rollout(facts) => (self.cause_in(facts), self.advice_on(facts, state), facts.id.to_string()),
             Topic::Adoption { by } => {
-                (format!("{} has proposed it", by.0), adoption_advice(&self.group_names()), String::new())
+                let advice = self.groups.first().map(adoption_advice);
+                (format!("{} has proposed it", by.0), advice.into(), self.group_names())
             }
             Topic::Lock { node, purpose, is_overdue } => {
                 let how = if *is_overdue { "has passed a timeout" } else { "has been held for an hour" };
-                let (waits, advice) = lock_now(state, node).unwrap_or((String::new(), "nothing: it has ended".into()));
-                (format!("the lock for {purpose:?} {how}{waits}"), advice, format!("rollcall explain {node}"))
+                let has_ended = || (String::new(), Advice::new("nothing: it has ended", Action::None).into());
+                let (waits, advice) = lock_now(state, node).unwrap_or_else(has_ended);
+                (format!("the lock for {purpose:?} {how}{waits}"), advice, node.to_string())
             }
         };
-        let is_command = |quoted: &&str| quoted.starts_with("rollcall ");
-        let (advice, command) = match advice.split('`').skip(1).step_by(2).find(is_command).map(str::to_owned) {
-            Some(command) => (advice, command),
-            None => (format!("{advice}; see `{fallback}`"), fallback),
-        };
-        Message { summary: self.summary(), cause, advice, command }
+        let mut message = Message { summary: self.summary(), cause, advice };
+        if message.command().is_none() {
+            message.advice = message.advice.or(Advice::see(format!("rollcall explain {subject}")));
+        }
+        message
     }
 
     fn cause_in(&self, facts: &RolloutFacts) -> String {
@@ -72,31 +80,30 @@ impl Notice {
         }
     }
 
-    fn advice_on(&self, facts: &RolloutFacts, state: &State) -> String {
-        let status = format!("see `rollcall rollout status {}`", facts.id);
+    fn advice_on(&self, facts: &RolloutFacts, state: &State) -> AdviceList {
+        let status = Advice::see(format!("rollcall rollout status {}", facts.id));
         match state.rollouts.get(&facts.id) {
-            _ if facts.status == RolloutStatus::Succeeded => format!("no action needed; {status}"),
-            _ if self.kind == NoticeKind::Finished => format!("see `rollcall explain {}`", self.group_names()),
-            Some(rollout) if rollout.status != facts.status => {
-                format!("its status is now {}; {status}", rollout.status.to_string().replace('_', " "))
+            _ if facts.status == RolloutStatus::Succeeded => Advice::none().or(status),
+            _ if self.kind == NoticeKind::Finished => {
+                Advice::see(format!("rollcall explain {}", self.group_names())).into()
             }
-            Some(rollout) if facts.pause == Some(PauseCause::ProgressDeadline) => {
-                let remedy = facts.waiting.as_ref().map(|on| format!("; first, {}", released_by(state, on, rollout)));
-                released_by(state, &waiting_on(state, rollout), rollout) + &remedy.unwrap_or_default()
+            Some(rollout) if rollout.status != facts.status => {
+                let now = format!("its status is now {}", rollout.status.to_string().replace('_', " "));
+                Advice::new(now, Action::None).or(status)
             }
             Some(rollout)
                 if rollout.is_active() && (self.kind != NoticeKind::Failed || !rollout.status.is_moving()) =>
             {
-                released_by(state, &waiting_on(state, rollout), rollout)
+                advice_on(state, &waiting_on(state, rollout), rollout)
             }
-            _ => status,
+            _ => status.into(),
         }
     }
 }
 
 /// What the node's lock waits for, and the advice, if it is still held.
-fn lock_now(state: &State, name: &NodeName) -> Option<(String, String)> {
+fn lock_now(state: &State, name: &NodeName) -> Option<(String, AdviceList)> {
     let node = state.node_named(name)?;
     let waits = lock_waits_for(state, node, state.held_lock(node.id)?);
-    Some((format!(", and waits for {waits}"), recovery_advice(node, state.disruptions.get(&node.id)?)))
+    Some((format!(", and waits for {waits}"), recovery_advice(state, node, state.disruptions.get(&node.id)?)))
 }

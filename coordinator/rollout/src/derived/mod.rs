@@ -1,9 +1,10 @@
 //! The top floor: what is computed from the state for the leader, the agents and people.
 //!
-//! Plans, orders, explanations, findings and messages belong here. None of them is stored, and `apply` can't see them, so they
+//! Plans, orders, advice, explanations, findings and messages belong here. None of them is stored, and `apply` can't see them, so they
 //! may change without a feature level. A condition that keeps a service safe belongs in `rules`. These modules may import all
 //! other floors, and no two of them import each other, directly or through others.
 
+pub(crate) mod advice;
 pub(crate) mod doctor;
 pub(crate) mod explain;
 pub(crate) mod message;

@@ -93,7 +93,7 @@ fn token_holder_away_past_reboot_timeout_is_stuck() {
     assert!(!names(&world, limit).contains(&"stuck_token"), "not before the limit");
     let finding = the_one(&world, Millis(limit.0 + 1), "stuck_token");
     assert_eq!((finding.severity, finding.subject.as_str()), (Severity::Error, "node a"));
-    assert!(finding.advice.contains("rollcall token revoke a --force"), "{}", finding.advice);
+    assert!(finding.advice.to_string().contains("rollcall token revoke a --force"), "{}", finding.advice);
 }
 
 #[test]
@@ -116,7 +116,10 @@ fn paused_rollout_is_reported_with_cause_and_advice() {
     world.run_to_end(false);
     let finding = the_one(&world, MINUTE, "rollout_paused");
     assert_eq!(finding.severity, Severity::Error);
-    assert!(finding.text.contains("step_failed") && finding.advice.contains("rollcall rollout retry"), "{finding:?}");
+    assert!(
+        finding.text.contains("step_failed") && finding.advice.to_string().contains("rollcall rollout retry"),
+        "{finding:?}"
+    );
     assert_eq!(found_later(&world, MINUTE)[0].severity, Severity::Error, "the worst comes first");
     assert!(!names(&world, MINUTE).contains(&"member_unhealthy"), "the failed step is already reported");
 }
@@ -142,7 +145,7 @@ fn quarantined_target_and_failed_fetch_are_reported() {
     assert_eq!(names(&world, MINUTE), ["release_not_fetched"]);
     world.propose(Command::AddQuarantine { release: release("2") }).outcome.unwrap();
     let finding = the_one(&world, MINUTE, "target_quarantined");
-    assert!(finding.advice.contains("rollcall rollout abort"), "{}", finding.advice);
+    assert!(finding.advice.to_string().contains("rollcall rollout abort"), "{}", finding.advice);
 }
 
 #[test]
@@ -242,7 +245,10 @@ fn active_freeze_without_an_end_is_reported() {
     world.propose(freeze(Some(WallTime(support::MIDNIGHT + MINUTE.0)), None)).outcome.unwrap();
     assert_eq!(names(&world, Millis(0)), Vec::<&str>::new());
     let finding = the_one(&world, MINUTE, "endless_freeze");
-    assert!(finding.text.contains(GROUP) && finding.advice.contains("rollcall freeze lift f"), "{finding:?}");
+    assert!(
+        finding.text.contains(GROUP) && finding.advice.to_string().contains("rollcall freeze lift f"),
+        "{finding:?}"
+    );
 }
 
 #[test]
@@ -258,7 +264,7 @@ fn pending_operator_action_is_reported_after_an_hour() {
         world.run(true);
         assert_eq!(names(&world, hour), Vec::<&str>::new());
         let finding = the_one(&world, Millis(hour.0 + 1), "word_pending");
-        assert!(finding.advice.contains("rollcall rollout "), "{}", finding.advice);
+        assert!(finding.advice.to_string().contains("rollcall rollout "), "{}", finding.advice);
     }
 }
 
@@ -283,7 +289,7 @@ fn left_behind_service_is_reported_until_the_agent_stops_listing_it() {
     let former: GroupName = "redis.old".parse().unwrap();
     world.report("a", Report::LeftBehind(vec![former])).unwrap();
     let finding = the_one(&world, Millis(0), "service_left_behind");
-    assert!(finding.subject == "node a" && finding.advice.contains("retire redis.old"), "{finding:?}");
+    assert!(finding.subject == "node a" && finding.advice.to_string().contains("retire redis.old"), "{finding:?}");
     world.connect("a");
     assert_eq!(names(&world, Millis(0)), Vec::<&str>::new());
 }
@@ -318,7 +324,7 @@ fn group_stopped_half_way_is_reported() {
     assert!(!names(&world, Millis(0)).contains(&"stopped_half_way"));
     world.steer(RolloutVerb::Stop).outcome.unwrap();
     let finding = the_one(&world, Millis(0), "stopped_half_way");
-    assert!(finding.text.contains("2 of 2") && finding.advice.contains("rollout undo"), "{finding:?}");
+    assert!(finding.text.contains("2 of 2") && finding.advice.to_string().contains("rollout undo"), "{finding:?}");
 }
 
 /// Records a peer's machine and returns the names of the findings.

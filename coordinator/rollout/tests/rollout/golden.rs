@@ -240,7 +240,7 @@ fn explained(world: &World, subject: &Subject) -> String {
     let mut out = String::new();
     for link in explain(&world.state, subject).unwrap() {
         let indent = "  ".repeat(link.depth as usize);
-        writeln!(out, "{indent}{} [{}] {} → {}", link.subject, link.reason, link.text, link.released_by).unwrap();
+        writeln!(out, "{indent}{} [{}] {} → {}", link.subject, link.reason, link.text, link.advice).unwrap();
     }
     out
 }

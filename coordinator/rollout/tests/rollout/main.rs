@@ -8,6 +8,7 @@ mod script;
 mod support;
 
 mod access;
+mod advice;
 mod doctor;
 mod expected_revision;
 mod format;

@@ -155,7 +155,7 @@ proptest! {
         for subject in subjects {
             let chain = explain(&world.state, &subject).unwrap();
             prop_assert!(!chain.is_empty());
-            prop_assert!(chain.iter().all(|link| !link.text.is_empty() && !link.released_by.is_empty()));
+            prop_assert!(chain.iter().all(|link| !link.text.is_empty() && !link.advice.as_slice().is_empty()));
         }
     }
 

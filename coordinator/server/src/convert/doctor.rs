@@ -3,6 +3,7 @@
 use rollcall_proto::v1;
 use rollcall_rollout::Finding;
 
+use super::advice_list;
 use crate::doctor::Diagnosis;
 
 /// Converts the findings, worst first, and the number of checks.
@@ -19,5 +20,12 @@ pub fn diagnosis(diagnosis: Diagnosis) -> v1::DoctorResponse {
 
 fn finding(finding: Finding) -> v1::Finding {
     let Finding { severity, check, subject, text, advice } = finding;
-    v1::Finding { severity: severity.to_string(), check: check.to_owned(), subject, text, advice }
+    v1::Finding {
+        severity: severity.to_string(),
+        check: check.to_owned(),
+        subject,
+        text,
+        advice: advice.to_string(),
+        advice_list: advice_list(&advice),
+    }
 }

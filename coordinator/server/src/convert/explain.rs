@@ -3,7 +3,7 @@
 use rollcall_proto::v1;
 use rollcall_rollout::Explanation;
 
-use super::moment;
+use super::{advice_list, moment};
 
 /// A chain of reasons.
 pub fn explanations(chain: Vec<Explanation>) -> Vec<v1::Explanation> {
@@ -12,7 +12,8 @@ pub fn explanations(chain: Vec<Explanation>) -> Vec<v1::Explanation> {
         reason: link.reason.to_owned(),
         text: link.text,
         since: Some(moment(link.since)),
-        released_by: link.released_by,
+        released_by: link.advice.to_string(),
+        advice: advice_list(&link.advice),
         depth: link.depth,
     };
     chain.into_iter().map(one).collect()

@@ -5,6 +5,7 @@
 //! - Past this module, names, idents and ids are typed values, never plain strings.
 
 pub mod access;
+mod advice;
 mod agent;
 mod assignment;
 mod channel;
@@ -31,6 +32,7 @@ pub mod store;
 mod token;
 mod window;
 
+pub use advice::advice_list;
 pub use agent::{greeting, node_report, orders};
 pub use assignment::{assignment_patch, check_inventory_query, selector};
 pub use channel::{channel, follower};

@@ -1,7 +1,7 @@
 //! `doctor`'s checks of the peers' keys and certificates.
 
 use rollcall_ident::{Millis, PeerId, WallTime};
-use rollcall_rollout::{Finding, Severity, State};
+use rollcall_rollout::{Advice, AdviceList, Finding, Severity, State};
 
 use crate::raft::{Examined, KeyReport};
 
@@ -30,20 +30,27 @@ impl KeyEvidence<'_> {
     }
 }
 
-fn finding(severity: Severity, check: &'static str, peer: PeerId, text: &str, advice: &str) -> Finding {
-    Finding { severity, check, subject: format!("peer {peer}"), text: text.to_owned(), advice: advice.to_owned() }
+fn finding(
+    severity: Severity,
+    check: &'static str,
+    peer: PeerId,
+    text: &str,
+    advice: impl Into<AdviceList>,
+) -> Finding {
+    Finding { severity, check, subject: format!("peer {peer}"), text: text.to_owned(), advice: advice.into() }
 }
 
 fn ca_key_missing(evidence: &KeyEvidence<'_>, found: &mut Vec<Finding>) {
     let text = "it lacks the current CA key, so it can't sign certificates, and clients don't trust it";
     let advice = if evidence.reports().any(|(_, report)| report.has_ca_key) {
-        "it fetches the key from another peer by itself; check its disk and its network"
+        Advice::manual("it fetches the key from another peer by itself; check its disk and its network").into()
     } else {
-        "no peer that answers has it; start the other peers, or use `rollcall cluster recover --ca-key FILE`"
+        Advice::manual("no peer that answers has it; start the other peers")
+            .or(Advice::run_line("rollcall cluster recover --ca-key FILE"))
     };
     for (peer, report) in evidence.reports() {
         if evidence.state.access().peer_keys.contains_key(&peer) && !report.has_ca_key {
-            found.push(finding(Severity::Error, "ca_key_missing", peer, text, advice));
+            found.push(finding(Severity::Error, "ca_key_missing", peer, text, advice.clone()));
         }
     }
 }
@@ -52,10 +59,9 @@ fn peer_join_unfinished(evidence: &KeyEvidence<'_>, found: &mut Vec<Finding>) {
     for &peer in evidence.state.access().peer_keys.keys() {
         if evidence.members.iter().all(|member| member.peer != peer) {
             let text = "its key is registered, but it isn't a member";
-            let advice = format!(
-                "repeat `rollcall-coordinator join` on its machine, or run `rollcall cluster remove-peer {peer}`"
-            );
-            found.push(finding(Severity::Warning, "peer_join_unfinished", peer, text, &advice));
+            let advice = Advice::manual("repeat `rollcall-coordinator join` on its machine")
+                .or(Advice::run_line(format!("rollcall cluster remove-peer {peer}")));
+            found.push(finding(Severity::Warning, "peer_join_unfinished", peer, text, advice));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Millis, PeerId, Revision};
-use rollcall_rollout::{Finding, Severity};
+use rollcall_rollout::{Action, Advice, AdviceList, Finding, Severity};
 
 use crate::convert::quorum_margin;
 use crate::open_files::{FileBudget, MAX_SESSIONS};
@@ -81,8 +81,14 @@ impl Evidence {
     }
 }
 
-fn finding(severity: Severity, check: &'static str, subject: String, text: String, advice: String) -> Finding {
-    Finding { severity, check, subject, text, advice }
+fn finding(
+    severity: Severity,
+    check: &'static str,
+    subject: String,
+    text: String,
+    advice: impl Into<AdviceList>,
+) -> Finding {
+    Finding { severity, check, subject, text, advice: advice.into() }
 }
 
 fn of(peer: PeerId) -> String {
@@ -108,27 +114,23 @@ fn no_leader(evidence: &Evidence, found: &mut Vec<Finding>) {
 
 fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
     let voters = evidence.members.iter().filter(|member| member.voter).count();
+    let add = |peers: &str| {
+        let invite = Advice::new(format!("add {peers} with"), Action::Run { line: "rollcall invite peer".to_owned() });
+        invite.or(Advice::run_line("rollcall cluster add-peer HOST:PORT").when("in an open cluster,"))
+    };
     let (severity, text, advice) = match (quorum_margin(&evidence.members), voters) {
         // `no_leader` reports this case.
         (i32::MIN..=-1, _) => return,
-        (0, 1) => (
-            Severity::Warning,
-            "a single peer: the cluster is lost with its disk".to_owned(),
-            "add two more with `rollcall invite peer`, or in an open cluster with `rollcall cluster add-peer HOST:PORT`",
-        ),
-        (0, 2) => (
-            Severity::Warning,
-            "two voters: nothing moves once either is down".to_owned(),
-            "add a third with `rollcall invite peer`, or in an open cluster with `rollcall cluster add-peer HOST:PORT`",
-        ),
+        (0, 1) => (Severity::Warning, "a single peer: the cluster is lost with its disk".to_owned(), add("two more")),
+        (0, 2) => (Severity::Warning, "two voters: nothing moves once either is down".to_owned(), add("a third")),
         (0, voters) => (
             Severity::Error,
             format!("losing one more of the {voters} voters stops the cluster"),
-            "bring back those that are down before anything else is restarted",
+            "bring back those that are down before anything else is restarted".into(),
         ),
         _ => return,
     };
-    found.push(finding(severity, "quorum", cluster(), text, advice.to_owned()));
+    found.push(finding(severity, "quorum", cluster(), text, advice));
 }
 
 fn peer_unreachable(evidence: &Evidence, found: &mut Vec<Finding>) {
@@ -138,11 +140,10 @@ fn peer_unreachable(evidence: &Evidence, found: &mut Vec<Finding>) {
         let advice = match member.and_then(|member| member.problem.as_ref()) {
             Some(
                 problem @ (PeerProblem::Blank { .. } | PeerProblem::SomebodyElse { .. } | PeerProblem::WeAreRemoved),
-            ) => problem.to_string(),
-            Some(PeerProblem::Unreachable { .. }) | None => format!(
-                "start it, and look at its log; if it is gone for good: `rollcall cluster remove-peer {}`",
-                peer.peer
-            ),
+            ) => problem.to_string().into(),
+            Some(PeerProblem::Unreachable { .. }) | None => Advice::manual("start it, and look at its log")
+                .or(Advice::run_line(format!("rollcall cluster remove-peer {}", peer.peer))
+                    .when("if it is gone for good,")),
         };
         let text = format!("it does not answer peer {}: {what}", evidence.me);
         found.push(finding(Severity::Error, "peer_unreachable", of(peer.peer), text, advice));
@@ -152,8 +153,8 @@ fn peer_unreachable(evidence: &Evidence, found: &mut Vec<Finding>) {
 fn peer_not_voting(evidence: &Evidence, found: &mut Vec<Finding>) {
     for member in evidence.members.iter().filter(|member| !member.voter) {
         let text = "it is a learner: it has the log and doesn't vote".to_owned();
-        let advice =
-            format!("`rollcall cluster add-peer {}` again makes it a voter once it has caught up", member.address);
+        let advice = Advice::run_line(format!("rollcall cluster add-peer {}", member.address))
+            .remark(" again; it then votes once it has caught up");
         found.push(finding(Severity::Warning, "peer_not_voting", of(member.peer), text, advice));
     }
 }
@@ -385,7 +386,7 @@ mod tests {
         evidence.peers[2].outcome = Err("it is blank".to_owned());
         evidence.members[2].problem = Some(PeerProblem::Blank { peer: PeerId(7) });
         let finding = evidence.findings().remove(0);
-        assert!(finding.advice.contains("remove-peer 7"), "{}", finding.advice);
+        assert!(finding.advice.to_string().contains("remove-peer 7"), "{}", finding.advice);
     }
 
     #[test]

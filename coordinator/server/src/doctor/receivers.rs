@@ -32,7 +32,7 @@ pub(super) async fn examine(consensus: &Consensus, state: &State) -> Vec<Finding
             check: "receiver_key_missing",
             subject: format!("peer {peer}"),
             text: format!("as the leader, it could send nothing to {}, because it lacks their key", names.join(", ")),
-            advice: advice.to_owned(),
+            advice: advice.into(),
         });
     }
     found

@@ -27,7 +27,7 @@ pub(super) async fn examine(consensus: &Consensus, store: &Store) -> Vec<Finding
         check,
         subject,
         text,
-        advice: advice.to_owned(),
+        advice: advice.into(),
     };
     let of_release = |(release, holders): (_, &Vec<PeerId>)| {
         let (subject, count) = (format!("release {release}"), holders.iter().filter(|it| voters.contains(it)).count());

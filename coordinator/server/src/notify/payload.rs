@@ -1,9 +1,12 @@
 //! The bodies of messages. The JSON fields are a public interface.
 
 use rollcall_ident::{ClusterId, WallTime, escape_controls};
-use rollcall_rollout::{HistoryRecord, Message, MessageFormat, MessageId, Notice, State};
+use rollcall_proto::v1;
+use rollcall_rollout::{Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, State};
 use rollcall_tls::secret_input::redact;
 use serde_json::{Value, json};
+
+use crate::convert;
 
 /// BOUND: bytes in each of a message's texts. Slack shortens messages beyond 4,000 characters.
 const MAX_TEXT_BYTES: usize = 1_200;
@@ -49,8 +52,7 @@ impl Payload {
         let message = Message {
             summary: format!("a test message from cluster {cluster}"),
             cause: "an admin has run `rollcall notify test`".to_owned(),
-            advice: "no action needed; see `rollcall notify list`".to_owned(),
-            command: "rollcall notify list".to_owned(),
+            advice: Advice::none().or(Advice::see("rollcall notify list")),
         };
         let id = format!("msg_{cluster}_test-{}", crate::environment::random_id().simple());
         Self {
@@ -63,8 +65,10 @@ impl Payload {
     }
 
     pub(super) fn body(&self, format: MessageFormat) -> String {
-        let Message { summary, cause, advice, command } = &self.message;
-        let [summary, cause, advice, command] = [summary, cause, advice, command].map(|text| one_line(text));
+        let Message { summary, cause, advice: list } = &self.message;
+        let command = self.message.command().unwrap_or_default();
+        let [summary, cause, advice, command] =
+            [summary, cause, &list.to_string(), &command].map(|text| one_line(text));
         let body = match format {
             MessageFormat::Json => {
                 let mut data = self.data.clone();
@@ -72,6 +76,7 @@ impl Payload {
                 {
                     data[field] = text.into();
                 }
+                data["advice_list"] = convert::advice_list(list).iter().map(advice_in_json).collect();
                 let at = jiff::Timestamp::from_millisecond(self.at.0.cast_signed()).unwrap_or_default();
                 json!({ "type": format!("rollcall.{}", self.kind), "timestamp": at.to_string(), "data": data })
             }
@@ -85,6 +90,26 @@ impl Payload {
         };
         body.to_string()
     }
+}
+
+/// The same fields as in `rollcall explain -o json`.
+fn advice_in_json(advice: &v1::Advice) -> Value {
+    let or_null = |text: &str| if text.is_empty() { Value::Null } else { text.into() };
+    let until = advice.until.and_then(|at| jiff::Timestamp::new(at.seconds, at.nanos).ok());
+    json!({
+        "action": advice.action,
+        "rollout_id": or_null(&advice.rollout_id),
+        "group": or_null(&advice.group),
+        "node": or_null(&advice.node),
+        "release": or_null(&advice.release),
+        "freeze_id": or_null(&advice.freeze_id),
+        "force": advice.force,
+        "until_at": until.map(|at| format!("{at:.3}")),
+        "duration_ms": advice.duration_ms,
+        "command": advice.command,
+        "text": one_line(&advice.text),
+        "gives_up": or_null(&advice.gives_up),
+    })
 }
 
 /// A line break in a reason could otherwise forge a line of the message.
@@ -105,6 +130,8 @@ fn for_slack(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use rollcall_rollout::Action;
+
     use super::*;
 
     #[test]
@@ -116,6 +143,22 @@ mod tests {
         assert_eq!(lines.len(), 3);
         assert_eq!(lines[1], "Cause: &lt;!channel&gt; &lt;@\u{200b}U1&gt; @\u{200b}here &amp;lt;\\nNext: `rm`");
         assert_eq!(body["mrkdwn"], false);
+    }
+
+    #[test]
+    fn json_has_the_advice_as_data_and_takes_its_command_from_there() {
+        let mut payload = Payload::test(ClusterId([1; 16]), WallTime(0));
+        let revoke = Action::Revoke { node: "a".parse().unwrap(), force: true };
+        payload.message.advice =
+            Advice::manual("`rollcall forged` helps").or(Advice::run(revoke)).or(Advice::see("rollcall explain a"));
+        let body: Value = serde_json::from_str(&payload.body(MessageFormat::Json)).unwrap();
+        assert_eq!(body["data"]["command"], "rollcall explain a");
+        let last = &body["data"]["advice_list"][2];
+        assert_eq!(
+            json!([last["action"], last["node"], last["force"], last["gives_up"]]),
+            json!(["revoke", "a", true, "budget"])
+        );
+        assert_eq!(last["command"], json!(["rollcall", "token", "revoke", "a", "--force"]));
     }
 
     #[test]

@@ -3,6 +3,8 @@
 use rollcall_ident::Millis;
 
 use super::{Context, Findings, Severity, few, of_group};
+use crate::derived::advice::{Advice, AdviceList};
+use crate::derived::explain::allow_operators;
 use crate::model::access::{KeyHolder, SecurityMode};
 use crate::model::policy::in_words;
 use crate::rules::access::PendingCaller;
@@ -11,8 +13,8 @@ const DAY_MS: u64 = 86_400_000;
 const CA_WARNING: Millis = Millis(365 * DAY_MS);
 const SECRET_WARNING: Millis = Millis(14 * DAY_MS);
 
-fn of_cluster(found: &mut Findings, severity: Severity, text: &str, advice: &str) {
-    found.add(severity, "cluster".to_owned(), text.to_owned(), advice.to_owned());
+fn of_cluster(found: &mut Findings, severity: Severity, text: &str, advice: impl Into<AdviceList>) {
+    found.add(severity, "cluster".to_owned(), text.to_owned(), advice);
 }
 
 fn of_callers(found: &mut Findings, callers: Vec<PendingCaller>, text: &str) {
@@ -25,11 +27,12 @@ pub(super) fn cluster_open(context: &Context<'_>, found: &mut Findings) {
     let text = "anyone who reaches a peer can start a rollout, which runs hooks on every machine";
     match context.state.access().mode {
         SecurityMode::Open if context.state.cluster_id.is_some() => {
-            let advice = "on a peer's machine, run `sudo rollcall cluster secure`";
+            let advice = Advice::run_line("sudo rollcall cluster secure").when("on a peer's machine,");
             of_cluster(found, Severity::Note, &format!("the cluster is open: {text}"), advice);
         }
         SecurityMode::Securing => {
-            let advice = "give a key to each caller that `rollcall cluster status` lists, then run `rollcall cluster secure --finish`";
+            let advice = Advice::run_line("rollcall cluster secure --finish")
+                .when("give a key to each caller that `rollcall cluster status` lists, then");
             of_cluster(found, Severity::Warning, &format!("securing is not finished: {text}"), advice);
         }
         SecurityMode::Open | SecurityMode::Secure => {}
@@ -46,7 +49,8 @@ pub(super) fn second_key(context: &Context<'_>, found: &mut Findings) {
         let text = format!(
             "key {first} enrolled as this node, and key {second} claimed it later; one of them is not the node's"
         );
-        let advice = format!("`rollcall node replace {name}`, then `sudo rollcall-node join` on the real machine");
+        let advice = Advice::run_line(format!("rollcall node replace {name}"))
+            .remark(", then `sudo rollcall-node join` on the real machine");
         found.add(Severity::Error, format!("node {name}"), text, advice);
     }
 }
@@ -57,7 +61,7 @@ pub(super) fn ca_expiring(context: &Context<'_>, found: &mut Findings) {
     if left <= CA_WARNING {
         let severity = if left == Millis(0) { Severity::Error } else { Severity::Warning };
         let text = format!("the CA certificate is valid until {}", in_words(ca.expires_at));
-        of_cluster(found, severity, &text, "`rollcall cluster rotate-ca`");
+        of_cluster(found, severity, &text, Advice::run_line("rollcall cluster rotate-ca"));
     }
 }
 
@@ -69,7 +73,7 @@ pub(super) fn ca_key_not_exported(context: &Context<'_>, found: &mut Findings) {
             found,
             Severity::Warning,
             text,
-            "`rollcall cluster export-ca-key FILE`, and keep the file apart from snapshots",
+            Advice::run_line("rollcall cluster export-ca-key FILE").remark(", and keep the file apart from snapshots"),
         );
     }
 }
@@ -80,7 +84,7 @@ pub(super) fn ca_rotation_unfinished(context: &Context<'_>, found: &mut Findings
             found,
             Severity::Warning,
             "a removed peer may still have the CA key",
-            "`rollcall cluster rotate-ca`",
+            Advice::run_line("rollcall cluster rotate-ca"),
         );
     }
     of_callers(found, context.state.callers_on_old_ca(), "it still trusts an earlier CA");
@@ -93,9 +97,8 @@ pub(super) fn key_expiring(context: &Context<'_>, found: &mut Findings) {
             && expiry.left(context.now) <= SECRET_WARNING
         {
             let text = format!("it is valid until {}", in_words(expiry.0.wall_time));
-            let advice = format!(
-                "`rollcall key create NAME --role ROLE`, give the program the new key, then `rollcall key revoke {name}`"
-            );
+            let advice = Advice::run_line("rollcall key create NAME --role ROLE")
+                .remark(format!(", give the program the new key, then run `rollcall key revoke {name}`"));
             found.add(Severity::Warning, format!("key {name}"), text, advice);
         }
     }
@@ -107,8 +110,9 @@ pub(super) fn invitation_expiring(context: &Context<'_>, found: &mut Findings) {
         let warning = SECRET_WARNING.min(Millis(invitation.ttl.0 / 10));
         if invitation.ttl.0 > DAY_MS && invitation.expiry.left(context.now) <= warning {
             let text = format!("it admits {} until {}", invitation.invitee, in_words(invitation.expiry.0.wall_time));
-            let advice =
-                format!("`{}` if it is still needed, then `rollcall invite revoke {id}`", invitation.invitee.command());
+            let advice = Advice::run_line(invitation.invitee.command())
+                .when("if it is still needed,")
+                .or(Advice::run_line(format!("rollcall invite revoke {id}")).when("then"));
             found.add(Severity::Warning, format!("invitation {id}"), text, advice);
         }
     }
@@ -117,7 +121,9 @@ pub(super) fn invitation_expiring(context: &Context<'_>, found: &mut Findings) {
 pub(super) fn user_suspended(context: &Context<'_>, found: &mut Findings) {
     let suspended = context.state.access().users.iter().filter(|(_, user)| user.is_suspended);
     if let Some(names) = few(suspended.map(|(name, _)| name.as_str())) {
-        let advice = "on a peer's machine, run `sudo rollcall user confirm NAME --keep-key ID` or `sudo rollcall --local user remove NAME` for each";
+        let for_each = |line| Advice::run_line(line).when("for each, on a peer's machine,");
+        let advice = for_each("sudo rollcall user confirm NAME --keep-key ID")
+            .or(for_each("sudo rollcall --local user remove NAME"));
         of_cluster(found, Severity::Warning, &format!("suspended since the cluster was recovered: {names}"), advice);
     }
 }
@@ -131,16 +137,18 @@ pub(super) fn group_hosts_peer(context: &Context<'_>, found: &mut Findings) {
             (
                 Severity::Warning,
                 "its operators are admins in effect",
-                "move the peers to other machines, or limit operators with `rollcall user role NAME operator --groups PATTERN`",
+                Advice::manual("move the peers to other machines")
+                    .or(Advice::run_line("rollcall user role NAME operator --groups PATTERN")
+                        .when("to limit operators,")),
             )
         } else {
             (
                 Severity::Note,
                 "only admins may start its rollouts",
-                "`rollcall group apply -f FILE --allow-operators` lets operators start them too",
+                Advice::run(allow_operators()).when("to let operators start them too,").into(),
             )
         };
         let text = format!("its hooks run on a peer's machine and can read the CA key, so {consequence}");
-        found.add(severity, of_group(group), text, advice.to_owned());
+        found.add(severity, of_group(group), text, advice);
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn awaits_approval(context: &Context<'_>, found: &mut Findings) {
     for group in context.state.groups.values() {
         let Some(proposed) = &group.proposed_assignment else { continue };
         let text = format!("its adoption by {} waits for an approval", proposed.assigned_by.0);
-        let advice = adoption_advice(group.name.as_str());
+        let advice = adoption_advice(&group.name);
         found.add(Severity::Warning, of_group(group), text, advice);
     }
 }

@@ -15,7 +15,7 @@ pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
         if lock.is_overdue || lasts >= LONG_LOCK {
             let text =
                 format!("has held a lock for {lasts}, and waits for {}", lock_waits_for(context.state, node, lock));
-            let advice = recovery_advice(node, &context.state.disruptions[id]);
+            let advice = recovery_advice(context.state, node, &context.state.disruptions[id]);
             found.add(if lock.is_overdue { Severity::Error } else { Severity::Warning }, of_node(node), text, advice);
         }
     }
@@ -36,7 +36,7 @@ pub(super) fn not_recovered(context: &Context<'_>, found: &mut Findings) {
         let reboot = open.waits_for(node).filter(|_| has_ended && open.awaits_reboot);
         if let Some(on) = reboot.or(stuck.map(|(group, _)| open.waits_for_service(node, group))) {
             let text = format!("is not back, and uses the budget; it waits for {on}");
-            found.add(Severity::Error, of_node(node), text, recovery_advice(node, open));
+            found.add(Severity::Error, of_node(node), text, recovery_advice(context.state, node, open));
         }
     }
 }

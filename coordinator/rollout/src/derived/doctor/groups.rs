@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Context, Findings, Severity, because, error_if_blocking, few, of_group, of_node};
-use crate::derived::explain::{offer_out, removal};
+use crate::derived::advice::{Action, Advice};
+use crate::derived::explain::{APPLY_GROUP, away_advice, clear_health, release, repair};
 use crate::model::answer::WaitingOn;
 use crate::model::policy::{Closed, Order, openness};
 use crate::model::state::{Node, PauseCause, Rollout, RolloutStatus, member_count};
@@ -22,11 +23,7 @@ pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Finding
         };
         let text =
             format!("max_unavailable is {budget}, and departed members use it up: {names}; nobody else may go down");
-        let advice = format!(
-            "bring them back{}; if one is permanently lost: {}",
-            offer_out(context.state, first),
-            removal(context.state, first)
-        );
+        let advice = away_advice(context.state, first, None);
         found.add(error_if_blocking(rollout), of_group(group), text, advice);
     }
 }
@@ -53,10 +50,9 @@ pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
             let hinders = waits.map_or_else(String::new, |rollout| format!("; {} waits for it", rollout.id));
             let text = format!("{} is {health} for {lasts}{detail}{hinders}", group.name);
             let advice = match node.health_override {
-                Some(_) => format!("run `rollcall node set-health {name} auto` to use its health checks again"),
-                None => format!(
-                    "repair it on its machine; if its check is wrong: `rollcall node set-health {name} healthy --reason WHY`"
-                ),
+                Some(_) => clear_health(node).remark(" to use its health checks again").into(),
+                None => repair(group, node)
+                    .or(Advice::run(Action::SetHealthy { node: name.clone() }).when("if its check is wrong,")),
             };
             found.add(error_if_blocking(waits), of_node(node), text, advice);
         }
@@ -68,7 +64,7 @@ pub(super) fn every_member_held(context: &Context<'_>, found: &mut Findings) {
         let mut members = context.state.members(group).map(|(node, _)| node).peekable();
         let Some(first) = members.peek().map(|node| node.name.clone()) else { continue };
         if members.all(|node| node.hold.is_some()) {
-            let advice = format!("run `rollcall node release {first}`, and release the others too");
+            let advice = release(&first).remark(", and release the others too");
             found.add(error_if_blocking(rollout), of_group(group), "every member of it is held".to_owned(), advice);
         }
     }
@@ -85,8 +81,8 @@ pub(super) fn order_does_not_fit(context: &Context<'_>, found: &mut Findings) {
         let Some(problem) = problem else { continue };
         let order = group.policy.order.to_string();
         let text = format!("order = {order:?} doesn't fit its members: {problem}; a rollout is refused");
-        let advice =
-            "change the group file and `rollcall group apply -f FILE`, or the agents' configuration".to_owned();
+        let advice = Advice::new("change the group file and run", Action::Run { line: APPLY_GROUP.to_owned() })
+            .or("change the agents' configuration");
         found.add(Severity::Error, of_group(group), text, advice);
     }
 }
@@ -115,10 +111,9 @@ pub(super) fn window_never_opens(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups().filter(|(group, _)| !group.windows.is_empty()) {
         let by_windows = openness(group.windows.values(), [], context.now.wall_time);
         if by_windows.closed == Some(Closed::OutsideWindow { opens_at: None }) {
-            let advice = format!(
-                "run `rollcall window list {0}`, and remove wrong windows with `rollcall window remove {0} ID`",
-                group.name
-            );
+            let remove = Action::Run { line: format!("rollcall window remove {} ID", group.name) };
+            let advice = Advice::new("remove wrong windows with", remove)
+                .or(Advice::shown_by(format!("rollcall window list {}", group.name), "them"));
             let text = "none of its windows opens within the next week".to_owned();
             found.add(error_if_blocking(rollout), of_group(group), text, advice);
         }
@@ -133,17 +128,15 @@ pub(super) fn endless_freeze(context: &Context<'_>, found: &mut Findings) {
         let groups: Vec<String> = freeze.groups.iter().map(ToString::to_string).collect();
         let whom = if groups.is_empty() { "every group".to_owned() } else { groups.join(", ") };
         let text = format!("{} froze {whom} without an end{}", freeze.by.0, because(freeze.reason.as_deref()));
-        let advice = format!("run `rollcall freeze lift {}` when changes are allowed again", freeze.id);
+        let advice = Advice::run(Action::LiftFreeze { freeze: freeze.id }).remark(" when changes are allowed again");
         found.add(Severity::Warning, format!("freeze {}", freeze.id), text, advice);
     }
 }
 
 pub(super) fn group_without_members(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups().filter(|(group, _)| group.members.is_empty()) {
-        let advice = format!(
-            "start an agent with `group = \"{0}\"` in its configuration, or `rollcall group delete {0}`",
-            group.name
-        );
+        let advice = Advice::manual(format!("start an agent with `group = \"{}\"` in its configuration", group.name))
+            .or(Advice::run_line(format!("rollcall group delete {}", group.name)));
         found.add(error_if_blocking(rollout), of_group(group), "no node declares it".to_owned(), advice);
     }
 }
@@ -161,8 +154,9 @@ pub(super) fn unknown_group(context: &Context<'_>, found: &mut Findings) {
             "the agent's config on {} names the group {group}, which does not exist",
             few(nodes).unwrap_or_default()
         );
-        let advice = "correct `group` in the agent's config (`rollcall group list` shows the names) and restart the agent, or \
-                      declare the group with `rollcall group apply -f FILE`";
-        found.add(Severity::Warning, format!("group {group}"), text, advice.to_owned());
+        let advice = Advice::manual("correct `group` in the agent's config and restart the agent")
+            .or(Advice::new("declare the group with", Action::Run { line: APPLY_GROUP.to_owned() }))
+            .or(Advice::shown_by("rollcall group list", "the names"));
+        found.add(Severity::Warning, format!("group {group}"), text, advice);
     }
 }

@@ -19,6 +19,7 @@ mod rollouts;
 
 use rollcall_ident::Millis;
 
+use crate::derived::advice::AdviceList;
 use crate::model::log::Stamp;
 use crate::model::state::{Group, Node, Rollout, State};
 use crate::rules::invariants::check;
@@ -52,8 +53,8 @@ pub struct Finding {
     pub subject: String,
     /// The problem.
     pub text: String,
-    /// What to do, with a command if there is one.
-    pub advice: String,
+    /// What to do.
+    pub advice: AdviceList,
 }
 
 /// One check.
@@ -171,11 +172,11 @@ struct Findings {
 }
 
 impl Findings {
-    fn add(&mut self, severity: Severity, subject: String, text: String, advice: String) {
+    fn add(&mut self, severity: Severity, subject: String, text: String, advice: impl Into<AdviceList>) {
         if self.found.len() == MAX_OF_ONE_CHECK {
             self.more += 1;
         } else {
-            self.found.push(Finding { severity, check: self.check, subject, text, advice });
+            self.found.push(Finding { severity, check: self.check, subject, text, advice: advice.into() });
         }
     }
 

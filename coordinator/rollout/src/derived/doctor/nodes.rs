@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{Context, Findings, Severity, because, few, of_node};
-use crate::derived::explain::removal;
+use crate::derived::advice::Advice;
+use crate::derived::explain::{away_advice, clear_health, release};
 use crate::model::state::{Health, Presence};
 
 pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
@@ -11,7 +12,7 @@ pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values().filter(|node| node.out.is_none()) {
         let Presence::Departed { since } = node.presence else { continue };
         let text = format!("departed: no contact for {}", context.lasts(since));
-        let advice = format!("start its agent, or {} if the machine is gone for good", removal(context.state, node));
+        let advice = away_advice(context.state, node, None);
         found.add(Severity::Warning, of_node(node), text, advice);
     }
 }
@@ -21,8 +22,7 @@ pub(super) fn node_held(context: &Context<'_>, found: &mut Findings) {
         let Some(hold) = node.hold.as_ref().filter(|hold| hold.until.is_none()) else { continue };
         let (by, lasts) = (&hold.by.0, context.lasts(hold.at));
         let text = format!("{by} has held it for {lasts}, without an end{}", because(hold.reason.as_deref()));
-        let advice =
-            format!("run `rollcall node release {}`; until then it isn't updated and uses the budget", node.name);
+        let advice = release(&node.name).remark("; until then it isn't updated and uses the budget");
         found.add(Severity::Warning, of_node(node), text, advice);
     }
 }
@@ -33,7 +33,7 @@ pub(super) fn health_overridden(context: &Context<'_>, found: &mut Findings) {
         let what = if word.is_healthy { "healthy" } else { "unhealthy" };
         let (by, lasts) = (&word.by.0, context.lasts(word.at));
         let text = format!("{by} set it to {what} {lasts} ago{}", because(word.reason.as_deref()));
-        let advice = format!("run `rollcall node set-health {} auto` to use its health checks again", node.name);
+        let advice = clear_health(node).remark(" to use its health checks again");
         found.add(Severity::Warning, of_node(node), text, advice);
     }
 }
@@ -46,7 +46,8 @@ pub(super) fn agent_versions(context: &Context<'_>, found: &mut Findings) {
     if versions.len() > 1 {
         let counted: Vec<String> = versions.iter().map(|(version, count)| format!("{version} on {count}")).collect();
         let text = format!("agents of different versions are connected: {}", counted.join(", "));
-        let advice = "finish the update of the agents; `rollcall node list -o json` shows who runs what".to_owned();
+        let advice = Advice::manual("finish the update of the agents")
+            .or(Advice::shown_by("rollcall node list -o json", "who runs what"));
         found.add(Severity::Warning, "agents".to_owned(), text, advice);
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{Context, Findings, Severity, because, few, of_group, of_node};
+use crate::derived::advice::{Action, Advice};
+use crate::derived::explain::APPLY_GROUP;
 use crate::derived::plan::notes_on_members;
 use crate::model::answer::{MaintenanceRejection, Rejection};
 use crate::model::placement::{label_of, sets_of};
@@ -71,8 +73,10 @@ pub(super) fn set_not_limited(context: &Context<'_>, found: &mut Findings) {
                 )
             }
         };
-        let advice =
-            "set `max_unavailable_per_set = 1` in the group file, and run `rollcall group apply -f FILE`".to_owned();
+        let advice = Advice::new(
+            "set `max_unavailable_per_set = 1` in the group file, and run",
+            Action::Run { line: APPLY_GROUP.to_owned() },
+        );
         found.add(Severity::Warning, of_group(group), text, advice);
     }
 }
@@ -127,7 +131,8 @@ pub(super) fn node_out(context: &Context<'_>, found: &mut Findings) {
             context.lasts(out.at),
             because(out.reason.as_deref())
         );
-        found.add(severity, of_node(node), text, format!("run `rollcall node in {}` when it is repaired", node.name));
+        let advice = Advice::run(Action::In { node: node.name.clone() }).remark(" when it is repaired");
+        found.add(severity, of_node(node), text, advice);
     }
 }
 

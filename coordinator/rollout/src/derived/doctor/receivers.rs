@@ -3,6 +3,7 @@
 use rollcall_ident::Millis;
 
 use super::{Context, Findings, Severity};
+use crate::derived::advice::{Action, Advice};
 use crate::model::notify::{MessageId, Queued};
 
 /// How long a missed message is a finding.
@@ -13,7 +14,8 @@ pub(super) fn receiver_failing(context: &Context<'_>, found: &mut Findings) {
         let Some((since, problem)) = &receiver.failure else { continue };
         let waiting = listed(receiver.queue.iter(), receiver.queue.len() as u64);
         let text = format!("it has taken no message for {}: {problem}; waiting: {waiting}", context.lasts(*since));
-        let advice = format!("the leader keeps trying; check it with `rollcall notify test {name}`, or remove it");
+        let test = Action::Run { line: format!("rollcall notify test {name}") };
+        let advice = Advice::new("the leader keeps trying; check it with", test).or("remove it");
         found.add(Severity::Error, format!("receiver {name}"), text, advice);
     }
 }
@@ -23,8 +25,8 @@ pub(super) fn receiver_missed(context: &Context<'_>, found: &mut Findings) {
         if receiver.missed_at.is_some_and(|at| context.since(at) < MISSED_FOR) {
             let latest = receiver.missed.iter().rev().map(|(id, queued)| (id, queued));
             let text = format!("it will never get these messages: {}", listed(latest, receiver.missed_count));
-            let advice =
-                "check these groups with `rollcall rollout list`; this finding ends after seven days".to_owned();
+            let list = Action::Look { line: "rollcall rollout list".to_owned() };
+            let advice = Advice::new("check these groups with", list).remark("; this finding ends after seven days");
             found.add(Severity::Warning, format!("receiver {name}"), text, advice);
         }
     }

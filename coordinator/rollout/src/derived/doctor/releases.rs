@@ -3,6 +3,7 @@
 use rollcall_ident::PACK_REVISION;
 
 use super::{Context, Findings, Severity, of_group};
+use crate::derived::advice::Advice;
 use crate::derived::explain::drift_advice;
 use crate::derived::plan::notes_of_kind;
 use crate::model::state::Service;
@@ -24,10 +25,8 @@ pub(super) fn pack_outdated(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
         for note in notes_of_kind(context.state, group, "pack", outdated_release) {
             let text = format!("{} on {} was made from an older pack, which lacks checks", note.text, note.nodes);
-            let advice = format!(
-                "run `rollcall pack --renew {} --depot DEPOT`, and `rollcall rollout start {} --to` the ident that it prints",
-                note.text, group.name
-            );
+            let advice = Advice::run_line(format!("rollcall pack --renew {} --depot DEPOT", note.text))
+                .remark(", and roll out the ident that it prints");
             found.add(Severity::Warning, of_group(group), text, advice);
         }
     }

@@ -3,10 +3,12 @@
 use rollcall_ident::{Millis, NodeId};
 
 use super::{Context, Findings, Severity, error_if_blocking, of_group, of_node, whole_seconds};
-use crate::derived::explain::{Subject, explain, prefetch_advice};
+use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::derived::explain::{advice_on, any_release, good_release, undo_advice, wait_after_resume};
 use crate::model::answer::WaitingOn;
 use crate::model::policy::Policy;
 use crate::model::state::{AlarmKey, Node, PauseCause, Phase, Presence, RolloutStatus, Token};
+use crate::rules::waiting::waiting_on;
 
 /// How long a rollout may wait for an operator before that is a finding.
 const MAX_OPERATOR_WAIT: Millis = Millis::from_secs(3600);
@@ -17,11 +19,11 @@ pub(super) fn stuck_token(context: &Context<'_>, found: &mut Findings) {
             continue;
         };
         let Some(text) = stuck(context, *id, node, token, &group.policy) else { continue };
-        let (name, rollout) = (&node.name, token.rollout);
-        let advice = format!(
-            "look at the machine; if it won't come back: `rollcall rollout skip {rollout} --node {name}`, or `rollcall \
-             token revoke {name} --force` after checking its state"
-        );
+        let skip = Advice::run(Action::Skip { rollout: token.rollout, node: node.name.clone() });
+        let revoke = Advice::new("check its state and run", Action::Revoke { node: node.name.clone(), force: true });
+        let if_lost = "if it won't come back,";
+        let advice = Advice::manual("look at the machine").or(skip.when(if_lost)).or(revoke.when(if_lost));
+        let advice = advice.accepted_by(context.state);
         found.add(Severity::Error, of_node(node), text, advice);
     }
 }
@@ -60,10 +62,11 @@ pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
             continue;
         }
         let severity = if by_operator { Severity::Warning } else { Severity::Error };
-        let chain = explain(context.state, &Subject::Rollout(rollout.id)).unwrap_or_default();
-        let Some(link) = chain.into_iter().next() else { continue };
-        let text = format!("{} of {}, for {}", link.text, rollout.group, context.lasts(link.since));
-        found.add(severity, format!("rollout {}", rollout.id), text, link.released_by);
+        let on = waiting_on(context.state, rollout);
+        let since = rollout.waiting.as_ref().map_or(rollout.started_at, |waiting| waiting.since);
+        let next = wait_after_resume(context.state, rollout).map(|on| format!("; after the pause, it waits on {on}"));
+        let text = format!("it is {on} of {}, for {}{}", rollout.group, context.lasts(since), next.unwrap_or_default());
+        found.add(severity, format!("rollout {}", rollout.id), text, advice_on(context.state, &on, rollout));
     }
 }
 
@@ -76,9 +79,10 @@ pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
         let text = format!("its target {target} is in quarantine: {}; no step to it begins", quarantine.reason);
         let advice = match rollout {
             Some(rollout) => {
-                format!("run `rollcall rollout abort {}`, or start a rollout to a good release", rollout.id)
+                Advice::run(Action::Abort { rollout: rollout.id }).or(good_release(rollout)).accepted_by(context.state)
             }
-            None => format!("start a rollout to a good release, or `rollcall quarantine remove {target}`"),
+            None => Advice::new("roll out a good release with", any_release(group))
+                .or(Advice::run(Action::RemoveQuarantine { release: target.bare() })),
         };
         found.add(error_if_blocking(rollout), of_group(group), text, advice);
     }
@@ -87,15 +91,12 @@ pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
 pub(super) fn release_not_fetched(context: &Context<'_>, found: &mut Findings) {
     for rollout in context.active_rollouts() {
         let Some(waiting) = &rollout.waiting else { continue };
-        let advice = match &waiting.on {
-            WaitingOn::PrefetchFailed { why, .. } => prefetch_advice(why),
-            WaitingOn::ContentsDiffer { .. } => {
-                "put one build into every source under a new timestamp, and roll that out"
-            }
-            _ => continue,
-        };
+        if !matches!(waiting.on, WaitingOn::PrefetchFailed { .. } | WaitingOn::ContentsDiffer { .. }) {
+            continue;
+        }
+        let advice = advice_on(context.state, &waiting.on, rollout);
         let text = format!("{}, for {}", waiting.on, context.lasts(waiting.since));
-        found.add(Severity::Error, format!("rollout {}", rollout.id), text, advice.to_owned());
+        found.add(Severity::Error, format!("rollout {}", rollout.id), text, advice);
     }
 }
 
@@ -105,8 +106,7 @@ pub(super) fn word_pending(context: &Context<'_>, found: &mut Findings) {
         let is_ours = matches!(waiting.on, WaitingOn::Approval | WaitingOn::Promotion { .. } | WaitingOn::Next);
         let lasts = context.since(waiting.since);
         if is_ours && lasts > MAX_OPERATOR_WAIT {
-            let chain = explain(context.state, &Subject::Rollout(rollout.id)).unwrap_or_default();
-            let advice = chain.into_iter().next().map_or_else(String::new, |link| link.released_by);
+            let advice = advice_on(context.state, &waiting.on, rollout);
             let text = format!("{} waits on {}, for {}", rollout.group, waiting.on, whole_seconds(lasts));
             found.add(Severity::Warning, format!("rollout {}", rollout.id), text, advice);
         }
@@ -122,10 +122,7 @@ pub(super) fn stopped_half_way(context: &Context<'_>, findings: &mut Findings) {
         let text = format!(
             "its last rollout, to {target}, ended before {astray} of {all} members ran it; no rollout starts automatically"
         );
-        let advice = format!(
-            "run `rollcall rollout undo {name}`, or `rollcall rollout start {name} --to IDENT`",
-            name = group.name
-        );
+        let advice = AdviceList::from(undo_advice(context.state, group)).or(Advice::run(any_release(group)));
         findings.add(Severity::Warning, of_group(group), text, advice);
     }
 }

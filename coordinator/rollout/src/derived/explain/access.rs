@@ -1,6 +1,7 @@
 //! The links that security adds to a chain.
 
-use super::Chain;
+use super::{APPLY_GROUP, Chain};
+use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::access::{Role, SecurityMode};
 use crate::model::log::Stamp;
 use crate::model::state::{Group, Node, Rollout, State};
@@ -10,11 +11,12 @@ use crate::rules::access::is_same_person;
 const MAX_APPROVERS: usize = 5;
 
 /// Says who may approve a rollout.
-pub(super) fn approval_advice(state: &State, rollout: &Rollout) -> String {
+pub(super) fn approval_advice(state: &State, rollout: &Rollout) -> AdviceList {
     let starters = Vec::from_iter(state.starters_of(rollout));
-    let advice = format!("run `rollcall rollout approve {}` as someone other than {}", rollout.id, starters.join(", "));
+    let approve = Advice::run(Action::Approve { rollout: rollout.id });
+    let who = format!(" as someone other than {}", starters.join(", "));
     if state.access().mode != SecurityMode::Secure {
-        return advice;
+        return approve.remark(who).into();
     }
     let approvers = state.access().users.iter().filter(|(name, user)| {
         let has_right = user.grant.has(Role::Approver) && user.grant.groups.allow(rollout.group.as_str());
@@ -23,10 +25,15 @@ pub(super) fn approval_advice(state: &State, rollout: &Rollout) -> String {
     });
     let names: Vec<&str> = approvers.take(MAX_APPROVERS).map(|(name, _)| name.as_str()).collect();
     if names.is_empty() {
-        format!("{advice}; nobody else may approve it, so run `rollcall invite user NAME --role approver`")
+        let invite = Advice::run_line("rollcall invite user NAME --role approver");
+        approve.remark(who).or(invite.when("nobody else may approve it, so"))
     } else {
-        format!("{advice}, such as {}", names.join(", "))
+        approve.remark(format!("{who}, such as {}", names.join(", "))).into()
     }
+}
+
+pub(crate) fn allow_operators() -> Action {
+    Action::Run { line: format!("{APPLY_GROUP} --allow-operators") }
 }
 
 impl Chain<'_> {
@@ -34,7 +41,7 @@ impl Chain<'_> {
     pub(super) fn admin_only(&mut self, group: &Group) {
         if self.state.is_admin_only(&group.name) {
             let text = "it runs on a peer's machine, so only admins may change it or start its rollouts".to_owned();
-            let by = "ask an admin to do it, or to run `rollcall group apply -f FILE --allow-operators`".to_owned();
+            let by = Advice::manual("ask an admin to do it").or(Advice::new("ask one to run", allow_operators()));
             self.link(1, format!("group {}", group.name), "group_hosts_peer", text, self.state.now, by);
         }
     }

@@ -1,222 +1,187 @@
 //! What an operator can do, or has to wait for, to get a rollout moving.
 
-use rollcall_ident::NodeName;
+use rollcall_ident::{FreezeId, GroupName, NodeName, WallTime};
 
 use super::RepairCycle;
 use super::access::approval_advice;
-use super::placement::{budget_advice, offer_out};
+use super::disruption::recovery_advice;
+use super::hooks::{skip_failed_hook, waiting_advice};
+use super::member::away_advice;
+use super::pause::pause_advice;
+use super::placement::budget_advice;
+use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{WaitingOn, failure_of};
-use crate::model::disruption::{Scope, Stage};
-use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, State, Step};
-use crate::rules::candidate::Candidate;
-use crate::rules::waiting::{away_members, bad_members};
-
-pub(super) const NO_ACTION: &str = "no action needed";
+use crate::model::state::{Group, PauseCause, Phase, Rollout, State};
 
 pub(super) const AVOID_KILLS: &str = "to avoid the next kill, raise stop_timeout in the release's rollcall.toml or the \
                                       unit's TimeoutStopSec=, or find the cause in the service's log";
 
-/// The command that removes a lost node. It needs `--force` past commit point B.
-pub(crate) fn removal(state: &State, node: &Node) -> String {
-    let is_past_b = Candidate::in_flight(state, node.id).is_some_and(|it| it.step.phase.is_past_b());
-    let force = if is_past_b || state.held_lock(node.id).is_some() { " --force" } else { "" };
-    format!("`rollcall node remove {}{force}`", node.name)
+pub(super) const GIVE_UP: &str = "to give up,";
+
+pub(super) fn stop(rollout: &Rollout) -> Advice {
+    Advice::run(Action::Stop { rollout: rollout.id })
 }
 
-/// What to do about a node that is not connected.
-pub(super) fn away_advice(state: &State, node: &Node) -> String {
-    let wait = wait_or_start(state, Some(node));
-    let out = offer_out(state, node);
-    format!("{wait}{out}; if it is permanently lost, run {}", removal(state, node))
+/// A restart has nothing to roll back.
+pub(super) fn abort(rollout: &Rollout) -> Option<Advice> {
+    (!rollout.kind.is_restart()).then(|| Advice::new("roll back with", Action::Abort { rollout: rollout.id }))
 }
 
-fn wait_or_start(state: &State, node: Option<&Node>) -> &'static str {
-    let open = node.filter(|node| !node.is_departed()).and_then(|node| state.disruptions.get(&node.id));
-    let may_reboot = open.is_some_and(|open| open.scope == Scope::Machine && open.stage == Stage::Act);
-    if may_reboot { "wait for its reboot, or start its agent" } else { "start its agent" }
+/// `resume` also accepts that there is no way back, if that is a cause of the pause.
+pub(super) fn resume(rollout: &Rollout) -> Advice {
+    let resume = Advice::run(Action::Resume { rollout: rollout.id });
+    if rollout.pause_causes.contains(&PauseCause::NoWayBack) { resume.giving_up(Guarantee::WayBack) } else { resume }
 }
 
-/// Suggests `--skip-drain` if a hook of the running release failed, because a plain retry would run it again.
-fn skip_drain_hint(rollout: &Rollout) -> &'static str {
-    let is_at_hook = |step: &Step| {
-        let failure = step.failure.as_ref().filter(|failure| failure.reason != "unit_failed");
-        failure.is_some_and(|failure| matches!(failure.phase, Phase::Preparing | Phase::Draining))
-    };
-    let has_failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node)).any(is_at_hook);
-    if has_failed { " (add `--skip-drain` if the hook always fails)" } else { "" }
-}
-
-fn no_way_back_advice(rollout: &Rollout) -> String {
-    let id = rollout.id;
-    format!("run `rollcall rollout resume {id}` to go ahead without a way back, or `rollcall rollout stop {id}`")
+pub(crate) fn good_release(rollout: &Rollout) -> Advice {
+    Advice::new("roll out a good release with", Action::StartRollout { group: rollout.group.clone(), release: None })
 }
 
 /// What to do about members that differ from their release.
-pub(crate) fn drift_advice(group: &Group) -> String {
-    let release = group.target.as_ref().map_or("IDENT".to_owned(), |target| target.bare().to_string());
-    format!(
-        "roll out a release with the version that you want; `rollcall rollout start {} --to {release}` installs this one again",
-        group.name
-    )
+pub(crate) fn drift_advice(group: &Group) -> AdviceList {
+    let start = |release| Action::StartRollout { group: group.name.clone(), release };
+    let again = group.target.as_ref().map(|it| Advice::new("install this release again with", start(Some(it.bare()))));
+    Advice::new("roll out the version that you want with", start(None)).or(again)
 }
 
 /// What to do about an adoption that waits for its approval.
-pub(crate) fn adoption_advice(group: &str) -> String {
-    format!("another person runs `rollcall adopt {group} --approve`")
+pub(crate) fn adoption_advice(group: &GroupName) -> Advice {
+    Advice::new("another person runs", Action::ApproveAdoption { group: group.clone() })
 }
 
 /// What to do about a `hosts_peer` that no admin has confirmed.
-pub(crate) fn confirmation_advice(node: &NodeName) -> String {
-    format!(
-        "if that peer runs on its machine, run `rollcall node confirm-peer {node}` as an admin; otherwise correct its config"
-    )
+pub(crate) fn confirmation_advice(node: &NodeName) -> AdviceList {
+    let confirm = Advice::run(Action::ConfirmPeer { node: node.clone() }).remark(" as an admin");
+    confirm.when("if that peer runs on its machine,").or(Advice::manual("correct its config").when("otherwise"))
 }
 
 /// What to do about a failed prefetch.
-pub(crate) fn prefetch_advice(why: &str) -> &'static str {
-    match failure_of(why).0 {
+fn prefetch_advice(why: &str) -> Advice {
+    Advice::manual(match failure_of(why).0 {
         "preflight" | "unit" => "remove the cause, or roll out another release; the nodes check again automatically",
         "config" => "correct the group's `[config]` or the node's own",
         "digest_differs" => {
             "put an intact copy into the nodes' source; if the digest is wrong, stop the rollout and start it with another `--digest`"
         }
-        "preflight_waits" => "wait for the `preflight` hook; the nodes call it again automatically",
+        "preflight_waits" => {
+            return Advice::wait("wait for the `preflight` hook; the nodes call it again automatically");
+        }
         _ => "put an intact copy of the release into the nodes' source; they retry automatically",
-    }
+    })
 }
 
-/// What to do about a pause.
-fn advice_on_pause(state: &State, cause: PauseCause, rollout: &Rollout) -> String {
-    let id = rollout.id;
-    let past = skip_drain_hint(rollout);
-    let resume = format!("run `rollcall rollout resume {id}`");
-    let can_roll_back = !rollout.is_one_way && !rollout.kind.is_restart() && rollout.going_back.is_none();
-    let abort = if can_roll_back { format!(" roll back with `rollcall rollout abort {id}`,") } else { String::new() };
-    match cause {
-        PauseCause::StepFailed | PauseCause::FailureRatio | PauseCause::RollbackFailed => format!(
-            "run `rollcall rollout retry {id}`{past},{abort} roll out a good release, or run `rollcall rollout stop {id}`"
-        ),
-        PauseCause::MemberUnhealthy if bad_members(state, id).is_empty() => {
-            format!("{resume}: its members are healthy again")
-        }
-        PauseCause::MemberUnhealthy => format!("repair these members and {resume},{abort} or roll out a good release"),
-        PauseCause::NodeAway => match away_members(state, rollout).first().and_then(|node| state.nodes.get(node)) {
-            Some(node) => format!(
-                "bring {0} back and {resume}{2}; if it is permanently lost, run `rollcall rollout skip {id} --node {0}`, or {1} \
-                 and then resume; offline_policy = \"skip\" or \"wait\" avoids this pause for queued nodes",
-                node.name,
-                removal(state, node),
-                offer_out(state, node)
-            ),
-            None => format!("{resume}: all nodes are back"),
-        },
-        PauseCause::ServiceKilled => format!("{resume}; {AVOID_KILLS}"),
-        PauseCause::NoWayBack => no_way_back_advice(rollout),
-        PauseCause::Operator | PauseCause::ProgressDeadline => resume,
-    }
+pub(super) fn freeze_advice(freeze: FreezeId, until: Option<WallTime>) -> AdviceList {
+    AdviceList::from(until.map(|_| Advice::wait("wait for its end"))).or(Advice::run(Action::LiftFreeze { freeze }))
 }
 
-/// What to do about the wait for `on`, as an instruction.
-pub(crate) fn released_by(state: &State, on: &WaitingOn, rollout: &Rollout) -> String {
+pub(crate) fn release(node: &NodeName) -> Advice {
+    Advice::run(Action::Release { node: node.clone() })
+}
+
+/// Every way to end the rollout's wait for `on`. It has only commands that the state accepts.
+pub(crate) fn advice_on(state: &State, on: &WaitingOn, rollout: &Rollout) -> AdviceList {
+    let advice = remedies(state, on, rollout);
+    // Work on a machine may be impossible, and the rollout must still be able to end.
+    let needs_work = advice.has(|it| matches!(it, Action::Manual | Action::Repair { .. } | Action::StartAgent { .. }));
+    let needs_ending = needs_work && rollout.status.is_moving();
+    advice.or(needs_ending.then(|| stop(rollout).when(GIVE_UP))).accepted_by(state)
+}
+
+/// What removes the reason `on`.
+pub(super) fn remedies(state: &State, on: &WaitingOn, rollout: &Rollout) -> AdviceList {
+    remedies_in(state, on, rollout, &state.groups[&rollout.group])
+}
+
+/// `group` is the one whose gate gave the reason.
+fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) -> AdviceList {
     let id = rollout.id;
-    let skip = |node| format!("`rollcall rollout skip {id} --node {node}`");
-    let hook = |name: &str, timeout: &str| {
-        format!(
-            "wait for its `{name}` hook or for {timeout}, or skip the hook with `rollcall rollout retry {id} --skip-drain`"
-        )
-    };
+    let skip = |node: &NodeName| Advice::run(Action::Skip { rollout: id, node: node.clone() });
+    let wait = |words: &str| AdviceList::from(Advice::wait(words));
+    let peers = |shows: &str| Advice::shown_by("rollcall cluster status", shows);
+    let windows = || Advice::shown_by("rollcall window list", "the windows");
     match on {
-        WaitingOn::Paused { causes } => {
-            advice_on_pause(state, causes.first().copied().unwrap_or(PauseCause::Operator), rollout)
-        }
+        WaitingOn::Paused { .. } => pause_advice(state, rollout),
         WaitingOn::Approval => approval_advice(state, rollout),
-        WaitingOn::Promotion { .. } => format!("run `rollcall rollout promote {id}` or `rollcall rollout abort {id}`"),
-        WaitingOn::Next => format!("run `rollcall rollout next {id}`"),
-        WaitingOn::Delay => "wait for the end of the delay".to_owned(),
-        WaitingOn::BatchRuns { .. } => "wait for the steps of this batch".to_owned(),
-        WaitingOn::OutsideWindow { .. } => "wait for the window; `rollcall window list` shows the windows".to_owned(),
-        WaitingOn::Frozen { freeze, until: None, .. } => format!("run `rollcall freeze lift {freeze}`"),
-        WaitingOn::Frozen { freeze, .. } => format!("wait for its end, or run `rollcall freeze lift {freeze}`"),
-        WaitingOn::Quarantined { release } => {
-            format!("run `rollcall quarantine remove {release}` or `rollcall rollout abort {id}`")
+        WaitingOn::Promotion { .. } => {
+            Advice::run(Action::Promote { rollout: id }).or(abort(rollout)).or(stop(rollout))
         }
-        WaitingOn::NodeHeld { node, .. } => format!("run `rollcall node release {node}` or {}", skip(node)),
-        WaitingOn::Ended | WaitingOn::Nothing => NO_ACTION.to_owned(),
-        WaitingOn::Prefetching { .. } | WaitingOn::Downloading { .. } => "wait for the download".to_owned(),
-        WaitingOn::PrefetchFailed { why, .. } => prefetch_advice(why).to_owned(),
-        WaitingOn::ContentsDiffer { nodes, .. } => format!(
-            "put one build into every source under a new timestamp and roll that out, or run {}",
-            skip(&nodes.named()[0])
-        ),
-        WaitingOn::NoWayBack { .. } => no_way_back_advice(rollout),
-        WaitingOn::MajorityNeeded { nodes, .. } if nodes.named().is_empty() => {
-            "add voters, or roll out a release that accepts the outage: `needs_majority = false` in its manifest, or \
-             `accept = \"lost-majority\"` for a pack"
-                .to_owned()
+        WaitingOn::Next => Advice::run(Action::Next { rollout: id }).into(),
+        WaitingOn::Delay => wait("wait for the end of the delay"),
+        WaitingOn::BatchRuns { .. } => wait("wait for the steps of this batch"),
+        WaitingOn::OutsideWindow { opens_at: None } => Advice::manual("add a window that opens").or(windows()),
+        WaitingOn::OutsideWindow { .. } => wait("wait for the window").or(windows()),
+        WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
+        WaitingOn::Quarantined { release } => AdviceList::from(abort(rollout))
+            .or(good_release(rollout))
+            .or(stop(rollout))
+            .or(Advice::run(Action::RemoveQuarantine { release: release.bare() })),
+        WaitingOn::NodeHeld { node, .. } => release(node).or(skip(node)),
+        WaitingOn::Ended | WaitingOn::Nothing => Advice::none().into(),
+        WaitingOn::Prefetching { .. } | WaitingOn::Downloading { .. } => wait("wait for the download"),
+        WaitingOn::PrefetchFailed { why, .. } => prefetch_advice(why).into(),
+        WaitingOn::ContentsDiffer { nodes, .. } => {
+            Advice::manual("put one build into every source under a new timestamp and roll that out")
+                .or(nodes.named().first().map(skip))
         }
+        WaitingOn::NoWayBack { .. } => stop(rollout).or(resume(rollout)),
         WaitingOn::BudgetExhausted { .. }
         | WaitingOn::MajorityNeeded { .. }
         | WaitingOn::SetBudgetExhausted { .. }
         | WaitingOn::SetsUnknown { .. }
         | WaitingOn::OtherDomain { .. }
-        | WaitingOn::OutMajority { .. } => budget_advice(state, on),
+        | WaitingOn::OutMajority { .. } => budget_advice(state, group, on),
         WaitingOn::NodeOut { node } => {
-            format!("repair it, or run `rollcall node in {node}`; otherwise the rollout skips it")
+            let repair = Advice::new("repair it", Action::Repair { node: node.clone(), group: group.name.clone() });
+            repair.or(Advice::run(Action::In { node: node.clone() }).remark("; otherwise the rollout skips it"))
         }
-        WaitingOn::StepRuns { phase: Phase::Preparing, .. } => hook("ready-to-update", "ready_timeout"),
-        WaitingOn::StepRuns { phase: Phase::Draining, .. } => hook("drain", "drain_timeout"),
-        WaitingOn::StepRuns { phase: Phase::Stopping, .. } => format!(
-            "wait for the service to stop, or kill it with `rollcall rollout retry {id} --kill`, which loses unsaved data"
-        ),
+        WaitingOn::StepRuns { node, phase: phase @ (Phase::Preparing | Phase::Draining) } => {
+            waiting_advice(state, rollout, node, *phase)
+        }
+        WaitingOn::StepRuns { node, phase: Phase::Stopping } => wait("wait for the service to stop")
+            .or(Advice::new("kill it with", Action::Kill { rollout: id, node: node.clone() })),
         WaitingOn::StepsInFlight { .. } | WaitingOn::StepRuns { .. } | WaitingOn::TurningBack { .. } => {
-            "wait for the step's next phase".to_owned()
+            wait("wait for the step's next phase")
         }
         WaitingOn::OrderTurn { .. }
         | WaitingOn::PrimaryLast { .. }
         | WaitingOn::PrimaryLastInSet { .. }
-        | WaitingOn::FirstAlone { .. } => "wait for the earlier steps".to_owned(),
-        WaitingOn::QuorumGuard { voters: 0, .. } => {
-            "wait for a leader; `rollcall cluster status` shows whether there is one".to_owned()
-        }
+        | WaitingOn::FirstAlone { .. } => wait("wait for the earlier steps"),
+        WaitingOn::QuorumGuard { voters: 0, .. } => wait("wait for a leader").or(peers("whether there is one")),
         WaitingOn::QuorumGuard { missing, .. } if missing.is_empty() => {
-            "add peers on other machines; `rollcall cluster status` shows them".to_owned()
+            Advice::manual("add peers on other machines").or(peers("them"))
         }
-        WaitingOn::QuorumGuard { .. } => "bring these peers back; `rollcall cluster status` shows them".to_owned(),
+        WaitingOn::QuorumGuard { .. } => Advice::manual("bring these peers back").or(peers("them")),
         WaitingOn::LeaderMoves { .. } => {
-            "wait for the leadership transfer, or run `rollcall cluster transfer-leader`".to_owned()
+            wait("wait for the leadership transfer").or(Advice::run(Action::TransferLeader))
         }
         WaitingOn::NodeAway { node, .. } => {
-            let remove =
-                state.node_named(node).map_or_else(String::new, |node| format!(" or {}", removal(state, node)));
-            let out = state.node_named(node).map(|node| offer_out(state, node)).unwrap_or_default();
-            format!(
-                "{}{out}; if it is permanently lost, run {}{remove}",
-                wait_or_start(state, state.node_named(node)),
-                skip(node)
-            )
+            state.node_named(node).map_or_else(|| skip(node).into(), |node| away_advice(state, node, Some(rollout)))
         }
-        WaitingOn::TokenElsewhere { rollout, .. } => format!("wait for the end of its step in {rollout}"),
-        WaitingOn::HealthNotGood { .. } => {
-            "wait for a passing health check; the step fails at healthy_deadline".to_owned()
+        WaitingOn::TokenElsewhere { rollout, .. } => wait(&format!("wait for the end of its step in {rollout}")),
+        WaitingOn::HealthNotGood { .. } => wait("wait for a passing health check; the step fails at healthy_deadline"),
+        WaitingOn::Soak { .. } => wait("wait for min_healthy_time; a bad health check restarts it"),
+        WaitingOn::StepFailed { node, .. } => {
+            let step = state.node_named(node).and_then(|node| rollout.steps.get(&node.id));
+            let skip_hook = step.and_then(|step| skip_failed_hook(state, rollout, step));
+            Advice::run(Action::Retry { rollout: id }).or(good_release(rollout)).or(skip_hook)
         }
-        WaitingOn::Soak { .. } => "wait for min_healthy_time; a bad health check restarts it".to_owned(),
-        WaitingOn::StepFailed { .. } => {
-            format!("run `rollcall rollout retry {id}`{}, or roll out a good release", skip_drain_hint(rollout))
+        WaitingOn::NodeLocked { node } => {
+            let open = state.node_named(node).and_then(|node| Some((node, state.disruptions.get(&node.id)?)));
+            open.map_or_else(|| wait("wait for its lock"), |(node, open)| recovery_advice(state, node, open))
         }
-        WaitingOn::NodeLocked { node } => format!("wait for its lock, or run `rollcall token revoke {node} --force`"),
-        WaitingOn::AgentTooOld { node } => format!("upgrade its agent, or run {}", skip(node)),
-        WaitingOn::RightsMissing { node, group } => format!(
-            "run `rollcall rollout stop {id}`, and let somebody who is also an operator of {group} start it again; or run {}",
-            skip(node)
-        ),
+        WaitingOn::AgentTooOld { node } => Advice::manual("upgrade its agent").or(skip(node)),
+        WaitingOn::RightsMissing { node, group } => {
+            let remark = format!(", and let somebody who is also an operator of {group} start it again");
+            stop(rollout).remark(remark).or(skip(node))
+        }
         WaitingOn::HostsPeerUnconfirmed { node } => confirmation_advice(node),
-        WaitingOn::UncoveredTurn { .. } | WaitingOn::EarlierWaiter { .. } => "wait for its turn".to_owned(),
+        WaitingOn::UncoveredTurn { .. } | WaitingOn::EarlierWaiter { .. } => wait("wait for its turn"),
         WaitingOn::OtherService { .. } => {
-            "wait for that service, or repair it; the timeouts of its own group apply".to_owned()
+            wait("wait for that service, or repair it; the timeouts of its own group apply")
         }
-        WaitingOn::MachineNeeded { node, on, .. } => {
+        WaitingOn::MachineNeeded { node, group, on } => {
             let cycle = state.node_named(node).and_then(|node| RepairCycle::through(state, node));
-            cycle.map_or_else(|| released_by(state, on, rollout), |cycle| cycle.advice())
+            cycle.map_or_else(|| remedies_in(state, on, rollout, &state.groups[group]), |cycle| cycle.advice())
         }
     }
 }

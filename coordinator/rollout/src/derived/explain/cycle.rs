@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{GroupName, NodeId};
 
+use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::state::{LockPhase, Node, State};
 use crate::rules::candidate::Candidate;
@@ -42,13 +43,14 @@ impl<'a> RepairCycle<'a> {
         format!("repairs block each other in a cycle: {}", links.join(", and "))
     }
 
-    pub fn advice(&self) -> String {
-        let ((first, group), next) = (&self.0[0], &self.0[1].0.name);
-        format!(
-            "repair one service without its machine, or accept a second member of {group} down: run `rollcall node \
-             set-health {next} healthy`, and `rollcall node set-health {next} auto` once the repair of {} runs",
-            first.name
-        )
+    pub fn advice(&self) -> AdviceList {
+        let (first, group) = &self.0[0];
+        let next = &self.0[1].0.name;
+        let repair = Action::Repair { node: next.clone(), group: group.clone() };
+        let afterwards = format!("; set it back to `auto` once the repair of {} runs", first.name);
+        let accept = Advice::run(Action::SetHealthy { node: next.clone() }).remark(afterwards);
+        Advice::new(format!("repair {group} on {next} without its machine"), repair)
+            .or(accept.when(format!("to accept a second member of {group} down,")))
     }
 }
 

@@ -1,22 +1,54 @@
 //! Explains locks, and disruptions that have outlasted their work.
 
-use super::{Chain, MAX_STEPS, RepairCycle, confirmation_advice};
+use super::advice::{confirmation_advice, freeze_advice, release};
+use super::member::{any_release, away_advice, repair, start_advice};
+use super::placement::budget_advice;
+use super::{Chain, MAX_STEPS, RepairCycle};
+use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::status::lock_waits_for;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Disruption;
-use crate::model::state::{Group, LockPhase, Node};
+use crate::model::state::{Group, LockPhase, Node, State};
 use crate::rules::gate::{Point, admit};
 use crate::rules::quorum::awaits_confirmation;
 
 /// The ways to end an open disruption.
-pub(crate) fn recovery_advice(node: &Node, open: &Disruption) -> String {
-    let way = match (open.awaits_reboot, open.is_work_over(), node.runs_sequences) {
-        (true, ..) => "wait for the reboot, or cancel it",
-        (false, true, true) => "wait, repair it with `rollcall-node lock` or a good release, or check it",
-        (false, true, false) => "wait for healthy services, or check it",
-        (false, false, _) => "wait for the command, or check the machine",
+pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> AdviceList {
+    let mut affected = open.services.keys().filter_map(|name| state.groups.get(name));
+    let broken = affected.find(|group| open.is_work_over() && state.needs_repair(group, node));
+    let advice = match broken {
+        _ if node.session().is_none() => away_advice(state, node, None),
+        _ if open.awaits_reboot => Advice::wait("wait for the reboot").into(),
+        Some(group) => {
+            let under_lock = if node.runs_sequences { " with `rollcall-node lock`" } else { "" };
+            let takes_over = node.runs_sequences && group.active_rollout.is_none() && !node.is_down(&group.name);
+            Advice::wait("wait for healthy services")
+                .or(repair(group, node).remark(under_lock))
+                .or(takes_over.then(|| Advice::new("roll out a good release with", any_release(group))))
+                .or(start_advice(state, group, node))
+        }
+        None if open.is_work_over() => Advice::wait("wait for healthy services").into(),
+        None => Advice::wait("wait for the command").into(),
     };
-    format!("{way} and run `rollcall token revoke {} --force`", node.name)
+    let first = if open.awaits_reboot { "cancel the reboot and run" } else { "check the machine and run" };
+    advice.or(Advice::new(first, Action::Revoke { node: node.name.clone(), force: true })).accepted_by(state)
+}
+
+/// What removes the reason why a lock is not granted.
+fn grant_advice(state: &State, on: &WaitingOn) -> AdviceList {
+    match on {
+        WaitingOn::MachineNeeded { group, on, .. } if on.is_about_budget() => {
+            budget_advice(state, &state.groups[group], on)
+        }
+        WaitingOn::MachineNeeded { on, .. } => grant_advice(state, on),
+        WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
+        WaitingOn::NodeHeld { node, .. } => release(node).into(),
+        _ => wait_for_turn(),
+    }
+}
+
+fn wait_for_turn() -> AdviceList {
+    Advice::wait("wait for its turn").into()
 }
 
 impl Chain<'_> {
@@ -24,7 +56,8 @@ impl Chain<'_> {
     pub(super) fn disruption_of(&mut self, node: &Node, depth: u32) {
         let state = self.state;
         let Some(open) = state.disruptions.get(&node.id).filter(|open| open.step().is_none()) else { return };
-        let (subject, by) = (format!("node {}", node.name), recovery_advice(node, open));
+        let subject = format!("node {}", node.name);
+        let by = recovery_advice(state, node, open);
         if let Some(lock) = state.held_lock(node.id) {
             let text = format!(
                 "it holds a lock for {:?}, and waits for {}",
@@ -47,16 +80,18 @@ impl Chain<'_> {
             lock.claim.purpose,
             lock_waits_for(state, node, lock)
         );
-        let wait = || format!("wait for its turn, or cancel the request with `rollcall token revoke {name}`");
+        let refusal = admit(state, node, None, Point::Grant).err();
         let by = match RepairCycle::through(state, node) {
             _ if awaits_confirmation(state, node) => confirmation_advice(name),
             Some(cycle) => cycle.advice(),
-            None => wait(),
+            None => refusal.as_ref().map_or_else(wait_for_turn, |on| grant_advice(state, on)),
         };
+        let cancel = Advice::new("cancel the request with", Action::Revoke { node: name.clone(), force: false });
+        let by = by.or(cancel).accepted_by(state);
         self.link(depth, format!("node {name}"), "lock_waiting", text, lock.requested_at, by);
-        match admit(state, node, None, Point::Grant) {
-            Err(WaitingOn::MachineNeeded { group, .. }) => self.disruptions_in(&state.groups[&group], depth + 1),
-            Err(WaitingOn::UncoveredTurn { .. }) => {
+        match &refusal {
+            Some(on @ WaitingOn::MachineNeeded { group, .. }) => self.members_in(on, group, depth + 1),
+            Some(WaitingOn::UncoveredTurn { .. }) => {
                 state.uncovered.keys().for_each(|id| self.disruption_of(&state.nodes[id], depth + 1))
             }
             _ => {}

@@ -5,28 +5,39 @@ mod access;
 mod advice;
 mod cycle;
 mod disruption;
+mod hooks;
+mod member;
+mod pause;
 mod placement;
 
-use advice::{AVOID_KILLS, NO_ACTION, away_advice};
-pub(crate) use advice::{adoption_advice, confirmation_advice, drift_advice, prefetch_advice, released_by, removal};
-pub(crate) use cycle::RepairCycle;
-pub(crate) use disruption::recovery_advice;
-pub(crate) use placement::offer_out;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
+pub(crate) use access::allow_operators;
+use advice::AVOID_KILLS;
+pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_advice, good_release, release};
+pub(crate) use cycle::RepairCycle;
+pub(crate) use disruption::recovery_advice;
+pub(crate) use member::{any_release, away_advice, clear_health, repair};
+use member::{health_advice, start_advice};
+use pause::members_behind_pause;
+pub(crate) use pause::wait_after_resume;
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
+use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::plan::notes_of_kind;
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::log::Stamp;
 use crate::model::policy::in_words;
-use crate::model::state::{AlarmKey, Group, Health, Node, PauseCause, Phase, Presence, Rollout, State, Step};
+use crate::model::state::{Group, Node, Phase, Presence, Rollout, State, Step};
 use crate::rules::candidate::Candidate;
 use crate::rules::fetched;
-use crate::rules::waiting::{away_members, bad_members, step_waiting_on, waiting_on};
+use crate::rules::waiting::{step_waiting_on, waiting_on};
 
 /// BOUND: steps or members listed for each kind of cause.
 const MAX_STEPS: usize = 8;
+
+pub(crate) const APPLY_GROUP: &str = "rollcall group apply -f FILE";
 
 /// What to explain.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,8 +61,8 @@ pub struct Explanation {
     pub text: String,
     /// When this state began.
     pub since: Stamp,
-    /// What to do, with a command if there is one.
-    pub released_by: String,
+    /// What to do. It is never empty.
+    pub advice: AdviceList,
     /// How deep in the chain; 0 is the subject asked for.
     pub depth: u32,
 }
@@ -59,7 +70,7 @@ pub struct Explanation {
 /// The non-empty chain of reasons for `subject`, or `None` if the subject does not exist.
 #[must_use]
 pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
-    let mut chain = Chain { state, links: Vec::new() };
+    let mut chain = Chain { state, links: Vec::new(), down_groups: BTreeSet::new() };
     match subject {
         Subject::Group(name) => chain.group(state.groups.get(name)?),
         Subject::Rollout(id) => chain.rollout(state.rollouts.get(id)?, 0),
@@ -89,15 +100,30 @@ fn with_detail(text: String, detail: Option<&impl Display>) -> String {
     detail.map(|detail| format!("{text}: {detail}")).unwrap_or(text)
 }
 
+/// Offers `rollout undo`, if the group has an earlier target that may start.
+pub(crate) fn undo_advice(state: &State, group: &Group) -> Option<Advice> {
+    state.undo_target(&group.name).map(|_| Advice::run(Action::Undo { group: group.name.clone() }))
+}
+
 /// Builds the chain.
 struct Chain<'a> {
     state: &'a State,
     links: Vec<Explanation>,
+    /// The groups for which a link says how to start a service that is down.
+    down_groups: BTreeSet<GroupName>,
 }
 
 impl Chain<'_> {
-    fn link(&mut self, depth: u32, subject: String, reason: &'static str, text: String, since: Stamp, by: String) {
-        self.links.push(Explanation { subject, reason, text, since, released_by: by, depth });
+    fn link(
+        &mut self,
+        depth: u32,
+        subject: String,
+        reason: &'static str,
+        text: String,
+        since: Stamp,
+        advice: impl Into<AdviceList>,
+    ) {
+        self.links.push(Explanation { subject, reason, text, since, advice: advice.into(), depth });
     }
 
     fn group(&mut self, group: &Group) {
@@ -108,10 +134,10 @@ impl Chain<'_> {
             let status = if is_blocked { "blocked".to_owned() } else { active.status.to_string() };
             let text = format!("{} is {status}", active.id);
             let since = active.started_at;
-            self.link(0, subject, "in_rollout", text, since, "see the rollout below".to_owned());
+            self.link(0, subject, "in_rollout", text, since, Advice::new("see the rollout below", Action::None));
             return self.rollout(active, 1);
         }
-        let start = format!("run `rollcall rollout start {} --to IDENT`", group.name);
+        let start = Advice::run(any_release(group));
         match (&group.target, group.settled) {
             (Some(target), _) if group.members.is_empty() => {
                 let text = format!("its target is {target}, and it has no members");
@@ -119,10 +145,8 @@ impl Chain<'_> {
                 self.link(0, subject, "no_members", text, now, by);
             }
             (None, _) => {
-                let by = match &group.channel {
-                    Some(channel) => format!("run `rollcall package promote IDENT {channel}`, or {start}"),
-                    None => start,
-                };
+                let promote = |channel| Advice::run_line(format!("rollcall package promote IDENT {channel}"));
+                let by = AdviceList::from(group.channel.as_ref().map(promote)).or(start);
                 self.link(0, subject, "no_target", "it has never had a rollout".to_owned(), now, by);
             }
             (Some(target), true) => {
@@ -134,7 +158,7 @@ impl Chain<'_> {
                     }
                 };
                 let since = self.last_end(&group.name).unwrap_or(now);
-                self.link(0, subject, "settled", text, since, NO_ACTION.to_owned());
+                self.link(0, subject, "settled", text, since, Advice::none());
                 for note in notes_of_kind(self.state, group, "drift", |service| service.facts.drift.clone()) {
                     self.link(1, note.nodes.to_string(), "drift", note.text, now, drift_advice(group));
                 }
@@ -146,11 +170,7 @@ impl Chain<'_> {
                     last.map_or_else(|| "did not finish".to_owned(), |(_, ended)| format!("has ended: {}", ended.why));
                 let text = format!("its last rollout, to {target}, {how}; no rollout starts automatically");
                 let since = last.map_or(now, |(_, ended)| ended.at);
-                let by = if self.state.earlier_target(group).is_some() {
-                    format!("{start}, or `rollcall rollout undo {}`", group.name)
-                } else {
-                    start
-                };
+                let by = start.or(undo_advice(self.state, group));
                 self.link(0, subject, "not_settled", text, since, by);
             }
         }
@@ -176,7 +196,8 @@ impl Chain<'_> {
         let subject = format!("rollout {}", rollout.id);
         if let Some(ended) = &rollout.ended {
             let text = format!("it has ended, {}: {}", rollout.status, ended.why);
-            self.link(depth, subject, "ended", text, ended.at, "start a new rollout to change the group".to_owned());
+            let by = Advice::new("start a new rollout to change the group", Action::None);
+            self.link(depth, subject, "ended", text, ended.at, by);
         } else {
             let on = waiting_on(self.state, rollout);
             let since = rollout.waiting.as_ref().map_or(rollout.started_at, |waiting| waiting.since);
@@ -184,10 +205,10 @@ impl Chain<'_> {
                 WaitingOn::Paused { .. } => format!("it is {on}"),
                 _ => format!("it waits on {on}"),
             };
-            self.link(depth, subject.clone(), on.name(), text, since, released_by(self.state, &on, rollout));
+            self.link(depth, subject.clone(), on.name(), text, since, advice_on(self.state, &on, rollout));
             if let Some(back) = &rollout.going_back {
                 let text = format!("it is rolling back: {}", back.why);
-                let by = "wait until every updated member is rolled back".to_owned();
+                let by = Advice::wait("wait until every updated member is rolled back");
                 self.link(depth + 1, subject, "going_back", text, back.at, by);
             }
             self.paused_by(rollout, depth + 1);
@@ -196,6 +217,7 @@ impl Chain<'_> {
             }
             self.no_way_back(rollout, depth + 1);
             self.causes(&on, rollout, depth + 1);
+            self.after_resume(rollout, depth + 1);
         }
         let failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node)).take(MAX_STEPS);
         let open: Vec<&Step> = failed.chain(rollout.steps_in_flight().take(MAX_STEPS)).collect();
@@ -227,20 +249,9 @@ impl Chain<'_> {
     fn blockers_after_approval(&mut self, rollout: &Rollout, depth: u32) {
         for on in fetched::known_blockers(self.state, &self.state.groups[&rollout.group], &rollout.target) {
             let text = format!("after the approval, it waits on {on}");
-            let by = released_by(self.state, &on, rollout);
+            let by = advice_on(self.state, &on, rollout);
             self.link(depth, format!("rollout {}", rollout.id), on.name(), text, rollout.progress_at, by);
         }
-    }
-
-    /// Adds the operator who paused the rollout.
-    fn paused_by(&mut self, rollout: &Rollout, depth: u32) {
-        let Some(paused) = &rollout.paused_by else { return };
-        let text = with_detail(format!("{} paused it", paused.by.0), paused.reason.as_ref());
-        let by = match self.state.alarm(&AlarmKey::ResumeRollout(rollout.id)) {
-            Some(until) => format!("wait until {}, or run `rollcall rollout resume {}`", in_words(until), rollout.id),
-            None => format!("run `rollcall rollout resume {}`", rollout.id),
-        };
-        self.link(depth, format!("rollout {}", rollout.id), "operator", text, paused.at, by);
     }
 
     /// Adds the members for which the rollout needs a go-ahead.
@@ -257,21 +268,26 @@ impl Chain<'_> {
 
     /// Adds the health of the members that `on` refers to.
     fn causes(&mut self, on: &WaitingOn, rollout: &Rollout, depth: u32) {
-        let named: Vec<NodeId> = match on {
-            WaitingOn::Paused { causes } if causes.contains(&PauseCause::MemberUnhealthy) => {
-                bad_members(self.state, rollout.id).keys().copied().collect()
+        match on {
+            WaitingOn::Paused { .. } => {
+                for id in members_behind_pause(self.state, rollout).iter().take(MAX_STEPS) {
+                    self.health_of(&self.state.nodes[id], &rollout.group, depth);
+                }
             }
-            WaitingOn::Paused { causes } if causes.contains(&PauseCause::NodeAway) => away_members(self.state, rollout),
-            _ if on.is_about_budget() || matches!(on, WaitingOn::NodeAway { .. }) => {
-                on.nodes().iter().filter_map(|name| self.state.node_named(name)).map(|node| node.id).collect()
+            _ => self.members_in(on, &rollout.group, depth),
+        }
+    }
+
+    /// Adds the members of `group`, or of the group that needs the machine, that `on` refers to.
+    fn members_in(&mut self, on: &WaitingOn, group: &GroupName, depth: u32) {
+        let state = self.state;
+        if let WaitingOn::MachineNeeded { group, on, .. } = on {
+            self.disruptions_in(&state.groups[group], depth);
+            self.members_in(on, group, depth);
+        } else if on.is_about_budget() || matches!(on, WaitingOn::NodeAway { .. }) {
+            for node in on.nodes().iter().filter_map(|name| state.node_named(name)).take(MAX_STEPS) {
+                self.health_of(node, group, depth);
             }
-            WaitingOn::MachineNeeded { group, .. } => return self.disruptions_in(&self.state.groups[group], depth),
-            _ => return,
-        };
-        let nodes: Vec<Node> =
-            named.iter().take(MAX_STEPS).filter_map(|id| self.state.nodes.get(id)).cloned().collect();
-        for node in nodes {
-            self.health_of(&node, &rollout.group, depth);
         }
     }
 
@@ -294,7 +310,7 @@ impl Chain<'_> {
         if step.phase.holds_token() && !step.hook_says.is_empty() {
             text.push_str(&format!("; the node reports: {}", step.hook_says));
         }
-        self.link(depth, subject, on.name(), text, step.phase_since, released_by(self.state, &on, rollout));
+        self.link(depth, subject, on.name(), text, step.phase_since, advice_on(self.state, &on, rollout));
     }
 
     fn node(&mut self, node: &Node, depth: u32) {
@@ -302,11 +318,11 @@ impl Chain<'_> {
         match &node.presence {
             Presence::Present(session) => {
                 let text = format!("it is connected to peer {}", session.host);
-                self.link(depth, subject, "present", text, session.opened_at, NO_ACTION.to_owned());
+                self.link(depth, subject, "present", text, session.opened_at, Advice::none());
             }
             Presence::Away { since } | Presence::Departed { since } => {
                 let reason = if node.is_departed() { "departed" } else { "away" };
-                let by = away_advice(self.state, node);
+                let by = away_advice(self.state, node, None);
                 self.link(depth, subject, reason, "its agent isn't connected".to_owned(), *since, by);
                 self.missing_key(node, *since, depth + 1);
             }
@@ -330,11 +346,12 @@ impl Chain<'_> {
                 None if rollout.unchanged.contains_key(&node.id) => {
                     let text = format!("it runs {} already, so it has no step in {}", rollout.target, rollout.id);
                     let subject = format!("node {}", node.name);
-                    self.link(depth + 1, subject, "unchanged", text, rollout.started_at, NO_ACTION.to_owned());
+                    self.link(depth + 1, subject, "unchanged", text, rollout.started_at, Advice::none());
                 }
                 None => {
                     let text = format!("it has no step in {}, the group's latest rollout", rollout.id);
-                    let by = "start a new rollout to include it".to_owned();
+                    let by =
+                        Advice::new("include it with", Action::StartRollout { group: group.clone(), release: None });
                     self.link(depth + 1, format!("node {}", node.name), "no_step", text, rollout.started_at, by);
                     self.rollout(rollout, depth + 2);
                 }
@@ -345,10 +362,8 @@ impl Chain<'_> {
     fn hold_of(&mut self, node: &Node, depth: u32) {
         let Some(hold) = &node.hold else { return };
         let text = with_detail(format!("{} holds it", hold.by.0), hold.reason.as_ref());
-        let by = match hold.until {
-            Some(until) => format!("wait until {}, or run `rollcall node release {}`", in_words(until), node.name),
-            None => format!("run `rollcall node release {}`", node.name),
-        };
+        let wait = hold.until.map(|until| Advice::wait(format!("wait until {}", in_words(until))));
+        let by = AdviceList::from(wait).or(release(&node.name));
         self.link(depth, format!("node {}", node.name), "held", text, hold.at, by);
     }
 
@@ -361,7 +376,7 @@ impl Chain<'_> {
         {
             let text =
                 format!("its agent isn't connected, so the health of {group} is unknown; it was {}", service.health);
-            let by = away_advice(self.state, node);
+            let by = away_advice(self.state, node, None);
             self.link(depth, format!("node {}", node.name), "away", text, since, by);
             return self.missing_key(node, since, depth + 1);
         }
@@ -371,16 +386,13 @@ impl Chain<'_> {
         if let Some(word) = &node.health_override {
             text.push_str(&format!("; {} set this, and the checks report {}", word.by.0, service.health));
         }
-        let by = match health {
-            Health::Healthy | Health::Critical if node.health_override.is_some() => {
-                format!("run `rollcall node set-health {} auto`", node.name)
+        let by = match self.state.groups.get(group) {
+            Some(group) => {
+                let is_first_down = node.is_down(&group.name) && self.down_groups.insert(group.name.clone());
+                let start = is_first_down.then(|| start_advice(self.state, group, node)).flatten();
+                health_advice(self.state, group, node).or(start).accepted_by(self.state)
             }
-            Health::Healthy => NO_ACTION.to_owned(),
-            Health::Unprovisioned => "start a rollout to install it".to_owned(),
-            Health::Warning | Health::Critical => {
-                format!("repair the service, or wait until its health check passes{}", offer_out(self.state, node))
-            }
-            Health::Unknown => format!("wait for a report from its agent{}", offer_out(self.state, node)),
+            None => Advice::new("declare the group with", Action::Run { line: APPLY_GROUP.to_owned() }).into(),
         };
         self.link(depth, format!("node {}", node.name), health.into(), text, service.health_since, by);
     }

@@ -1,51 +1,69 @@
-//! Explains blocked replica sets and nodes that are out.
+//! Explains used budgets, blocked replica sets and nodes that are out.
 
-use rollcall_ident::{Feature, GroupName};
+use rollcall_ident::GroupName;
 
+use super::advice::release;
+use super::disruption::recovery_advice;
+use super::member::{away_advice, health_advice, start_advice};
 use super::{Chain, MAX_STEPS, with_detail};
-use crate::model::answer::{NameList, Time, WaitingOn};
+use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
+use crate::model::answer::{NameList, WaitingOn};
 use crate::model::policy::in_words;
-use crate::model::state::{Node, Rollout, State};
+use crate::model::state::{Group, Node, Rollout, State};
 use crate::rules::candidate::Candidate;
 use crate::rules::lanes::obstacle;
 
 /// BOUND: blocked lanes that are searched for sets with a problem.
 const MAX_LANES: usize = 1_000;
 
-/// The clause that offers `node out`, or nothing if that would not help.
-pub(crate) fn offer_out(state: &State, node: &Node) -> String {
-    let helps = state.has(Feature::NodesOut) && node.out.is_none() && !state.disruptions.contains_key(&node.id);
-    if !helps || node.services.is_empty() {
-        return String::new();
+/// What to do about the members that use a budget of `group`. It names the first that needs an operator.
+pub(super) fn budget_advice(state: &State, group: &Group, on: &WaitingOn) -> AdviceList {
+    let names = on.nodes();
+    if names.is_empty() && matches!(on, WaitingOn::MajorityNeeded { .. }) {
+        let accept = "roll out a release with `needs_majority = false` in its manifest, or with \
+                      `accept = \"lost-majority\"` for a pack";
+        return Advice::manual("add voters").or(Advice::manual(accept).giving_up(Guarantee::Majority));
     }
-    format!("; to go on during a long repair, run `rollcall node out {} --until 7d --reason WHY`", node.name)
+    let users: Vec<&Node> = names.iter().filter_map(|name| state.node_named(name)).collect();
+    if let Some(held) = users.iter().find(|node| node.hold.is_some()) {
+        return release(&held.name).remark(": a held node counts as unavailable").into();
+    }
+    let is_in_turn = |node: &Node| {
+        let is_working = state.disruptions.get(&node.id).is_some_and(|open| !open.is_work_over());
+        is_working && node.session().is_some()
+    };
+    let user = users.iter().find(|node| !is_in_turn(node)).or(users.first());
+    let advice = user.map_or_else(|| wait_for_turns().into(), |node| user_advice(state, group, node));
+    let waiver = users.iter().find_map(|node| {
+        let out = node.out.as_ref().filter(|out| !out.waives_majority)?;
+        Some(Advice::run(Action::WaiveMajority { node: node.name.clone(), until: out.until }))
+    });
+    // A majority also counts the members that are out.
+    let is_out = |action: &Action| matches!(action, Action::Out { .. });
+    match on {
+        WaitingOn::MajorityNeeded { .. } => advice.without(is_out),
+        WaitingOn::OutMajority { .. } => advice.without(is_out).or(waiver),
+        WaitingOn::SetsUnknown { node, .. } => {
+            advice.or(Advice::shown_by("rollcall doctor", &format!("why the sets of {node} are unknown"))).or(waiver)
+        }
+        _ => advice,
+    }
 }
 
-/// What to do about members that use a budget.
-pub(super) fn budget_advice(state: &State, on: &WaitingOn) -> String {
-    let names = on.nodes();
-    let mut users = names.iter().filter_map(|name| state.node_named(name));
-    let guarded = users.clone().find(|node| node.out.as_ref().is_some_and(|out| !out.waives_majority));
-    if let Some(Node { name, .. }) = users.clone().find(|node| node.hold.is_some()) {
-        return format!("run `rollcall node release {name}`: a held node counts as unavailable");
-    }
-    let wait = "repair these members, or wait until they recover";
-    match (on, guarded) {
-        // A service's own majority counts the members that are out.
-        (WaitingOn::MajorityNeeded { .. }, _) => wait.to_owned(),
-        (WaitingOn::OutMajority { .. } | WaitingOn::SetsUnknown { .. }, Some(Node { name, out, .. })) => {
-            let until = out.as_ref().and_then(|out| out.until).map(|at| format!(" --until {}", Time(at)));
-            let command =
-                format!("rollcall node out {name}{} --waive-majority --reason WHY", until.unwrap_or_default());
-            format!("{wait}; to accept the loss of the majority, run `{command}`")
+fn wait_for_turns() -> Advice {
+    Advice::wait("wait for the end of their turns")
+}
+
+/// What makes one member available again.
+fn user_advice(state: &State, group: &Group, node: &Node) -> AdviceList {
+    match state.disruptions.get(&node.id).filter(|open| open.covers(&group.name)) {
+        Some(open) if open.step().is_none() => recovery_advice(state, node, open),
+        _ if node.session().is_none() => away_advice(state, node, None),
+        Some(_) => wait_for_turns().into(),
+        None if state.needs_repair(group, node) => {
+            health_advice(state, group, node).or(start_advice(state, group, node))
         }
-        (WaitingOn::SetsUnknown { node, .. }, None) => {
-            format!("{wait}; `rollcall doctor` says why the sets of {node} are unknown")
-        }
-        _ => {
-            wait.to_owned()
-                + &users.find_map(|node| Some(offer_out(state, node)).filter(|it| !it.is_empty())).unwrap_or_default()
-        }
+        None => wait_for_turns().into(),
     }
 }
 
@@ -84,10 +102,8 @@ impl Chain<'_> {
             with_detail(format!("{} took it out", out.by.0), out.reason.as_ref()),
             group.name
         );
-        let by = match out.until {
-            Some(until) => format!("wait until {}, or run `rollcall node in {}`", in_words(until), node.name),
-            None => format!("run `rollcall node in {}`", node.name),
-        };
+        let wait = out.until.map(|until| Advice::wait(format!("wait until {}", in_words(until))));
+        let by = AdviceList::from(wait).or(Advice::run(Action::In { node: node.name.clone() }));
         self.link(depth, format!("node {}", node.name), "out", text, out.at, by);
     }
 }

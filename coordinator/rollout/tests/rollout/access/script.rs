@@ -166,7 +166,7 @@ impl Scenario {
         let (world, state) = (&self.world, &self.world.state);
         let names = |callers: Vec<PendingCaller>| callers.iter().map(|it| format!("{} {}", it.kind, it.name)).collect();
         let chain = |subject| {
-            explain(state, &subject).unwrap().iter().map(|it| format!("{}: {}", it.reason, it.released_by)).collect()
+            explain(state, &subject).unwrap().iter().map(|it| format!("{}: {}", it.reason, it.advice)).collect()
         };
         let items: Vec<String> = match query.split_once(' ').unwrap_or((query, "")) {
             ("doctor", _) => {

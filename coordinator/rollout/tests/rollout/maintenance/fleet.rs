@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use rollcall_ident::{Digest, GroupName, Millis};
 use rollcall_rollout::{
     Command, Health, LockClaim, LockOrder, LockPhase, LockProgress, Phase, PlannedRound, Rejection, Report,
-    RolloutKind, Stage, StepEvent, Subject, diagnose, explain, known_level, orders_for, preview, redundancy_without,
+    RolloutKind, Stage, StepEvent, Subject, known_level, orders_for, preview, redundancy_without,
 };
 
-use crate::script;
 use crate::support::agent::{self, Caller, Effect, Setback, Suffers};
 use crate::support::shared_machines::{self, NAMES, etcd};
 use crate::support::{World, group, release};
+use crate::{advice, script};
 
 #[derive(Clone)]
 pub struct Fleet {
@@ -122,6 +122,7 @@ impl Fleet {
                 return self.world.report_status(name);
             }
             ["runs", name, version] => drop(self.world.start_process(name, &release(version))),
+            ["fails", name, reason, ref detail @ ..] => return self.fail_with(name, reason, &detail.join(" ")),
             ["cheat", name] => return self.skip_stop_and_reboot(name),
             ["start-with-digest", version] => {
                 let (target, digest, kind) = (release(version), Some(Digest([0xab; 32])), RolloutKind::Update);
@@ -246,9 +247,10 @@ impl Fleet {
             ("digest", _) => rollout().digest.map_or("none".to_owned(), |digest| digest.to_string()),
             ("quarantined", _) => state.quarantine().len().to_string(),
             ("alarm", _) => format!("{:?}", state.next_alarm().map(|at| at.0 - world.wall_time().0)),
-            ("doctor", _) => format!("{:?}", diagnose(state, state.now())),
-            ("explain", "") => format!("{:?}", explain(state, &Subject::Group(world.group.clone()))),
-            ("explain", name) => format!("{:?}", explain(state, &Subject::Node(world.id(name)))),
+            ("doctor", _) => advice::findings(state),
+            ("explain", "") => advice::chain(state, &Subject::Group(world.group.clone())),
+            ("explain", name) => advice::chain(state, &Subject::Node(world.id(name))),
+            ("advice", _) => advice::actions(state, rollout().id),
             _ => panic!("unknown query {query}"),
         }
     }
@@ -259,6 +261,12 @@ impl Fleet {
 
     fn report_claim(&mut self, name: &str) -> Result<(), Rejection> {
         self.world.report(name, Report::Machine(self.jobs.get(name).map(|job| job.claim.clone())))
+    }
+
+    fn fail_with(&mut self, name: &str, reason: &str, detail: &str) -> Result<(), Rejection> {
+        let phase = self.world.orders(name).unwrap().step.unwrap().phase;
+        let event = StepEvent::Failed { phase, reason: reason.into(), detail: detail.into(), output: String::new() };
+        self.world.report_step(name, event)
     }
 
     /// Reports a start of the process that runs now, as a faulty agent would.

@@ -27,6 +27,7 @@ const FACTS: &str = include_str!("../../maintenance/facts.txt");
 const SETS: &str = include_str!("../../maintenance/sets.txt");
 const DOMAINS: &str = include_str!("../../maintenance/domains.txt");
 const OUT: &str = include_str!("../../maintenance/out.txt");
+const ADVICE: &str = include_str!("../../maintenance/advice.txt");
 const NOTIFY: &str = include_str!("../../maintenance/notify.txt");
 const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
 const QUEUE: &str = include_str!("../../maintenance/queue.txt");
@@ -145,6 +146,11 @@ fn waiting_steps_and_locks_follow_the_new_rules_when_level_7_begins() {
          run
          ? open => - b - -",
     );
+}
+
+#[test]
+fn advice_scenarios_hold() {
+    run(UPGRADE, ADVICE);
 }
 
 #[test]

@@ -56,7 +56,7 @@ pub fn last_message(world: &World, name: &str) -> String {
     });
     let record = records.find(|record| record.revision == id.revision).unwrap();
     let message = record.events.iter().filter_map(Event::notice).nth(id.index as usize).unwrap().message(&world.state);
-    format!("{} | {} | {} | ${}", message.summary, message.cause, message.advice, message.command)
+    format!("{} | {} | {} | ${}", message.summary, message.cause, message.advice, message.command().unwrap())
 }
 
 #[test]

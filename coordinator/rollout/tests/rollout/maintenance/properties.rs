@@ -6,6 +6,7 @@ use proptest::test_runner::RngSeed;
 use rollcall_rollout::{orders_changed, orders_for};
 
 use super::fleet::{Fleet, groups};
+use crate::advice::{assert_advice_is_sound, assert_way_out_is_named};
 use crate::level_change::restored;
 use crate::support::shared_machines::NAMES;
 
@@ -163,7 +164,8 @@ proptest! {
         fleet.expect(&format!("need-neighbours; upgrade {upgraded}"));
         for line in lines {
             perform(&mut fleet, &line);
-            fleet.expect("? doctor => [; ? explain => Some");
+            assert_advice_is_sound(&fleet.world);
+            assert_way_out_is_named(&fleet.world);
         }
         prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);
     }
@@ -179,7 +181,8 @@ proptest! {
         fleet.expect(&format!("group max_unavailable_per_set=1 max_unavailable=4 max_parallel=3; upgrade {upgraded}; start 3"));
         for line in lines {
             perform(&mut fleet, &line);
-            fleet.expect("? doctor => [; ? explain => Some");
+            assert_advice_is_sound(&fleet.world);
+            assert_way_out_is_named(&fleet.world);
         }
         fleet.query("plan 4");
         prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);

@@ -1,0 +1,173 @@
+//! Several pieces of advice in order, and their sentence.
+
+use std::fmt;
+
+use super::{Action, Advice};
+use crate::model::log::Proposal;
+use crate::model::state::State;
+
+/// Advice, best first. What gives up a guarantee is always last, and no command appears twice.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct AdviceList(Vec<Advice>);
+
+impl AdviceList {
+    /// Adds advice that is worse than the list's own.
+    #[must_use]
+    pub fn or(mut self, worse: impl Into<Self>) -> Self {
+        worse.into().0.into_iter().for_each(|advice| self.add(advice));
+        self
+    }
+
+    fn add(&mut self, advice: Advice) {
+        let has_arguments = !matches!(advice.action, Action::None | Action::Wait | Action::Manual);
+        if self.0.iter().any(|known| *known == advice || (has_arguments && known.action == advice.action)) {
+            return;
+        }
+        let place = match advice.gives_up {
+            Some(_) => self.0.len(),
+            None => self.0.partition_point(|known| known.gives_up.is_none()),
+        };
+        self.0.insert(place, advice);
+    }
+
+    /// The advice, best first.
+    #[must_use]
+    pub fn as_slice(&self) -> &[Advice] {
+        &self.0
+    }
+
+    /// Whether any of its actions matches.
+    pub(crate) fn has(&self, matches: impl Fn(&Action) -> bool) -> bool {
+        self.0.iter().any(|advice| matches(&advice.action))
+    }
+
+    /// Drops the matching actions.
+    pub(crate) fn without(mut self, matches: impl Fn(&Action) -> bool) -> Self {
+        self.0.retain(|advice| !matches(&advice.action));
+        self
+    }
+
+    /// Drops the commands for a rollout or a token that `apply` would refuse now.
+    ///
+    /// Their rules are many, so `apply` itself is asked. Other actions are offered for every member of a large group, and
+    /// their callers check the few conditions.
+    pub(crate) fn accepted_by(self, state: &State) -> Self {
+        self.without(|action| {
+            let is_tried = matches!(
+                action,
+                Action::Resume { .. }
+                    | Action::Retry { .. }
+                    | Action::Promote { .. }
+                    | Action::Next { .. }
+                    | Action::Abort { .. }
+                    | Action::Stop { .. }
+                    | Action::Skip { .. }
+                    | Action::SkipDrain { .. }
+                    | Action::Kill { .. }
+                    | Action::Revoke { .. }
+            );
+            is_tried && !action.command(state).is_some_and(|command| state.would_accept(&Proposal::internal(command)))
+        })
+    }
+}
+
+impl Advice {
+    /// This advice, and then worse advice.
+    #[must_use]
+    pub fn or(self, worse: impl Into<AdviceList>) -> AdviceList {
+        AdviceList::from(self).or(worse)
+    }
+
+    /// Whether `next` can continue this advice's clause after a comma.
+    fn shares_clause_with(&self, next: &Self) -> bool {
+        let is_open = self.remark.is_empty() && self.gives_up.is_none() && !self.is_aside();
+        is_open && self.condition == next.condition && !next.is_aside()
+    }
+
+    /// Whether it only informs, so that it is no alternative to other advice.
+    fn is_aside(&self) -> bool {
+        matches!(self.action, Action::Look { .. })
+    }
+}
+
+impl From<Advice> for AdviceList {
+    fn from(advice: Advice) -> Self {
+        Self(vec![advice])
+    }
+}
+
+impl From<Option<Advice>> for AdviceList {
+    fn from(advice: Option<Advice>) -> Self {
+        Self(Vec::from_iter(advice))
+    }
+}
+
+/// Words alone are [`Advice::manual`].
+impl From<String> for AdviceList {
+    fn from(words: String) -> Self {
+        Advice::manual(words).into()
+    }
+}
+
+/// Words alone are [`Advice::manual`].
+impl From<&str> for AdviceList {
+    fn from(words: &str) -> Self {
+        Advice::manual(words).into()
+    }
+}
+
+/// One sentence. Alternatives under one condition form a clause, and semicolons separate the clauses.
+impl fmt::Display for AdviceList {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut earlier_condition = None;
+        for clause in self.0.chunk_by(Advice::shares_clause_with) {
+            let first = &clause[0];
+            let has_new_condition = !first.condition.is_empty() && earlier_condition != Some(&first.condition);
+            if earlier_condition.is_some() {
+                f.write_str(if has_new_condition || first.is_aside() { "; " } else { "; or " })?;
+            }
+            if has_new_condition {
+                write!(f, "{} ", first.condition)?;
+            }
+            first.write_instruction(f)?;
+            for (index, advice) in clause.iter().enumerate().skip(1) {
+                f.write_str(if index + 1 == clause.len() { ", or " } else { ", " })?;
+                advice.write_instruction(f)?;
+            }
+            earlier_condition = Some(&first.condition);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rollcall_ident::RolloutId;
+
+    use super::*;
+
+    const ROLLOUT: RolloutId = RolloutId(7);
+
+    #[test]
+    fn advice_that_gives_up_a_guarantee_says_so_and_stays_last() {
+        let kill = Advice::run(Action::Kill { rollout: ROLLOUT, node: "a".parse().unwrap() });
+        assert_eq!(
+            kill.or(Advice::wait("wait")).to_string(),
+            "wait, or run `rollcall rollout retry r7 --kill --node a`, which loses unsaved data"
+        );
+    }
+
+    #[test]
+    fn each_condition_begins_a_clause_and_no_command_is_repeated() {
+        let stop = Advice::run(Action::Stop { rollout: ROLLOUT });
+        let list = Advice::manual("repair it")
+            .or(Advice::see("rollcall doctor"))
+            .or(Advice::run(Action::Abort { rollout: ROLLOUT }).when("to give up,"))
+            .or(stop.clone().when("to give up,"))
+            .or(stop);
+        assert_eq!(
+            list.to_string(),
+            "repair it; see `rollcall doctor`; to give up, run `rollcall rollout abort r7`, or run `rollcall rollout stop r7`"
+        );
+    }
+}

@@ -1,0 +1,92 @@
+//! What an operator can do about one member that is away, unhealthy or down.
+
+use rollcall_ident::Feature;
+
+use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::model::disruption::{Scope, Stage};
+use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
+use crate::rules::candidate::Candidate;
+
+const IF_LOST: &str = "if it is permanently lost,";
+
+/// Removes a lost node. That needs `--force` past commit point B.
+fn removal(state: &State, node: &Node) -> Advice {
+    let is_past_b = Candidate::in_flight(state, node.id).is_some_and(|it| it.step.phase.is_past_b());
+    let force = is_past_b || state.held_lock(node.id).is_some();
+    Advice::run(Action::Remove { node: node.name.clone(), force }).when(IF_LOST)
+}
+
+/// Offers `node out`, unless that would not help.
+fn offer_out(state: &State, node: &Node) -> Option<Advice> {
+    let helps = state.has(Feature::NodesOut) && node.out.is_none() && !state.disruptions.contains_key(&node.id);
+    (helps && !node.services.is_empty())
+        .then(|| Advice::run(Action::Out { node: node.name.clone() }).when("to go on during a long repair,"))
+}
+
+/// What to do about a node that is not connected. If `rollout` waits for its step, that can be skipped.
+pub(crate) fn away_advice(state: &State, node: &Node, rollout: Option<&Rollout>) -> AdviceList {
+    let name = &node.name;
+    let open = state.disruptions.get(&node.id).filter(|_| !node.is_departed());
+    let may_reboot = open.is_some_and(|open| open.scope == Scope::Machine && open.stage == Stage::Act);
+    let skip = rollout.map(|it| Advice::run(Action::Skip { rollout: it.id, node: name.clone() }).when(IF_LOST));
+    AdviceList::from(may_reboot.then(|| Advice::wait("wait for its reboot")))
+        .or(Advice::new(format!("start the agent of {name}"), Action::StartAgent { node: name.clone() }))
+        .or(offer_out(state, node))
+        .or(skip)
+        .or(removal(state, node))
+}
+
+pub(crate) fn repair(group: &Group, node: &Node) -> Advice {
+    let action = Action::Repair { node: node.name.clone(), group: group.name.clone() };
+    Advice::new(format!("repair {} on {}", group.name, node.name), action)
+}
+
+pub(crate) fn clear_health(node: &Node) -> Advice {
+    Advice::run(Action::ClearHealth { node: node.name.clone() })
+}
+
+/// What to do about the health of a connected member.
+pub(super) fn health_advice(state: &State, group: &Group, node: &Node) -> AdviceList {
+    match node.health_of(&node.services[&group.name]) {
+        Health::Healthy | Health::Critical if node.health_override.is_some() => clear_health(node).into(),
+        Health::Healthy => Advice::none().into(),
+        Health::Unprovisioned if group.active_rollout.is_some() => Advice::wait("wait for its step").into(),
+        Health::Unprovisioned => Advice::new("install it with", any_release(group)).into(),
+        Health::Warning | Health::Critical => {
+            repair(group, node).or(Advice::wait("wait until its health check passes")).or(offer_out(state, node))
+        }
+        Health::Unknown => {
+            Advice::wait("wait for a report from its agent").or(repair(group, node)).or(offer_out(state, node))
+        }
+    }
+}
+
+/// A rollout to a release that the operator chooses.
+pub(crate) fn any_release(group: &Group) -> Action {
+    Action::StartRollout { group: group.name.clone(), release: None }
+}
+
+/// How a rollout starts the member's service, if that is down and no step will start it. It may read every member.
+pub(super) fn start_advice(state: &State, group: &Group, node: &Node) -> Option<Advice> {
+    if !node.is_down(&group.name) {
+        return None;
+    }
+    let advice = match state.active_rollout(&group.name) {
+        Some(active) => match active.steps.get(&node.id).map(|step| step.phase) {
+            Some(Phase::Failed) => Advice::run(Action::Retry { rollout: active.id }),
+            Some(phase) if !phase.is_settled() => return None,
+            _ => Advice::run(Action::Stop { rollout: active.id }).remark(" and start a new rollout, which starts it"),
+        },
+        None => Advice::new("start it with", rollout_that_only_starts(state, group).unwrap_or(any_release(group))),
+    };
+    Some(advice.when("if it stays down,"))
+}
+
+/// A rollout to the group's target, if that changes no member's release or configuration.
+fn rollout_that_only_starts(state: &State, group: &Group) -> Option<Action> {
+    let target = group.target.as_ref().filter(|target| group.settled && target.config() == group.config)?;
+    let is_everywhere = state.members(group).all(|(_, service)| service.release.as_ref() == Some(target));
+    let may_start = state.check_start(group, target, None).is_ok() && state.has_policy_labels(group).is_ok();
+    (is_everywhere && may_start)
+        .then(|| Action::StartRollout { group: group.name.clone(), release: Some(target.bare()) })
+}
