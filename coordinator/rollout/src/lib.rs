@@ -34,6 +34,7 @@ mod scale_test;
 pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_revision};
 pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
 pub use derived::doctor::{Finding, STATE_CHECKS, Severity, diagnose};
+pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, Subject, explain, step_waits_on, turns};
 pub use derived::message::Message;
 pub use derived::orders::{
@@ -41,7 +42,8 @@ pub use derived::orders::{
     sessions_opened,
 };
 pub use derived::plan::{
-    PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview, time_left,
+    PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview, preview_upgrade,
+    time_left,
 };
 pub use derived::status::{LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, redundancy_without};
 pub use model::access::{
@@ -75,6 +77,7 @@ pub use model::state::{
     RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts, Session, SkipCause, Source, State, Step,
     StepFailure, StepTimings, Tally, Token, Turn, Way,
 };
+pub use model::state::{PackageManager, PackageVersion, Upgrade};
 pub use model::store::{
     Archive, ArchiveFormat, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredFile,
     StoredRelease,

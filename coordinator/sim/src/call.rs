@@ -326,7 +326,7 @@ impl Caller {
         let group = self.selected;
         self.read(|channel| async move {
             let (group, target) = (group.name.to_owned(), group.release(release).to_string());
-            let request = v1::PlanRolloutRequest { group, target, options: None };
+            let request = v1::PlanRolloutRequest { group, target, ..Default::default() };
             let answer = RolloutServiceClient::new(channel).plan(request).await?.into_inner();
             Ok((answer.revision, answer))
         })

@@ -125,7 +125,8 @@ impl Rollcall {
 
     /// What `rollout plan` shows.
     pub async fn plan(&self, group: &str, release: &str) -> Result<v1::PlanRolloutResponse> {
-        let request = v1::PlanRolloutRequest { group: group.to_owned(), target: release.to_owned(), options: None };
+        let request =
+            v1::PlanRolloutRequest { group: group.to_owned(), target: release.to_owned(), ..Default::default() };
         let mut client = RolloutServiceClient::new(channel(&self.addresses[0], self.tls.as_ref())?);
         Ok(client.plan(request).await?.into_inner())
     }

@@ -108,8 +108,8 @@ impl Api {
         let request = v1::StartRolloutRequest {
             group: group.to_owned(),
             target: target.to_owned(),
-            digest: String::new(),
             options: Some(v1::WriteOptions { request_id: request_id.to_owned(), ..Default::default() }),
+            ..Default::default()
         };
         let answer: v1::StartRolloutResponse =
             self.call(async |channel| rollouts(channel).start(within(request.clone())).await).await?;

@@ -371,7 +371,7 @@ async fn send(door: &Door, f: &str, asked: &Steered) -> Result<(u64, v1::Rollout
     let mut client = RolloutServiceClient::new(door.channel.clone());
     if f == "start" {
         let (group, target) = (sample::GROUP.to_owned(), asked.target.clone());
-        let request = v1::StartRolloutRequest { group, target, digest: String::new(), options };
+        let request = v1::StartRolloutRequest { group, target, options, ..Default::default() };
         let answer = within_try(client.start(within(TRY_FOR, request))).await?;
         return Ok((answer.revision, answer.rollout.unwrap_or_default()));
     }

@@ -12,6 +12,7 @@ mod caller;
 mod cli;
 mod databases;
 mod disruptions;
+mod downgrades;
 mod error_resets;
 mod facts;
 mod identity;

@@ -107,6 +107,48 @@ adopt_with_approval() {
     test -e "$SITE/shared/checked"
 }
 
+# publish_sleeper VERSION: a package with a service that does nothing.
+publish_sleeper() {
+    local files=$SITE/sleeper
+    install -D -m 644 /dev/stdin "$files/DEBIAN/control" <<END
+Package: sleeper
+Version: $1
+Architecture: all
+Maintainer: Test <root@localhost>
+Description: sleeps
+END
+    printf '[Service]\nExecStart=/bin/sleep infinity\n' | install -D -m 644 /dev/stdin "$files/usr/lib/systemd/system/sleeper.service"
+    dpkg-deb -Znone --build "$files" "$SITE/sleeper_${1/:/_}_all.deb" >/dev/null
+    publish "$SITE/sleeper_${1/:/_}_all.deb"
+}
+
+# m2's version is higher only by its epoch.
+adopt_newer_member() {
+    local MEMBERS="m1 m2" before adopt=(adopt sleeper --package sleeper --check true --yes)
+    start_cluster
+    publish_sleeper 1:2.0-1
+    install_from_debian m1 sleeper
+    on m1 systemctl start sleeper
+    answers 0 healthy "${adopt[@]}" --nodes m1
+    hurry sleeper
+    publish_sleeper 1:2.0-2
+    answers 0 succeeded upgrade sleeper --yes
+
+    publish_sleeper 2:1.0-1
+    install_from_debian m2 sleeper
+    on m2 systemctl start sleeper
+    before=$(process_of sleeper m2)
+    answers 0 "keeps its version" "${adopt[@]}" --nodes m2
+    # A rollout for m1 would take m2 along.
+    printf '[group]\nname = "sleeper.default"\n[config]\nsetting = 1\n' | answers 0 "skips m2" group apply -f -
+    answers 0 succeeded rollout status sleeper --watch
+    expect_installed sleeper 1:2.0-2 2:1.0-1
+    expect "$before" process_of sleeper m2
+
+    answers 0 "downgrades m2*succeeded" upgrade sleeper --to 1:2.0-2 --yes
+    expect_installed sleeper 1:2.0-2 1:2.0-2
+}
+
 adopt_databases() {
     start_cluster
     adopt_etcd

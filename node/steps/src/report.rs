@@ -106,6 +106,8 @@ pub struct ServiceFacts {
     pub dependent_groups: Vec<GroupName>,
     /// Its replica sets, or why they are unreadable. `None` if it names none.
     pub sets: Option<Result<SetNames, String>>,
+    /// The manifest of its release says `rollback = false`.
+    pub is_one_way: bool,
 }
 
 impl ServiceFacts {

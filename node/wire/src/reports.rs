@@ -48,11 +48,30 @@ pub fn service_status(status: ServiceStatus) -> v1::ServiceStatus {
 }
 
 fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
-    let ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups, sets } =
-        facts;
+    let ServiceFacts {
+        version,
+        drift,
+        sole_primary_of,
+        voters,
+        pack_revision,
+        dependents,
+        dependent_groups,
+        sets,
+        is_one_way,
+    } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
-    v1::ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups, sets }
+    v1::ServiceFacts {
+        version,
+        drift,
+        sole_primary_of,
+        voters,
+        pack_revision,
+        dependents,
+        dependent_groups,
+        sets,
+        one_way: is_one_way,
+    }
 }
 
 fn set_list(sets: Result<SetNames, String>) -> v1::SetList {

@@ -85,7 +85,7 @@ async fn deploy(
     let offer = upload(app, release, true, &roll.write).await?;
     view.new_nodes = members.as_ref().map(|members| members.names.clone()).unwrap_or_default();
     (view.uploaded, view.roll.target) = (offer.is_new, Some(offer.ident.to_string()));
-    let mut plan = if group.is_some() { Some(roll.plan(name, &offer.ident, app).await?) } else { None };
+    let mut plan = if group.is_some() { Some(roll.plan(name, &offer.ident, None, app).await?) } else { None };
     if let Some(plan) =
         plan.take_if(|plan| members.is_none() && (!plan.item.changes || plan.item.active_rollout_id.is_some()))
     {
@@ -102,9 +102,11 @@ async fn deploy(
         roll.consent.show(&format!("{name}: {verb} {nodes}"), app)?;
     }
     view.roll.changed = true;
-    if !roll.consent.ask(&format!("Deploy {} to {name}?", offer.ident))? {
+    let downgrades = plan.as_ref().is_some_and(|plan| plan.item.downgrades());
+    let as_what = if downgrades { " as a downgrade" } else { "" };
+    if !roll.consent.ask(&format!("Deploy {} to {name}{as_what}?", offer.ident))? {
         view.roll.plan = plan.map(|plan| plan.item);
-        return say(&format!("dry run: {} would be deployed", offer.ident), app);
+        return say(&format!("dry run: {} would be deployed{as_what}", offer.ident), app);
     }
     if group.is_none() {
         declare_group(name, package, &toml::Table::new(), &roll.write, app).await?;
@@ -120,11 +122,11 @@ async fn deploy(
     }
     let plan = match plan {
         Some(plan) => plan,
-        None => roll.plan(name, &stored.ident, app).await?,
+        None => roll.plan(name, &stored.ident, None, app).await?,
     };
     // A catch-up may have begun to bring the new members to the same release.
     let id = match plan.item.active_rollout_id.clone() {
-        None if plan.item.changes => Some(roll.start(&plan, &stored.ident, &stored.digest, app).await?),
+        None if plan.item.changes => Some(roll.start(&plan, &stored.ident, &stored.digest, None, app).await?),
         active => active,
     };
     view.roll.plan = Some(plan.item);

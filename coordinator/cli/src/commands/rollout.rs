@@ -194,7 +194,7 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
 }
 
 async fn plan(target: &TargetArgs, read: &ReadArgs, app: &App) -> Outcome {
-    let view = fetch_plan(&target.group, target.to.resolve(Some(&target.group), app).await?, read, app).await?;
+    let view = fetch_plan(&target.group, target.to.resolve(Some(&target.group), app).await?, None, read, app).await?;
     app.output.show(&view)?;
     Ok(if view.item.changes { Exit::Changes } else { Exit::Done })
 }
@@ -203,10 +203,11 @@ async fn plan(target: &TargetArgs, read: &ReadArgs, app: &App) -> Outcome {
 pub async fn fetch_plan(
     group: &GroupName,
     target: String,
+    upgrade: Option<v1::PackageUpgrade>,
     read: &ReadArgs,
     app: &App,
 ) -> Result<At<PlanView>, Failure> {
-    let request = v1::PlanRolloutRequest { group: group.to_string(), target, options: read_options(read) };
+    let request = v1::PlanRolloutRequest { group: group.to_string(), target, options: read_options(read), upgrade };
     let response = app.client.call(request, async |channel, request| rollouts(channel).plan(request).await).await?;
     Ok(At { revision: response.revision, item: PlanView::from(response) })
 }

@@ -36,6 +36,7 @@ pub async fn start(target: &TargetArgs, digest: DigestArgs, watch: &WatchArgs, w
         target: target.to.resolve(Some(&target.group), app).await?,
         digest: digest.into_wire(),
         options: Some(write.into_wire()),
+        upgrade: None,
     };
     let response = app.client.call(request, async |channel, request| rollouts(channel).start(request).await).await?;
     show_or_watch(response, watch, app).await

@@ -46,6 +46,21 @@ impl Inspected {
     }
 }
 
+/// A version of the package that these nodes have, with its manager and any epoch that they know.
+pub fn package_version(packages: &[&v1::InstalledPackage], version: &str) -> Option<v1::PackageVersion> {
+    // Agents before 0.4 name no manager.
+    let manager = packages.iter().map(|package| &package.manager).max()?.clone();
+    let lists_it = |package: &&&v1::InstalledPackage| {
+        let mut listed = package.offered.iter().chain(&package.available).chain([&package.version]);
+        package.manager == "dnf" && listed.any(|listed| listed == version)
+    };
+    let version = match packages.iter().find(lists_it) {
+        Some(package) => format!("{}:{version}", package.epochs.get(version).unwrap_or(&0)),
+        None => version.to_owned(),
+    };
+    Some(v1::PackageVersion { manager, version })
+}
+
 /// Returns the answers in the order of the nodes' names, and prints their warnings.
 pub async fn inspect(request: v1::InspectRequest, app: &App) -> Result<Vec<Inspected>, Failure> {
     let is_refresh = request.query.as_ref().is_some_and(|query| query.refresh);

@@ -113,7 +113,7 @@ pub struct Assigned {
 
 pub async fn assign(request: v1::AssignRequest, write: WriteArgs, app: &App) -> Result<Assigned, Failure> {
     let request = v1::AssignRequest { options: Some(write.into_wire()), ..request };
-    let v1::AssignResponse { revision, group, nodes } =
+    let v1::AssignResponse { revision, group, nodes, .. } =
         app.client.call(request, async |channel, request| assignments(channel).assign(request).await).await?;
     Ok(Assigned { revision, group: group.ok_or_else(|| Failure::incomplete_answer("the group"))?.into(), nodes })
 }

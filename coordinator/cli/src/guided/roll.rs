@@ -55,8 +55,14 @@ impl Roll {
     }
 
     /// Fetches the plan, and shows it if it has steps.
-    pub async fn plan(&self, group: &GroupName, target: &ReleaseIdent, app: &App) -> Result<At<PlanView>, Failure> {
-        let plan = rollout::fetch_plan(group, target.to_string(), &ReadArgs::default(), app).await?;
+    pub async fn plan(
+        &self,
+        group: &GroupName,
+        target: &ReleaseIdent,
+        upgrade: Option<&v1::PackageUpgrade>,
+        app: &App,
+    ) -> Result<At<PlanView>, Failure> {
+        let plan = rollout::fetch_plan(group, target.to_string(), upgrade.cloned(), &ReadArgs::default(), app).await?;
         if plan.item.changes {
             self.consent.show(&plan.summary(app.output.page()), app)?;
         }
@@ -69,6 +75,7 @@ impl Roll {
         plan: &At<PlanView>,
         target: &ReleaseIdent,
         digest: &str,
+        upgrade: Option<&v1::PackageUpgrade>,
         app: &App,
     ) -> Result<String, Failure> {
         let write =
@@ -78,6 +85,7 @@ impl Roll {
             target: target.to_string(),
             digest: digest.to_owned(),
             options: Some(write.into_wire()),
+            upgrade: upgrade.cloned(),
         };
         let response =
             app.client.call(request, async |channel, request| rollouts(channel).start(request).await).await?;

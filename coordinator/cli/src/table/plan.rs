@@ -26,6 +26,8 @@ impl At<PlanView> {
                 ("target", plan.target.clone()),
                 ("unchanged", some_of(page, &plan.unchanged_nodes, " ")),
                 ("updates", waves),
+                ("downgrade", notes_text(plan, "downgrade")),
+                ("kept", notes_text(plan, "kept")),
                 ("takes", takes),
                 ("window", window),
                 ("blocked by", some_of(page, &blockers, "\n")),

@@ -31,7 +31,7 @@ pub struct PlanView {
 /// A remark on some members.
 #[derive(Debug, Serialize)]
 pub struct PlanNoteView {
-    /// `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
+    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
     pub kind: String,
     /// The first few.
     pub nodes: Vec<String>,
@@ -95,6 +95,17 @@ impl From<v1::PlanRolloutResponse> for PlanView {
 }
 
 impl PlanView {
+    /// Whether it takes a member to a lower version.
+    pub fn downgrades(&self) -> bool {
+        self.notes.iter().any(|note| note.kind == "downgrade")
+    }
+
+    /// The clause for the members that must keep their release, or nothing.
+    pub fn except_kept(&self) -> String {
+        let kept = self.notes.iter().filter(|note| note.kind == "kept");
+        kept.map(|note| format!("; {}: {}", note.nodes.join(", "), note.text)).collect()
+    }
+
     /// The clause that names the members which lack the target and are out, or nothing.
     pub fn except_out(&self) -> String {
         let Some(note) = self.notes.iter().find(|note| note.kind == "out") else { return String::new() };

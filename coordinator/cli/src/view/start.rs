@@ -19,6 +19,8 @@ pub struct StartedView {
 pub struct StartView {
     replaces: Option<ReplacedView>,
     waits_for: Vec<WaitingOnView>,
+    /// The members that it downgrades or keeps.
+    warnings: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -32,7 +34,7 @@ struct ReplacedView {
 
 impl From<Option<v1::StartedRollout>> for StartView {
     fn from(started: Option<v1::StartedRollout>) -> Self {
-        let v1::StartedRollout { replaces, waits_for, .. } = started.unwrap_or_default();
+        let v1::StartedRollout { replaces, waits_for, warnings, .. } = started.unwrap_or_default();
         Self {
             replaces: replaces.map(
                 |v1::ReplacedRollout { rollout_id, target, steps_done, steps_total, not_rebooted }| ReplacedView {
@@ -44,6 +46,7 @@ impl From<Option<v1::StartedRollout>> for StartView {
                 },
             ),
             waits_for: waits_for.into_iter().map(Some).filter_map(WaitingOnView::from_wire).collect(),
+            warnings,
         }
     }
 }
@@ -60,6 +63,8 @@ impl StartView {
             };
             format!("{subject} replaces {rollout_id}, {steps_done} of {steps_total} done (to {target}){left}")
         });
-        replaces.chain(self.waits_for.iter().map(|waiting| format!("{subject} waits for {}", waiting.text()))).collect()
+        let warnings = self.warnings.iter().map(|warning| format!("warning: {subject} {warning}"));
+        let waits = self.waits_for.iter().map(|waiting| format!("{subject} waits for {}", waiting.text()));
+        replaces.chain(warnings).chain(waits).collect()
     }
 }

@@ -113,6 +113,7 @@ impl StepView {
             "offline" => "left out: it had departed".to_owned(),
             "out" => "its node is out".to_owned(),
             "left" => "left out: no member any more".to_owned(),
+            "kept" => "keeps its release; see `rollcall explain`".to_owned(),
             "not_begun" => "had not begun".to_owned(),
             "nothing_before" => "ran nothing before".to_owned(),
             other => format!("left out: {}", other.replace('_', " ")),

@@ -40,6 +40,7 @@ impl Transition<'_> {
             self.store_assignments((!selector.is_empty()).then(|| Arc::new(assignment)), None, group);
             self.emit(Event::AssignmentChanged { group: name.clone() });
         }
+        self.note_adopted_versions(name, patch);
         Ok(Reply::Done)
     }
 

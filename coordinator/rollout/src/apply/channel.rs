@@ -7,6 +7,7 @@ use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::policy::OnDemote;
 use crate::model::state::{Channel, ChannelRelease, Deletable, RolloutKind, RolloutStatus, Source};
+use crate::rules::downgrade::Choice;
 use crate::rules::follow::{followers, release_to_follow};
 
 impl Transition<'_> {
@@ -138,7 +139,7 @@ impl Transition<'_> {
             _ => RolloutKind::Update,
         };
         let head = head.with_config(found.config);
-        match self.start_rollout(group, &head, given, kind, Source::Channel(channel)) {
+        match self.start_rollout(group, &head, given, kind, Source::Channel(channel), Choice::Implied) {
             Ok(id) => Some(id),
             Err(refusal) => {
                 self.emit_not_started(group, head, &refusal);

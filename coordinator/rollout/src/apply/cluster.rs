@@ -43,6 +43,7 @@ impl Transition<'_> {
         if legacy::migrate(self.state) {
             self.find_hosts();
         }
+        self.migrate_releases();
         Ok(Reply::Done)
     }
 

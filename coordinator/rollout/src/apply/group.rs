@@ -11,6 +11,7 @@ use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::policy::{Policy, UpdateCondition};
 use crate::model::state::{Deletable, Group, GroupPatch, RolloutKind, Source};
+use crate::rules::downgrade::Choice;
 
 /// BOUND: configurations kept for each group. A node that rolls back to an older one has it on disk.
 const MAX_CONFIGS: usize = 32;
@@ -92,7 +93,7 @@ impl Transition<'_> {
             return;
         }
         let refusal = if goes_on {
-            self.start_rollout(name, &target, None, RolloutKind::Update, Source::Operator).err()
+            self.start_rollout(name, &target, None, RolloutKind::Update, Source::Operator, Choice::Implied).err()
         } else {
             Some(Rejection::NotSettled(name.clone()))
         };
@@ -144,6 +145,7 @@ impl Transition<'_> {
             voters: Map::default(),
             contents: None,
             digests: Map::default(),
+            releases: Default::default(),
             target_limit: Patterns::default(),
             has_limited_author: false,
             astray: Map::default(),

@@ -38,6 +38,7 @@ impl Transition<'_> {
             found.members.remove(&id);
             found.left_out.remove(&id);
             found.updated_while_out.remove(&id);
+            found.releases.chosen.remove(&id);
         }
         self.touch_member(group, id);
         self.emit(Event::MemberLeft { node: id, name, group: group.clone() });
@@ -62,6 +63,7 @@ impl Transition<'_> {
             (Some(_), health) => health,
         };
         let is_hello = facts.is_none();
+        let is_one_way = facts.is_some_and(|facts| facts.is_one_way);
         let mut facts = match facts {
             Some(facts) if health == Health::Healthy => facts.clone(),
             Some(facts) => facts.or_last_known(&service.facts),
@@ -80,8 +82,9 @@ impl Transition<'_> {
         if from != status.release {
             service.fetched.no_way_back.clear();
             let (name, group, to) = (name.clone(), group.clone(), status.release.clone());
-            self.emit(Event::ReleaseChanged { node: id, name, group, from, to });
+            self.emit(Event::ReleaseChanged { node: id, name, group, from: from.clone(), to });
         }
+        self.note_reported_release(id, group, from.as_ref(), is_one_way);
         self.store_facts(id, group, facts);
         self.store_health(id, group, health, status.health_detail.as_str().into());
         if was_primary != status.primary {

@@ -43,6 +43,7 @@ mod quarantine;
 mod receivers;
 mod reconcile;
 mod recovery;
+mod releases;
 mod replace;
 mod request;
 mod restart;
@@ -72,6 +73,7 @@ use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Command, LogEntry, Stamp};
 use crate::model::notify::NotifyCommand;
 use crate::model::state::State;
+use crate::rules::downgrade::Choice;
 use crate::{legacy, released};
 
 /// The result of applying an entry.
@@ -252,8 +254,9 @@ impl Transition<'_> {
             Command::CreateFreeze { groups, from, until } => self.create_freeze(groups, *from, *until),
             Command::LiftFreeze { freeze } => self.lift_freeze(*freeze),
             Command::StartRollout { group, target, digest, kind } => {
-                self.start_rollout_by_request(group, target, *digest, *kind)
+                self.start_rollout_by_request(group, target, *digest, *kind, Choice::Named)
             }
+            Command::StartUpgrade(upgrade) => self.start_upgrade(upgrade),
             Command::StartRestart { group, reboots } => self.start_restart(group, *reboots),
             Command::GrantLock { node } => self.grant_lock(*node),
             Command::UndoRollout { group, to } => self.undo_rollout(group, *to),

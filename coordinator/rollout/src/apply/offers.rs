@@ -5,6 +5,7 @@ use rollcall_ident::{GroupName, ReleaseIdent, Revision};
 use super::Transition;
 use crate::model::log::{Command, Proposal, RolloutVerb};
 use crate::model::state::{RolloutStatus, State};
+use crate::rules::downgrade;
 
 impl State {
     /// Whether this state would accept the command from its author. [`Self::authorize`] checks the author's rights.
@@ -34,9 +35,15 @@ impl State {
     /// The release to which `rollout undo` returns, if the group's last rollout has changed its release and has ended.
     #[must_use]
     pub fn undo_target(&self, name: &GroupName) -> Option<&ReleaseIdent> {
-        let last = self.latest_rollout(name).filter(|last| !last.kind.is_restart() && !last.is_one_way)?;
-        let target = self.earlier_target(self.groups.get(name)?)?;
-        let is_undoable = matches!(last.status, RolloutStatus::Succeeded | RolloutStatus::Stopped);
+        let last = self.latest_rollout(name).filter(|last| !last.kind.is_restart())?;
+        let group = self.groups.get(name)?;
+        let target = self.earlier_target(group)?;
+        let has_way_back = if downgrade::is_enforced(self) {
+            downgrade::check_way_back(self, group, target).is_ok()
+        } else {
+            !last.is_one_way
+        };
+        let is_undoable = has_way_back && matches!(last.status, RolloutStatus::Succeeded | RolloutStatus::Stopped);
         (is_undoable && self.quarantined(name, target).is_none()).then_some(target)
     }
 }

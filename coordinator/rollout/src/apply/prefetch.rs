@@ -31,7 +31,7 @@ impl Transition<'_> {
             (service.prefetch, service.fetched) = (prefetch, facts.clone());
             self.touch_member(&group, id);
             if !report.rollback {
-                self.note_one_way(&group, &release);
+                self.note_one_way(id, &group, &release);
             }
             let name = self.state.name_of(id);
             self.emit(match report.outcome.clone() {
@@ -60,11 +60,18 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// Records that the active rollout's release forbids a rollback.
-    fn note_one_way(&mut self, group: &GroupName, release: &ReleaseIdent) {
-        let Some(id) = self.state.groups.get(group).and_then(|group| group.active_rollout) else { return };
-        if let Some(rollout) = self.state.rollouts.get_mut(&id).filter(|rollout| rollout.target == *release) {
-            rollout.is_one_way = true;
+    /// Records that the active rollout's release forbids a rollback. That does not bind a change of configuration.
+    fn note_one_way(&mut self, node: NodeId, group: &GroupName, release: &ReleaseIdent) {
+        let Some(rollout) = self.state.active_rollout(group).filter(|rollout| rollout.target == *release) else {
+            return;
+        };
+        let is_same_release = |other: &ReleaseIdent| other.bare() == release.bare();
+        let changes_only_config = self.state.has(Feature::DowngradeGuard)
+            && rollout.previous.as_ref().is_some_and(|previous| previous != release && is_same_release(previous))
+            && rollout.steps.get(&node).and_then(|step| step.origin.as_ref()).is_none_or(is_same_release);
+        self.rollout_mut(rollout.id).is_one_way |= !changes_only_config;
+        if self.state.active_update(group).is_some() {
+            self.note_release(group, release, |known| known.is_one_way = true);
         }
     }
 

@@ -9,6 +9,7 @@ use crate::model::answer::{Cause, Waiting, WaitingOn};
 use crate::model::history::Event;
 use crate::model::policy::OfflinePolicy;
 use crate::model::state::{DeadlineKey, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way};
+use crate::rules::downgrade;
 use crate::rules::waiting::waiting_on;
 
 impl Transition<'_> {
@@ -21,6 +22,7 @@ impl Transition<'_> {
             let Some(id) = self.state.groups.get(&group).and_then(|group| group.active_rollout) else { continue };
             for node in members {
                 self.reconcile_step(id, &group, node);
+                self.skip_if_kept(id, node);
             }
             self.apply_offline_policy(id, &group);
             self.skip_members_that_are_out(id);
@@ -72,6 +74,13 @@ impl Transition<'_> {
         match step {
             None if !is_there => self.queue_step(id, node, name),
             Some(step) if step.phase == Phase::Succeeded && !is_there => self.queue_step(id, node, name),
+            Some(step)
+                if step.skipped == Some(SkipCause::Kept)
+                    && !is_there
+                    && !downgrade::is_kept(self.state, &self.state.groups[name], node, service) =>
+            {
+                self.queue_step(id, node, name);
+            }
             Some(step) if step.phase == Phase::Succeeded && member.is_broken(name, on_warning) => {
                 self.handle_unhealthy_member(id, node);
             }
@@ -161,9 +170,13 @@ impl Transition<'_> {
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else { return };
         let failed = rollout.tally.of(Phase::Failed);
         if rollout.is_complete() {
+            let kept = self.kept_members(rollout);
             let (status, why) = match &rollout.going_back {
-                Some(back) => (RolloutStatus::RolledBack, Cause::AllRolledBack.because(back.why.causes())),
-                None => (RolloutStatus::Succeeded, succeeded(rollout).into()),
+                Some(back) => {
+                    let causes = [back.why.causes(), kept.as_slice()].concat();
+                    (RolloutStatus::RolledBack, Cause::AllRolledBack.because(&causes))
+                }
+                None => (RolloutStatus::Succeeded, succeeded(rollout).because(kept.as_slice())),
             };
             self.end_rollout(id, status, why);
         } else if failed > 0 && rollout.queue.is_empty() && rollout.in_flight.is_empty() {
@@ -255,7 +268,7 @@ impl Transition<'_> {
         let way = step.way;
         let (group, name) = self.names_of(id, node);
         self.emit(Event::StepSkipped { rollout: id, group: group.clone(), node, name, cause });
-        if cause != SkipCause::NotBegun {
+        if !matches!(cause, SkipCause::NotBegun | SkipCause::Kept) {
             self.waive_soak(node, &group);
         }
         if cause == SkipCause::Operator && way == Way::Forward && !self.is_restart(id) {

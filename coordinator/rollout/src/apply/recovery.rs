@@ -6,8 +6,8 @@
 //! # Invariants
 //! - INVARIANT I-04: no number that the lost majority may have issued is issued again. Fences, ids, session epochs and
 //!   watch cursors are all revisions, and the new cluster starts far above the last known one.
-//! - All groups are frozen until an operator lifts the freeze. Lost entries may have updated members, which would
-//!   otherwise count as drifted and be moved back.
+//! - All groups are frozen until an operator lifts the freeze. Lost entries may have updated members. A member that
+//!   differs from the recovered state keeps what it runs, also after that (I-50).
 
 use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, UserName, WallTime};
 
@@ -66,6 +66,12 @@ pub fn recovered_revision(last: Revision) -> Revision {
 }
 
 impl State {
+    /// The first revision after the latest recovery whose freeze nobody has lifted yet.
+    pub(super) fn standing_recovery(&self) -> Option<Revision> {
+        let mut freezes = self.freezes.keys().rev().map(|freeze| Revision(freeze.0));
+        freezes.find(|created| created.0.is_multiple_of(RECOVERY_STEP))
+    }
+
     /// Turns this into the state of a new cluster. `last` is the last entry of the old cluster that it includes.
     pub fn recover(
         &mut self,
@@ -123,6 +129,7 @@ impl State {
         for (name, _) in &receivers {
             transition.remove_receiver(name).expect("the name is from the state");
         }
+        transition.note_restored_members();
         transition.reconcile();
         transition.announce(&watched);
         let record = transition.into_record();

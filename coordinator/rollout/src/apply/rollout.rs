@@ -8,9 +8,10 @@ use crate::model::answer::{Cause, NameList, Reason, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::state::{
-    AlarmKey, Batch, Copies, DeadlineKey, EndedBy, Group, Phase, Rollout, RolloutKind, RolloutStatus, Service,
-    SkipCause, Source, Step, StepIndex, Tally, Turn, member_count,
+    AlarmKey, Batch, Copies, DeadlineKey, EndedBy, Group, Node, Phase, Rollout, RolloutKind, RolloutStatus, Service,
+    SkipCause, Source, Step, StepIndex, Tally, Turn, Upgrade, member_count,
 };
+use crate::rules::downgrade::{self, Choice};
 use crate::rules::follow::channel_head;
 
 impl Transition<'_> {
@@ -20,12 +21,12 @@ impl Transition<'_> {
         target: &ReleaseIdent,
         digest: Option<Digest>,
         kind: RolloutKind,
+        choice: Choice,
     ) -> Result<Reply, Rejection> {
         if kind.is_restart() {
             return self.start_restart(group, kind == RolloutKind::Reboot);
         }
         let source = if kind == RolloutKind::CatchUp { Source::CatchUp } else { Source::Operator };
-        let current = self.state.groups.get(group).and_then(|group| group.target.as_ref());
         // A release without a configuration gets the group's current one. A catch-up uses its target unchanged.
         let config = self.state.groups.get(group).and_then(|group| group.config);
         let target = &match (target.config(), kind) {
@@ -33,19 +34,34 @@ impl Transition<'_> {
             _ => target.clone(),
         };
         let kind = match kind {
-            RolloutKind::Update
-                if current.is_some_and(|current| self.state.compare_releases(target, current).is_lt()) =>
-            {
-                RolloutKind::Rollback
-            }
+            RolloutKind::Update if self.is_below_target(group, target) => RolloutKind::Rollback,
             kind => kind,
         };
         let is_asked_for = source == Source::Operator;
-        let id = self.start_rollout(group, target, digest, kind, source)?;
+        let choice = if is_asked_for { choice } else { Choice::Implied };
+        let id = self.start_rollout(group, target, digest, kind, source, choice)?;
         if is_asked_for {
             self.decline_channel_head(group, target);
         }
         Ok(Reply::RolloutStarted(id))
+    }
+
+    pub(super) fn start_upgrade(&mut self, upgrade: &Upgrade) -> Result<Reply, Rejection> {
+        self.expect_feature(Feature::DowngradeGuard)?;
+        let Upgrade { group, target, digest, version, is_named } = upgrade;
+        if let Some(version) = version {
+            self.note_package_version(group, target, version);
+        }
+        let choice = if *is_named { Choice::Named } else { Choice::Implied };
+        self.start_rollout_by_request(group, target, *digest, RolloutKind::Update, choice)
+    }
+
+    fn is_below_target(&self, name: &GroupName, release: &ReleaseIdent) -> bool {
+        let Some((group, Some(target))) = self.state.groups.get(name).map(|group| (group, &group.target)) else {
+            return false;
+        };
+        let by_package = downgrade::package_order(group, release, target).filter(|order| order.is_ne());
+        by_package.unwrap_or_else(|| self.state.compare_releases(release, target)).is_lt()
     }
 
     /// Declines the channel's head when an operator starts another release, so that the head does not start
@@ -66,6 +82,7 @@ impl Transition<'_> {
         digest: Option<Digest>,
         kind: RolloutKind,
         source: Source,
+        choice: Choice,
     ) -> Result<RolloutId, Rejection> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         let digest = self.state.check_start(group, target, digest)?;
@@ -73,10 +90,16 @@ impl Transition<'_> {
         if kind != RolloutKind::CatchUp {
             self.state.has_policy_labels(group)?;
         }
+        if kind == RolloutKind::Rollback && choice == Choice::Implied {
+            downgrade::check_way_back(self.state, group, target)?;
+        }
         self.expect_group_unchanged(group)?;
         let (mut previous, mut was_settled) = (group.target.clone(), group.settled);
         if let Some(active) = self.state.active_update(name) {
-            if active.target == *target {
+            // Naming the target again is how an operator moves the members that the active rollout keeps.
+            let is_kept = |(node, service): (&Node, _)| downgrade::is_kept(self.state, group, node.id, service);
+            let adds_members = || choice == Choice::Named && self.state.members(group).any(is_kept);
+            if active.target == *target && (active.going_back.is_some() || !adds_members()) {
                 return Err(Rejection::AlreadyGoingThere {
                     group: name.clone(),
                     target: target.clone(),
@@ -96,6 +119,9 @@ impl Transition<'_> {
                 .then(|| Cause::NotRebooted { nodes: NameList::of(&names, names.len()) });
             let why = Cause::Superseded { target: target.clone() }.because(left.as_slice());
             self.end_rollout(active.id, RolloutStatus::Superseded, why);
+        }
+        if kind != RolloutKind::CatchUp {
+            self.note_choice(name, target, choice);
         }
         let (steps, unchanged) = self.steps_towards(name, target, kind);
         let is_installed = |service: &Service| service.release.as_ref().is_some_and(|it| it.bare() == target.bare());
@@ -126,7 +152,7 @@ impl Transition<'_> {
         Ok(id)
     }
 
-    /// Gives the group the limit of a rollout that may begin, for later catch-ups.
+    /// Gives the group the limit of a rollout that may begin, for later catch-ups, and records its target.
     pub(super) fn accept_target(&mut self, id: RolloutId) {
         let rollout = &self.state.rollouts[&id];
         if rollout.status == RolloutStatus::AwaitingApproval || rollout.kind.is_restart() {
@@ -135,6 +161,7 @@ impl Transition<'_> {
         if let Some(group) = self.state.groups.get_mut(&rollout.group) {
             group.target_limit.clone_from(&rollout.limit);
         }
+        self.note_release(&rollout.group.clone(), &rollout.target.clone(), |known| known.was_target = true);
     }
 
     /// Skips the members that an operator has left out. A catch-up for another member must not move them.
@@ -278,7 +305,7 @@ impl Transition<'_> {
             return Err(Rejection::AlreadySo(Cause::GroupAt { group: name.clone(), target }.into()));
         }
         let undone = group.target.clone();
-        let id = self.start_rollout(name, &target, None, RolloutKind::Rollback, Source::Operator)?;
+        let id = self.start_rollout(name, &target, None, RolloutKind::Rollback, Source::Operator, Choice::Implied)?;
         // The undone release must not start again automatically, although it is still in the channel.
         if let Some(group) = self.state.groups.get_mut(name) {
             group.declined = undone;
@@ -322,6 +349,9 @@ impl Transition<'_> {
         }
         let kept = group.policy.revision_history_limit as usize;
         self.emit(Event::RolloutEnded { rollout: id, group: name.clone(), status });
+        if !is_restart && !matches!(status, RolloutStatus::Succeeded | RolloutStatus::Superseded) {
+            self.withdraw_choice(&name);
+        }
         if matches!(status, RolloutStatus::RolledBack | RolloutStatus::Denied) {
             self.restore_left_out(id, &name);
             self.touch_all_members(&name);

@@ -6,8 +6,10 @@
 
 pub(crate) mod advice;
 pub(crate) mod doctor;
+pub(crate) mod downgrades;
 pub(crate) mod explain;
 pub(crate) mod message;
 pub(crate) mod orders;
 pub(crate) mod plan;
+pub(crate) mod remarks;
 pub(crate) mod status;

@@ -156,7 +156,7 @@ released! {
     }
     lacks [
         open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment, discounted,
-        guarded, unprovisioned, layout, worse_than_warning, worse_than_critical, updated_while_out
+        guarded, unprovisioned, layout, worse_than_warning, worse_than_critical, updated_while_out, releases
     ]
 }
 
@@ -222,7 +222,10 @@ released! {
         priority: Option<u64>,
         prefetch: Option<Prefetch>,
     }
-    lacks [fetched, facts, overruled, sets, has_doubtful_sets, formerly_labelled_sets, former_domain]
+    lacks [
+        fetched, facts, overruled, sets, has_doubtful_sets, formerly_labelled_sets, former_domain, one_way_release,
+        restored
+    ]
 }
 
 released! {

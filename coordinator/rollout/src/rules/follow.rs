@@ -8,6 +8,7 @@ use crate::model::access::Patterns;
 use crate::model::answer::Rejection;
 use crate::model::policy::UpdateCondition;
 use crate::model::state::{Group, State};
+use crate::rules::downgrade::check_way_back;
 
 /// What a promotion did to one group that follows the channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -96,7 +97,11 @@ fn stay_reason(state: &State, group: &Group, promoted: &[ReleaseIdent]) -> StayR
         return StayReason::Refused(quarantined);
     }
     match release_to_follow(state, group, promoted) {
-        Ok(head) => refusal(&head).map_or(StayReason::ChangedSince, StayReason::Refused),
+        Ok(head) => {
+            let is_back = group.target.as_ref().is_some_and(|target| state.compare_releases(&head, target).is_lt());
+            let no_way_back = || check_way_back(state, group, &head).err().filter(|_| is_back);
+            refusal(&head).or_else(no_way_back).map_or(StayReason::ChangedSince, StayReason::Refused)
+        }
         Err(reason) => reason,
     }
 }

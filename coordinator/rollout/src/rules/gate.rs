@@ -16,7 +16,7 @@ use crate::rules::lanes::obstacle;
 use crate::rules::node_gates::{has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
 use crate::rules::primary_last::primaries_go_last;
 use crate::rules::turn_queue::{Prospect, Waiter};
-use crate::rules::{fetched, quorum};
+use crate::rules::{downgrade, fetched, quorum};
 
 /// Where a disruption asks for admission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,6 +105,7 @@ impl Candidate<'_> {
 fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), WaitingOn> {
     rollout_moves(candidate.state, candidate.rollout)?;
     is_open(candidate.group.closed.clone())?;
+    downgrade::allows(candidate)?;
     if matches!(point, Point::Grant | Point::AfterRunningTurns) {
         is_its_turn(candidate)?;
         is_reachable(candidate)?;

@@ -6,6 +6,7 @@ use crate::legacy;
 use crate::model::disruption::Stage;
 use crate::model::state::{Group, Health, Node, State};
 use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::downgrade;
 
 impl State {
     /// Whether an open disruption counts the node's service of `group` as down.
@@ -123,7 +124,8 @@ impl MemberSets {
                 && group.target.is_some()
                 && service.release != group.target
                 && !is_discounted
-                && !group.left_out.contains_key(&id),
+                && !group.left_out.contains_key(&id)
+                && !downgrade::is_kept(state, group, id, service),
         }
     }
 

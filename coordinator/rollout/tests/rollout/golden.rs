@@ -20,8 +20,13 @@ use crate::support::{self, World, release};
 
 #[test]
 fn scripts_match_their_golden_output() {
-    for (file, before) in scripts() {
-        let (after, _) = replay(&before);
+    assert_golden(scripts(), |script| replay(script).0);
+}
+
+/// Compares each script with what `replay` makes of it.
+pub fn assert_golden(scripts: Vec<(PathBuf, String)>, replay: impl Fn(&str) -> String) {
+    for (file, before) in scripts {
+        let after = replay(&before);
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
             std::fs::write(&file, after).unwrap();
         } else {
@@ -36,7 +41,12 @@ fn scripts_match_their_golden_output() {
 
 /// The scripts, each with its file.
 pub fn scripts() -> Vec<(PathBuf, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
+    scripts_in("tests/scripts")
+}
+
+/// The scripts in a folder of the crate.
+pub fn scripts_in(folder: &str) -> Vec<(PathBuf, String)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let mut files: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
     assert!(!files.is_empty());
@@ -46,6 +56,11 @@ pub fn scripts() -> Vec<(PathBuf, String)> {
 /// Runs a script and returns its output and the final world.
 pub fn replay(script: &str) -> (String, World) {
     let mut world = World::new();
+    (replay_with(script, |line| run(&mut world, line)), world)
+}
+
+/// Runs each command of a script with `run`, and returns the script with their output.
+pub fn replay_with(script: &str, mut run: impl FnMut(&str) -> String) -> String {
     let mut out = String::new();
     let blocks: Vec<&str> = script.split("\n\n").collect();
     for (i, block) in blocks.iter().enumerate() {
@@ -60,14 +75,14 @@ pub fn replay(script: &str) -> (String, World) {
         }
         writeln!(out, "----").unwrap();
         let (options, commands): (Vec<&str>, Vec<&str>) = lines.iter().partition(|line| **line == "every-event");
-        let printed: String = commands.iter().map(|line| run(&mut world, line)).collect();
+        let printed: String = commands.iter().map(|line| run(line)).collect();
         out.push_str(&if options.is_empty() { shorten(&printed) } else { printed });
     }
-    (out, world)
+    out
 }
 
 /// Runs one command and returns its output. A command may have the prefixes `in GROUP:` and `as ACTOR:`.
-fn run(world: &mut World, line: &str) -> String {
+pub fn run(world: &mut World, line: &str) -> String {
     if let Some((head, rest)) = line.split_once(": ") {
         if let Some(name) = head.strip_prefix("in ") {
             return world.within(&name.parse().unwrap(), |world| run(world, rest));

@@ -10,6 +10,7 @@ mod support;
 mod access;
 mod advice;
 mod doctor;
+mod downgrades;
 mod expected_revision;
 mod format;
 mod format_levels;

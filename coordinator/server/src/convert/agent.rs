@@ -101,7 +101,10 @@ pub fn node_report(
             let facts = status.facts.take().filter(|_| Feature::Facts.is_in(feature_level));
             let checked = CheckedStatus { status: service_status(status)?, confirmed, hook_says };
             match facts {
-                Some(facts) => Report::Described(checked, Box::new(service_facts(facts)?)),
+                Some(mut facts) => {
+                    facts.one_way &= Feature::DowngradeGuard.is_in(feature_level);
+                    Report::Described(checked, Box::new(service_facts(facts)?))
+                }
                 None => Report::Checked(checked),
             }
         }

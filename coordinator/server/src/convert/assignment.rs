@@ -7,6 +7,7 @@ use rollcall_proto::v1;
 use rollcall_rollout::{Adoption, AssignedService, Assignment, AssignmentPatch, Selector};
 
 use super::agent::{at_most, short};
+use super::upgrade::package_versions;
 use super::{FieldError, required};
 
 /// BOUND: the patterns or labels of one group. A peer matches them for each change of a node.
@@ -19,7 +20,7 @@ const MAX_ADOPTED: usize = 5_000;
 ///
 /// # Errors
 /// Names the first invalid field.
-pub fn assignment_patch(request: &v1::AssignRequest) -> Result<AssignmentPatch, FieldError> {
+pub fn assignment_patch(request: &v1::AssignRequest, feature_level: u32) -> Result<AssignmentPatch, FieldError> {
     at_most("adopted", request.adopted.len(), MAX_ADOPTED)?;
     let adopted = request.adopted.iter().map(|adoption| {
         let release = required::<ReleaseIdent>("adopted.release", &adoption.release)?.bare();
@@ -35,6 +36,7 @@ pub fn assignment_patch(request: &v1::AssignRequest) -> Result<AssignmentPatch, 
         is_systemd: is_systemd.transpose()?,
         unit: request.unit.as_deref().map(unit).transpose()?,
         adopted: adopted.collect::<Result<_, FieldError>>()?,
+        versions: package_versions(&request.versions, feature_level)?,
     })
 }
 

@@ -18,8 +18,17 @@ const MAX_SETS_SHOWN: usize = 8;
 
 /// Parses the facts in a status.
 pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, FieldError> {
-    let v1::ServiceFacts { version, drift, sole_primary_of, voters, pack_revision, dependents, dependent_groups, sets } =
-        facts;
+    let v1::ServiceFacts {
+        version,
+        drift,
+        sole_primary_of,
+        voters,
+        pack_revision,
+        dependents,
+        dependent_groups,
+        sets,
+        one_way,
+    } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
     Ok(ServiceFacts {
@@ -34,6 +43,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
             .map(|it| required("dependent_groups", it))
             .collect::<Result<_, _>>()?,
         sets: sets.map_or(SetReport::Missing, set_report),
+        is_one_way: one_way,
     })
 }
 
@@ -67,6 +77,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         dependents: facts.dependents.clone(),
         dependent_groups: facts.dependent_groups.iter().map(ToString::to_string).collect(),
         sets,
+        one_way: facts.is_one_way,
     })
 }
 

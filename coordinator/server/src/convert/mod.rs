@@ -30,6 +30,7 @@ mod started;
 mod status;
 pub mod store;
 mod token;
+mod upgrade;
 mod window;
 
 pub use advice::advice_list;
@@ -56,4 +57,5 @@ pub use status::{
     retry_later, unknown_outcome,
 };
 pub use token::token;
+pub use upgrade::upgrade;
 pub use window::{freeze, group_windows, window};

@@ -1,7 +1,7 @@
 //! Tells the caller who started a rollout what it replaces and what it waits for.
 
 use rollcall_proto::v1;
-use rollcall_rollout::{Closed, Phase, Rollout, RolloutStatus, State, WaitingOn};
+use rollcall_rollout::{Closed, Phase, Rollout, RolloutStatus, State, WaitingOn, downgrade_warnings};
 
 use super::rollout::reason;
 
@@ -12,6 +12,7 @@ pub fn started_rollout(state: &State, rollout: &Rollout) -> v1::StartedRollout {
         target: rollout.target.to_string(),
         replaces: replaced_by(state, rollout),
         waits_for: blockers(state, rollout).iter().map(|on| reason(on, None)).collect(),
+        warnings: downgrade_warnings(state, rollout),
     }
 }
 

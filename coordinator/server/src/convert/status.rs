@@ -109,6 +109,7 @@ pub fn refused(rejection: &Rejection) -> Status {
         | Rejection::LabelMissing { .. }
         | Rejection::NothingToUndo { .. }
         | Rejection::RollbackForbidden { .. }
+        | Rejection::WayBackForbidden { .. }
         | Rejection::ApprovalBySamePerson { .. }
         | Rejection::NotManual { .. }
         | Rejection::NoToken(_)

@@ -3,7 +3,7 @@
 use rollcall_ident::{Feature, GroupName, Revision};
 use rollcall_proto::v1;
 use rollcall_proto::v1::assignment_service_server::AssignmentService;
-use rollcall_rollout::{Command, Rejection, State};
+use rollcall_rollout::{Command, Rejection, State, catch_up_from};
 use tonic::{Request, Response, Status};
 
 use super::api::{Api, Caller};
@@ -26,7 +26,8 @@ impl AssignmentService for Assignments {
         let request = request.into_inner();
         self.api.expect_feature(Feature::Assignments, "members")?;
         let group: GroupName = convert::required("group", &request.group)?;
-        let command = Command::Assign { group: group.clone(), patch: Box::new(convert::assignment_patch(&request)?) };
+        let patch = Box::new(convert::assignment_patch(&request, self.api.feature_level()?)?);
+        let command = Command::Assign { group: group.clone(), patch };
         if request.dry_run {
             let view = self.api.read(&caller, None).await?;
             return answer(&Api::dry_run(&caller, &view, request.options, command).await?, view.revision, &group);
@@ -61,9 +62,13 @@ impl AssignmentService for Assignments {
 fn answer(state: &State, revision: Revision, name: &GroupName) -> Result<Response<v1::AssignResponse>, Status> {
     let group = state.groups().get(name).ok_or_else(|| convert::refused(&Rejection::UnknownGroup(name.clone())))?;
     let nodes = state.nodes().values().filter(|node| state.assigns(group, node));
+    let catch_ups = group
+        .adopted_releases()
+        .filter_map(|release| Some((release.to_string(), catch_up_from(state, group, release)?.to_string())));
     Ok(Response::new(v1::AssignResponse {
         revision: revision.0,
         group: Some(convert::group(state, group)),
         nodes: nodes.map(|node| node.name.to_string()).collect(),
+        catch_ups: catch_ups.collect(),
     }))
 }

@@ -30,12 +30,16 @@ impl RolloutService for Rollouts {
         request: Request<v1::PlanRolloutRequest>,
     ) -> Result<Response<v1::PlanRolloutResponse>, Status> {
         let caller = Caller::of(&request);
-        let v1::PlanRolloutRequest { group, target, options } = request.into_inner();
+        let v1::PlanRolloutRequest { group, target, options, upgrade } = request.into_inner();
         let (group, target) = (convert::required("group", &group)?, convert::required("target", &target)?);
         let view = self.0.read(&caller, options).await?;
+        let upgrade = convert::upgrade(upgrade, &group, &target, None, view.state.feature_level())?;
         // The preview simulates the whole rollout, so it runs on a blocking thread.
         let planning = run_blocking(move || {
-            let preview = rollcall_rollout::preview(&view.state, &group, &target)?;
+            let preview = match upgrade {
+                Some(upgrade) => rollcall_rollout::preview_upgrade(&view.state, &upgrade)?,
+                None => rollcall_rollout::preview(&view.state, &group, &target)?,
+            };
             Ok(convert::preview(view.revision, &group, &target, preview))
         });
         let plan = planning.await.map_err(|error| Status::internal(format!("planning failed: {error}")))?;
@@ -44,12 +48,13 @@ impl RolloutService for Rollouts {
 
     async fn start(&self, request: Request<v1::StartRolloutRequest>) -> Started {
         let caller = Caller::of(&request);
-        let v1::StartRolloutRequest { group, target, digest, options } = request.into_inner();
-        let command = Command::StartRollout {
-            group: convert::required("group", &group)?,
-            target: convert::required("target", &target)?,
-            digest: convert::optional("digest", &digest)?,
-            kind: RolloutKind::Update,
+        let v1::StartRolloutRequest { group, target, digest, options, upgrade } = request.into_inner();
+        let group = convert::required("group", &group)?;
+        let target = convert::required("target", &target)?;
+        let digest = convert::optional("digest", &digest)?;
+        let command = match convert::upgrade(upgrade, &group, &target, digest, self.0.feature_level()?)? {
+            Some(upgrade) => Command::StartUpgrade(Box::new(upgrade)),
+            None => Command::StartRollout { group, target, digest, kind: RolloutKind::Update },
         };
         self.start_with(&caller, options, command).await
     }

@@ -103,7 +103,7 @@ async fn explain_and_plan_answer_on_any_peer() {
     declare(&cluster.peers[0], GROUP).await;
     let _session = Session::open(&cluster.peers[1].address, Identity::new(1, GROUP).hello()).await.unwrap();
     for peer in &cluster.peers {
-        let plan = v1::PlanRolloutRequest { group: GROUP.to_owned(), target: R2.to_owned(), options: None };
+        let plan = v1::PlanRolloutRequest { group: GROUP.to_owned(), target: R2.to_owned(), ..Default::default() };
         let plan = peer.rollouts().await.plan(plan).await.unwrap().into_inner();
         assert_eq!(plan.rounds.len(), 1, "{plan:?}");
         assert_eq!(plan.rounds[0].steps[0].node_name, "web-1");

@@ -131,7 +131,7 @@ async fn canary_is_promoted_and_the_rollout_is_undone() {
     // Undo needs an earlier target.
     let first = start_rollout(teller, GROUP, R1).await;
     becomes(reader, &first, RolloutStatus::Succeeded).await;
-    let plan = v1::PlanRolloutRequest { group: GROUP.to_owned(), target: R2.to_owned(), options: None };
+    let plan = v1::PlanRolloutRequest { group: GROUP.to_owned(), target: R2.to_owned(), ..Default::default() };
     let plan = reader.rollouts().await.plan(plan).await.unwrap().into_inner();
     let rounds: Vec<_> = plan.rounds.iter().map(|round| (round.batch, round.awaits_promotion)).collect();
     assert_eq!(rounds, [(0, false), (1, true)]);

@@ -155,6 +155,12 @@ mod deep {
 
     #[test]
     #[ignore = "needs root and machines with systemd"]
+    fn adoption_keeps_a_version_that_is_newer_than_the_groups() {
+        SystemdMachines::start().run(". adoption.sh; adopt_newer_member");
+    }
+
+    #[test]
+    #[ignore = "needs root and machines with systemd"]
     fn adoption_finds_debians_etcd_postgresql_and_patroni() {
         let packages = ["etcd-server", "etcd-client", "postgresql-15-cron", "patroni", "python3-etcd", "iproute2"];
         machines_offering(&packages).run(". adoption.sh; adopt_databases");

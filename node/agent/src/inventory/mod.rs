@@ -89,6 +89,7 @@ async fn run(query: &InventoryQuery, turn: &Mutex<()>) -> Result<String, String>
 
 fn parse(output: &str, inventory: &mut Inventory) {
     let mut available_count = 0;
+    let manager = output.lines().find_map(|line| line.strip_prefix("manager\t")).unwrap_or_default();
     for line in output.lines() {
         // Repositories can hold any number of old versions.
         available_count += usize::from(line.starts_with("available\t"));
@@ -100,11 +101,18 @@ fn parse(output: &str, inventory: &mut Inventory) {
             ["package", name, version] => inventory.packages.push(InstalledPackage {
                 name: name.to_owned(),
                 version: version.to_owned(),
+                manager: manager.to_owned(),
                 ..InstalledPackage::default()
             }),
             [kind @ ("offered" | "available"), name, version] => {
                 let Some(package) = inventory.packages.iter_mut().find(|it| it.name == name) else { continue };
                 if kind == "offered" { &mut package.offered } else { &mut package.available }.push(version.to_owned());
+            }
+            ["epoch", name, version, epoch] => {
+                let package = inventory.packages.iter_mut().find(|it| it.name == name && it.epochs.len() < MAX_LINES);
+                if let (Some(package), Ok(epoch)) = (package, epoch.parse()) {
+                    package.epochs.entry(version.to_owned()).or_insert(epoch);
+                }
             }
             ["unit", name, state] => {
                 inventory.units.push(FoundUnit { name: name.to_owned(), state: state.to_owned(), group: String::new() })
@@ -124,7 +132,7 @@ mod tests {
     #[test]
     fn versions_belong_to_their_package_and_unknown_lines_are_ignored() {
         let output = "manager\tapt\npackage\ta\t1\npackage\tb\t5\noffered\ta\t3\noffered\ta\t2\navailable\tb\t4\n\
-                      offered\tc\t9\nunit\ta.service\tactive\nwarning\tone mirror is down\nnoise\n";
+                      offered\tc\t9\nepoch\tb\t5\t2\nunit\ta.service\tactive\nwarning\tone mirror is down\nnoise\n";
         let mut inventory = Inventory::default();
         parse(output, &mut inventory);
         let packages = inventory
@@ -136,6 +144,7 @@ mod tests {
             inventory.units,
             [FoundUnit { name: "a.service".into(), state: "active".into(), group: String::new() }]
         );
+        assert_eq!((inventory.packages[1].manager.as_str(), inventory.packages[1].epochs["5"]), ("apt", 2));
         assert_eq!(inventory.warnings, ["one mirror is down"]);
     }
 }

@@ -7,6 +7,7 @@
 #   package    NAME  VERSION   each installed package that matches, in the order of the patterns
 #   offered    NAME  VERSION   each version to which the manager's own rules allow an upgrade, newest first
 #   available  NAME  VERSION   each other version in a repository, which may include the installed one
+#   epoch      NAME  VERSION  EPOCH   with dnf, for each of these versions whose epoch is not 0
 #   unit       NAME  STATE     each service that matches --unit, or else that the first package ships
 #   warning    TEXT
 #
@@ -174,6 +175,12 @@ dnf_versions() {
     IFS=$newline
     output=$(VERSIONS=$versions rpm --eval "$RPM_ORDER") || fail "rpm can't compare versions"
     for line in $output; do printf '%s\n' "$line"; done
+    for line in $versions; do
+        name=${line#* } version=${line##* }
+        case ${line%% *}:$version in
+            installed:[1-9]*:* | found:[1-9]*:*) printf 'epoch\t%s\t%s\t%s\n' "${name%% *}" "${version#*:}" "${version%%:*}" ;;
+        esac
+    done
 }
 
 dnf_files() { rpm -q --list -- "$@"; }

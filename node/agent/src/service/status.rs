@@ -64,8 +64,11 @@ impl Inputs {
         let Dependents { units: dependents, groups: dependent_groups } =
             self.process.borrow_and_update().dependents.clone();
         let voters = effective_voters(health.facts.voters, *self.target_voters.borrow_and_update());
+        // The last sample may be of the release that a step has just replaced.
+        let sampled = health.instance.as_ref().map(|instance| &instance.release);
+        let is_one_way = health.facts.is_one_way && sampled == release.as_ref();
         ServiceStatus {
-            facts: ServiceFacts { dependents, dependent_groups, voters, ..health.facts },
+            facts: ServiceFacts { dependents, dependent_groups, voters, is_one_way, ..health.facts },
             group: group.clone(),
             health: (release.is_some() || health.instance.is_some()).then_some(health.health),
             release,

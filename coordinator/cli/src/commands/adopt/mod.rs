@@ -1,6 +1,7 @@
 //! `rollcall adopt`: makes running systemd units the members of a group. It restarts nothing.
 
 mod approval;
+mod catch_up;
 mod finding;
 mod settings;
 mod view;
@@ -12,6 +13,7 @@ use clap::ArgGroup;
 use rollcall_ident::{GroupName, PackageName, ReleaseIdent};
 use rollcall_proto::v1;
 
+use self::catch_up::{CatchUps, version_of_target, versions_of};
 use self::finding::{Finding, Search};
 pub use self::settings::SettingArgs;
 use self::view::{AdoptView, NodeView, policy_text};
@@ -111,10 +113,19 @@ async fn adopt(
             entry.insert((draft, ident));
         }
     }
-    (view.nodes, request.adopted) = describe(&found, &drafts, group);
+    let mut catch_ups = CatchUps::none();
+    (view.nodes, request.adopted) = describe(&found, &drafts, group, &catch_ups);
     request.unit = current.and_then(|current| current.unit.clone()).or_else(|| most_common_unit(&request.adopted));
     if request.unit.is_none() {
         return Err(Failure::Failed(format!("each of these nodes has its own [[service]] for {name}, which wins")));
+    }
+    let target = target_of(group);
+    let mut target_version = None;
+    if let Some(target) = target.as_ref().filter(|_| !request.adopted.is_empty()) {
+        target_version = version_of_target(target, &found, app).await;
+        request.versions = versions_of(&found, &drafts).into_iter().chain(target_version.clone()).collect();
+        catch_ups = CatchUps::of(&request, app).await;
+        (view.nodes, _) = describe(&found, &drafts, group, &catch_ups);
     }
     let proposed = group.and_then(|group| group.proposed_assignment.as_ref());
     let is_needed = AssignmentView::is_changed_by(current, &request);
@@ -125,7 +136,8 @@ async fn adopt(
         let policy = if current.is_none() { pack.adoption_rules().policy } else { toml::Table::new() };
         let findings = view.findings_table(app.output.page());
         args.consent.show(&format!("{findings}{}", policy_text(&policy, app.output.page())), app)?;
-        if !args.consent.ask(&format!("Adopt these as {name}? Nothing is restarted."))? {
+        let effect = catch_ups.effect(&view.nodes, target.as_ref());
+        if !args.consent.ask(&format!("Adopt these as {name}? {effect}"))? {
             return say(&format!("dry run: these nodes would be adopted as {name}"), app);
         }
         if group.is_none() || !policy.is_empty() {
@@ -134,9 +146,11 @@ async fn adopt(
         for (draft, ident) in
             drafts.values_mut().filter(|(_, it)| request.adopted.iter().any(|one| one.release == it.to_string()))
         {
-            *ident = upload(app, &draft.release, false, &args.write).await?.ident;
+            let uploaded = upload(app, &draft.release, false, &args.write).await?.ident;
+            catch_ups.rename(&std::mem::replace(ident, uploaded), ident);
         }
-        (view.nodes, request.adopted) = describe(&found, &drafts, group);
+        (view.nodes, request.adopted) = describe(&found, &drafts, group, &catch_ups);
+        request.versions = versions_of(&found, &drafts).into_iter().chain(target_version).collect();
         let assigned = assign(request, args.write.clone(), app).await?;
         (view.revision, view.awaits_approval) = (assigned.revision, assigned.group.proposed_assignment.is_some());
     }
@@ -204,6 +218,10 @@ async fn find_services(
     Ok(found)
 }
 
+fn target_of(group: Option<&GroupView>) -> Option<ReleaseIdent> {
+    group?.target.as_ref()?.parse().ok()
+}
+
 fn member_of<'a>(group: Option<&'a GroupView>, node: &Inspected) -> Option<&'a MemberView> {
     group?.members.iter().find(|member| member.node_id == node.id)
 }
@@ -213,9 +231,10 @@ fn describe(
     found: &[(Inspected, Option<Finding>)],
     drafts: &Drafts,
     group: Option<&GroupView>,
+    catch_ups: &CatchUps,
 ) -> (Vec<NodeView>, Vec<v1::Adoption>) {
     let (mut rows, mut adopted) = (Vec::new(), Vec::new());
-    let target = group.and_then(|group| group.target.as_ref()?.parse::<ReleaseIdent>().ok());
+    let target = target_of(group);
     for (node, finding) in found {
         let mut row = NodeView { node_id: node.id.clone(), node_name: node.name.clone(), ..NodeView::default() };
         if let Some(Finding { pins, unit }) = finding {
@@ -226,10 +245,11 @@ fn describe(
                 (Some(kept), _) => {
                     (kept.bare() != *release).then(|| "keeps its release; `upgrade` changes settings".to_owned())
                 }
-                (None, Some(target)) if target != release => Some(format!("the group's catch-up rolls it to {target}")),
+                (None, Some(target)) if target != release => Some(catch_ups.note(release, target)),
                 (None, _) => None,
             };
-            if kept.is_none() {
+            row.is_new = kept.is_none();
+            if row.is_new {
                 adopted.push(v1::Adoption {
                     node_id: node.id.clone(),
                     unit: unit.clone(),

@@ -36,6 +36,9 @@ pub struct NodeView {
     pub primary: bool,
     /// What else an operator should know.
     pub note: Option<String>,
+    /// Whether this command adopts it.
+    #[serde(skip)]
+    pub is_new: bool,
 }
 
 impl AdoptView {

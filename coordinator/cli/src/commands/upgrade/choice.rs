@@ -41,6 +41,7 @@ mod tests {
             version: version.into(),
             offered: words(offered),
             available: words(available),
+            ..InstalledPackage::default()
         }
     }
 

@@ -4,6 +4,7 @@ mod choice;
 mod versions;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
+use rollcall_proto::v1;
 use serde::Serialize;
 
 use self::versions::{MemberVersions, Versions};
@@ -106,10 +107,12 @@ async fn upgrade(
     if args.to.is_none() {
         refuse_unattended(name, group, (&target, &pins.version), !assignments.is_empty(), app).await?;
     }
-    let plan = roll.plan(name, &target, app).await?;
+    let upgrade = v1::PackageUpgrade { version: versions.package_version.clone(), named: args.to.is_some() };
+    let plan = roll.plan(name, &target, Some(&upgrade), app).await?;
+    let (verb, participle) = if plan.item.downgrades() { ("Downgrade", "downgraded") } else { ("Roll", "rolled") };
     let mut id = plan.item.active_rollout_id.clone();
     view.changed = plan.item.changes && id.is_none();
-    if view.changed && roll.consent.ask(&format!("Roll {name} to {} {}?", pins.package, pins.version))? {
+    if view.changed && roll.consent.ask(&format!("{verb} {name} to {} {}?", pins.package, pins.version))? {
         let (target, digest) = match &draft {
             Some(draft) => {
                 upload(app, &draft.release, false, &roll.write).await.map(|stored| (stored.ident, stored.digest))?
@@ -117,14 +120,15 @@ async fn upgrade(
             None => (target, String::new()),
         };
         view.target = Some(target.to_string());
-        id = Some(roll.start(&plan, &target, &digest, app).await?);
+        id = Some(roll.start(&plan, &target, &digest, Some(&upgrade), app).await?);
     }
     up_to_date += &plan.item.except_out();
+    up_to_date += &plan.item.except_kept();
     view.plan = Some(plan.item);
     match id {
         Some(id) => roll.follow(&id, view, app).await,
         None if view.changed => {
-            say(&format!("dry run: {name} would be rolled to {} {}", pins.package, pins.version), app)
+            say(&format!("dry run: {name} would be {participle} to {} {}", pins.package, pins.version), app)
         }
         None => say(&up_to_date, app),
     }

@@ -8,13 +8,15 @@ use super::choice::{is_named, named, newest_common};
 use crate::app::App;
 use crate::commands::pack::{PackRelease, Pins};
 use crate::failure::Failure;
-use crate::guided::{Inspected, inspect, refuse_problems};
+use crate::guided::{Inspected, inspect, package_version, refuse_problems};
 use crate::output::{Page, Tone, cell, table};
 use crate::view::{GroupView, OutMemberView};
 
 /// The chosen versions, and what they were chosen from.
 pub struct Versions {
     pub pins: Pins,
+    /// The chosen version, as the peers compare it.
+    pub package_version: Option<v1::PackageVersion>,
     pub members: Vec<MemberVersions>,
 }
 
@@ -73,7 +75,8 @@ impl Versions {
                 None => return Err(no_common(&format!("no version {wanted} of {package}"), &nodes, &installed)),
             },
         };
-        Ok(Self { members: members.collect(), pins: Pins { package, version, extra } })
+        let package_version = package_version(&installed, &version);
+        Ok(Self { members: members.collect(), package_version, pins: Pins { package, version, extra } })
     }
 
     pub fn to_table(&self, page: &Page) -> String {

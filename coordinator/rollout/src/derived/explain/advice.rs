@@ -130,6 +130,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         | WaitingOn::SetsUnknown { .. }
         | WaitingOn::OtherDomain { .. }
         | WaitingOn::OutMajority { .. } => budget_advice(state, group, on),
+        WaitingOn::MemberKept { .. } => wait("wait until the rollout skips it"),
         WaitingOn::NodeOut { node } => {
             let repair = Advice::new("repair it", Action::Repair { node: node.clone(), group: group.name.clone() });
             repair.or(Advice::run(Action::In { node: node.clone() }).remark("; otherwise the rollout skips it"))

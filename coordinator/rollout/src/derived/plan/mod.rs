@@ -12,7 +12,7 @@ use rollcall_ident::PeerId;
 pub use ahead::plan_ahead;
 pub use notes::PlanNote;
 pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};
-pub use preview::{PlannedRound, PlannedStep, Preview, WindowFit, preview, time_left};
+pub use preview::{PlannedRound, PlannedStep, Preview, WindowFit, preview, preview_upgrade, time_left};
 
 use crate::model::answer::WaitingOn;
 use crate::model::log::Command;

@@ -1,20 +1,17 @@
 //! What an operator should know about the members before a rollout, although it blocks nothing.
 
-use std::collections::BTreeMap;
+use rollcall_ident::ReleaseIdent;
 
-use rollcall_ident::{NodeName, ReleaseIdent, natural_key};
-
+use crate::derived::downgrades::{downgraded_by, kept_by};
+use crate::derived::remarks::by_remark;
 use crate::model::answer::NameList;
 use crate::model::placement::sets_of;
-use crate::model::state::{Group, Node, Service, State};
-
-/// BOUND: notes of one kind.
-const MAX_OF_ONE_KIND: usize = 8;
+use crate::model::state::{Group, Node, Rollout, Service, State};
 
 /// One remark, and the members that it is true of.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanNote {
-    /// `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
+    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
     pub kind: &'static str,
     /// The members.
     pub nodes: NameList,
@@ -47,6 +44,14 @@ pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
         of_kind(state, group, "no_way_back", no_way_back),
     ]
     .concat()
+}
+
+/// The members that a new rollout downgrades, and those that it keeps.
+pub(super) fn on_downgrades(state: &State, rollout: &Rollout) -> Vec<PlanNote> {
+    let kinds = [("downgrade", downgraded_by(state, rollout)), ("kept", kept_by(state, rollout))].into_iter();
+    kinds
+        .flat_map(|(kind, remarks)| remarks.into_iter().map(move |(nodes, text)| PlanNote { kind, nodes, text }))
+        .collect()
 }
 
 /// What the members check only after a rollout to `target` is approved.
@@ -85,15 +90,7 @@ pub(crate) fn on_members(
     kind: &'static str,
     text_of: impl Fn(&Node, &Service) -> String,
 ) -> Vec<PlanNote> {
-    let mut by_text = BTreeMap::<String, Vec<&NodeName>>::new();
-    for (node, text) in state.members(group).map(|(node, service)| (node, text_of(node, service))) {
-        if !text.is_empty() {
-            by_text.entry(text).or_default().push(&node.name);
-        }
-    }
-    let note = |(text, mut names): (String, Vec<&NodeName>)| {
-        names.sort_by_cached_key(|name| natural_key(name.as_str()));
-        PlanNote { kind, nodes: NameList::of(names.iter().copied(), names.len()), text }
-    };
-    by_text.into_iter().take(MAX_OF_ONE_KIND).map(note).collect()
+    let remarks = state.members(group).map(|(node, service)| (text_of(node, service), &node.name));
+    let notes = by_remark(remarks.filter(|(text, _)| !text.is_empty())).into_iter();
+    notes.map(|(nodes, text)| PlanNote { kind, nodes, text }).collect()
 }

@@ -7,12 +7,12 @@ use std::collections::{BTreeSet, VecDeque};
 use rollcall_ident::{GroupName, Millis, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, SetNames, WallTime};
 
 use super::next_grant;
-use super::notes::{PlanNote, not_checked, notes};
+use super::notes::{PlanNote, not_checked, notes, on_downgrades};
 use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::log::{Actor, Command, LogEntry, Proposal, RolloutVerb};
 use crate::model::placement::domain_of;
 use crate::model::policy::{Closed, covering, openness};
-use crate::model::state::{Group, Rollout, RolloutKind, RolloutStatus, State, member_count};
+use crate::model::state::{Group, Rollout, RolloutKind, RolloutStatus, State, Upgrade, member_count};
 use crate::rules::candidate::Candidate;
 use crate::rules::fetched::known_blockers;
 use crate::rules::gate::{Point, rollout_moves};
@@ -78,9 +78,21 @@ pub struct WindowFit {
 /// # Errors
 /// The rejection that starting the rollout would get.
 pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Result<Preview, Rejection> {
-    let (real, mut state) = (state, state.clone());
     let start =
         Command::StartRollout { group: group.clone(), target: target.clone(), digest: None, kind: RolloutKind::Update };
+    simulate(state, group, start)
+}
+
+/// Like [`preview`], for a rollout to a version of a system package.
+///
+/// # Errors
+/// The rejection that starting the rollout would get.
+pub fn preview_upgrade(state: &State, upgrade: &Upgrade) -> Result<Preview, Rejection> {
+    simulate(state, &upgrade.group, Command::StartUpgrade(Box::new(upgrade.clone())))
+}
+
+fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, Rejection> {
+    let mut state = real.clone();
     let active = match propose(&mut state, start.clone()) {
         Err(Rejection::AlreadyGoingThere { rollout, .. }) => {
             propose(&mut state, Command::Steer { rollout, verb: RolloutVerb::Stop })?;
@@ -98,7 +110,7 @@ pub fn preview(state: &State, group: &GroupName, target: &ReleaseIdent) -> Resul
         rounds: Vec::new(),
         unchanged,
         blockers: paused.into_iter().chain(known_blockers(real, &real.groups[group], &started.target)).collect(),
-        notes: notes(real, &real.groups[group]),
+        notes: [on_downgrades(&state, started), notes(real, &real.groups[group])].concat(),
         active: active.map(|rollout| rollout.id),
         takes: None,
         window: None,

@@ -11,7 +11,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{GroupName, NodeId, NodePattern, ReleaseIdent};
 
 use crate::model::log::Actor;
-use crate::model::state::{Group, Node};
+use crate::model::state::{Group, Node, PackageVersion};
 
 pub use rejection::AssignmentRejection;
 
@@ -75,6 +75,8 @@ pub struct AssignmentPatch {
     pub unit: Option<String>,
     /// These are added, or replace those of the same nodes.
     pub adopted: BTreeMap<NodeId, Adoption>,
+    /// The package versions of the adopted releases and of the group's target. Since feature level 7.
+    pub versions: BTreeMap<ReleaseIdent, PackageVersion>,
 }
 
 /// A service that an agent is to take up.

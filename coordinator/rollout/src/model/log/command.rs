@@ -311,6 +311,8 @@ pub enum Command {
         /// The node.
         node: NodeId,
     },
+    /// Starts a rollout to a version of a system package. Since feature level 7.
+    StartUpgrade(Box<crate::model::state::Upgrade>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

@@ -26,6 +26,8 @@ pub struct ServiceFacts {
     pub dependent_groups: Vec<GroupName>,
     /// What it last said about its replica sets.
     pub sets: SetReport,
+    /// The manifest of its release says `rollback = false`.
+    pub is_one_way: bool,
 }
 
 impl ServiceFacts {

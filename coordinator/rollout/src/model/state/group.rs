@@ -7,6 +7,7 @@ use rollcall_ident::{
     WindowId,
 };
 
+use super::ReleaseHistory;
 use crate::model::access::Patterns;
 use crate::model::assignment::Assignment;
 use crate::model::map::Map;
@@ -72,11 +73,13 @@ pub struct Group {
     pub(crate) contents: Option<(ReleaseIdent, Digest)>,
     /// The digests with which it has installed releases, each with the revision that set it.
     pub(crate) digests: Map<ReleaseIdent, (Digest, Revision)>,
+    /// What it knows about its releases, and what an operator has chosen for its members.
+    pub(crate) releases: ReleaseHistory,
     /// The limit of whoever chose its target. A catch-up takes down no group outside it.
     pub(crate) target_limit: Patterns,
     /// Whether a limited key wrote its declaration last.
     pub(crate) has_limited_author: bool,
-    /// Connected members that don't run the target, and are neither skipped nor discounted.
+    /// Connected members that don't run the target, and are not skipped, discounted or kept from a downgrade.
     pub astray: Map<NodeId, ()>,
     /// Members that an operator skipped for the current target.
     pub left_out: Map<NodeId, ()>,

@@ -15,6 +15,7 @@ mod quarantine;
 mod queue_place;
 mod rank;
 mod records;
+mod releases;
 mod rollout;
 mod step;
 mod step_set;
@@ -39,6 +40,8 @@ pub use quarantine::Quarantine;
 pub(crate) use queue_place::{Queue, QueuePlace, Seniority};
 pub use rank::Rank;
 pub(crate) use rank::Urgency;
+pub(crate) use releases::{KnownRelease, ReleaseHistory, Restored};
+pub use releases::{PackageManager, PackageVersion, Upgrade};
 pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
 };

@@ -240,6 +240,10 @@ pub struct Service {
     pub(crate) former_domain: Option<String>,
     /// The health and the message of its check, while a second primary makes it critical.
     pub(crate) overruled: Option<Box<(Health, Reason)>>,
+    /// The latest release with `rollback = false` that it has run, until it runs a lower version.
+    pub(crate) one_way_release: Option<ReleaseIdent>,
+    /// Set from a restore of the cluster until a step changes its release.
+    pub(crate) restored: Option<Box<super::Restored>>,
 }
 
 /// The result of fetching a release.
@@ -272,6 +276,8 @@ impl Service {
             formerly_labelled_sets: None,
             former_domain: None,
             overruled: None,
+            one_way_release: None,
+            restored: None,
         }
     }
 }

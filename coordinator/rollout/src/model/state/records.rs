@@ -2,6 +2,7 @@
 
 use bincode::record;
 
+use super::releases::{KnownRelease, ReleaseHistory, Upgrade};
 use super::{
     ChannelRelease, FetchFacts, Group, GroupPatch, Lock, Node, Quarantine, Rollout, Service, ServiceFacts, State, Step,
 };
@@ -29,9 +30,23 @@ record! { Group {
         10 updaters, 11 disrupted, 12 astray, 13 left_out, 14 target, 15 declined, 16 settled, 17 active_rollout,
         18 latest_rollout, 19 typical_step, 20 open, 21 voters, 22 contents, 23 digests, 24 target_limit,
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
-        31 layout,
-        32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out,
+        31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
     ],
+}}
+
+record! { ReleaseHistory {
+    required: [],
+    optional: [1 known, 2 chosen],
+}}
+
+record! { KnownRelease {
+    required: [noted_at],
+    optional: [1 was_target, 2 is_one_way, 3 version],
+}}
+
+record! { Upgrade {
+    required: [group, target],
+    optional: [1 digest, 2 version, 3 is_named],
 }}
 
 record! { Assignment {
@@ -41,7 +56,7 @@ record! { Assignment {
 
 record! { AssignmentPatch {
     required: [],
-    optional: [1 names, 2 labels, 3 is_systemd, 4 unit, 5 adopted],
+    optional: [1 names, 2 labels, 3 is_systemd, 4 unit, 5 adopted, 6 versions],
 }}
 
 record! { GroupPatch {
@@ -75,6 +90,7 @@ record! { Service {
     optional: [
         1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch, 7 fetched, 8 facts, 9 overruled,
         10 sets, 11 has_doubtful_sets, 12 formerly_labelled_sets, 13 former_domain,
+        14 one_way_release, 15 restored,
     ],
 }}
 
@@ -82,6 +98,7 @@ record! { ServiceFacts {
     required: [],
     optional: [
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
+        9 is_one_way,
     ],
 }}
 

@@ -166,6 +166,8 @@ pub enum SkipCause {
     NothingBefore,
     /// The node was out when nothing else was left to do. It is caught up when it returns.
     Out,
+    /// The step would be a downgrade that nobody asked for, or undo what a restore has forgotten. Since feature level 7.
+    Kept,
 }
 
 /// The phase that a step enters after it has turned back.

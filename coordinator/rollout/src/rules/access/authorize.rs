@@ -109,6 +109,7 @@ impl Rules<'_> {
             // A group could otherwise be deleted and declared again without approval.
             Command::DeleteGroup { group } => self.may_operate([group]).and_then(|()| self.may_drop_approval(group)),
             Command::StartRollout { group, .. } | Command::UndoRollout { group, .. } => self.may_start(group),
+            Command::StartUpgrade(upgrade) => self.may_start(&upgrade.group),
             Command::StartRestart { group, reboots } => self.may_restart(group, *reboots),
             Command::Steer { rollout, verb } => self.may_steer(*rollout, verb),
             Command::AddWindow { group, .. } | Command::RemoveWindow { group, .. } => self.may_operate([group]),

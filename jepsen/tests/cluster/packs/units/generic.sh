@@ -116,7 +116,7 @@ test_generic_and_query_with_dnf() {
     prints "^manager dnf,warning dnf can't refresh a repository: [^,]*away.*,offered 0.1-1,offered 10-1," dnf_query --refresh
     rm "$SITE/m1/etc/yum.repos.d/away.repo"
     on m1 dnf -q versionlock add $name
-    prints '^manager dnf,package 1-1,(available [^,]*,){6}$' dnf_query
+    prints '^manager dnf,package 1-1,(available [^,]*,){6}epoch 0.1-1 1,$' dnf_query
     on m1 dnf -q versionlock delete $name
 
     printf 1 >"$SITE/m1/var/cache/dnf/metadata_lock.pid"

@@ -23,6 +23,7 @@ pub(super) fn read_facts(check: Option<&HookEnd>, release: &Release) -> ServiceF
         sole_primary_of: text("sole_primary_of"),
         voters: read_voters(check, release),
         pack_revision: pack_revision(release).filter(|_| is_own),
+        is_one_way: is_own && !release.manifest.rollback,
         ..ServiceFacts::default()
     }
 }

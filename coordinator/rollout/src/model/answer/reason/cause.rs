@@ -210,6 +210,9 @@ causes! {
     113 NodeNotOut { node: NodeName } => "node {node} is not out";
     114 NodeIsLetGo { node: NodeName } => "node {node} is let go";
     115 NothingToLetGo { node: NodeName } => "node {node} runs no unhealthy service that waits for other members";
+
+    // Downgrades
+    116 MembersKept { nodes: NameList } => "kept on another release: {nodes}";
 }
 
 fn except(skipped: u64) -> String {

@@ -463,4 +463,18 @@ pub enum Rejection {
     /// A change of the receivers is refused. Since feature level 6.
     #[error(transparent)]
     Notify(#[from] NotifyRejection),
+    /// A release forbids an undo, or a return to a channel's head. Since feature level 7.
+    #[error(
+        "nodes that run {release} can't go back (`rollback = false` in its rollcall.toml); go on to a good release, \
+         or restore their data and downgrade them with `rollcall rollout start {group} --to {target}`"
+    )]
+    #[strum(serialize = "rollback_forbidden")]
+    WayBackForbidden {
+        /// The release.
+        release: ReleaseIdent,
+        /// The group.
+        group: GroupName,
+        /// The release to which the group was to return.
+        target: ReleaseIdent,
+    },
 }

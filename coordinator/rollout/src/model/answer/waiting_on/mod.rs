@@ -307,6 +307,11 @@ pub enum WaitingOn {
         /// The rollout of its step, or `None` for a lock.
         rollout: Option<RolloutId>,
     },
+    /// The member must keep the release that it runs.
+    MemberKept {
+        /// The node.
+        node: NodeName,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -383,6 +388,7 @@ impl WaitingOn {
             | Self::FirstAlone { node }
             | Self::NodeOut { node }
             | Self::EarlierWaiter { node, .. }
+            | Self::MemberKept { node }
             | Self::AgentTooOld { node }
             | Self::RightsMissing { node, .. }
             | Self::HostsPeerUnconfirmed { node }
