@@ -157,6 +157,11 @@ impl Caller {
         (*outcome == Outcome::Unknown).then(|| sent.rollout.clone())
     }
 
+    /// Stops resending the writes so far, whose outcomes a restored cluster may not know.
+    pub fn forget_writes(&mut self) {
+        self.sent.clear();
+    }
+
     async fn send(&mut self, sent: &Sent) -> Outcome {
         let name = format!("{:?} ({} {})", sent.verb, sent.group.name, sent.rollout);
         self.write(&name, sent.options.clone(), |channel, options| {
@@ -334,7 +339,7 @@ impl Caller {
     }
 
     /// Retries a read until it succeeds, and checks that it includes every write acknowledged before it began.
-    async fn read<T, F>(&mut self, ask: impl Fn(Channel) -> F) -> Option<T>
+    pub(crate) async fn read<T, F>(&mut self, ask: impl Fn(Channel) -> F) -> Option<T>
     where
         F: Future<Output = Result<(u64, T), Status>>,
     {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use rollcall_steps::Hook;
+use rollcall_steps::{Health, Hook};
 
 use crate::disk::SyncMode;
+use crate::node::Machine;
 use crate::placement::Statement;
 use crate::run::{Later, Run, peer_name};
 use crate::schedule::Fault;
@@ -57,6 +58,15 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             run.judge.count("services sickened");
             run.nodes[node].borrow_mut().any_service().borrow_mut().sick_until_ms = now_ms + for_ms;
         }
+        Fault::HangService { node, for_ms } => {
+            run.judge.count("services hung");
+            run.nodes[node].borrow_mut().any_service().borrow_mut().hangs_until_ms = now_ms + for_ms;
+        }
+        Fault::FailCheck { node, for_ms, only_warns } => {
+            run.judge.count("checks that mislead");
+            let health = if only_warns { Health::Warning } else { Health::Critical };
+            run.nodes[node].borrow_mut().any_service().borrow_mut().false_alarm = Some((health, now_ms + for_ms));
+        }
         Fault::MakeOtherUnhealthy { hook, after_ms, for_ms } => {
             // `trigger` fills in the node.
             run.armed.push((hook, after_ms, Fault::MakeUnhealthy { node: 0, for_ms }));
@@ -71,6 +81,9 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             run.judge.count("roles changed");
             run.nodes[node].borrow().services[0].borrow_mut().is_primary ^= true;
         }
+        Fault::Failover { node } => fail_over(run, node),
+        Fault::Relabel { node, set, domain } => relabel(run, node, set, domain),
+        Fault::Join => run.join(),
         Fault::DelayReboots { node, by_ms } => run.nodes[node].borrow_mut().reboot_delay_ms = by_ms,
         Fault::Lock { node, request } => run.nodes[node].borrow_mut().call_lock(request, now_ms),
         Fault::WrongGrant { node } => {
@@ -146,8 +159,31 @@ fn move_replica(run: &Run<'_>, node: usize, to: Statement) {
     let machine = run.nodes[node].borrow();
     run.judge.count("replicas moved");
     run.judge.note(&machine.name, format_args!("says of its sets: {to:?}"));
-    run.judge.says(&machine.name, &machine.place, &to);
+    run.judge.says(&machine.name, &to);
     machine.services.iter().for_each(|service| service.borrow_mut().say(to.clone()));
+}
+
+fn fail_over(run: &Run<'_>, node: usize) {
+    let sets_of = |machine: &Machine| machine.place.sets_with(&machine.services[0].borrow().says);
+    let sets = sets_of(&run.nodes[node].borrow());
+    run.judge.count("failovers");
+    for (number, machine) in run.nodes[..run.setup.nodes].iter().enumerate() {
+        let machine = machine.borrow();
+        if number == node || !sets_of(&machine).is_disjoint(&sets) {
+            machine.services[0].borrow_mut().is_primary = number == node;
+        }
+    }
+}
+
+fn relabel(run: &mut Run<'_>, node: usize, set: Option<u8>, domain: Option<u8>) {
+    {
+        let machine = &mut *run.nodes[node].borrow_mut();
+        machine.place.labelled = set;
+        machine.place.domain = domain;
+        run.judge.count("nodes relabelled");
+        run.judge.relabelled(&machine.name, &machine.place);
+    }
+    inject(run, Fault::KillAgent { node, for_ms: KILLED_MS });
 }
 
 fn sets_of_another_that_is_down(run: &Run<'_>, node: usize) -> Option<Statement> {

@@ -35,4 +35,10 @@ impl Group {
         let number = index + 1;
         format!("{}/{number}.0.0/2026{number:02}01000000", self.package).parse().expect("the ident is well-formed")
     }
+
+    /// The index of one of its releases. A higher index is a higher version.
+    #[must_use]
+    pub fn index_of(self, release: &ReleaseIdent) -> usize {
+        (0..=LAST_RELEASE).find(|index| self.release(*index) == release.bare()).expect("the release is of this group")
+    }
 }

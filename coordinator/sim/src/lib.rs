@@ -12,6 +12,7 @@
 pub mod access;
 pub mod call;
 pub mod campaign;
+pub mod changes;
 pub mod clock;
 pub mod disk;
 mod faults;
@@ -27,6 +28,7 @@ pub mod peer;
 pub mod placement;
 pub mod planted;
 mod requests;
+mod restore;
 pub mod run;
 pub mod schedule;
 pub mod setup;

@@ -1,6 +1,7 @@
 //! The simulated operator: creates the cluster, issues the scheduled commands, and then drives all rollouts to
 //! completion.
 
+mod backup;
 mod placement;
 
 use std::cell::{Cell, RefCell};
@@ -41,6 +42,8 @@ pub struct Control {
     pub commands: RefCell<VecDeque<(usize, Verb)>>,
     /// The peers whose disks the run must wipe.
     pub emptied: RefCell<Vec<usize>>,
+    /// The snapshot that the run must restore.
+    pub restores: Cell<Option<Vec<u8>>>,
     /// The node whose machine must stay without power.
     pub absent: Cell<Option<usize>>,
     /// What the operator waits for, shown if the run times out.
@@ -57,6 +60,7 @@ impl Default for Control {
             stage: Cell::new(Stage::Setup),
             commands: RefCell::default(),
             emptied: RefCell::default(),
+            restores: Cell::new(None),
             absent: Cell::new(None),
             waits_for: RefCell::default(),
             has_broken_service: Cell::new(false),
@@ -81,7 +85,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub async fn run(setup: Rc<Setup>, control: Rc<Control>, judge: Judge) -> turmoil::Result {
     let peers: Vec<_> = (1..=setup.peers).map(|n| address(&format!("p{n}"))).collect();
     let caller = Caller::new(peers, setup.seed, judge.clone());
-    let mut operator = Operator { setup, control, judge, caller, removed_in_doubt: false };
+    let mut operator = Operator { setup, control, judge, caller, removed_in_doubt: false, snapshot: None };
     operator.create_cluster().await;
     operator.control.stage.set(Stage::Faults);
     while operator.control.stage.get() == Stage::Faults {
@@ -107,6 +111,8 @@ struct Operator {
     caller: Caller,
     /// Whether the removal of a peer had an unknown outcome.
     removed_in_doubt: bool,
+    /// The file from `snapshot save`.
+    snapshot: Option<Vec<u8>>,
 }
 
 impl Operator {
@@ -153,7 +159,7 @@ impl Operator {
         loop {
             let group = self.caller.group().await;
             let present = group.map_or(0, |group| group.members.iter().filter(|it| it.presence == "present").count());
-            if present == self.setup.nodes {
+            if present == self.setup.first_nodes() {
                 return;
             }
             sleep(POLL_INTERVAL).await;
@@ -196,8 +202,11 @@ impl Operator {
 
     /// Issues a command for the selected group, if it applies.
     async fn issue(&mut self, verb: Verb) {
-        if let Verb::ReplacePeer(peer) = verb {
-            return self.replace(peer).await;
+        match verb {
+            Verb::ReplacePeer(peer) => return self.replace(peer).await,
+            Verb::SaveSnapshot => return self.save_snapshot().await,
+            Verb::Restore => return self.restore().await,
+            _ => {}
         }
         if let Verb::Repeat(back) = verb {
             // The repeat may be the first copy that arrives.

@@ -4,6 +4,7 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::node_service_client::NodeServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
+use rollcall_proto::v1::window_service_client::WindowServiceClient;
 use tonic::Status;
 use tonic::transport::Channel;
 
@@ -61,6 +62,10 @@ pub(crate) async fn ask(
         Verb::Revoke(node) => {
             let request = v1::RevokeTokenRequest { node: node_name(node), force: true, options };
             TokenServiceClient::new(channel).revoke(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::LiftFreeze(freeze) => {
+            let request = v1::LiftFreezeRequest { freeze_id: freeze.to_string(), options };
+            WindowServiceClient::new(channel).lift_freeze(request).await.map(|answer| answer.into_inner().revision)
         }
         _ => {
             let node = if let Verb::Skip(node) = verb { node_name(node) } else { String::new() };

@@ -24,7 +24,7 @@ use crate::operator::{self, Control, Stage};
 use crate::schedule::{Event, Fault};
 use crate::setup::{Setup, stream};
 use crate::trace::Trace;
-use crate::{clock, disk, faults, panics, peer};
+use crate::{clock, disk, faults, panics, peer, restore};
 
 /// BOUND: the time to create the cluster and connect the nodes, without faults.
 const SETUP_MS: u64 = 60_000;
@@ -152,6 +152,8 @@ impl Run<'_> {
             let (setup, control, judge) = (setup.clone(), control.clone(), judge.clone());
             sim.host(host, move || people::run(host, setup.clone(), control.clone(), judge.clone()));
         }
+        let absent_joiner = setup.joiner.map(|_| nodes[setup.nodes - 1].borrow().name.clone());
+        absent_joiner.iter().for_each(|name| sim.crash(name.clone()));
         let (told, works, looks) = (setup.clone(), control.clone(), judge.clone());
         sim.host(OPERATOR_HOST, move || operator::run(told.clone(), works.clone(), looks.clone()));
         let schedule = setup.schedule.iter().filter(|event| !without.contains(&event.number)).cloned().collect();
@@ -165,7 +167,7 @@ impl Run<'_> {
             observer: Observer::default(),
             schedule,
             later: Vec::new(),
-            down: BTreeSet::new(),
+            down: absent_joiner.into_iter().collect(),
             faults_since: None,
             absent: None,
             armed: Vec::new(),
@@ -241,6 +243,9 @@ impl Run<'_> {
         self.follow_absence();
         let emptied = self.control.emptied.take();
         emptied.into_iter().for_each(|peer| self.empty(peer));
+        if let Some(snapshot) = self.control.restores.take() {
+            restore::restore(self, &snapshot)?;
+        }
         let (due, later) = std::mem::take(&mut self.later).into_iter().partition(|(at_ms, _)| *at_ms <= now_ms);
         self.later = later;
         let due: Vec<(u64, Later)> = due;
@@ -260,6 +265,16 @@ impl Run<'_> {
                 self.later.iter_mut().filter(|(_, what)| *what == start).for_each(|(at_ms, _)| *at_ms = 0);
             }
             _ => {}
+        }
+    }
+
+    /// Starts the agent of the node that joins late, unless it has joined.
+    pub(crate) fn join(&mut self) {
+        let machine = self.nodes[self.setup.nodes - 1].clone();
+        if !std::mem::replace(&mut machine.borrow_mut().has_joined, true) {
+            self.judge.count("nodes that join late");
+            let name = machine.borrow().name.clone();
+            self.do_now(Later::Start(name));
         }
     }
 
@@ -319,6 +334,7 @@ impl Run<'_> {
     fn heal(&mut self) {
         self.judge.note("--", "faults stop");
         self.armed.clear();
+        self.join();
         for (_, what) in std::mem::take(&mut self.later) {
             if !matches!(what, Later::Fault(_)) {
                 self.do_now(what);

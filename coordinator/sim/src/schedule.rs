@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use rollcall_ident::FreezeId;
 use rollcall_steps::Hook;
 
 use crate::placement::Statement;
@@ -38,6 +39,11 @@ pub enum Kind {
     Domains,
     Out,
     Moves,
+    Checks,
+    Failovers,
+    Joins,
+    Labels,
+    Restores,
 }
 
 impl Kind {
@@ -45,7 +51,10 @@ impl Kind {
     pub const DISRUPTIONS: [Self; 3] = [Self::Locks, Self::Restarts, Self::Reboots];
 
     /// The kinds that give the members sets, roles and domains. Only wide runs draw them.
-    pub const PLACEMENT: [Self; 4] = [Self::Sets, Self::Domains, Self::Out, Self::Moves];
+    pub const PLACEMENT: [Self; 6] = [Self::Sets, Self::Domains, Self::Out, Self::Moves, Self::Failovers, Self::Labels];
+
+    /// The kinds whose events [`crate::changes`] draws.
+    pub const CHANGES: [Self; 5] = [Self::Checks, Self::Failovers, Self::Joins, Self::Labels, Self::Restores];
 
     /// The other kinds that a seed draws from. Every third seed also has `Access`.
     pub const DRAWN: [Self; 17] = [
@@ -103,8 +112,12 @@ pub enum Fault {
     DieInHook { hook: Hook, after_ms: u64, for_ms: u64, is_power: bool },
     /// A service crashes.
     CrashService { node: usize },
-    /// A service is unhealthy for a while.
+    /// A service stops serving for a while, and its check fails.
     MakeUnhealthy { node: usize, for_ms: u64 },
+    /// A service stops serving for a while, and its check passes.
+    HangService { node: usize, for_ms: u64 },
+    /// A service's check warns or fails for a while, and it serves.
+    FailCheck { node: usize, for_ms: u64, only_warns: bool },
     /// When a node next starts `hook`, a service on another node becomes unhealthy.
     MakeOtherUnhealthy { hook: Hook, after_ms: u64, for_ms: u64 },
     /// A service's `ready-to-update` says "not yet" for a while, or its `drain` or `undrain` fails.
@@ -115,6 +128,12 @@ pub enum Fault {
     CrowdInHook { hook: Hook },
     /// A replica becomes a primary, or the reverse.
     ChangeRole { node: usize },
+    /// A replica takes over from the primaries of its sets.
+    Failover { node: usize },
+    /// A node's agent restarts with other labels.
+    Relabel { node: usize, set: Option<u8>, domain: Option<u8> },
+    /// The last node's agent starts for the first time.
+    Join,
     /// A node's `reboot_command` takes effect only after this time.
     DelayReboots { node: usize, by_ms: u64 },
     /// Somebody runs `rollcall-node lock` on a node.
@@ -201,6 +220,10 @@ pub enum Verb {
     Promote,
     TransferLeader(usize),
     ReplacePeer(usize),
+    SaveSnapshot,
+    /// Restores the saved snapshot, and lifts the freeze.
+    Restore,
+    LiftFreeze(FreezeId),
     /// Resends an earlier write, counted back from the latest.
     Repeat(usize),
 }

@@ -9,6 +9,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rollcall_coordinator::raft::Tuning;
 use rollcall_steps::Hook;
 
+use crate::changes::{self, Joiner};
 use crate::groups::{Group, LAST_RELEASE};
 use crate::judge::Limits;
 use crate::node::HookRates;
@@ -48,6 +49,8 @@ pub struct Setup {
     pub nodes: usize,
     /// How many further nodes run no service, and only take locks.
     pub plain_nodes: usize,
+    /// The last of the `nodes`, if it joins late.
+    pub joiner: Option<Joiner>,
     /// Whether members warn or fail while another member of their group is down.
     pub depends_on_neighbours: bool,
     /// Whether the second group's unit stops and starts with the first group's, on every machine but the second.
@@ -119,7 +122,13 @@ impl Setup {
             ([], false) => draw_kinds(rng),
             _ => only.to_vec(),
         };
+        if only.is_empty() {
+            kinds.extend(changes::draw_kinds(seed, size));
+        }
         kinds.retain(|kind| peers > 1 || *kind != Kind::Amnesia);
+        // A restore leaves one peer, and a simulated cluster has no CA key.
+        let can_restore = peers == 1 && !kinds.contains(&Kind::Access);
+        kinds.retain(|kind| can_restore || *kind != Kind::Restores);
         let tuning = Tuning {
             snapshot_every: *[20, 40, 120, 5_000].choose(rng).expect("the list is not empty"),
             keep_entries: rng.random_range(5..50),
@@ -153,6 +162,7 @@ impl Setup {
             },
             nodes,
             plain_nodes: if kinds.contains(&Kind::Locks) && !is_wide && seed.is_multiple_of(4) { 2 } else { 0 },
+            joiner: Joiner::draw(seed, nodes, &kinds),
             depends_on_neighbours: kinds.contains(&Kind::Neighbours),
             has_dependents,
             needs_majority: has(Kind::Majority, seed.is_multiple_of(3)) && nodes >= 3,
@@ -169,18 +179,23 @@ impl Setup {
             sync_ms: (rng.random_range(1..40), rng.random_range(1..40)),
             drift_ppm: (0..peers).map(|_| drift(rng)).collect(),
             rates,
-            faults_ms,
+            faults_ms: faults_ms + changes::extra_ms(&kinds),
             schedule: Vec::new(),
         };
         setup.schedule = setup.draw_schedule(&kinds);
         setup
     }
 
+    /// How many nodes with services are there from the start.
+    #[must_use]
+    pub fn first_nodes(&self) -> usize {
+        self.nodes - usize::from(self.joiner.is_some())
+    }
+
     /// The policy limits that the judge checks.
     #[must_use]
     pub fn limits(&self, group: Group) -> Limits {
-        let Self { max_parallel, max_unavailable, nodes, .. } = *self;
-        let max_unavailable = if self.needs_majority { max_unavailable.min((nodes - 1) / 2) } else { max_unavailable };
+        let Self { max_parallel, max_unavailable, .. } = *self;
         let budgets = self.placement.as_ref().map(|placement| placement.budgets);
         Limits { max_parallel, max_unavailable, min_healthy_ms: group.min_healthy_ms, budgets }
     }
@@ -214,6 +229,7 @@ impl Setup {
             events.extend(self.draw_locks(rng));
         }
         events.extend(self.placement.iter().flat_map(|placement| placement.draw_events(self, kinds)));
+        events.extend(changes::draw_events(self, kinds));
         // No seed draws this kind. `Hooks` delays the reboots of single nodes.
         if kinds.contains(&Kind::LateReboots) {
             events.extend((0..self.nodes).map(|node| (0, Fault::DelayReboots { node, by_ms: 20_000 })));
@@ -224,6 +240,7 @@ impl Setup {
                 && !matches!(kind, Kind::Dependents | Kind::Majority)
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
+                && !Kind::CHANGES.contains(kind)
         };
         let faults: Vec<_> = kinds.iter().filter(is_scheduled).collect();
         let pace_ms = rng.random_range(1_500..10_000);
@@ -347,7 +364,12 @@ impl Setup {
             | Kind::Sets
             | Kind::Domains
             | Kind::Out
-            | Kind::Moves => {
+            | Kind::Moves
+            | Kind::Checks
+            | Kind::Failovers
+            | Kind::Joins
+            | Kind::Labels
+            | Kind::Restores => {
                 unreachable!("{kind:?} is not scheduled")
             }
             Kind::Planner => Fault::WrongGrant { node },

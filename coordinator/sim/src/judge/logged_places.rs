@@ -1,4 +1,4 @@
-//! Reads the members' sets, labels and open disruptions from the applied states, because they have no events.
+//! Reads the members' sets and labels from the applied states, because they have no events.
 //!
 //! It reads only what nodes have reported and the records of disruptions, and none of the gate's indexes. A peer may
 //! apply several entries at once, so an entry lies between two states.
@@ -8,9 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 use rollcall_rollout::{Health, Node, Phase, Service, SetReport, State};
 
-use super::budgets::Standing;
-use super::trail_state::Member;
-use crate::placement::{DOMAIN_LABEL, SET_LABEL, Statement, set_name};
+use crate::placement::{SET_LABEL, Statement, set_name};
 
 /// The recent states, as far as they concern one group.
 pub(super) struct LoggedPlaces {
@@ -19,11 +17,17 @@ pub(super) struct LoggedPlaces {
     states: BTreeMap<u64, State>,
     /// What each node's service has really said, in order.
     said: BTreeMap<String, Vec<Statement>>,
+    /// The nodes whose labels have changed. The log may still place them by the old ones.
+    relabelled: BTreeSet<String>,
 }
 
 impl LoggedPlaces {
     pub fn new(group: GroupName) -> Self {
-        Self { group, states: BTreeMap::new(), said: BTreeMap::new() }
+        Self { group, states: BTreeMap::new(), said: BTreeMap::new(), relabelled: BTreeSet::new() }
+    }
+
+    pub fn relabelled(&mut self, node: &str) {
+        self.relabelled.insert(node.to_owned());
     }
 
     pub fn says(&mut self, node: &str, says: &Statement) {
@@ -67,7 +71,7 @@ impl LoggedPlaces {
         state.disruptions().is_empty()
             && state.locks().is_empty()
             && state.active_rollout(&self.group).is_none()
-            && self.members(state).filter(is_ready).count() == self.said.len()
+            && self.members(state).all(|member| is_ready(&member))
     }
 
     /// The members that have made a new statement between the latest state and `state`.
@@ -88,11 +92,12 @@ impl LoggedPlaces {
             let said = &self.said[node.name.as_str()][number_of(service)?];
             let has = |set: &str| service.sets.as_ref().is_some_and(|sets| sets.contains(set));
             let is_heard = match (said, &service.facts.sets) {
-                (Statement::Named(sets), SetReport::Named(names)) if !names.as_slice().is_empty() => {
+                // A check that does not pass may name only the first sets.
+                (Statement::Named(sets), SetReport::Named(names)) => {
                     let sets: Vec<_> = sets.iter().copied().map(set_name).collect();
-                    sets == names.as_slice() && sets.iter().all(|set| has(set))
+                    let names = names.as_slice();
+                    service.sets.is_some() && sets.starts_with(names) && names.iter().all(|set| has(set))
                 }
-                (Statement::Named(_), SetReport::Named(_)) => service.sets.is_some(),
                 (Statement::Named(_) | Statement::Missing, SetReport::Missing) => true,
                 (Statement::Unreadable, SetReport::Unreadable(_)) => service.sets.is_none(),
                 _ => false,
@@ -108,7 +113,7 @@ impl LoggedPlaces {
 
     /// Checks that a rollout waits for a set only if no queued replica is in sets whose other members are all up.
     pub fn held_up(&self, state: &State) -> Option<String> {
-        let rollout = state.active_rollout(&self.group)?;
+        let rollout = state.active_rollout(&self.group).filter(|_| self.relabelled.is_empty())?;
         rollout.waiting.as_ref().filter(|waiting| waiting.on.name() == "set_budget_exhausted")?;
         let is_up = |node: &Node, service: &Service| {
             let is_idle = node.hold.is_none() && !state.disruptions().contains_key(&node.id);
@@ -139,36 +144,16 @@ impl LoggedPlaces {
             .is_some_and(|states| matches!(states.map(queued_with), [Some(old), Some(new)] if old == new))
     }
 
-    /// Joins what the events so far say of each member with the states around the entry.
-    pub fn standings<'a>(
-        &'a self,
-        revision: u64,
-        members: &'a BTreeMap<String, Member>,
-        is_waived: impl Fn(&str) -> bool,
-    ) -> Vec<Standing<'a>> {
-        let Some(states @ [before, after]) = self.around(revision) else { return Vec::new() };
-        let standing = |(node, service): (&'a Node, &'a Service)| {
-            let name = node.name.as_str();
-            let member = members.get(name).filter(|member| member.release.is_some())?;
-            let earlier = before.nodes().get(&node.id).and_then(|node| node.services.get(&self.group));
-            let sides = earlier.filter(|it| is_next(it, service)).map(|it| [it, service].map(|it| sets_of(node, it)));
-            let [opened, open] = states
-                .map(|state| state.disruptions().get(&node.id).filter(|it| it.covers(&self.group)).map(|it| it.fence));
-            let uses_budget = member.is_disrupted() || (open.is_some() && open == opened);
-            let is_discounted = member.is_unavailable() && !uses_budget && open.or(opened).is_none();
-            Some(Standing {
-                name,
-                sets: if let Some([Some(old), Some(new)]) = &sides { old & new } else { BTreeSet::new() },
-                is_unknown: matches!(sides, Some([None, None])),
-                possible_sets: sides.map(|sides| sides.into_iter().flatten().flatten().collect()),
-                domain: node.labels.get(DOMAIN_LABEL).map(String::as_str),
-                uses_budget,
-                is_down: uses_budget || member.is_unavailable(),
-                is_discounted,
-                is_guarded: is_discounted && !is_waived(name),
-            })
+    /// Whether two members share a set before and after the entry.
+    pub fn share_a_set(&self, revision: u64, nodes: [&str; 2]) -> bool {
+        let Some(states) = self.around(revision) else { return false };
+        let lasting_sets = |name: &str| {
+            let members = states.map(|state| self.members(state).find(|(node, _)| node.name.as_str() == name));
+            let [(node, before), (_, after)] = [members[0]?, members[1]?];
+            let is_settled = is_next(before, after) && !self.relabelled.contains(name);
+            Some(&sets_of(node, before).filter(|_| is_settled)? & &sets_of(node, after)?)
         };
-        self.members(after).filter_map(standing).collect()
+        matches!(nodes.map(lasting_sets), [Some(one), Some(other)] if !one.is_disjoint(&other))
     }
 }
 

@@ -1,19 +1,25 @@
 //! The judge observes a run and stops it at the first violation.
 //!
-//! Each group has a [`Witness`], which checks what nodes really do, and a [`Trail`], which checks the log's events.
-//! [`Turns`] checks that its members take turns. [`States`] compares the peers, and [`Writes`] checks that acknowledged writes survive. [`Rights`] checks roles.
+//! Each group has a [`Witness`], which checks the hooks that nodes run, and a [`Trail`], which checks the log's events.
+//! [`Serving`] checks that enough of its members serve, [`Versions`] that none goes back unasked, and [`Turns`] that each
+//! agrees to go down. [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
+//! checks roles.
 //! The judge also holds the run's clock.
 
-mod budgets;
 mod forecast;
 mod logged_places;
+mod members;
+mod permits;
+mod position;
 mod rights;
+mod serving;
 mod soaks;
 mod states;
 mod trail;
 mod trail_placement;
 mod trail_state;
 mod turns;
+mod versions;
 mod witness;
 mod writes;
 
@@ -23,19 +29,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rollcall_ident::{Fence, Revision};
 use rollcall_proto::v1;
-use rollcall_rollout::{ChainedRecord, Event, LockChange, LockPhase, Phase, RolloutStatus, State};
+use rollcall_rollout::{ChainedRecord, Event, HistoryRecord, LockChange, LockPhase, RolloutStatus, State};
 use rollcall_steps::Hook;
 
 pub use rights::Rights;
+pub use serving::{Condition, Serving};
 pub use states::States;
 pub use trail::{Limits, Trail};
 pub use turns::Turns;
+pub use versions::Versions;
 pub use witness::{HookStart, Witness};
 pub use writes::Writes;
 
 use self::soaks::Soaks;
 use crate::groups::GROUPS;
-use crate::placement::{Place, Statement};
 use crate::setup::Setup;
 use crate::trace::Trace;
 
@@ -77,12 +84,17 @@ struct Inner {
     verdict: Option<Violation>,
     witnesses: [Witness; GROUPS.len()],
     soaks: [Soaks; GROUPS.len()],
+    turns: [Turns; GROUPS.len()],
     /// One for each group, and one for the nodes without any.
-    turns: [Turns; NO_GROUP + 1],
+    serving: [Serving; NO_GROUP + 1],
+    versions: [Versions; GROUPS.len()],
     states: States,
     writes: Writes,
     rights: Rights,
     trails: [Trail; GROUPS.len()],
+    /// The first revision of a restored cluster. The trails follow one unbroken log, so they end at a restore.
+    restored_at: Option<Revision>,
+    awaits_restored_state: bool,
     /// The last log revision written to the trace.
     traced_to: Revision,
     leader: Option<String>,
@@ -98,15 +110,20 @@ impl Judge {
             at_ms: 0,
             trace,
             verdict: None,
-            witnesses: GROUPS.map(|group| Witness::new(limits(group).max_unavailable)),
+            witnesses: Default::default(),
             soaks: GROUPS.map(|group| Soaks::new(group.min_healthy_ms)),
-            turns: std::array::from_fn(|index| {
-                Turns::new(GROUPS.get(index).map_or(1, |group| limits(*group).max_unavailable))
+            turns: Default::default(),
+            serving: std::array::from_fn(|index| match GROUPS.get(index) {
+                Some(group) => Serving::new(Some(group.name), limits(*group)),
+                None => Serving::new(None, Limits { max_unavailable: 1, budgets: None, ..limits(GROUPS[0]) }),
             }),
+            versions: GROUPS.map(Versions::new),
             states: States::new(setup.peers),
             writes: Writes::default(),
             rights: Rights::default(),
             trails: GROUPS.map(|group| Trail::new(group.name, limits(group))),
+            restored_at: None,
+            awaits_restored_state: false,
             traced_to: Revision(0),
             leader: None,
             counts: BTreeMap::new(),
@@ -115,30 +132,36 @@ impl Judge {
         let Some(placement) = &setup.placement else { return judge };
         for (index, place) in placement.places.iter().enumerate() {
             let node = format!("n{}", index + 1);
-            let per_set = placement.budgets.per_set.map(|limit| limit.of(setup.nodes));
-            judge.lock().turns[..NO_GROUP].iter_mut().for_each(|turns| turns.place(&node, place, per_set));
-            judge.says(&node, place, &place.says);
+            judge.lock().serving[..NO_GROUP].iter_mut().for_each(|serving| serving.placed(&node, place));
+            judge.says(&node, &place.says);
         }
         judge
     }
 
-    /// Records what a node's services say about their sets from now on.
-    pub fn says(&self, node: &str, place: &Place, says: &Statement) {
-        let Inner { turns, trails, .. } = &mut *self.lock();
-        turns[..NO_GROUP].iter_mut().for_each(|turns| turns.stays_in(node, &place.sets_with(says)));
-        trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.places.says(node, says));
+    /// Shows the judge a state, from which it reads the members' reports and the commit points.
+    pub fn reached(&self, state: &State) {
+        let Inner { trails, serving, restored_at, .. } = &mut *self.lock();
+        serving.iter_mut().for_each(|serving| serving.reached(state));
+        if restored_at.is_none() {
+            trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.reached(state));
+        }
     }
 
-    /// Shows the trails a state, from which they read the members' sets.
-    pub fn reached(&self, state: &State) {
-        let Inner { trails, .. } = &mut *self.lock();
-        trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.reached(state));
+    /// Records that the cluster is restored from a snapshot, and goes on at `revision`.
+    pub fn restored(&self, revision: Revision) {
+        let inner = &mut *self.lock();
+        inner.restored_at = Some(revision);
+        inner.witnesses.iter_mut().for_each(Witness::restored);
+        inner.turns.iter_mut().for_each(|turns| turns.restored(revision));
+        inner.serving.iter_mut().for_each(|serving| serving.restored(revision));
+        inner.awaits_restored_state = true;
     }
 
     /// Whether this group's log knows the members' sets, and shows no work and no member that uses a budget.
     #[must_use]
     pub fn is_calm(&self) -> bool {
-        self.lock().trails[self.group].placement().is_some_and(|trail| trail.places.is_calm())
+        let Inner { trails, restored_at, .. } = &mut *self.lock();
+        restored_at.is_none() && trails[self.group].placement().is_some_and(|trail| trail.places.is_calm())
     }
 
     /// Records the plan for this group's next rollout.
@@ -259,12 +282,6 @@ impl Judge {
         self.lock().soaks.iter_mut().for_each(|soaks| soaks.agent_crashed(node));
     }
 
-    /// How many members of this group are really healthy.
-    #[must_use]
-    pub fn healthy_count(&self) -> usize {
-        self.lock().witnesses[self.group].healthy_count()
-    }
-
     /// The node and hook of each hook start since the last call.
     #[must_use]
     pub fn fresh_hooks(&self) -> Vec<(String, Hook)> {
@@ -276,18 +293,16 @@ impl Judge {
         self.reached(state);
         let found = {
             let mut inner = self.lock();
+            if std::mem::take(&mut inner.awaits_restored_state) {
+                inner.versions.iter_mut().for_each(|versions| versions.restored(state));
+            }
             let (hash, found) = inner.states.applied(peer, state);
             let at_ms = inner.at_ms;
             let revision = state.revision();
             inner.trace.note(at_ms, peer, format_args!("applied {revision} {hash}"));
             inner.witnesses.iter_mut().for_each(|witness| witness.granted(state));
-            for (id, open) in state.disruptions().iter() {
-                for turns in &mut inner.turns {
-                    turns.granted(open.fence, at_ms);
-                    if open.first_fence < open.fence {
-                        turns.took_over(state.nodes()[id].name.as_str(), open.fence);
-                    }
-                }
+            for open in state.disruptions().values() {
+                inner.turns.iter_mut().for_each(|turns| turns.granted(open.fence, at_ms));
             }
             found
         };
@@ -309,33 +324,10 @@ impl Judge {
     pub fn recorded(&self, peer: &str, record: &ChainedRecord) {
         self.rights(|rights| rights.recorded(&record.record));
         let found = {
-            let Inner { at_ms, trace, traced_to, writes, trails, witnesses, soaks, turns, counts, .. } =
-                &mut *self.lock();
-            let revision = record.record.revision;
-            if *traced_to < revision {
-                *traced_to = revision;
-                let actor = &record.record.actor.0;
-                for event in &record.record.events {
-                    trace.note(*at_ms, "log", format_args!("{revision} {actor}: {event}"));
-                    record_approval(witnesses, event, *at_ms);
-                    record_waiver(turns, event, actor, Fence(revision.0));
-                    if let Event::Lock { change, .. } = event {
-                        counter_of(*change).into_iter().for_each(|what| *counts.entry(what).or_default() += 1);
-                    }
-                    if let Event::RolloutEnded { status: RolloutStatus::Succeeded, .. } = event {
-                        *counts.entry("rollouts succeeded").or_default() += 1;
-                    }
-                }
-            }
-            let mut found = Vec::new();
-            for ((trail, witness), soaks) in trails.iter_mut().zip(witnesses).zip(soaks) {
-                found.extend(trail.observe(record, witness));
-                found.extend(trail.take_soaked().into_iter().filter_map(|fence| soaks.check(fence)));
-                trail.take_given_back().into_iter().for_each(|fence| witness.given_back(fence));
-                let counted = trail.placement().into_iter().flat_map(|trail| trail.counted.drain(..));
-                counted.for_each(|what| *counts.entry(what).or_default() += 1);
-            }
-            found.extend(writes.recorded(peer, record));
+            let inner = &mut *self.lock();
+            inner.follow(&record.record);
+            let mut found = if inner.restored_at.is_none() { inner.follow_trails(record) } else { Vec::new() };
+            found.extend(inner.writes.recorded(peer, record));
             found
         };
         found.into_iter().for_each(|violation| self.report(violation));
@@ -374,49 +366,60 @@ impl Judge {
     }
 }
 
-/// Records that commit point B approves an outage. A reboot may follow for every other group.
-fn record_approval(witnesses: &mut [Witness], event: &Event, at_ms: u64) {
-    match event {
-        Event::StepEntered { name, phase: Phase::Stopping, .. } => {
-            witnesses.iter_mut().for_each(|witness| witness.outage_approved(name.as_str(), at_ms));
+impl Inner {
+    /// Traces and counts the events of a record, the first time that any peer shows it.
+    fn follow(&mut self, record: &HistoryRecord) {
+        let revision = record.revision;
+        if revision <= self.traced_to {
+            return;
         }
-        Event::TokenGranted { name, .. } => {
-            witnesses.iter_mut().for_each(|witness| witness.token_granted(name.as_str()));
+        self.traced_to = revision;
+        let actor = &record.actor.0;
+        for event in &record.events {
+            self.trace.note(self.at_ms, "log", format_args!("{revision} {actor}: {event}"));
+            self.follow_waiver(event, actor, Fence(revision.0));
+            self.versions.iter_mut().for_each(|versions| versions.follow(event, trail::is_operator(actor)));
+            counter_of(event).into_iter().for_each(|what| *self.counts.entry(what).or_default() += 1);
         }
-        Event::NodeTakenOut { name, .. } | Event::NodeBroughtIn { name, .. } => {
-            let is_out = matches!(event, Event::NodeTakenOut { .. });
-            witnesses.iter_mut().for_each(|witness| witness.is_out(name.as_str(), is_out));
+    }
+
+    /// Records that an operator has revoked a node's turn, or that a rollout has given up on a member.
+    fn follow_waiver(&mut self, event: &Event, actor: &str, up_to: Fence) {
+        match event {
+            // The log also revokes a claim that it does not know, which excuses nothing.
+            Event::Lock { .. } if !trail::is_operator(actor) => {}
+            Event::TokenRevoked { name, .. }
+            | Event::RecoveryWaived { name, .. }
+            | Event::Lock { name, change: LockChange::Entered(LockPhase::Revoked), .. } => {
+                self.turns.iter_mut().for_each(|turns| turns.revoked(name.as_str(), up_to));
+                self.serving.iter_mut().for_each(|serving| serving.revoked(name.as_str(), up_to));
+            }
+            Event::StepSkipped { group, name, .. } => {
+                let own = self.turns.iter_mut().zip(GROUPS).filter(|(_, of)| of.name == group.as_str());
+                own.for_each(|(turns, _)| turns.skipped(name.as_str(), up_to));
+            }
+            _ => {}
         }
-        // A node finishes a stop that it has begun. The operator accepts that with `--force`.
-        Event::TokenRevoked { name, .. } => {
-            witnesses.iter_mut().for_each(|witness| witness.token_revoked(name.as_str()));
+    }
+
+    fn follow_trails(&mut self, record: &ChainedRecord) -> Vec<Violation> {
+        let mut found = Vec::new();
+        for ((trail, witness), soaks) in self.trails.iter_mut().zip(&mut self.witnesses).zip(&self.soaks) {
+            found.extend(trail.observe(record, witness));
+            found.extend(trail.take_soaked().into_iter().filter_map(|fence| soaks.check(fence)));
+            trail.take_given_back().into_iter().for_each(|fence| witness.given_back(fence));
+            let counted = trail.placement().into_iter().flat_map(|trail| trail.counted.drain(..));
+            counted.for_each(|what| *self.counts.entry(what).or_default() += 1);
         }
-        _ => {}
+        found
     }
 }
 
-/// Records that an operator has revoked a node's turn, or that a rollout has given up on a member.
-fn record_waiver(turns: &mut [Turns], event: &Event, actor: &str, up_to: Fence) {
+fn counter_of(event: &Event) -> Option<&'static str> {
     match event {
-        // The log also revokes a claim that it does not know, which excuses nothing.
-        Event::Lock { .. } if !trail::is_operator(actor) => {}
-        Event::TokenRevoked { name, .. }
-        | Event::RecoveryWaived { name, .. }
-        | Event::Lock { name, change: LockChange::Entered(LockPhase::Revoked), .. } => {
-            turns.iter_mut().for_each(|turns| turns.revoked(name.as_str(), up_to));
-        }
-        Event::StepSkipped { group, name, .. } => {
-            let own = turns.iter_mut().zip(GROUPS).filter(|(_, of)| of.name == group.as_str());
-            own.for_each(|(turns, _)| turns.skipped(name.as_str(), up_to));
-        }
-        _ => {}
-    }
-}
-
-fn counter_of(change: LockChange) -> Option<&'static str> {
-    match change {
-        LockChange::Entered(LockPhase::Waiting) => Some("turns yielded"),
-        LockChange::TakenOver => Some("turns taken over"),
+        Event::Lock { change: LockChange::Entered(LockPhase::Waiting), .. } => Some("turns yielded"),
+        Event::Lock { change: LockChange::TakenOver, .. } => Some("turns taken over"),
+        Event::RolloutEnded { status: RolloutStatus::Succeeded, .. } => Some("rollouts succeeded"),
         _ => None,
     }
 }

@@ -215,9 +215,7 @@ impl Trail {
             ) => None,
             (_, Some(held), _) => Some(("I-02", format!("{what}, and it holds {held}"))),
             (_, _, true) => Some(("R8", format!("{what}, and an operator holds it"))),
-            _ => {
-                self.too_many_down(node, &LoggedRollout::default()).map(|(rule, why)| (rule, format!("{what}, {why}")))
-            }
+            _ => None,
         }
     }
 
@@ -351,21 +349,7 @@ impl Trail {
         if let Some(ahead) = logged.turn_ahead(node, &self.members).filter(|_| is_by_name) {
             return Some(("R4", format!("{what}, and it is {ahead}'s turn")));
         }
-        self.too_many_down(node, logged).map(|(rule, why)| (rule, format!("{what}, {why}")))
-    }
-
-    /// Checks the pause and the budget, which apply at the grant and at both commit points.
-    fn too_many_down(&self, node: &str, logged: &LoggedRollout) -> Option<(&'static str, String)> {
-        if !logged.causes.is_empty() {
-            return Some(("I-08", format!("which is paused by {:?}", logged.causes)));
-        }
-        let member = self.members.get(node)?;
-        if member.release.is_none() || member.is_broken() {
-            return None;
-        }
-        let others = self.members.iter().filter(|(name, other)| *name != node && other.is_disrupted());
-        let others: Vec<_> = others.map(|(name, _)| name).collect();
-        (others.len() >= self.limits.max_unavailable).then(|| ("I-03", format!("and {others:?} may be down")))
+        logged.pause().map(|why| ("I-08", format!("{what}, {why}")))
     }
 
     /// Checks a step's transition to `phase`.
@@ -402,9 +386,8 @@ impl Trail {
         }
         match phase {
             Phase::Draining | Phase::Stopping => {
-                let logged = self.rollouts.get(&id)?;
-                let found = self.too_many_down(node, logged);
-                found.map(|(rule, why)| entry.violation(rule, format_args!("{id} {node} is {phase}, {why}")))
+                let why = self.rollouts.get(&id)?.pause()?;
+                Some(entry.violation("I-08", format_args!("{id} {node} is {phase}, {why}")))
             }
             Phase::Succeeded => self.check_soak(entry, id, node),
             _ => None,

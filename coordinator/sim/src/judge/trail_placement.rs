@@ -1,14 +1,12 @@
-//! Checks one group's events against the rules for replica sets, failure domains and nodes that are out.
+//! Checks one group's events against the order of replica sets, the plan, and the rules for nodes that are out.
+//! [`super::Serving`] judges the budgets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{ReleaseIdent, RolloutId, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{
-    Event, HistoryRecord, LockChange, LockPhase, Phase, RolloutKind, RolloutStatus, SkipCause, State, Turn, plan,
-};
+use rollcall_rollout::{Event, HistoryRecord, Phase, RolloutKind, RolloutStatus, SkipCause, State, Turn, plan};
 
-use super::budgets::{Admission, Broken};
 use super::forecast::Forecast;
 use super::logged_places::LoggedPlaces;
 use super::trail_state::{LoggedRollout, Member};
@@ -16,14 +14,17 @@ use crate::placement::Budgets;
 
 type Members = BTreeMap<String, Member>;
 
+/// A broken rule, and how.
+type Broken = (&'static str, String);
+
 /// The part of a trail that only runs with a placement have.
 pub(super) struct PlacementTrail {
     budgets: Budgets,
     pub places: LoggedPlaces,
     /// The counters to increment.
     pub counted: Vec<&'static str>,
-    /// The deadline and the waiver of each node that is out.
-    out: BTreeMap<String, (Option<WallTime>, bool)>,
+    /// The deadline of each node that is out.
+    out: BTreeMap<String, Option<WallTime>>,
     primaries: BTreeSet<String>,
     kinds: BTreeMap<RolloutId, RolloutKind>,
     /// The rollouts in which a step has succeeded.
@@ -86,7 +87,7 @@ impl PlacementTrail {
     /// Checks what must hold after a record.
     pub fn end_record(&mut self, record: &HistoryRecord) -> Option<Broken> {
         self.places.forget_before(record.revision.0);
-        let overdue = self.out.iter().find(|(_, (until, _))| until.is_some_and(|at| at <= record.stamp.wall_time));
+        let overdue = self.out.iter().find(|(_, until)| until.is_some_and(|at| at <= record.stamp.wall_time));
         let overdue = overdue.map(|(node, _)| ("I-45", format!("{node} is still out after its deadline")));
         self.broken.take().or(overdue)
     }
@@ -102,18 +103,15 @@ impl PlacementTrail {
         let revision = record.revision.0;
         let broken = match event {
             Event::TokenGranted { rollout, name, .. } => {
-                let (node, step) = (name.as_str(), Some((*rollout, rollouts.get(rollout)?)));
-                let broken = self.check_grant(node, *rollout, &rollouts[rollout], members);
-                broken.or(self.check_admission(revision, node, step, members, true))
+                let (node, logged) = (name.as_str(), rollouts.get(rollout)?);
+                self.count_grant(revision, node, *rollout, members);
+                self.check_grant(node, *rollout, logged, members)
+                    .or_else(|| self.check_out(revision, node, members))
+                    .or_else(|| self.check_primary(revision, node, (*rollout, logged), members))
             }
             Event::StepEntered { rollout, name, phase: Phase::Draining | Phase::Stopping, .. } => {
-                self.check_admission(revision, name.as_str(), Some((*rollout, rollouts.get(rollout)?)), members, false)
+                self.check_primary(revision, name.as_str(), (*rollout, rollouts.get(rollout)?), members)
             }
-            Event::Lock {
-                name,
-                change: LockChange::Entered(LockPhase::Preparing | LockPhase::Draining | LockPhase::Running),
-                ..
-            } => self.check_admission(revision, name.as_str(), None, members, false),
             Event::StepTurned { name, turn: Turn::GiveBack, .. } => {
                 self.count_turn_back(revision, name.as_str(), members);
                 None
@@ -132,12 +130,12 @@ impl PlacementTrail {
 
     fn remember(&mut self, record: &HistoryRecord, event: &Event, rollouts: &BTreeMap<RolloutId, LoggedRollout>) {
         match event {
-            Event::NodeTakenOut { name, until, waives_majority, .. } => {
+            Event::NodeTakenOut { name, until, .. } => {
                 self.counted.push("nodes taken out");
-                self.out.insert(name.to_string(), (*until, *waives_majority));
+                self.out.insert(name.to_string(), *until);
             }
             Event::NodeBroughtIn { name, .. } => {
-                let until = self.out.remove(name.as_str()).and_then(|(until, _)| until);
+                let until = self.out.remove(name.as_str()).flatten();
                 self.counted.extend(until.filter(|at| *at <= record.stamp.wall_time).map(|_| "nodes in by deadline"));
             }
             Event::RoleChanged { name, primary: true, .. } => drop(self.primaries.insert(name.to_string())),
@@ -179,77 +177,57 @@ impl PlacementTrail {
         is_trial.then(|| ("I-43", format!("{node} is granted a token of {id} while {other} goes first")))
     }
 
-    fn with_admission<T>(
-        &self,
-        revision: u64,
-        node: &str,
-        members: &Members,
-        ask: impl FnOnce(&Admission<'_>) -> T,
-    ) -> Option<T> {
-        let all = self.places.standings(revision, members, |node| self.out.get(node).is_some_and(|out| out.1));
-        Some(ask(&Admission { budgets: self.budgets, own: all.iter().find(|it| it.name == node)?, all: &all }))
+    /// Checks that a member that is out and unavailable gets a step only to continue an open turn.
+    fn check_out(&self, revision: u64, node: &str, members: &Members) -> Option<Broken> {
+        let member = members.get(node)?;
+        let [before, _] = self.places.around(revision)?;
+        let was_open = before.revision().0 + 1 < revision
+            || before.disruptions().keys().any(|id| before.nodes()[id].name.as_str() == node);
+        (member.is_out && member.is_unavailable() && !was_open)
+            .then(|| ("I-45", format!("{node} is admitted, but it is out and unavailable")))
     }
 
-    /// Checks the grant or a commit point of a step or a lock. [`super::Turns`] checks the budgets of a broken member.
-    fn check_admission(
-        &mut self,
-        revision: u64,
-        node: &str,
-        step: Option<(RolloutId, &LoggedRollout)>,
-        members: &Members,
-        is_grant_of_step: bool,
-    ) -> Option<Broken> {
-        let (counters, broken) = self.with_admission(revision, node, members, |admission| {
-            let member = &members[node];
-            // The state after a grant has the new disruption, so the one before decides.
-            let was_open = self.places.around(revision).is_some_and(|[before, _]| {
-                before.revision().0 + 1 < revision
-                    || before.disruptions().keys().any(|id| before.nodes()[id].name.as_str() == node)
-            });
-            let broken = if is_grant_of_step && member.is_out && member.is_unavailable() && !was_open {
-                Some(("I-45", "it is out and unavailable".to_owned()))
-            } else if member.is_broken() {
-                None
-            } else {
-                admission.broken().or_else(|| self.check_primary(revision, admission, step?, members))
-            };
-            let is_queued = |name| step.is_some_and(|(id, _)| self.places.stays_queued(revision, id, name));
-            let mut queued = admission.all.iter().filter(|it| it.name != node && is_queued(it.name));
-            let counters = [
-                queued
-                    .any(|own| Admission { own, ..*admission }.sets().is_some())
-                    .then_some("grants past a blocked set"),
-                admission.all.iter().any(|it| it.is_discounted).then_some("grants past a discounted member"),
-            ];
-            (counters, broken)
-        })?;
-        self.counted.push("admissions judged");
-        self.counted.extend(counters.into_iter().flatten().filter(|_| is_grant_of_step));
-        broken.map(|(rule, why)| (rule, format!("{node} is admitted, but {why}")))
-    }
-
-    /// Checks that a primary waits for the queued replicas of its sets, or of its group if that limits no sets.
+    /// Checks that a healthy primary waits for the queued replicas of its sets, or of its group if that limits no sets.
     fn check_primary(
         &self,
         revision: u64,
-        admission: &Admission<'_>,
+        node: &str,
         (id, logged): (RolloutId, &LoggedRollout),
         members: &Members,
     ) -> Option<Broken> {
-        (self.primaries.contains(admission.own.name) && !logged.goes_back).then_some(())?;
-        let ahead = admission.others(|other| {
-            let member = &members[other.name];
-            let is_queued = self.places.stays_queued(revision, id, other.name);
-            let is_sound = !member.is_unavailable() && !member.is_broken() && !self.primaries.contains(other.name);
-            is_queued && is_sound && (self.budgets.per_set.is_none() || !other.sets.is_disjoint(&admission.own.sets))
-        });
-        (!ahead.is_empty()).then(|| ("I-43", format!("it is a primary, and its replicas {ahead:?} are queued")))
+        let is_sound = |member: &Member| member.release.is_some() && !member.is_unavailable() && !member.is_broken();
+        (self.primaries.contains(node) && !logged.goes_back && is_sound(members.get(node)?)).then_some(())?;
+        let is_ahead = |name: &str| {
+            !self.primaries.contains(name)
+                && self.places.stays_queued(revision, id, name)
+                && (self.budgets.per_set.is_none() || self.places.share_a_set(revision, [node, name]))
+        };
+        let ahead = members.iter().filter(|(name, member)| is_sound(member) && is_ahead(name));
+        let ahead: Vec<_> = ahead.map(|(name, _)| name).collect();
+        (!ahead.is_empty())
+            .then(|| ("I-43", format!("the primary {node} is admitted, and its replicas {ahead:?} are queued")))
     }
 
-    /// Counts a step that turns back while a set forbids it, if a replica has moved since its grant.
+    /// Whether a member of one of the node's sets is down, and that may block the node.
+    fn is_in_blocked_set(&self, revision: u64, node: &str, members: &Members) -> bool {
+        let mut down = members.iter().filter(|(name, member)| *name != node && member.is_disrupted());
+        self.budgets.per_set.is_some() && down.any(|(name, _)| self.places.share_a_set(revision, [node, name]))
+    }
+
+    fn count_grant(&mut self, revision: u64, node: &str, id: RolloutId, members: &Members) {
+        let mut queued = members.keys().filter(|name| *name != node && self.places.stays_queued(revision, id, name));
+        if queued.any(|name| self.is_in_blocked_set(revision, name, members)) {
+            self.counted.push("grants past a blocked set");
+        }
+        if members.values().any(|member| member.is_unavailable() && !member.is_disrupted()) {
+            self.counted.push("grants past a discounted member");
+        }
+    }
+
+    /// Counts a step that turns back while its set is blocked, if a replica has moved since its grant.
     fn count_turn_back(&mut self, revision: u64, node: &str, members: &Members) {
         let has_moved = members.get(node).and_then(|member| member.token).is_some_and(|fence| fence.0 < self.moved_at);
-        if has_moved && self.with_admission(revision, node, members, |it| it.sets().is_some()) == Some(true) {
+        if has_moved && self.is_in_blocked_set(revision, node, members) {
             self.counted.push("turn-backs after a move");
         }
     }

@@ -44,7 +44,7 @@ impl Member {
         }
     }
 
-    /// Whether it is present and may need a repair. [`super::Turns`] checks the budget of such a member.
+    /// Whether it is present and may need a repair.
     pub fn is_broken(&self) -> bool {
         self.is_present
             && self.release.is_some()
@@ -73,6 +73,11 @@ pub(super) struct LoggedRollout {
 }
 
 impl LoggedRollout {
+    /// Describes its pause, which holds at the grant and at both commit points.
+    pub fn pause(&self) -> Option<String> {
+        (!self.causes.is_empty()).then(|| format!("which is paused by {:?}", self.causes))
+    }
+
     /// A queued member that precedes `node` by name and is not held. Repairs and retries may go out of order.
     pub fn turn_ahead<'a>(&self, node: &str, members: &'a BTreeMap<String, Member>) -> Option<&'a str> {
         let is_tried_again = self.steps.get(node).is_some_and(|step| step.left == Some(Phase::Failed));

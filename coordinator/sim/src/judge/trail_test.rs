@@ -20,7 +20,7 @@ struct History {
 impl History {
     fn new() -> Self {
         let limits = Limits { max_parallel: 1, max_unavailable: 1, min_healthy_ms: 1_000, budgets: None };
-        let (trail, witness) = (Trail::new("app.default", limits), Witness::new(1));
+        let (trail, witness) = (Trail::new("app.default", limits), Witness::default());
         let mut history = Self { trail, witness, head: ChainHead::default(), now_ms: 0, found: Vec::new() };
         history.entry("coordinator", joined("a", 1));
         history.entry("coordinator", joined("b", 2));
@@ -181,19 +181,10 @@ fn grants_follow_the_order() {
 }
 
 #[test]
-fn away_and_unhealthy_members_use_the_budget() {
-    History::new().entry("coordinator", vec![closed("b", 2)]).grant("a", 5).breaks(&["I-03"]);
-    History::new().entry("coordinator", vec![health("b", Health::Critical)]).grant("a", 5).breaks(&["I-03"]);
-    // Updating an unhealthy member needs no budget.
-    let both = vec![health("b", Health::Critical), health("a", Health::Critical)];
-    History::new().entry("coordinator", both).grant("a", 5).breaks(&[]);
-}
-
-#[test]
-fn budget_is_checked_at_commit_points() {
+fn pause_is_checked_at_commit_points() {
     let mut history = History::new();
     history.grant("a", 4).tell("a", 4, &[Milestone::Accepted, Milestone::Prepared]).enter("a", Phase::Preparing);
-    history.entry("coordinator", vec![health("b", Health::Critical)]).enter("a", Phase::Draining).breaks(&["I-03"]);
+    history.entry("op-2", vec![paused()]).enter("a", Phase::Draining).breaks(&["I-08"]);
 }
 
 #[test]

@@ -1,7 +1,4 @@
-//! Checks what the nodes of one group really do: the hooks they run, and when their services go down.
-//!
-//! The budget check counts only outages that a step causes. The log learns of other outages after a delay, so it cannot
-//! be blamed for them.
+//! Checks the hooks that the nodes of one group really run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,9 +7,6 @@ use rollcall_rollout::State;
 use rollcall_steps::{Hook, Milestone, StepOpened};
 
 use super::Violation;
-
-/// How long a connected node must be healthy before the log is assumed to know it.
-const KNOWN_AFTER_MS: u64 = 5_000;
 
 /// The start of a hook.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,17 +35,6 @@ struct Starts {
     excused: u32,
 }
 
-/// An outage that a step causes.
-#[derive(Debug, Clone, Copy)]
-struct Down {
-    /// Whether the service has gone down yet.
-    is_down: bool,
-    /// When the log approved the outage.
-    approved_at_ms: u64,
-    /// Whether the service was healthy then. If not, the log already counted it as down.
-    was_well: bool,
-}
-
 type Attempt = (String, RolloutId, Fence, u32, Hook);
 
 fn attempt_of(node: &str, opened: &StepOpened, hook: Hook) -> Attempt {
@@ -62,8 +45,8 @@ fn attempt_of(node: &str, opened: &StepOpened, hook: Hook) -> Attempt {
 const HARMLESS: [Hook; 2] = [Hook::ReadyToUpdate, Hook::Undrain];
 
 /// The observations of one group's nodes.
+#[derive(Default)]
 pub struct Witness {
-    max_unavailable: usize,
     fences: BTreeMap<String, Fence>,
     granted: BTreeMap<String, BTreeSet<Fence>>,
     /// The fences of returned tokens.
@@ -78,18 +61,6 @@ pub struct Witness {
     /// The hook starts that a restarted agent found in its journal.
     marked: BTreeSet<Attempt>,
     installed: BTreeSet<(String, ReleaseIdent)>,
-    /// When each currently healthy node became healthy.
-    well_since: BTreeMap<String, u64>,
-    /// The nodes that a step takes down, until they are healthy again.
-    taken_down: BTreeMap<String, Down>,
-    /// When the log last approved an outage of each node.
-    outage_approved: BTreeMap<String, u64>,
-    /// The nodes that have had no grant since then.
-    approved_under_last_grant: BTreeSet<String>,
-    /// The nodes that lost the token under which their outage was approved.
-    revoked: BTreeSet<String>,
-    /// The nodes that an operator has taken out. The log may no longer count their outages.
-    out: BTreeSet<String>,
     /// The nodes on which `undrain` has failed. The log may take them for broken whatever their health.
     failed_undrains: BTreeSet<String>,
     /// The hook starts since the last call of `take_fresh`.
@@ -99,31 +70,6 @@ pub struct Witness {
 }
 
 impl Witness {
-    /// Creates a witness for a group with this budget.
-    pub(super) fn new(max_unavailable: usize) -> Self {
-        Self {
-            max_unavailable,
-            fences: BTreeMap::new(),
-            granted: BTreeMap::new(),
-            given_back: BTreeSet::new(),
-            milestones: BTreeMap::new(),
-            open: BTreeMap::new(),
-            epochs: BTreeMap::new(),
-            starts: BTreeMap::new(),
-            marked: BTreeSet::new(),
-            installed: BTreeSet::new(),
-            well_since: BTreeMap::new(),
-            taken_down: BTreeMap::new(),
-            outage_approved: BTreeMap::new(),
-            approved_under_last_grant: BTreeSet::new(),
-            revoked: BTreeSet::new(),
-            out: BTreeSet::new(),
-            failed_undrains: BTreeSet::new(),
-            fresh: Vec::new(),
-            pauses: BTreeMap::new(),
-        }
-    }
-
     /// Records the fences granted in an applied state.
     pub(super) fn granted(&mut self, state: &State) {
         for (id, open) in state.disruptions().iter() {
@@ -228,9 +174,8 @@ impl Witness {
     }
 
     /// Records that `undrain` has not succeeded.
-    pub fn undrain_failed(&mut self, node: &str) -> Option<Violation> {
+    pub(super) fn undrain_failed(&mut self, node: &str) {
         self.failed_undrains.insert(node.to_owned());
-        None
     }
 
     pub(super) fn has_failed_undrain(&self, node: &str) -> bool {
@@ -251,88 +196,10 @@ impl Witness {
         self.installed.insert((node.to_owned(), release.bare()));
     }
 
-    /// Records that the log approved an outage. If a broken service recovers after this point, the step still stops it.
-    pub fn outage_approved(&mut self, node: &str, at_ms: u64) {
-        self.outage_approved.insert(node.to_owned(), at_ms);
-        self.approved_under_last_grant.insert(node.to_owned());
-        self.revoked.remove(node);
-    }
-
-    /// Checks the budget as a step takes a node's service down.
-    pub fn taken_down(&mut self, node: &str, at_ms: u64, has_session: bool) -> Option<Violation> {
-        if self.revoked.contains(node) {
-            return None;
-        }
-        let since = self.well_since.get(node).copied();
-        let approved_at_ms = self.outage_approved.get(node).copied().unwrap_or(at_ms);
-        let was_well = has_session && since.is_some_and(|since| approved_at_ms.saturating_sub(since) >= KNOWN_AFTER_MS);
-        // Ignore a repair that was approved after this outage: the log could not know of it.
-        let counts = |other: &Down| other.was_well || other.approved_at_ms < approved_at_ms;
-        let others =
-            self.taken_down.iter().filter(|(other, down)| *other != node && !self.out.contains(*other) && counts(down));
-        let others: Vec<_> = others.map(|(other, _)| other.clone()).collect();
-        self.taken_down.insert(node.to_owned(), Down { is_down: since.is_none(), approved_at_ms, was_well });
-        (was_well && others.len() >= self.max_unavailable)
-            .then(|| Violation::new("R1", format_args!("{node} is taken down while {others:?} are")))
-    }
-
-    /// Checks the budget as another group's step reboots a node's machine.
-    pub fn reboots(&mut self, node: &str, at_ms: u64, has_session: bool) -> Option<Violation> {
-        let over_budget = self.taken_down(node, at_ms, has_session)?;
-        Some(Violation::new("R14", format_args!("by a reboot for another group, {}", over_budget.detail)))
-    }
-
-    /// How many members are really healthy.
-    #[must_use]
-    pub fn healthy_count(&self) -> usize {
-        self.well_since.len()
-    }
-
-    /// Records whether a node's service is really healthy.
-    pub fn is_well(&mut self, node: &str, is_well: bool, at_ms: u64) {
-        if !is_well {
-            self.well_since.remove(node);
-            self.taken_down.entry(node.to_owned()).and_modify(|down| down.is_down = true);
-            return;
-        }
-        if self.taken_down.get(node).is_some_and(|down| down.is_down) {
-            self.taken_down.remove(node);
-        }
-        self.well_since.entry(node.to_owned()).or_insert(at_ms);
-    }
-
     /// Records a step that the journal shows as closed. The agent may have crashed before telling the witness.
     pub fn found_closed(&mut self, node: &str, opened: &StepOpened) {
         if self.open.get(node) == Some(&(opened.rollout, opened.fence)) {
             self.open.remove(node);
-        }
-        self.forget_pending_outage(node);
-    }
-
-    /// Records that a node is taken out or brought in. Steps may have been approved without it in between.
-    pub(super) fn is_out(&mut self, node: &str, is_out: bool) {
-        if is_out {
-            self.out.insert(node.to_owned());
-        } else if self.out.remove(node) {
-            self.taken_down.remove(node);
-        }
-    }
-
-    pub(super) fn token_granted(&mut self, node: &str) {
-        self.approved_under_last_grant.remove(node);
-    }
-
-    /// Records that an operator has revoked the node's token, and so accepts an approved outage that has not begun yet.
-    pub(super) fn token_revoked(&mut self, node: &str) {
-        if self.approved_under_last_grant.contains(node) {
-            self.revoked.insert(node.to_owned());
-        }
-        self.forget_pending_outage(node);
-    }
-
-    fn forget_pending_outage(&mut self, node: &str) {
-        if self.taken_down.get(node).is_some_and(|down| !down.is_down) {
-            self.taken_down.remove(node);
         }
     }
 
@@ -370,6 +237,11 @@ impl Witness {
         self.pauses.entry(rollout).or_default().push((from, None));
     }
 
+    /// Records a restore, which may have lost any pause.
+    pub(super) fn restored(&mut self) {
+        self.pauses.clear();
+    }
+
     /// Records a request to resume. Its revision is unknown until the reply, so the pause is no longer checked.
     pub fn resume_requested(&mut self, rollout: RolloutId) {
         for pause in self.pauses.entry(rollout).or_default() {
@@ -398,7 +270,7 @@ mod tests {
 
     /// A witness that has seen these fences granted to `n1`.
     fn witness(granted: &[u64]) -> Witness {
-        let mut witness = Witness::new(1);
+        let mut witness = Witness::default();
         witness.granted.insert("n1".to_owned(), granted.iter().copied().map(Fence).collect());
         witness
     }
@@ -413,34 +285,6 @@ mod tests {
         witness.given_back(Fence(5));
         assert_eq!(rule(witness.begin(&begin(Hook::ReadyToUpdate, 3, 5))), None, "it asks, and does nothing");
         assert_eq!(rule(witness.begin(&begin(Hook::Drain, 3, 5))).as_deref(), Some("R3"));
-    }
-
-    #[test]
-    fn repair_counts_only_if_it_was_approved_first() {
-        // n2 becomes unhealthy, and its repair is approved before or after n1's update.
-        let n1_is_taken_down = |ill_ms: u64, repaired_ms: u64| {
-            let mut witness = witness(&[]);
-            witness.is_well("n1", true, 0);
-            witness.is_well("n2", true, 0);
-            witness.outage_approved("n1", 20_000);
-            witness.is_well("n2", false, ill_ms);
-            witness.outage_approved("n2", repaired_ms);
-            assert_eq!(rule(witness.taken_down("n2", 30_000, true)), None);
-            rule(witness.taken_down("n1", 31_000, true))
-        };
-        assert_eq!(n1_is_taken_down(10_000, 11_000).as_deref(), Some("R1"));
-        assert_eq!(n1_is_taken_down(21_000, 22_000), None, "n1 was let go while n2 was well");
-    }
-
-    #[test]
-    fn reboot_for_another_group_uses_the_budget_until_the_service_is_back() {
-        let mut witness = witness(&[]);
-        ["n1", "n2", "n3"].into_iter().for_each(|node| witness.is_well(node, true, 0));
-        assert_eq!(rule(witness.reboots("n1", 10_000, true)), None);
-        witness.is_well("n1", false, 10_005);
-        witness.is_well("n1", true, 12_000);
-        assert_eq!(rule(witness.taken_down("n2", 13_000, true)), None);
-        assert_eq!(rule(witness.reboots("n3", 14_000, true)).as_deref(), Some("R14"));
     }
 
     #[test]

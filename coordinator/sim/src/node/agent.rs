@@ -1,6 +1,6 @@
 //! Starts an agent, and holds the state that its services share.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use rollcall_ident::Fence;
@@ -10,7 +10,7 @@ use tokio::task::spawn_local;
 
 use super::service::Service;
 use super::{Machine, lock, session};
-use crate::judge::Judge;
+use crate::judge::{Judge, NO_GROUP};
 
 /// The agent's in-memory state. Only `machine` survives an agent crash.
 pub(super) struct Agent {
@@ -20,7 +20,6 @@ pub(super) struct Agent {
     pub outbox: RefCell<ReportQueue<SentMilestone>>,
     pub outgoing: Notify,
     pub fences: RefCell<Fences>,
-    pub has_session: Cell<bool>,
     pub sequence: watch::Sender<Sequence>,
     /// The orders that the sequence derives for each service.
     pub orders: Vec<watch::Sender<Option<GroupOrders>>>,
@@ -50,7 +49,6 @@ pub async fn run(machine: Rc<RefCell<Machine>>, endpoints: Vec<String>, judge: J
         outbox: RefCell::default(),
         outgoing: Notify::new(),
         fences: RefCell::default(),
-        has_session: Cell::new(false),
     });
     let services: Vec<_> = (0..groups).map(|group| Service::start(&agent, group)).collect();
     lock::start(&agent);
@@ -106,6 +104,9 @@ impl Agent {
     /// Shows the judge that a command or a reboot begins. `own` is the service whose step it is.
     pub fn takes_machine(&self, fence: Fence, own: Option<usize>, skips_drain: bool) {
         let machine = self.machine.borrow();
+        if machine.services.is_empty() {
+            self.judge.for_group(NO_GROUP).stops(&self.name, fence);
+        }
         for (group, service) in machine.services.iter().enumerate().filter(|(group, _)| Some(*group) != own) {
             let traffic = &mut service.borrow_mut().traffic;
             let has_agreed = skips_drain || (traffic.is_ready && traffic.is_drained);
@@ -113,6 +114,7 @@ impl Agent {
             traffic.is_ready |= traffic.is_drained;
             traffic.must_soak = Some(fence);
             self.judge.for_group(group).turns(|turns, _| turns.disturbed(&self.name, fence, has_agreed));
+            self.judge.for_group(group).stops(&self.name, fence);
         }
     }
 

@@ -188,7 +188,9 @@ impl Engine {
     }
 
     async fn reboot(&mut self) {
-        let Some(was_asked) = self.may_reboot().await else { return };
+        if !self.may_reboot().await {
+            return;
+        }
         let reached = u32::try_from(self.service.step().milestones.len()).unwrap_or(u32::MAX);
         let mut replied_count = self.service.replied_count.subscribe();
         let reported = async move { replied_count.wait_for(|count| *count >= reached).await.map(|_| ()) };
@@ -199,13 +201,6 @@ impl Engine {
         let (agent, fence) = (self.service.agent.clone(), self.service.step().opened.fence);
         self.append(Event::RebootPending(Some((fence, self.service.boot_id)))).await;
         agent.judge.note(&agent.name, "asks for a reboot");
-        let (groups, is_prompt) = (agent.orders.len(), agent.machine.borrow().reboot_delay_ms == 0);
-        for other in (0..groups).filter(|group| was_asked && is_prompt && *group != self.service.index) {
-            agent
-                .judge
-                .for_group(other)
-                .witness(|witness, at_ms| witness.reboots(&agent.name, at_ms, agent.has_session.get()));
-        }
         agent.takes_machine(fence, Some(self.service.index), false);
         agent.machine.borrow_mut().order_reboot(fence, agent.judge.now_ms());
         self.while_watching_orders(sleep(REBOOT_PATIENCE)).await;
@@ -215,22 +210,20 @@ impl Engine {
         }
     }
 
-    /// Waits for the cluster's decision on the reboot. Returns `None` if there is to be no reboot, and `Some(false)` if
-    /// the cluster is below the feature level that decides.
-    async fn may_reboot(&mut self) -> Option<bool> {
+    /// Waits for the cluster's decision on the reboot.
+    async fn may_reboot(&mut self) -> bool {
         loop {
             if self.is_end_ordered() {
-                return None;
+                return false;
             }
             let step = self.service.step();
             let permission = order_for(&step, self.orders.borrow_and_update().as_ref()).map(|order| order.reboot);
             match permission {
-                Some(RebootPermission::Granted) => return Some(true),
-                Some(RebootPermission::NotNeeded) => return Some(false),
+                Some(RebootPermission::Granted | RebootPermission::NotNeeded) => return true,
                 Some(RebootPermission::Refused) => {
                     self.service.judge.count("reboots refused");
                     self.fail(Phase::Rebooting, FailureReason::RebootRefused).await;
-                    return None;
+                    return false;
                 }
                 Some(RebootPermission::Awaited) | None => self.orders_changed().await,
             }

@@ -24,7 +24,9 @@ pub struct Machine {
     pub id: String,
     /// One service per group.
     pub services: Vec<Rc<RefCell<ServiceModel>>>,
-    /// Where it stood at the start. Its labels never change.
+    /// False until the agent of a late joiner starts.
+    pub has_joined: bool,
+    /// Its labels, and what its services said at the start.
     pub place: Place,
     /// The run's time step.
     pub tick_ms: u64,
@@ -54,8 +56,10 @@ impl Machine {
     pub fn new(number: usize, setup: &Setup) -> Self {
         let mut rng = stream(setup.seed, &format!("node {number}"));
         let groups = if number <= setup.nodes { setup.groups } else { 0 };
+        let joiner = setup.joiner.filter(|_| number == setup.nodes);
+        let release = joiner.map_or(Some(0), |joiner| joiner.release);
         let mut models: Vec<_> =
-            GROUPS[..groups].iter().map(|group| ServiceModel::new(*group, rng.random(), setup)).collect();
+            GROUPS[..groups].iter().map(|group| ServiceModel::new(*group, release, rng.random(), setup)).collect();
         if let Some(first) = models.first_mut().filter(|_| setup.has_dependents && number != 2) {
             first.facts.dependent_groups = vec![GROUPS[1].name.parse().expect("the name is well-formed")];
         }
@@ -68,6 +72,7 @@ impl Machine {
             name: format!("n{number}"),
             id: format!("00000000-0000-4000-8000-{number:012x}"),
             services: models.into_iter().map(|model| Rc::new(RefCell::new(model))).collect(),
+            has_joined: joiner.is_none(),
             place: place.cloned().unwrap_or_default(),
             tick_ms: setup.tick_ms,
             cluster_id: String::new(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use rollcall_ident::{BootId, Fence, ReleaseIdent, SetNames};
-use rollcall_steps::{Baseline, Event, Hook, Instance, Report, RunToken, ServiceFacts};
+use rollcall_steps::{Baseline, Event, Health, Hook, Instance, Report, RunToken, ServiceFacts};
 
 use crate::groups::{ANNOUNCED_REBOOT, Group, UNANNOUNCED_REBOOT};
 use crate::placement::{Statement, set_name};
@@ -125,11 +125,15 @@ pub struct ServiceModel {
     pub exit_count: u64,
     /// The last release fetched.
     pub prefetched: Option<ReleaseIdent>,
-    /// The service is unhealthy until this time.
+    /// It does not serve until this time, and its check fails.
     pub sick_until_ms: u64,
+    /// It does not serve until this time, and its check passes.
+    pub hangs_until_ms: u64,
+    /// Its check has this result until this time, and it serves.
+    pub false_alarm: Option<(Health, u64)>,
     /// A command has broken the service while it ran this release.
     pub broken_in: Option<ReleaseIdent>,
-    /// Another member of its group is down, and its check reports that.
+    /// Another member of its group is down. It serves, and its check warns or fails.
     pub misses_neighbour: bool,
     /// This hook does not succeed until this time.
     pub blocked: Option<(Hook, u64)>,
@@ -157,16 +161,17 @@ pub struct ServiceModel {
 }
 
 impl ServiceModel {
-    /// A healthy service that runs the first release of `group`.
+    /// A healthy service that runs this release of `group`, or one that was never installed.
     #[must_use]
-    pub fn new(group: Group, seed: u64, setup: &Setup) -> Self {
-        let (first, rates, sync_ms) = (group.release(0), setup.rates, setup.sync_ms.1);
+    pub fn new(group: Group, release: Option<usize>, seed: u64, setup: &Setup) -> Self {
+        let (rates, sync_ms) = (setup.rates, setup.sync_ms.1);
+        let first = release.map(|release| group.release(release));
         let if_shared = |release| (setup.groups > 1).then(|| group.release(release));
         let baseline = Baseline {
             fence: Fence::default(),
-            current: Some(first.clone()),
+            current: first.clone(),
             previous: None,
-            installed: [first.clone()].into(),
+            installed: first.iter().cloned().collect(),
         };
         let mut model = Self {
             rates,
@@ -177,6 +182,8 @@ impl ServiceModel {
             exit_count: 0,
             prefetched: None,
             sick_until_ms: 0,
+            hangs_until_ms: 0,
+            false_alarm: None,
             broken_in: None,
             misses_neighbour: false,
             blocked: None,
@@ -194,8 +201,10 @@ impl ServiceModel {
             next_pid: 100,
             rng: StdRng::seed_from_u64(seed),
         };
-        model.start(&first, 0);
-        model.process.as_mut().expect("just started").healthy_at_ms = Some(0);
+        if let Some(first) = first {
+            model.start(&first, 0);
+            model.process.as_mut().expect("just started").healthy_at_ms = Some(0);
+        }
         model
     }
 
@@ -254,15 +263,38 @@ impl ServiceModel {
         instance
     }
 
-    /// Whether the service is really healthy, whatever the agent has reported.
+    /// Whether a health check would pass now.
     pub fn is_well(&mut self, now_ms: u64) -> bool {
+        self.check(now_ms) == Health::Healthy
+    }
+
+    /// The result that a health check would have now.
+    pub fn check(&mut self, now_ms: u64) -> Health {
         if self.process.as_ref().and_then(|process| process.crashes_at_ms).is_some_and(|at| at <= now_ms) {
             self.crash_service();
         }
+        // Half of the members only warn about a neighbour.
+        let only_warns = self.process.as_ref().is_some_and(|process| process.instance.pid % 2 == 0);
+        match self.false_alarm {
+            _ if self.misses_neighbour && only_warns => Health::Warning,
+            _ if self.misses_neighbour || !self.is_sound(now_ms) => Health::Critical,
+            Some((health, until_ms)) if now_ms < until_ms => health,
+            _ => Health::Healthy,
+        }
+    }
+
+    /// Whether its process can answer clients, whatever its check says.
+    #[must_use]
+    pub fn works(&self, now_ms: u64) -> bool {
+        self.is_sound(now_ms) && now_ms >= self.hangs_until_ms
+    }
+
+    /// Whether it runs, and has no fault that a check can see.
+    fn is_sound(&self, now_ms: u64) -> bool {
         let is_up = self.process.as_ref().and_then(|process| process.healthy_at_ms).is_some_and(|at| at <= now_ms);
         let flaps_ms = self.process.as_ref().and_then(|process| process.flaps_ms);
         let flaps = flaps_ms.is_some_and(|(from_ms, to_ms)| (from_ms..to_ms).contains(&now_ms));
-        is_up && !flaps && now_ms >= self.sick_until_ms && self.broken_in.is_none() && !self.misses_neighbour
+        is_up && !flaps && now_ms >= self.sick_until_ms && self.broken_in.is_none()
     }
 
     /// Changes what it says about its sets. `pack_revision` numbers the statements from 0, so that the judge can tell
@@ -279,14 +311,16 @@ impl ServiceModel {
         self.says = says;
     }
 
-    /// The facts of a health sample. A stopped service names no sets, and some critical processes have forgotten theirs.
+    /// The facts of a health sample. A stopped service names no sets, and some checks that don't pass name too few.
     #[must_use]
-    pub fn sampled_facts(&self, is_critical: bool) -> ServiceFacts {
+    pub fn sampled_facts(&self, health: Health) -> ServiceFacts {
         let mut facts = self.facts.clone();
         match (&self.says, &self.process) {
             (Statement::Named(_), None) => facts.sets = None,
-            (Statement::Named(_), Some(process)) if is_critical && process.instance.pid % 3 == 0 => {
-                facts.sets = Some(Ok(SetNames::default()));
+            (Statement::Named(sets), Some(process)) if health != Health::Healthy && process.instance.pid % 3 != 1 => {
+                let kept = usize::from(process.instance.pid % 3 == 2);
+                let names = SetNames::new(sets.iter().copied().take(kept).map(set_name));
+                facts.sets = Some(Ok(names.expect("the names are valid")));
             }
             _ => {}
         }
@@ -344,6 +378,8 @@ impl ServiceModel {
     pub fn heal(&mut self, now_ms: u64) {
         self.rates = HookRates::default();
         (self.sick_until_ms, self.misses_neighbour, self.blocked) = (0, false, None);
+        self.hangs_until_ms = 0;
+        self.false_alarm = None;
         if let Some(process) = &mut self.process {
             process.healthy_at_ms = Some(process.healthy_at_ms.unwrap_or(now_ms));
             (process.crashes_at_ms, process.flaps_ms) = (None, None);

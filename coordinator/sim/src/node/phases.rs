@@ -140,8 +140,7 @@ impl Engine {
     async fn stop(&mut self) {
         self.begin(Phase::Stopping).await;
         let service = self.service.clone();
-        let has_session = service.agent.has_session.get();
-        service.judge.witness(|witness, at_ms| witness.taken_down(&service.name, at_ms, has_session));
+        service.judge.stops(&service.name, service.step().opened.fence);
         let is_running = service.model.borrow().process.is_some();
         if is_running {
             self.run_once(Hook::PreStop).await;

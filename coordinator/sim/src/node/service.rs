@@ -77,6 +77,7 @@ impl Service {
         let state = ServiceState::from_events(&model.borrow().journal)
             .unwrap_or_else(|impossible| panic!("the journal of {name}: {impossible}"));
         agent.fences.borrow_mut().raise(state.fence);
+        state.current.iter().for_each(|release| judge.joins_with(&name, release));
         let reported = state.step.as_ref().map_or(0, |step| step.reported);
         if let Some(step) = &state.step {
             judge.witness(|witness, _| {
@@ -177,11 +178,15 @@ impl Service {
         let traffic = &mut self.model.borrow_mut().traffic;
         match (hook, exit) {
             (Hook::ReadyToUpdate, Some(exit)) => traffic.is_ready = exit == Exit::Ok || traffic.is_drained,
-            (Hook::Drain, None) => traffic.drained_by = Some(self.state.borrow().fence),
+            (Hook::Drain, None) => {
+                let fence = self.state.borrow().fence;
+                traffic.drained_by = Some(fence);
+                self.judge.drains(&self.name, fence);
+            }
             (Hook::Drain, Some(exit)) => traffic.is_drained |= exit == Exit::Ok,
             (Hook::Undrain, None) => (traffic.is_ready, traffic.is_drained) = (false, false),
             (Hook::Undrain, Some(Exit::Ok)) => traffic.drained_by = None,
-            (Hook::Undrain, Some(_)) => self.judge.witness(|witness, _| witness.undrain_failed(&self.name)),
+            (Hook::Undrain, Some(_)) => self.judge.undrain_failed(&self.name),
             _ => {}
         }
     }
@@ -240,7 +245,8 @@ impl Service {
     /// Takes a health sample, updates `status`, and tells the judge.
     pub fn sample(&self) {
         let (mut model, mut status, state) = (self.model.borrow_mut(), self.status.borrow_mut(), self.state.borrow());
-        let is_good = model.is_well(self.judge.now_ms());
+        let health = model.check(self.judge.now_ms());
+        let is_good = health == Health::Healthy;
         let instance = model.process.as_ref().map(|process| process.instance.clone());
         if is_good && status.health == Some(Health::Healthy) && status.instance == instance {
             let orders = self.orders.borrow();
@@ -252,15 +258,6 @@ impl Service {
         for fence in own.into_iter().chain(model.traffic.must_soak.filter(|_| is_work_over)) {
             self.judge.sampled(&self.name, fence, instance.as_ref().filter(|_| is_good).map(|instance| instance.pid));
         }
-        // Half of the members only warn about a neighbour.
-        let warns = model.misses_neighbour && instance.as_ref().is_some_and(|instance| instance.pid % 2 == 0);
-        let health = if is_good {
-            Health::Healthy
-        } else if warns {
-            Health::Warning
-        } else {
-            Health::Critical
-        };
         if (status.health, status.instance.is_some()) != (Some(health), instance.is_some()) {
             let condition = (instance.is_some(), health);
             self.agent.change(|sequence| {
@@ -273,7 +270,7 @@ impl Service {
         status.prefetched = model.prefetched.clone().filter(|release| Some(release) != state.current.as_ref());
         status.is_pending = false;
         status.primary = model.is_primary;
-        status.facts = model.sampled_facts(health == Health::Critical);
+        status.facts = model.sampled_facts(health);
     }
 
     /// The service whose unit stops and starts with this one.
@@ -299,6 +296,8 @@ impl Service {
         let instance = self.model.borrow_mut().start(release, now_ms);
         self.dependent().into_iter().for_each(|dependent| dependent.borrow_mut().awaits_dependency = false);
         self.judge.note(&self.name, format_args!("starts {release} as {}", instance.pid));
+        let step = self.state.borrow().step.as_ref().map(|step| (step.opened.rollout, step.opened.fence));
+        self.judge.starts(&self.name, release, step);
         self.process.send_modify(|count| *count += 1);
         instance
     }

@@ -36,7 +36,6 @@ pub(super) async fn run(agent: Rc<Agent>, services: &[Rc<Service>], configured: 
     loop {
         let endpoint = endpoints[next % endpoints.len()].clone();
         let end = session(&agent, services, &endpoint, &configured, &mut endpoints, &mut revision, &mut failures).await;
-        agent.has_session.set(false);
         agent.judge.note(&agent.name, format_args!("no session with {endpoint}: {end:?}"));
         if end == End::Stale {
             // Retry at once with the new epoch.
@@ -97,7 +96,6 @@ async fn session(
         *endpoints = welcome.endpoints.iter().chain(known).cloned().collect();
     }
     *failures = 0;
-    agent.has_session.set(true);
     agent.outbox.borrow_mut().begin_session();
     agent.outgoing.notify_one();
     agent.new_session.notify_one();

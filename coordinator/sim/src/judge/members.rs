@@ -1,0 +1,76 @@
+//! What the machines and the operator tell the judge about single members.
+
+use rollcall_ident::{Fence, ReleaseIdent, RolloutId};
+use rollcall_rollout::Stage;
+
+use super::serving::Verdict;
+use super::{Condition, Inner, Judge, NO_GROUP, Trail};
+use crate::placement::{Place, Statement};
+
+impl Judge {
+    /// Records the true condition of this group's member.
+    pub fn observed(&self, node: &str, condition: Condition) {
+        self.lock().serving[self.group].observed(node, condition);
+    }
+
+    /// How many members of this group pass their check.
+    #[must_use]
+    pub fn healthy_count(&self) -> usize {
+        self.lock().serving[self.group].healthy_count()
+    }
+
+    /// Records what a node's services say about their sets from now on.
+    pub fn says(&self, node: &str, says: &Statement) {
+        let Inner { serving, trails, .. } = &mut *self.lock();
+        serving[..NO_GROUP].iter_mut().for_each(|serving| serving.says(node, says));
+        trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.places.says(node, says));
+    }
+
+    /// Records a node's new labels.
+    pub fn relabelled(&self, node: &str, place: &Place) {
+        let Inner { serving, trails, .. } = &mut *self.lock();
+        serving[..NO_GROUP].iter_mut().for_each(|serving| serving.relabelled(node, place));
+        trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.places.relabelled(node));
+    }
+
+    /// Records that an operator lets a node go, whatever the budgets say.
+    pub fn let_go(&self, node: &str) {
+        self.lock().serving.iter_mut().for_each(|serving| serving.let_go(node));
+    }
+
+    /// Judges the start of a member's `drain`.
+    pub fn drains(&self, node: &str, fence: Fence) {
+        self.takes(node, fence, Stage::Drain);
+    }
+
+    /// Judges the start of a member's stop, or of a command or a reboot on its machine.
+    pub fn stops(&self, node: &str, fence: Fence) {
+        self.takes(node, fence, Stage::Act);
+    }
+
+    fn takes(&self, node: &str, fence: Fence, stage: Stage) {
+        let verdict = self.lock().serving[self.group].takes(node, fence, stage);
+        match verdict {
+            Verdict::Allowed(counter) => self.count(counter),
+            Verdict::Violated(violation) => self.report(violation),
+        }
+    }
+
+    /// Records that a member's `undrain` has not succeeded.
+    pub fn undrain_failed(&self, node: &str) {
+        let Inner { witnesses, serving, .. } = &mut *self.lock();
+        witnesses[self.group].undrain_failed(node);
+        serving[self.group].undrain_failed(node);
+    }
+
+    /// Records what a member runs when its agent starts. Only the first time counts.
+    pub fn joins_with(&self, node: &str, release: &ReleaseIdent) {
+        self.lock().versions[self.group].joins_with(node, release);
+    }
+
+    /// Judges the start of a member's process. `step` is its last one.
+    pub fn starts(&self, node: &str, release: &ReleaseIdent, step: Option<(RolloutId, Fence)>) {
+        let found = self.lock().versions[self.group].starts(node, release, step);
+        found.into_iter().for_each(|violation| self.report(violation));
+    }
+}

@@ -1,0 +1,122 @@
+//! What the members had last reported when the log let a turn pass a commit point.
+//!
+//! A peer may apply several entries at once, so the decision lies between two states. A report that changed between them
+//! is not known for sure.
+
+use std::collections::BTreeMap;
+
+use rollcall_ident::{Fence, GroupName, NodeId, Revision};
+use rollcall_rollout::{Health, Node, Scope, Stage, State};
+
+/// A member's last report, from the best to the worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Report {
+    Healthy,
+    Warning,
+    Critical,
+    /// It is stopped, has no session, or is held.
+    Down,
+}
+
+/// Whether an operator had taken a node out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Absence {
+    /// It was not out.
+    Counts,
+    /// It was out, and its group and sets were promised a majority.
+    KeepsMajority,
+    /// It was out without that promise.
+    Waived,
+}
+
+/// What Rollcall knew of one member when it decided.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Known {
+    pub report: Report,
+    pub absence: Absence,
+    pub is_voter: bool,
+}
+
+/// One decision to drain or to stop.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Permit {
+    /// The log held everything up to this revision before it decided.
+    pub knew_up_to: Revision,
+    /// The turn continues an earlier one, from which the node had not come back.
+    pub continues_turn: bool,
+    /// The members whose reports are known for sure, by name.
+    pub members: BTreeMap<String, Known>,
+}
+
+/// The decisions of a run, as they concern one group or the nodes without a group.
+pub(super) struct Permits {
+    group: Option<GroupName>,
+    latest: Option<State>,
+    permits: BTreeMap<(Fence, Stage), (Scope, Permit)>,
+}
+
+impl Permits {
+    pub fn new(group: Option<GroupName>) -> Self {
+        Self { group, latest: None, permits: BTreeMap::new() }
+    }
+
+    /// The decision that let the turn with this fence enter `stage`.
+    pub fn get(&self, fence: Fence, stage: Stage) -> Option<&Permit> {
+        self.permits.get(&(fence, stage)).map(|(_, permit)| permit)
+    }
+
+    /// Records the decisions that have led to `state`. Returns false if that state is not the newest.
+    pub fn reached(&mut self, state: &State) -> bool {
+        if self.latest.as_ref().is_some_and(|latest| latest.revision() >= state.revision()) {
+            return false;
+        }
+        let Some(before) = self.latest.replace(state.clone()) else { return true };
+        for open in state.disruptions().values().filter(|open| matches!(open.stage, Stage::Drain | Stage::Act)) {
+            let key = (open.fence, open.stage);
+            // A step that needs an unannounced reboot passes the commit points again, for the whole machine.
+            if self.permits.get(&key).is_some_and(|(scope, _)| *scope == open.scope) {
+                continue;
+            }
+            let known = |node: &Node| Some((node.name.to_string(), self.known(node.id, [&before, state])?));
+            let permit = Permit {
+                knew_up_to: before.revision(),
+                continues_turn: open.first_fence < open.fence,
+                members: state.nodes().values().filter_map(known).collect(),
+            };
+            self.permits.insert(key, (open.scope.clone(), permit));
+        }
+        true
+    }
+
+    /// What both states say of a member, if they agree and no operator overrides its health.
+    fn known(&self, id: NodeId, states: [&State; 2]) -> Option<Known> {
+        let [earlier, node] = [states[0].nodes().get(&id)?, states[1].nodes().get(&id)?];
+        let Some(group) = &self.group else {
+            return Some(Known { report: Report::Healthy, absence: Absence::Counts, is_voter: false });
+        };
+        let [before, service] = [earlier.services.get(group)?, node.services.get(group)?];
+        let is_away = node.session().is_none();
+        let has_same_check = (before.health, before.health_since) == (service.health, service.health_since)
+            && before.instance == service.instance;
+        let is_steady = earlier.presence == node.presence && earlier.hold == node.hold && (is_away || has_same_check);
+        let is_overridden = earlier.health_override.is_some() || node.health_override.is_some();
+        if !is_steady || is_overridden || before.release.is_none() {
+            return None;
+        }
+        let report = match service.health {
+            _ if is_away || node.hold.is_some() => Report::Down,
+            Health::Healthy => Report::Healthy,
+            Health::Warning => Report::Warning,
+            _ if service.instance.is_none() => Report::Down,
+            _ => Report::Critical,
+        };
+        // `node out` promises a majority only once the node's last turn has ended.
+        let is_in_turn = states.iter().any(|state| state.disruptions().contains_key(&id));
+        let absence = match (&earlier.out, &node.out) {
+            (None, None) => Absence::Counts,
+            (Some(old), Some(new)) if old == new && !new.waives_majority && !is_in_turn => Absence::KeepsMajority,
+            _ => Absence::Waived,
+        };
+        Some(Known { report, absence, is_voter: before.facts.voters.is_some() && service.facts.voters.is_some() })
+    }
+}
