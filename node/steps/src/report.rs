@@ -108,6 +108,8 @@ pub struct ServiceFacts {
     pub sets: Option<Result<SetNames, String>>,
     /// The manifest of its release says `rollback = false`.
     pub is_one_way: bool,
+    /// Why its `drain` hook could only wait, or empty.
+    pub cannot_drain: String,
 }
 
 impl ServiceFacts {

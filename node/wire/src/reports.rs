@@ -58,6 +58,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         dependent_groups,
         sets,
         is_one_way,
+        cannot_drain,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -71,6 +72,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         dependent_groups,
         sets,
         one_way: is_one_way,
+        cannot_drain,
     }
 }
 

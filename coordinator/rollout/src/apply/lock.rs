@@ -56,6 +56,7 @@ impl Transition<'_> {
             is_overdue: false,
             not_ready_since: Default::default(),
             yielded_for: None,
+            skips_drain: false,
             legacy_soak: Default::default(),
             place: None,
         };

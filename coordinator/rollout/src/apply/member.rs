@@ -85,12 +85,18 @@ impl Transition<'_> {
             self.emit(Event::ReleaseChanged { node: id, name, group, from: from.clone(), to });
         }
         self.note_reported_release(id, group, from.as_ref(), is_one_way);
+        let reports_drain =
+            !(facts.cannot_drain.is_empty() && self.service_mut(id, group).facts.cannot_drain.is_empty());
         self.store_facts(id, group, facts);
         self.store_health(id, group, health, status.health_detail.as_str().into());
         if was_primary != status.primary {
             self.emit(Event::RoleChanged { node: id, name, group: group.clone(), primary: status.primary });
         }
         self.on_service_changed(id, group);
+        if reports_drain {
+            // The node's steps in other groups may take this service down.
+            self.touch_services(id);
+        }
         Ok(())
     }
 

@@ -89,6 +89,11 @@ impl Transition<'_> {
             WaitingOn::EarlierWaiter { node, rollout: None } => {
                 self.state.node_names.get(node).copied().into_iter().for_each(|node| self.release_lock(node));
             }
+            WaitingOn::CannotDrain { node, group, .. } => {
+                let node = self.state.node_names[node];
+                self.service_mut(node, group).facts.cannot_drain.clear();
+                self.touch_services(node);
+            }
             WaitingOn::LeaderMoves { leader, .. } => {
                 let leaves = quorum::nodes_of(self.state, *leader).next();
                 let successor = leaves.and_then(|node| quorum::successors(self.state, node).first().copied());

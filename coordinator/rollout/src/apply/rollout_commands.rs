@@ -370,7 +370,16 @@ impl Transition<'_> {
     ) -> Result<(), Rejection> {
         let killed = if kills { self.ask_for_kill(id, node) } else { 0 };
         let Some(rollout) = self.state.rollouts.get(&id) else { return Err(Rejection::UnknownRollout(id)) };
-        let waits = |step: &&Step| matches!(step.phase, Phase::Preparing | Phase::Draining | Phase::Failed);
+        let chosen = node.or_else(|| rollout.next_in_turn().map(|(_, first)| *first));
+        let cannot_drain = |step: &Step| {
+            chosen == Some(step.node)
+                && Candidate::with_step(self.state, rollout, step).is_some_and(|it| it.can_be_drained().is_err())
+        };
+        let waits = |step: &&Step| match step.phase {
+            Phase::Preparing | Phase::Draining | Phase::Failed => true,
+            Phase::Queued => cannot_drain(step),
+            _ => false,
+        };
         let held_up: Vec<NodeId> = rollout
             .steps
             .values()

@@ -48,6 +48,8 @@ impl Transition<'_> {
         self.apply_claim(id, epoch, claim.as_ref())?;
         if is_new_claim && claim.is_some() && report.skips_drain {
             self.emit_lock(id, LockChange::DrainSkipped);
+            let is_stored = self.state.has(Feature::UndrainableMembers);
+            self.state.locks.get_mut(&id).into_iter().for_each(|lock| lock.skips_drain = is_stored);
         }
         Ok(())
     }

@@ -31,6 +31,9 @@ impl Transition<'_> {
     /// Makes a step skip `ready-to-update` and `drain`, in this and later attempts.
     pub(super) fn skip_hooks_of(&mut self, id: RolloutId, node: NodeId) {
         self.step_mut(id, node).skips_hooks = true;
+        if self.step(id, node).phase == Phase::Queued {
+            self.touch_services(node);
+        }
         self.go_past_hooks(id, node);
     }
 

@@ -231,5 +231,5 @@ released! {
         legacy_soak: LockSoak,
         place: Option<QueuePlace>,
     }
-    lacks [not_ready_since, yielded_for]
+    lacks [not_ready_since, yielded_for, skips_drain]
 }

@@ -13,7 +13,7 @@ use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::{self, Member, is_uncovered};
 use crate::rules::candidate::Candidate;
 use crate::rules::lanes::obstacle;
-use crate::rules::node_gates::{has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
+use crate::rules::node_gates::{can_be_drained, has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
 use crate::rules::primary_last::primaries_go_last;
 use crate::rules::turn_queue::{Prospect, Waiter};
 use crate::rules::{downgrade, fetched, quorum};
@@ -64,7 +64,8 @@ fn meets_conditions(state: &State, node: &Node, step: Option<&Candidate<'_>>, po
             is_present(node).and(is_not_held(node))?
         }
         (None, Point::Grant | Point::AfterRunningTurns) => {
-            is_present(node).and(has_no_other_work(state, node)).and(is_not_held(node))?
+            is_present(node).and(has_no_other_work(state, node)).and(is_not_held(node))?;
+            can_be_drained(state, node, None)?;
         }
         (None, Point::Commit | Point::Widening) => is_not_held(node)?,
     }
@@ -107,6 +108,7 @@ fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), Waiting
     is_open(candidate.group.closed.clone())?;
     downgrade::allows(candidate)?;
     if matches!(point, Point::Grant | Point::AfterRunningTurns) {
+        candidate.can_be_drained()?;
         is_its_turn(candidate)?;
         is_reachable(candidate)?;
         agent_knows_step(candidate)?;

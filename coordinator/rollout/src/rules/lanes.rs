@@ -20,7 +20,7 @@ pub(crate) fn obstacle(step: &Candidate<'_>) -> Option<(Lane, WaitingOn)> {
     let watches_others = !rollout.watched_groups.is_empty();
     let goes_last = || step.step.rank.as_ref().is_some_and(Rank::goes_last);
     if (has_own_sets || (watches_others && goes_last()))
-        && let Err(on) = is_reachable(step).and_then(|()| is_idle(step))
+        && let Err(on) = is_reachable(step).and_then(|()| is_idle(step)).and_then(|()| step.can_be_drained())
     {
         return Some((Lane::Node(node.id), on));
     }

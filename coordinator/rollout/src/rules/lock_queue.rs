@@ -25,7 +25,7 @@ impl QueuePlace {
             || node.hold.is_some()
             || node.out.is_some()
             || node.is_claim_unconfirmed
-            || node.services.values().any(|service| service.facts.is_voter())
+            || node.services.values().any(|service| service.facts.is_voter() || !service.facts.cannot_drain.is_empty())
             || state.disruptions.contains_key(&node.id)
             || !quorum::hosted(state, node).is_empty();
         let queue = Queue {

@@ -1,8 +1,11 @@
-//! The gates that read only the node itself: it is connected, no operator holds it back, and it has no other work.
+//! The gates that read only the node itself: it is connected, no operator holds it back, it has no other work, and its
+//! services can be drained.
+
+use rollcall_ident::GroupName;
 
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
-use crate::model::state::{Node, State};
+use crate::model::state::{Health, Node, Service, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 
@@ -45,5 +48,35 @@ pub(super) fn has_no_other_work(state: &State, node: &Node) -> Result<(), Waitin
         }
         Some(None) => Err(WaitingOn::NodeLocked { node: node.name.clone() }),
         None => Ok(()),
+    }
+}
+
+/// Checks that no service which `step`, or else the node's lock, takes down would only wait in `drain`. It would use the
+/// budget meanwhile. A service that is broken, or in a turn already, still gets its repair.
+pub(crate) fn can_be_drained(state: &State, node: &Node, step: Option<&Candidate<'_>>) -> Result<(), WaitingOn> {
+    let goes_down = |group: &GroupName| step.is_none_or(|step| step.group.name == *group || step.takes_down(group));
+    let is_in_turn = |group: &GroupName| state.disruptions.get(&node.id).is_some_and(|open| open.covers(group));
+    let would_wait = |(group, service): &(&GroupName, &Service)| {
+        !service.facts.cannot_drain.is_empty()
+            && matches!(node.health_of(service), Health::Healthy | Health::Warning)
+            && goes_down(group)
+            && !is_in_turn(group)
+    };
+    let Some((group, service)) = node.services.iter().find(would_wait) else { return Ok(()) };
+    let skips_drain = match step {
+        Some(step) => step.step.skips_hooks,
+        None => state.locks().get(&node.id).is_some_and(|lock| lock.skips_drain),
+    };
+    if skips_drain || node.session().is_none() {
+        return Ok(());
+    }
+    let why = service.facts.cannot_drain.clone();
+    Err(WaitingOn::CannotDrain { node: node.name.clone(), group: group.clone(), why })
+}
+
+impl Candidate<'_> {
+    /// [`can_be_drained`] for this step.
+    pub fn can_be_drained(&self) -> Result<(), WaitingOn> {
+        can_be_drained(self.state, self.node, Some(self))
     }
 }

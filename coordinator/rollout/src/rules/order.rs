@@ -40,7 +40,10 @@ impl Rank {
             (hosts_leader, place, label)
         };
         Self {
-            is_held: node.hold.is_some() || candidate.is_set_aside() || awaits_confirmation(candidate.state, node),
+            is_held: node.hold.is_some()
+                || candidate.is_set_aside()
+                || awaits_confirmation(candidate.state, node)
+                || candidate.can_be_drained().is_err(),
             is_new: orders_retries_by_role || candidate.step.batch.is_none(),
             urgency: candidate.urgency(),
             is_primary: candidate.is_held_back_as_primary(),

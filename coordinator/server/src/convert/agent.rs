@@ -103,6 +103,9 @@ pub fn node_report(
             match facts {
                 Some(mut facts) => {
                     facts.one_way &= Feature::DowngradeGuard.is_in(feature_level);
+                    if !Feature::UndrainableMembers.is_in(feature_level) {
+                        facts.cannot_drain.clear();
+                    }
                     Report::Described(checked, Box::new(service_facts(facts)?))
                 }
                 None => Report::Checked(checked),

@@ -28,6 +28,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         dependent_groups,
         sets,
         one_way,
+        cannot_drain,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -44,6 +45,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
             .collect::<Result<_, _>>()?,
         sets: sets.map_or(SetReport::Missing, set_report),
         is_one_way: one_way,
+        cannot_drain: clipped(cannot_drain, MAX_DETAIL_BYTES, Keep::Begin),
     })
 }
 
@@ -78,6 +80,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         dependent_groups: facts.dependent_groups.iter().map(ToString::to_string).collect(),
         sets,
         one_way: facts.is_one_way,
+        cannot_drain: facts.cannot_drain.clone(),
     })
 }
 

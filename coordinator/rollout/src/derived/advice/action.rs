@@ -166,7 +166,6 @@ impl Action {
             | Self::Manual
             | Self::Repair { .. }
             | Self::StartAgent { .. }
-            | Self::LetGo { .. }
             | Self::TransferLeader
             | Self::Look { .. }
             | Self::Run { .. } => return None,
@@ -206,6 +205,7 @@ impl Action {
             Self::ClearHealth { node } => Command::SetHealth { node: id(node)?, is_healthy: None },
             Self::Revoke { node, force } => Command::RevokeToken { node: id(node)?, force: *force },
             Self::ConfirmPeer { node } => Command::ConfirmPeerHost { node: id(node)? },
+            Self::LetGo { node } => Command::LetNodeGo { node: id(node)? },
             Self::LiftFreeze { freeze } => Command::LiftFreeze { freeze: *freeze },
             Self::RemoveQuarantine { release } => Command::RemoveQuarantine { release: release.clone() },
         })

@@ -18,6 +18,8 @@ pub enum Guarantee {
     WayBack,
     /// A quarantined release does not start.
     Quarantine,
+    /// No member goes to a lower version.
+    NoDowngrade,
 }
 
 impl Guarantee {
@@ -37,6 +39,7 @@ impl Guarantee {
             Self::Availability => "may take the whole service down",
             Self::WayBack => "goes ahead without a way back",
             Self::Quarantine => "lets the quarantined release start",
+            Self::NoDowngrade => "is a downgrade",
         }
     }
 }

@@ -10,6 +10,7 @@ mod access;
 mod assignments;
 mod disruptions;
 mod groups;
+mod kept;
 mod nodes;
 mod peers;
 mod placement;
@@ -61,7 +62,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 53] = [
+const CHECKS: [(&str, Check); 54] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
@@ -84,6 +85,7 @@ const CHECKS: [(&str, Check); 53] = [
     ("endless_freeze", groups::endless_freeze),
     ("word_pending", rollouts::word_pending),
     ("stopped_half_way", rollouts::stopped_half_way),
+    ("member_kept", kept::member_kept),
     ("drift", releases::drift),
     ("pack_outdated", releases::pack_outdated),
     ("group_without_members", groups::group_without_members),

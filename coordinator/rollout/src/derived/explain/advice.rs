@@ -6,7 +6,7 @@ use super::RepairCycle;
 use super::access::approval_advice;
 use super::disruption::recovery_advice;
 use super::hooks::{skip_failed_hook, waiting_advice};
-use super::member::away_advice;
+use super::member::{away_advice, let_go_advice};
 use super::pause::pause_advice;
 use super::placement::budget_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
@@ -74,6 +74,10 @@ pub(super) fn freeze_advice(freeze: FreezeId, until: Option<WallTime>) -> Advice
     AdviceList::from(until.map(|_| Advice::wait("wait for its end"))).or(Advice::run(Action::LiftFreeze { freeze }))
 }
 
+pub(super) fn make_drainable() -> Advice {
+    Advice::manual("remove the cause, for example by adding a replica")
+}
+
 pub(crate) fn release(node: &NodeName) -> Advice {
     Advice::run(Action::Release { node: node.clone() })
 }
@@ -129,7 +133,15 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         | WaitingOn::SetBudgetExhausted { .. }
         | WaitingOn::SetsUnknown { .. }
         | WaitingOn::OtherDomain { .. }
-        | WaitingOn::OutMajority { .. } => budget_advice(state, group, on),
+        | WaitingOn::OutMajority { .. } => {
+            let first = rollout.next_in_turn().map(|(_, node)| &state.nodes[node]);
+            let first = first.filter(|node| node.services.contains_key(&group.name));
+            budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node)))
+        }
+        WaitingOn::CannotDrain { node, .. } => {
+            let skip_drain = Action::SkipDrain { rollout: id, node: node.clone() };
+            make_drainable().or(skip(node)).or(Advice::run(skip_drain))
+        }
         WaitingOn::MemberKept { .. } => wait("wait until the rollout skips it"),
         WaitingOn::NodeOut { node } => {
             let repair = Advice::new("repair it", Action::Repair { node: node.clone(), group: group.name.clone() });

@@ -1,10 +1,10 @@
 //! Explains locks, and disruptions that have outlasted their work.
 
-use super::advice::{confirmation_advice, freeze_advice, release};
-use super::member::{any_release, away_advice, repair, start_advice};
+use super::advice::{confirmation_advice, freeze_advice, make_drainable, release};
+use super::member::{any_release, away_advice, let_go_advice, repair, start_advice};
 use super::placement::budget_advice;
 use super::{Chain, MAX_STEPS, RepairCycle};
-use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::derived::status::lock_waits_for;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Disruption;
@@ -37,12 +37,16 @@ pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> 
 /// What removes the reason why a lock is not granted.
 fn grant_advice(state: &State, on: &WaitingOn) -> AdviceList {
     match on {
-        WaitingOn::MachineNeeded { group, on, .. } if on.is_about_budget() => {
-            budget_advice(state, &state.groups[group], on)
+        WaitingOn::MachineNeeded { node, group, on } if on.is_about_budget() => {
+            let group = &state.groups[group];
+            budget_advice(state, group, on)
+                .or(state.node_named(node).and_then(|node| let_go_advice(state, group, node)))
         }
         WaitingOn::MachineNeeded { on, .. } => grant_advice(state, on),
         WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
         WaitingOn::NodeHeld { node, .. } => release(node).into(),
+        WaitingOn::CannotDrain { .. } => make_drainable()
+            .or(Advice::manual("ask for the lock again with `--skip-drain`").giving_up(Guarantee::Drain)),
         _ => wait_for_turn(),
     }
 }

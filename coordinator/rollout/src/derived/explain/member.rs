@@ -3,7 +3,7 @@
 use rollcall_ident::Feature;
 
 use crate::derived::advice::{Action, Advice, AdviceList};
-use crate::model::disruption::{Scope, Stage};
+use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
 use crate::rules::candidate::Candidate;
 
@@ -18,7 +18,11 @@ fn removal(state: &State, node: &Node) -> Advice {
 
 /// Offers `node out`, unless that would not help.
 fn offer_out(state: &State, node: &Node) -> Option<Advice> {
-    let helps = state.has(Feature::NodesOut) && node.out.is_none() && !state.disruptions.contains_key(&node.id);
+    // An update has ended the effect of an earlier `node out`.
+    let counts_again = || state.groups_of(node).any(|(group, _)| group.updated_while_out.contains_key(&node.id));
+    let helps = state.has(Feature::NodesOut)
+        && (node.out.is_none() || counts_again())
+        && !state.disruptions.contains_key(&node.id);
     (helps && !node.services.is_empty())
         .then(|| Advice::run(Action::Out { node: node.name.clone() }).when("to go on during a long repair,"))
 }
@@ -34,6 +38,17 @@ pub(crate) fn away_advice(state: &State, node: &Node, rollout: Option<&Rollout>)
         .or(offer_out(state, node))
         .or(skip)
         .or(removal(state, node))
+}
+
+/// Offers `node let-go` for an unhealthy member that waits for members that are worse off. Open turns would still count.
+pub(super) fn let_go_advice(state: &State, group: &Group, node: &Node) -> Option<Advice> {
+    let worse = match Cost::of(state, group, node) {
+        Cost::Warning => &group.worse_than_warning,
+        Cost::Critical => &group.worse_than_critical,
+        _ => return None,
+    };
+    let helps = worse.keys().any(|other| *other != node.id && !group.open.contains_key(other));
+    helps.then(|| Advice::run(Action::LetGo { node: node.name.clone() }).when("if it needs this turn all the same,"))
 }
 
 pub(crate) fn repair(group: &Group, node: &Node) -> Advice {

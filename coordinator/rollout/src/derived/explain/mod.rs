@@ -6,6 +6,7 @@ mod advice;
 mod cycle;
 mod disruption;
 mod hooks;
+mod kept;
 mod member;
 mod pause;
 mod placement;
@@ -18,6 +19,7 @@ use advice::AVOID_KILLS;
 pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_advice, good_release, release};
 pub(crate) use cycle::RepairCycle;
 pub(crate) use disruption::recovery_advice;
+pub(crate) use kept::kept_members;
 pub(crate) use member::{any_release, away_advice, clear_health, repair};
 use member::{health_advice, start_advice};
 use pause::members_behind_pause;
@@ -135,7 +137,8 @@ impl Chain<'_> {
             let text = format!("{} is {status}", active.id);
             let since = active.started_at;
             self.link(0, subject, "in_rollout", text, since, Advice::new("see the rollout below", Action::None));
-            return self.rollout(active, 1);
+            self.rollout(active, 1);
+            return self.kept_in(group, 1);
         }
         let start = Advice::run(any_release(group));
         match (&group.target, group.settled) {
@@ -175,6 +178,7 @@ impl Chain<'_> {
             }
         }
         self.admin_only(group);
+        self.kept_in(group, 1);
         self.disruptions_in(group, 1);
         let unhealthy: Vec<_> = group.unavailable.keys().filter_map(|id| self.state.nodes.get(id)).cloned().collect();
         for node in unhealthy {
@@ -333,6 +337,7 @@ impl Chain<'_> {
         let groups: Vec<GroupName> = node.services.keys().cloned().collect();
         for group in groups {
             self.health_of(node, &group, depth + 1);
+            self.kept_on(node, &group, depth + 1);
             let Some(rollout) = self.state.latest_rollout(&group) else { continue };
             match rollout.steps.get(&node.id) {
                 Some(step) => {

@@ -68,7 +68,7 @@ fn user_advice(state: &State, group: &Group, node: &Node) -> AdviceList {
 }
 
 impl Chain<'_> {
-    /// Adds the sets that wait for something other than a step, while the rollout goes on elsewhere.
+    /// Adds the sets and members that wait for something other than a step, while the rollout goes on elsewhere.
     pub(super) fn blocked_sets(&mut self, rollout: &Rollout, depth: u32) {
         let state = self.state;
         let is_updating = |nodes: &NameList| {
@@ -83,7 +83,12 @@ impl Chain<'_> {
         let shown = rollout.next_in_turn().filter(|_| rollout.in_flight.is_empty()).map(|(_, node)| *node);
         let waiting = rollout.lanes.blocked_steps().take(MAX_LANES).filter(|node| Some(*node) != shown);
         let stuck = waiting.filter_map(|node| Candidate::new(state, rollout, node)).filter(is_stuck);
-        for step in stuck.take(MAX_STEPS).filter(|_| rollout.status.is_moving()) {
+        let last = rollout.queue.iter().rev().take_while(|(rank, _)| rank.goes_last()).take(MAX_LANES);
+        let last = last
+            .filter(|(_, node)| Some(**node) != shown)
+            .filter_map(|(_, node)| Candidate::new(state, rollout, *node));
+        let undrainable = last.filter(|step| step.can_be_drained().is_err());
+        for step in stuck.chain(undrainable).take(MAX_STEPS).filter(|_| rollout.status.is_moving()) {
             self.step(rollout, step.step, depth);
         }
     }

@@ -28,6 +28,8 @@ pub struct ServiceFacts {
     pub sets: SetReport,
     /// The manifest of its release says `rollback = false`.
     pub is_one_way: bool,
+    /// Why its `drain` hook could only wait, or empty. Since feature level 7.
+    pub cannot_drain: String,
 }
 
 impl ServiceFacts {
@@ -37,7 +39,13 @@ impl ServiceFacts {
 
     /// Drops what was true only of a process that has ended.
     pub(crate) fn without_process(&self) -> Self {
-        Self { version: String::new(), drift: String::new(), sole_primary_of: String::new(), ..self.clone() }
+        Self {
+            version: String::new(),
+            drift: String::new(),
+            sole_primary_of: String::new(),
+            cannot_drain: String::new(),
+            ..self.clone()
+        }
     }
 
     /// Fills in what the check of an unhealthy service could not find out.

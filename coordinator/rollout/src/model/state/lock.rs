@@ -43,6 +43,8 @@ pub struct Lock {
     pub(crate) not_ready_since: BTreeMap<GroupName, ClusterTime>,
     /// The hook for which the lock last gave its turn away.
     pub(crate) yielded_for: Option<Reason>,
+    /// Its caller has passed `--skip-drain`. Since feature level 7.
+    pub(crate) skips_drain: bool,
     pub(crate) legacy_soak: legacy::LockSoak,
     pub(crate) place: Option<QueuePlace>,
 }

@@ -10,7 +10,8 @@ use rollcall_ident::{NodeId, NodeName};
 /// A step's place in the queue. The lowest goes first, and the fields compare in their order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Rank {
-    /// Nodes that are held, out or await an admin's confirmation go last, so that they don't block the others.
+    /// Nodes that are held or out, can't be drained or await an admin's confirmation go last, so that they don't block the
+    /// others.
     pub(crate) is_held: bool,
     /// False only below level 7, for the retry of a failed step. It then sorts before worse members and before replicas.
     pub(crate) is_new: bool,

@@ -98,7 +98,7 @@ record! { ServiceFacts {
     required: [],
     optional: [
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
-        9 is_one_way,
+        9 is_one_way, 10 cannot_drain,
     ],
 }}
 
@@ -139,7 +139,7 @@ record! { Affected {
 
 record! { Lock {
     required: [claim, phase, phase_since, requested_at],
-    optional: [1 is_claimed, 2 grant, 3 is_overdue, 4 legacy_soak, 5 place, 6 not_ready_since, 7 yielded_for],
+    optional: [1 is_claimed, 2 grant, 3 is_overdue, 4 legacy_soak, 5 place, 6 not_ready_since, 7 yielded_for, 8 skips_drain],
 }}
 
 record! { SequenceReport {

@@ -60,8 +60,7 @@ impl Story {
                 return self.upgrade(manager, version, options.contains(&"--to"));
             }
             ["undo", "to", version] => {
-                let mut rollouts = world.state.rollouts().values();
-                let id = rollouts.find(|rollout| rollout.target == release(version)).unwrap().id;
+                let id = world.state.rollouts().values().find(|rollout| rollout.target == release(version)).unwrap().id;
                 return self.output_of(&format!("undo {id}"));
             }
             ["releases"] => return self.releases(),

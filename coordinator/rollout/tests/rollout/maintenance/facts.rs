@@ -28,6 +28,7 @@ impl Fleet {
             "sets" if value.is_empty() => facts.sets = SetReport::Missing,
             "sets" => facts.sets = SetReport::Named(SetNames::from_list(&value).unwrap()),
             "unreadable" => facts.sets = SetReport::Unreadable(value),
+            "cannot_drain" => facts.cannot_drain = value,
             "drift" => facts.drift = value,
             "sole_primary_of" => facts.sole_primary_of = value,
             "voters" => facts.voters = value.parse().ok(),

@@ -30,6 +30,7 @@ const OUT: &str = include_str!("../../maintenance/out.txt");
 const ADVICE: &str = include_str!("../../maintenance/advice.txt");
 const NOTIFY: &str = include_str!("../../maintenance/notify.txt");
 const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
+const UNDRAINABLE: &str = include_str!("../../maintenance/undrainable.txt");
 const QUEUE: &str = include_str!("../../maintenance/queue.txt");
 
 /// Replaces every agent with one that runs sequences.
@@ -110,6 +111,11 @@ fn scenarios_with_unhealthy_members_hold() {
 #[test]
 fn queue_scenarios_hold() {
     run(UNLIMITED, QUEUE);
+}
+
+#[test]
+fn scenarios_with_undrainable_members_hold() {
+    run(UNLIMITED, UNDRAINABLE);
 }
 
 /// Shows that each scenario tests a rule of level 7, unless it says that it holds at every level.

@@ -24,6 +24,7 @@ pub(super) fn read_facts(check: Option<&HookEnd>, release: &Release) -> ServiceF
         voters: read_voters(check, release),
         pack_revision: pack_revision(release).filter(|_| is_own),
         is_one_way: is_own && !release.manifest.rollback,
+        cannot_drain: text("cannot_drain"),
         ..ServiceFacts::default()
     }
 }

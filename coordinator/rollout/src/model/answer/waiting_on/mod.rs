@@ -312,6 +312,15 @@ pub enum WaitingOn {
         /// The node.
         node: NodeName,
     },
+    /// A service that would go down reports that it can't be drained. Since feature level 7.
+    CannotDrain {
+        /// The node.
+        node: NodeName,
+        /// The service's group.
+        group: GroupName,
+        /// What its health check says.
+        why: String,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -389,6 +398,7 @@ impl WaitingOn {
             | Self::NodeOut { node }
             | Self::EarlierWaiter { node, .. }
             | Self::MemberKept { node }
+            | Self::CannotDrain { node, .. }
             | Self::AgentTooOld { node }
             | Self::RightsMissing { node, .. }
             | Self::HostsPeerUnconfirmed { node }

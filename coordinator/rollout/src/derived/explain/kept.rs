@@ -1,0 +1,88 @@
+//! The members that keep their release, and the two ways to resolve that.
+
+use rollcall_ident::{GroupName, ReleaseIdent};
+
+use super::{APPLY_GROUP, Chain};
+use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
+use crate::derived::downgrades::kept_text;
+use crate::derived::remarks::by_remark;
+use crate::model::answer::NameList;
+use crate::model::state::{Group, Node, Service, State};
+use crate::rules::downgrade::{self, Kept};
+
+/// Members that keep the same release for the same reason.
+pub(crate) struct KeptMembers {
+    pub nodes: NameList,
+    /// The release and the reason.
+    pub text: String,
+    pub advice: AdviceList,
+}
+
+/// The kept members of a group, except those that an operator has skipped.
+pub(crate) fn kept_members(state: &State, group: &Group) -> Vec<KeptMembers> {
+    let members = state.members(group).filter(|(node, _)| !group.left_out.contains_key(&node.id));
+    kept_among(state, group, members)
+}
+
+fn kept_among<'a>(
+    state: &State,
+    group: &Group,
+    members: impl Iterator<Item = (&'a Node, &'a Service)>,
+) -> Vec<KeptMembers> {
+    let rolls_back = state.active_update(&group.name).filter(|rollout| rollout.going_back.is_some());
+    let Some(target) = rolls_back.map_or(&group.target, |rollout| &rollout.previous) else { return Vec::new() };
+    let remarks = members.filter_map(|(node, service)| {
+        let is_restored = matches!(downgrade::why_kept(state, group, node.id, service, target)?, Kept::Restored(_));
+        let text = kept_text(state, group, node, service, target)?;
+        Some(((text, service.release.as_ref()?, is_restored), &node.name))
+    });
+    let describe = |(nodes, (text, release, is_restored))| {
+        let advice = move_group(state, group, release, is_restored)
+            .or(start(state, group, target).map(|advice| advice.when("to move it to the group's target,")));
+        let other = || Advice::run(Action::StartRollout { group: group.name.clone(), release: None }).into();
+        KeptMembers { nodes, text, advice: if advice.as_slice().is_empty() { other() } else { advice } }
+    };
+    by_remark(remarks).into_iter().map(describe).collect()
+}
+
+/// How to make what the members run the group's target.
+fn move_group(state: &State, group: &Group, release: &ReleaseIdent, is_restored: bool) -> AdviceList {
+    let condition = "to move the group to what it runs,";
+    let is_config_known = release.config().is_some_and(|config| group.configs.contains_key(&config));
+    let is_config_lost = is_restored && !is_config_known && release.config() != group.config;
+    let apply = Advice::run_line(APPLY_GROUP).when(condition);
+    if is_config_lost && downgrade::is_target(group, release) {
+        return apply.remark(" with its configuration").into();
+    }
+    let named = if is_restored && is_config_known { release.clone() } else { release.bare() };
+    let start = start(state, group, &named).map(|advice| advice.when(condition));
+    let after_apply = |advice: Advice| advice.remark(format!(", after `{APPLY_GROUP}` with its configuration"));
+    start.map(|advice| if is_config_lost { after_apply(advice) } else { advice }).into()
+}
+
+/// Offers a rollout to `target`, if one may start.
+fn start(state: &State, group: &Group, target: &ReleaseIdent) -> Option<Advice> {
+    state.check_start(group, target, None).ok()?;
+    let advice = Advice::run(Action::StartRollout { group: group.name.clone(), release: Some(target.clone()) });
+    let mut releases = state.members(group).filter_map(|(_, service)| service.release.as_ref());
+    let downgrades = releases.any(|release| downgrade::is_downgrade(group, release, target));
+    Some(if downgrades { advice.giving_up(Guarantee::NoDowngrade) } else { advice })
+}
+
+impl Chain<'_> {
+    /// Adds the kept members of a group.
+    pub(super) fn kept_in(&mut self, group: &Group, depth: u32) {
+        for kept in kept_members(self.state, group) {
+            self.link(depth, kept.nodes.to_string(), "member_kept", kept.text, self.state.now, kept.advice);
+        }
+    }
+
+    /// Adds that the node's member of `group` is kept, if it is.
+    pub(super) fn kept_on(&mut self, node: &Node, group: &GroupName, depth: u32) {
+        let Some((group, service)) = self.state.groups.get(group).zip(node.services.get(group)) else { return };
+        for kept in kept_among(self.state, group, std::iter::once((node, service))) {
+            let text = format!("{} is {}", group.name, kept.text);
+            self.link(depth, format!("node {}", node.name), "member_kept", text, self.state.now, kept.advice);
+        }
+    }
+}
