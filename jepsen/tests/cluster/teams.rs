@@ -73,7 +73,9 @@ fn empty_group_gives_no_say_over_another_teams_package() {
 #[test]
 fn promotion_and_failure_in_a_shared_package_count_only_for_their_team() {
     let mut cluster = cluster_with(&[&["db"]]);
-    cluster.release("db", 4, "", &[("run", "[ $ROLLCALL_NODE = node-1 ] && exec sleep 1000")]);
+    // The check fails too, because on a busy machine the process may outlast the soak before it exits.
+    let works = "[ $ROLLCALL_NODE = node-1 ] || exit 2";
+    cluster.release("db", 4, "", &[("run", &format!("{works}; exec sleep 1000")), ("health-check", works)]);
     cluster.add_node(&["web-db"]);
     let key = format!("key create sharer --role operator --groups web-db.* --out {}", cluster.path("sharer").display());
     cluster.cli(&key);

@@ -32,6 +32,7 @@ impl Transition<'_> {
     pub(super) fn skip_hooks_of(&mut self, id: RolloutId, node: NodeId) {
         self.step_mut(id, node).skips_hooks = true;
         if self.step(id, node).phase == Phase::Queued {
+            self.emit_forced(id, node, Cause::HookSkipped { hook: "drain".to_owned() }.into());
             self.touch_services(node);
         }
         self.go_past_hooks(id, node);

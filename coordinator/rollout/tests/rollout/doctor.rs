@@ -320,6 +320,7 @@ fn similar_findings_are_truncated_and_counted() {
 #[test]
 fn group_stopped_half_way_is_reported() {
     let mut world = world(&["a", "b"], PolicyPatch::default());
+    world.start("1").outcome.unwrap();
     world.start("2").outcome.unwrap();
     assert!(!names(&world, Millis(0)).contains(&"stopped_half_way"));
     world.steer(RolloutVerb::Stop).outcome.unwrap();

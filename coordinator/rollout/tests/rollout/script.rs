@@ -8,7 +8,7 @@ use crate::support::{MIDNIGHT, World, release};
 /// Runs one line of a script.
 pub fn run(world: &mut World, line: &str) -> Applied {
     let words: Vec<&str> = line.split_whitespace().collect();
-    operator(world, &words).or_else(|| node(world, &words)).unwrap()
+    operator(world, &words).or_else(|| node(world, &words)).unwrap_or_else(|| panic!("unknown command `{line}`"))
 }
 
 /// Runs `words` if they are an operator command.

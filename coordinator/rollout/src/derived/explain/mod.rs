@@ -155,6 +155,9 @@ impl Chain<'_> {
             (Some(target), true) => {
                 let left_out: Vec<&NodeId> = group.left_out.keys().collect();
                 let text = match self.names(&left_out) {
+                    _ if !kept_members(self.state, group).is_empty() => {
+                        format!("its target is {target}, but some members keep another release")
+                    }
                     None => format!("it runs its target, {target}"),
                     Some(names) => {
                         format!("it runs its target, {target}, except for the members left out: {names}")

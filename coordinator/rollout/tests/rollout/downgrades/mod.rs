@@ -17,7 +17,7 @@ fn scripts_match_their_golden_output() {
 #[test]
 fn group_forgets_old_releases_but_not_those_in_use() {
     let mut story = Story::at_level(rollcall_rollout::known_level());
-    for line in ["join a b", "start 500", "run", "leave b", "group offline_policy=skip", "clock 5m"] {
+    for line in ["join a b", "start 500", "run", "leave b", "group offline_policy=skip max_unavailable=2", "clock 5m"] {
         story.run(line);
     }
     let size_after = |story: &mut Story, versions: std::ops::Range<u32>| {

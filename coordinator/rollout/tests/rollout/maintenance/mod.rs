@@ -48,10 +48,11 @@ fn run(setup: &str, scenarios: &str) -> Vec<Log> {
     fresh.expect(setup);
     let run_one = |script| {
         let mut fleet = fresh.clone();
-        fleet.expect(script);
-        fleet.world.log
+        catch_unwind(AssertUnwindSafe(|| fleet.expect(script))).ok().map(|()| fleet.world.log)
     };
-    scenarios.split("\n\n").map(run_one).collect()
+    // All scenarios run, so that one run shows every failure.
+    let logs: Vec<Option<Log>> = scenarios.split("\n\n").map(run_one).collect();
+    logs.into_iter().collect::<Option<_>>().expect("a scenario has failed; see above")
 }
 
 /// The logs to record for the highest feature level.
@@ -59,7 +60,7 @@ pub fn logs() -> Vec<Log> {
     let older = [run("", RESTARTS), run("", LOCKS), vec![rights()]].concat();
     let budgets = [run(UNLIMITED, SETS), run(UNLIMITED, DOMAINS), run(UPGRADE, OUT)].concat();
     let sequences = [run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS)].concat();
-    let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE)].concat();
+    let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE), run(UNLIMITED, UNDRAINABLE)].concat();
     [older, sequences, level_change::logs(), budgets, run(SUBSCRIBED, NOTIFY), turns].concat()
 }
 
