@@ -97,12 +97,12 @@ impl Failure {
         Self::Failed(format!("{:#}", error.into()))
     }
 
-    /// The peer does not know something that version 0.3 has added.
+    /// The peer does not know something that a later version has added.
     pub fn peer_too_old(what: &str) -> Self {
         Self::Refused {
             reason: Self::UNIMPLEMENTED.to_owned(),
             message: format!("this peer is too old for {what}; nothing was changed"),
-            hint: Some("upgrade all peers to version 0.3; `rollcall cluster status` shows their versions".to_owned()),
+            hint: Some("upgrade all peers; `rollcall cluster status` shows their versions".to_owned()),
         }
     }
 

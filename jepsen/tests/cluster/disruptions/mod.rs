@@ -3,6 +3,7 @@
 mod budgets;
 mod checks;
 mod commands;
+mod degraded;
 mod neighbours;
 mod placement;
 mod repairs;
