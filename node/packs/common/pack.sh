@@ -54,27 +54,50 @@ unknown() { finish 3 "$1"; }
 remember() { true >"$data/$1"; }
 forget() { [ ! -e "$data/$1" ] || rm -f "$data/$1"; }
 
+read_uptime() { IFS=. read -r now _ </proc/uptime; }
+
+# The member's own turn lasts from its `drain`, or its start in a step, until its `undrain`. The file keeps the name
+# that older packs know, because a step may begin with one release and end with another.
+record_turn_start() { remember verifying; }
+record_turn_end() { forget verifying; }
+# Only the agent knows of a turn that skips `drain`. Agents of version 0.3 do not tell.
+is_in_turn() { [ -e "$data/verifying" ] || [ "${ROLLCALL_IN_TURN:-}" = 1 ]; }
+
 record_start() {
     remember never-healthy
-    if [ -n "${ROLLCALL_ROLLOUT:-}" ]; then remember verifying; fi
+    if [ -n "${ROLLCALL_ROLLOUT:-}" ]; then record_turn_start; fi
 }
 record_healthy() { forget never-healthy; forget disconnected-at; }
-record_step_end() { forget verifying; }
+
+# is_recent FILE: whether less than reconnect_seconds have passed since the first call. `forget FILE` starts anew.
+is_recent() {
+    read_uptime
+    [ -s "$data/$1" ] || echo "$now" >"$data/$1"
+    read -r since <"$data/$1" && [ "$since" -le "$now" ] && [ $((now - since)) -lt "${reconnect_seconds?}" ]
+}
 
 # allow_reconnect MESSAGE: ends a health check as healthy if the member still has time to reconnect. Members lose their
-# primary for a moment during its step, and one bad check of an updated member would pause the rollout. A member that
-# has yet to prove its new release gets no such time.
+# primary for a moment during its step, and one bad check of an updated member would pause the rollout. A member gets
+# no such time in its own turn, where it would outlast the soak, or before it has been healthy.
 allow_reconnect() {
-    if [ -e "$data/never-healthy" ] || [ -e "$data/verifying" ]; then return; fi
-    IFS=. read -r now _ </proc/uptime
-    [ -s "$data/disconnected-at" ] || echo "$now" >"$data/disconnected-at"
-    read -r since <"$data/disconnected-at" || return 0
-    if [ "$since" -le "$now" ] && [ $((now - since)) -lt "${reconnect_seconds?}" ]; then
+    if [ ! -e "$data/never-healthy" ] && is_recent disconnected-at && ! is_in_turn; then
         finish 0 "$1; it has $reconnect_seconds s to reconnect"
     fi
 }
 
 disconnected() { allow_reconnect "$1"; critical "$1"; }
+
+# A health check calls this if `drain` needs no successor or has one.
+record_can_drain() {
+    forget no-successor-at
+    [ -e "$data/could-drain" ] || remember could-drain
+}
+
+# report_no_successor WHY: tells the cluster that `drain` could only wait. A successor that is missing only since a moment
+# may be restarting in its own step, and the report would hold up this member until its next health check.
+report_no_successor() {
+    if [ ! -e "$data/could-drain" ] || ! is_recent no-successor-at; then echo "status cannot_drain=$1"; fi
+}
 
 # state_unknown MESSAGE: ends a hook before the stop. The server may be a primary, so the step waits. The exception is
 # the rollback of a release that never worked, whose own settings may be the cause.

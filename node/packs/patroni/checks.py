@@ -46,11 +46,9 @@ def judge(member: Member, code: int, status: Document) -> Result:
     if status["state"] != "running":
         # Patroni may restart a replica to make it follow a new leader.
         is_restarting = status["state"] in ("stopping", "starting", "restarting")
-        # In a switchover, the old leader stays stopped while the new one takes the lock.
-        is_demoting = status["state"] == "stopped" and DEMOTING.exists()
-        return "restarting" if is_restarting or is_demoting else "critical", f"PostgreSQL is {status['state']}"
+        return "restarting" if is_restarting else "critical", f"PostgreSQL is {status['state']}"
     if code == 200:
-        return "leader", "leader"
+        return "sole-leader" if lacks_successor(member) else "leader", "leader"
     if status["role"] != "replica":
         return "critical", "PostgreSQL is a primary, but Patroni does not hold the leader lock"
     try:
@@ -66,6 +64,14 @@ def judge(member: Member, code: int, status: Document) -> Result:
     if not is_within_lag(member):
         return "behind", f"replica, more than {MAX_LAG_BYTES} bytes behind"
     return "replica", "replica, in sync"
+
+
+def lacks_successor(member: Member) -> bool:
+    """A failed query proves nothing, and must not make the leader unhealthy."""
+    try:
+        return not successors(member, Cluster(member))
+    except Unknown:
+        return False
 
 
 def is_within_lag(member: Member) -> bool:

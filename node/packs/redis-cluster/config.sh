@@ -3,7 +3,7 @@
 # shellcheck disable=SC2034 # Each hook uses only some of the values.
 
 # The password stays quoted as in redis.conf, because redis-cli reads the same syntax.
-quoted_password='' conf_bind='' conf_port=6379 conf_bus_port='' conf_min_replicas=''
+quoted_password='' conf_bind='' conf_port=6379 conf_bus_port='' conf_min_replicas='' conf_no_failover=''
 conf_tls='' conf_tls_port='' conf_ca='' conf_ca_dir='' conf_cert='' conf_key='' conf_client_cert='' conf_client_key=''
 conf_snapshot=dump.rdb conf_aof=appendonly.aof conf_aof_dir=appendonlydir conf_log='' unreadable_file=''
 
@@ -35,6 +35,9 @@ read_directives() {
             port) conf_port=$value ;;
             cluster-port) conf_bus_port=$value ;;
             min-replicas-to-write | min-slaves-to-write) conf_min_replicas=$value ;;
+            cluster-replica-no-failover | cluster-slave-no-failover)
+                case $value in [Yy]*) conf_no_failover=yes ;; *) conf_no_failover= ;; esac
+                ;;
             requirepass) quoted_password=${value:+$quoted} ;;
             tls-port) conf_tls_port=$value ;;
             # Replicas then announce their TLS ports.

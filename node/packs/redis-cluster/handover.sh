@@ -11,20 +11,20 @@ TURN_KEY='rollcall:handover:{06S}'
 # A failover expires after 5 s.
 FAILOVER_SECONDS=6
 
-# One line for each request: UPTIME ADDRESS VOTE_REQUESTS VOTES, with the replica's counters from before.
+# One line for each request: UPTIME ADDRESS VOTE_REQUESTS VOTES SLOTS, with the replica's counters and this member's
+# $slots_digest from before.
 requests=$data/failover-requested
-
-read_uptime() { IFS=. read -r now _ </proc/uptime; }
 
 # last_request [ADDRESS]: reads the last request, or the last to this replica. Fails if there was none.
 last_request() {
     asked_at=''
     [ -s "$requests" ] || return 1
-    while read -r line_at line_address line_requests line_votes; do
+    while read -r line_at line_address line_requests line_votes line_slots; do
         [ "${1:-$line_address}" = "$line_address" ] || continue
         # A later time is from before a reboot.
         [ "$line_at" -le "$now" ] || continue
         asked_at=$line_at asked=$line_address requests_before=${line_requests:-0} votes_before=${line_votes:-0}
+        slots_before=$line_slots
     done <"$requests"
     [ -n "$asked_at" ]
 }
@@ -98,9 +98,15 @@ request_failover() {
     choice=$(choose_successor) || not_yet "no replica can take over: each of$in_sync is unreachable, has a disk error,
         has cluster-replica-no-failover, or has lost an election within four times cluster-node-timeout"
     successor=${choice%% *}
+    slots_before=$slots_digest
     take_turn
+    # ORDER: nothing slow comes between this check and the request.
+    if ! read_state "$own" || ! are_slots_unchanged "$slots_before"; then
+        end_turn
+        not_yet "${problem:-$moving_slots}"
+    fi
     read_uptime
     verdict=$(redis "$successor" "CLUSTER FAILOVER" | grep . | tail -n 1)
     [ "$verdict" = OK ] || { end_turn; not_yet "$successor refuses to take over: ${verdict:-no answer}"; }
-    echo "$now $choice" >>"$requests"
+    echo "$now $choice $slots_before" >>"$requests"
 }

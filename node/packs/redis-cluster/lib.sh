@@ -3,7 +3,7 @@
 
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 
-require_numbers port max_lag_bytes
+require_numbers port max_lag_bytes still_slots_seconds
 require_paths config_file
 
 . "$ROLLCALL_PKG_PATH/programs.sh"
@@ -25,8 +25,9 @@ read_state() {
     problem='' role='' running_version='' uptime=0 loading=0 saving=0 disk_error='' offset=0 replicas=''
     primary='' link=none syncing=0 cluster='' known_nodes=0 slots_assigned=0 slots_ok=0 myself='' peers=''
     product=Redis process_id='' executable='' loaded_file='' clock_us='' good_replicas='' pongs=0
-    primary_count=0 vote_requests=0 votes=0
+    primary_count=0 vote_requests=0 votes=0 slot_commands=0
     reply=$(redis "$1" 'INFO
+INFO commandstats
 CLUSTER INFO
 CLUSTER NODES')
     # The shell splits words much faster than it reads lines.
@@ -66,6 +67,7 @@ CLUSTER NODES')
             cluster_size:*) primary_count=$value ;;
             cluster_stats_messages_auth-req_sent:*) vote_requests=$value ;;
             cluster_stats_messages_auth-ack_received:*) votes=$value ;;
+            "cmdstat_cluster|setslot:calls="*) slot_commands=${value#calls=} && slot_commands=${slot_commands%%,*} ;;
             *" myself,"*) myself=$line ;;
             *:*@*" "*connected*) peers=$peers$line$newline ;;
             NOAUTH* | WRONGPASS*) : "${problem:=the password is wrong or missing: check password_file}" ;;

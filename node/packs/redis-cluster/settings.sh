@@ -34,6 +34,8 @@ max_lag_bytes=${ROLLCALL_CONFIG_MAX_LAG_BYTES-'1048576'}
 allow_downgrade=${ROLLCALL_CONFIG_ALLOW_DOWNGRADE-'false'}
 # How long a member that has lost its primary stays healthy, outside its own step
 reconnect_seconds=${ROLLCALL_CONFIG_RECONNECT_SECONDS-'15'}
+# How long no slot must have moved before a primary hands over
+still_slots_seconds=${ROLLCALL_CONFIG_STILL_SLOTS_SECONDS-'5'}
 # The risks to accept, separated by spaces; a check that refuses names its risk
 accept=${ROLLCALL_CONFIG_ACCEPT-''}
 # Check that the server which answers is the service's process; false for a server in a container

@@ -1,4 +1,4 @@
-# Reports this member's shard and its vote, from what `read_state` has read last.
+# Reports this member's shard, its vote and whether it has a successor, from what `read_state` has read last.
 # shellcheck shell=sh
 # shellcheck disable=SC2154 # read_state sets the variables.
 
@@ -50,4 +50,22 @@ report_vote() {
     if ! owns_slots || [ "$voters" -lt 3 ]; then voters=0; fi
     # A server that loads its files calls itself a primary until it has started.
     [ "$loading:$role" = 1:master ] || echo "status voters=$voters"
+}
+
+# Reports a primary that no replica could replace. Call it after find_replicas_in_sync.
+report_successor() {
+    successor_state=none
+    for_each_peer rate_successor
+    case $successor_state in
+        in-sync) record_can_drain ;;
+        behind) report_no_successor "primary without a replica in sync" ;;
+        none) echo "status cannot_drain=primary without a replica that can take over" ;;
+    esac
+}
+
+rate_successor() {
+    [ "$4" = "${myself%% *}" ] && [ "$successor_state" != in-sync ] || return 0
+    case ,$3, in *,nofailover,*) return ;; esac
+    case "$in_sync " in *" ${2%@*} "*) successor_state=in-sync && return ;; esac
+    case ,$3, in *,fail,*) ;; *) successor_state=behind ;; esac
 }

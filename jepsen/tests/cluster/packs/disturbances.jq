@@ -7,9 +7,9 @@ def is_bad_health: .kind == "health_changed" and (.message | test("→ (healthy|
 
 [.items[] | select(.revision > $after)]
 | if any(.kind == "step_soaked") then . else error("the events hold no step") end
-# The state is the one member that may be unhealthy, from its stop to the end of its soak.
+# The state is the one member that may be unhealthy, from its drain to the end of its soak.
 | foreach .[] as $event (null;
-    if $event.kind == "step_entered" and ($event.message | endswith(" stopping")) then $event.node_name
+    if $event.kind == "step_entered" and ($event.message | endswith(" draining")) then $event.node_name
     elif $event.kind == "step_soaked" then null
     else . end;
     . as $restarting

@@ -164,7 +164,7 @@ exec_hook() {
         ROLLCALL_PKG_PATH="$folder" ROLLCALL_PKG_IDENT="${folder#*/depot/}" ROLLCALL_DATA_DIR="$SITE/data-$1" \
         ROLLCALL_GROUP=db.default ROLLCALL_NODE="node-$1" ROLLCALL_ROLLOUT=r1 ROLLCALL_REASON=update \
         ROLLCALL_PID="$pid" ROLLCALL_LISTEN="$(addresses_of "$pid")" \
-        ROLLCALL_CONFIG_RECONNECT_SECONDS=0 "${@:3}" "$folder/hooks/$2" </dev/null
+        ROLLCALL_CONFIG_{RECONNECT,STILL_SLOTS}_SECONDS=0 "${@:3}" "$folder/hooks/$2" </dev/null
 }
 
 # addresses_of PID: where the process and its children listen, in the agent's form.
@@ -185,6 +185,23 @@ assert_gets_time_to_reconnect() {
     says 0 "" "$2" undrain
     says 0 "$1.*to reconnect" "$2" health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
     eventually says 2 "$1" "$2" health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1
+    assert_gets_no_time_in_its_turn "$@"
+}
+
+# assert_gets_no_time_in_its_turn PATTERN N: the member is disconnected outside a turn. A lock restarts nothing.
+assert_gets_no_time_in_its_turn() {
+    says 2 "$1" "$2" health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000 ROLLCALL_IN_TURN=1
+    # An agent of version 0.3 does not set that variable. A Redis primary keeps its role, because its slots seem to move.
+    hook "$2" drain ROLLCALL_REASON=lock ROLLCALL_ROLLOUT= ROLLCALL_CONFIG_STILL_SLOTS_SECONDS=1000 >>outputs.log 2>&1 || true
+    says 2 "$1" "$2" health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    says 0 "" "$2" undrain
+}
+
+# reports_cannot_drain WHY N [VARIABLE=VALUE…]: whatever the member's health is. An empty WHY expects no such report.
+reports_cannot_drain() {
+    local output
+    output=$(hook "$2" health-check "${@:3}") || true
+    [ "$(sed -n 's/^status cannot_drain=//p' <<<"$output")" = "$1" ] || die "member $2 should report '$1': $output"
 }
 
 # start N…

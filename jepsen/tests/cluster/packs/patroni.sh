@@ -71,6 +71,8 @@ rolls_without_losing_a_write() {
     prints "received switchover request" cat node-2/svc/db.default/logs/run.log
 }
 
+NO_SUCCESSOR="leader without a replica that is in sync and may be promoted"
+
 checks_refuse() {
     set_up
     pack 1 long_transaction_seconds=2 max_lag_bytes=100000
@@ -79,9 +81,11 @@ checks_refuse() {
     eventually prints '"leader", "state": "running"' api GET /cluster
     says 0 leader 1 health-check
     says 75 "leader without a replica" 1 drain
+    reports_cannot_drain "$NO_SUCCESSOR" 1 ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
     start 2
     eventually prints streaming sql 1 "SELECT state FROM pg_stat_replication WHERE application_name = 'node-2'"
     eventually says 0 "in sync" 2 health-check
+    eventually reports_cannot_drain "" 1
     assert_arguments_hold_no_password python 2 health-check
     check_release
     check_cluster
@@ -133,6 +137,8 @@ check_replica() {
     eventually prints nofailover api GET /cluster
     eventually says 0 "in sync" 2 health-check
     says 75 "leader without a replica" 1 drain
+    reports_cannot_drain "" 1 ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    reports_cannot_drain "$NO_SUCCESSOR" 1
 }
 
 # A switchover stops the leader's PostgreSQL for a moment. A paused Patroni keeps it in that state.
@@ -141,7 +147,7 @@ check_stopped_leader() {
     eventually prints '"pause": true' api GET /patroni
     kill -INT "$(head -n 1 databases/1/postmaster.pid)"
     eventually says 2 "PostgreSQL is stopped" 1 health-check
-    says 0 "is stopped.*to reconnect" 1 health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    says 2 "PostgreSQL is stopped" 1 health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
     says 0 "" 1 undrain
     says 2 "PostgreSQL is stopped" 1 health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
     api PATCH /config '{"pause": null}'

@@ -159,11 +159,18 @@ check_slots() {
 }
 
 check_replica() {
+    local config
+    config=$(redis 4 config get '*' | paste - - | sort)
     says 0 "" 4 drain
-    prints yes redis 4 config get cluster-replica-no-failover
-    says 75 "no replica can take over" 2 drain
+    redis 4 config get '*' | paste - - | sort | diff <(echo "$config") - || die "drain has changed the configuration"
     says 0 "" 4 undrain
-    prints 'no$' redis 4 config get cluster-replica-no-failover
+    reports_cannot_drain "" 2
+
+    redis 4 config set cluster-replica-no-failover yes
+    says 75 "no replica can take over" 2 drain
+    eventually reports_cannot_drain "primary without a replica that can take over" 2 ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    redis 4 config set cluster-replica-no-failover no
+    eventually reports_cannot_drain "" 2
 
     # Drops the replication stream, but keeps its connection.
     local port
@@ -172,6 +179,9 @@ check_replica() {
     head -c 2000000 /dev/zero | redis 2 -x set a
     says 2 "bytes behind" 4 health-check
     says 75 "without a replica in sync" 2 drain
+    # The replica might be restarting in its own step.
+    reports_cannot_drain "" 2 ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
+    reports_cannot_drain "primary without a replica in sync" 2
     iptables -F
 
     redis 4 config set masterauth wrong
@@ -187,6 +197,11 @@ check_handover() {
     redis 1 bgsave
     eventually exits 1 MISCONF redis 1 ping
     says 2 "can't write to its disk" 1 health-check
+
+    # The hook can't record that the slots have changed, so it watches them.
+    rm data-1/slots-seen
+    exits 1 "No space left" cp /dev/zero data-1/second-filler
+    says 0 "" 1 ready-to-update ROLLCALL_CONFIG_STILL_SLOTS_SECONDS=1
 
     # CLUSTER FAILOVER answers OK, but the election needs the vote of primary 2.
     redis 5 config set cluster-replica-no-failover yes
