@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::check::{
     Outcome, Verdict, available, budgets, catch_up, control, coverage, fences, grants, linearizable, no_repeat,
-    no_skip, one_plan, one_token, overall, registers, releases, rollback, same_log, soak, undrained, unhealthy_stops,
-    vetoes, watches, width,
+    no_skip, one_plan, one_token, overall, redis_clients, registers, releases, rollback, same_log, soak, undrained,
+    unhealthy_stops, vetoes, watches, width,
 };
 use crate::disruptions;
 use crate::history::History;
@@ -19,6 +19,7 @@ use crate::nemesis::conductor::Inflicted;
 use crate::ops::book::read_lines;
 use crate::ops::{Kind, Op};
 use crate::placement::Placement;
+use crate::redis::evidence::{self, Evidence};
 use crate::sample;
 use crate::workload::budgets::{GROUP_LIMIT, MEMBERS, SET_LIMIT};
 use crate::workload::crew::last_revision_of;
@@ -119,12 +120,16 @@ pub struct Stored {
     pub log: Vec<Logged>,
     /// The witness's records.
     pub witness: History,
+    /// The records of the Redis workload, if it has ended.
+    pub redis: Option<Evidence>,
 }
 
 impl Stored {
     /// Reads a run's folder.
     pub fn load(folder: &Path) -> Result<Self> {
+        let redis = folder.join(evidence::FILE);
         Ok(Self {
+            redis: redis.exists().then(|| load_json(&redis)).transpose()?,
             folder: folder.to_path_buf(),
             settings: load_json(&folder.join("settings.json"))?,
             ending: load_json(&folder.join("ending.json"))?,
@@ -139,7 +144,8 @@ impl Stored {
     pub fn judge(&self) -> Result<Results> {
         let operations: Vec<&str> =
             self.settings.workloads.iter().flat_map(|workload| workload.operations()).copied().collect();
-        let mut verdicts = if self.settings.nodes > 0 { self.judge_steps() } else { Vec::new() };
+        let has_sample_service = self.settings.nodes > 0 && !self.settings.workloads.contains(&Workload::Redis);
+        let mut verdicts = if has_sample_service { self.judge_steps() } else { Vec::new() };
         for workload in &self.settings.workloads {
             match workload {
                 Workload::Register => {
@@ -153,6 +159,7 @@ impl Stored {
                 Workload::Maintenance => verdicts.extend(self.judge_maintenance()),
                 Workload::Releases => verdicts.push(releases::check(&self.history, self.settings.peers)),
                 Workload::Budgets => verdicts.extend(self.judge_budgets()),
+                Workload::Redis => verdicts.extend(self.judge_redis()),
             }
         }
         verdicts.push(same_log::check(&self.log, self.settings.peers));
@@ -219,6 +226,13 @@ impl Stored {
             coverage::budgets(&admissions),
         ];
         verdicts.extend(placement.returns.last().map(|last| runs_target(&self.ending.runs, &last.missed)));
+        verdicts
+    }
+
+    fn judge_redis(&self) -> Vec<Verdict> {
+        let records = &self.witness.records;
+        let mut verdicts = redis_clients::check(self.redis.as_ref().unwrap_or(&Evidence::default()), records);
+        verdicts.push(coverage::redis(&self.history, records, &self.faults));
         verdicts
     }
 

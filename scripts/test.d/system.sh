@@ -17,7 +17,7 @@ declare -A SUITE_SUMMARIES=(
     [demo]="scripts/demo, with Redis"
     [all-packs]="the packs with more set-ups and versions"
     [power-cuts]="a Redis rollout through power cuts"
-    [jepsen]="Jepsen's workloads under all faults"
+    [jepsen]="Jepsen's workloads under all faults, and one on a Redis Cluster"
     [planted]="Jepsen must detect a planted fault"
     [build-scripts]="scripts/build, release, package and bench"
     [check]="scripts/check"
@@ -84,8 +84,8 @@ need_for_system_suites() {
             lint) need_linters ;;
             fuzz) need_fuzzer ;;
             alerts) need_prometheus && need_tool python3 python3 ;;
-            power-cuts) need_fault_injection && need_packages redis-server ;;
-            jepsen | planted) need_fault_injection ;;
+            power-cuts | jepsen) need_fault_injection && need_packages redis-server ;;
+            planted) need_fault_injection ;;
             # Only the benchmark's own run may have its etcd on the PATH.
             build-scripts) need_packaging deb rpm && PATH=$PATH need_etcd ;;
             all-packs)
@@ -197,6 +197,11 @@ queue_jepsen() {
             queue_jepsen_run --workload "watch,rollout,maintenance,releases" --nemesis all --time-limit 90 --seed 627 ${cluster:+"$cluster"}
         fi
     done < <(sample cluster "" --secure)
+    if [ -n "${ROLLCALL_FULL:-}" ]; then
+        queue_jepsen_run --workload redis --nemesis all --time-limit 1800
+    else
+        queue_jepsen_run --workload redis --nemesis "crash,failover,reshard,rewrite" --time-limit 20 --clients 1 --rate 20 --seed 1
+    fi
 }
 
 queue_jepsen_run() {

@@ -2,11 +2,12 @@
 //! requested fault had a visible effect, and the peers took snapshots.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::check::Verdict;
 use crate::check::budgets::Admission;
 use crate::disruptions::Disruption;
-use crate::history::{COMMAND, Record};
+use crate::history::{COMMAND, EventKind, Record};
 use crate::nemesis::Fault;
 use crate::nemesis::conductor::{Fate, Inflicted};
 use crate::ops::{Kind, Op};
@@ -72,6 +73,32 @@ pub fn budgets(admissions: &[Admission]) -> Verdict {
         ("with a waiver", beside(Standing::Waived)),
     ];
     all_occurred(PROMISE, &counts.map(|(name, count)| (name.to_owned(), count)))
+}
+
+/// Checks that an update, a reboot and a lock of the Redis Cluster completed, and that a fault of Redis, if there was
+/// any, happened while a member was drained.
+pub fn redis(history: &[Op], records: &[Record], inflicted: &[Inflicted]) -> Verdict {
+    const PROMISE: &str = "updates, reboots and locks of Redis completed, and its faults met them";
+    let is_drained_at = |node: &str, at: Duration| {
+        let is_edge = |it: &&Record| it.node == node && it.exit == Some(0) && it.hook.ends_with("drain");
+        records.iter().rev().filter(is_edge).find(|it| it.at <= at).is_some_and(|it| it.hook == "drain")
+    };
+    let nodes: BTreeSet<&str> = records.iter().map(|record| record.node.as_str()).collect();
+    let meets_a_turn = |fault: &&&Inflicted| {
+        let times = [fault.began, fault.ended].map(Duration::from_nanos);
+        nodes.iter().any(|node| times.iter().any(|at| is_drained_at(node, *at)))
+    };
+    let faults: Vec<_> = inflicted.iter().filter(|it| it.fault.needs_redis() && it.fate == Fate::Installed).collect();
+    let commands = records.iter().filter(|it| it.hook == COMMAND && it.event == EventKind::End);
+    let mut counts = vec![
+        ("updates".to_owned(), rollout::succeeded_count(history, "start")),
+        ("reboots".to_owned(), rollout::succeeded_count(history, "reboot")),
+        ("locks".to_owned(), commands.count()),
+    ];
+    if !faults.is_empty() {
+        counts.push(("faults beside a drained member".to_owned(), faults.iter().filter(meets_a_turn).count()));
+    }
+    all_occurred(PROMISE, &counts)
 }
 
 fn all_occurred(promise: &str, counts: &[(String, usize)]) -> Verdict {
@@ -165,6 +192,24 @@ mod tests {
         assert_eq!(judge(&enough, &[fault(Fault::Kill, Fate::Skipped)]), [Outcome::Held, Outcome::Unknown]);
         let late = [vec![op(None, "kill")], enough].concat();
         assert_eq!(judge(&late, &injected), [Outcome::Unknown, Outcome::Held]);
+    }
+
+    #[test]
+    fn redis_run_whose_faults_met_no_turn_is_unknown() {
+        let at = Duration::from_secs;
+        let end = |second, hook| Record { exit: Some(0), ..Record::new(at(second), EventKind::End, "a", hook) };
+        let records = [end(10, "drain"), end(11, COMMAND), end(12, "undrain")];
+        let op = |(f, rollout): (&str, &str)| Op {
+            value: serde_json::json!({ "rollout": rollout, "status": "succeeded" }),
+            ..op(Some(0), f)
+        };
+        let history = [("start", "r1"), ("look", "r1"), ("reboot", "r2"), ("look", "r2")].map(op);
+        let judge = |history: &[Op], second| {
+            redis(history, &records, &[Inflicted::seen(Fault::Crash, "b", at(second), at(second))]).outcome
+        };
+        assert_eq!(judge(&history, 11), Outcome::Held);
+        assert_eq!(judge(&history, 13), Outcome::Unknown);
+        assert_eq!(judge(&history[..3], 11), Outcome::Unknown, "the reboot has only started");
     }
 
     #[test]

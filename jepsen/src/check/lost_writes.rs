@@ -50,6 +50,7 @@ mod tests {
                 fate: if n == 299 { Fate::Unknown } else { Fate::Acknowledged },
                 shard: 0,
                 ended_at: Duration::from_millis(n),
+                accepted_by: None,
             })
             .collect()
     }

@@ -22,6 +22,7 @@ pub mod one_outcome;
 pub mod one_plan;
 pub mod one_token;
 pub mod order;
+pub mod redis_clients;
 pub mod registers;
 pub mod releases;
 pub mod rollback;

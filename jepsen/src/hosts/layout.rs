@@ -1,6 +1,7 @@
 //! Creates the hosts of a run and starts them.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -23,9 +24,10 @@ use crate::peer::PeerConfig;
 use crate::power::disk::Durability;
 use crate::power::machine::{End, Machine, Plan};
 use crate::power::network;
+use crate::redis::deployment::Deployment;
 use crate::sample;
 use crate::witness::Witness;
-use crate::workload::budgets;
+use crate::workload::{budgets, redis};
 
 /// The first node's number in the network; the peers' begin at 1.
 const FIRST_NODE: u8 = 11;
@@ -50,6 +52,8 @@ pub struct Layout {
     pub node_count: usize,
     /// Whether the nodes have zones and replica sets instead of a second service.
     pub has_zones: bool,
+    /// Whether the nodes run Redis instead of the sample service.
+    pub has_redis: bool,
     /// Whether a directory entry is durable only after its folder is synced.
     pub strict: bool,
     /// Whether the cluster uses mutual TLS and roles.
@@ -60,18 +64,25 @@ pub struct Layout {
     pub planted: Option<String>,
 }
 
+/// What the nodes run.
+pub enum Service {
+    /// The sample service, whose releases go into this depot.
+    Sample(Depot),
+    /// A Redis Cluster that is not formed yet.
+    Redis(Box<Deployment>),
+}
+
 impl Layout {
-    /// Starts all hosts and initialises the cluster. Also returns the depot for rollout workloads.
-    pub async fn switch_on(&self, clock: Clock) -> Result<(Hosts, Depot)> {
+    /// Starts all hosts and initialises the cluster.
+    pub async fn switch_on(&self, clock: Clock) -> Result<(Hosts, Service)> {
         let (sender, ends) = unbounded_channel();
         let builder = HostBuilder::new(self, sender)?;
-        let depot = Depot::create(self.folder.join("depot"))?;
-        let witness = Witness::start_at(network::HARNESS.into(), &self.folder.join("witness.jsonl"), clock).await?;
         let mut peers = (1..=self.peer_count).map(|number| builder.peer(number)).collect::<Result<Vec<Host>>>()?;
         let endpoints: Vec<String> = peers.iter().map(|peer| peer.grpc().to_owned()).collect();
-        let mut nodes = (1..=self.node_count)
-            .map(|number| builder.node(number, &endpoints, &depot, &witness))
-            .collect::<Result<Vec<Host>>>()?;
+        let machines = (1..=self.node_count).map(|number| builder.node_machine(number)).collect::<Result<Vec<_>>>()?;
+        let (service, witness) = self.create_service(&machines, clock).await?;
+        let nodes = machines.into_iter().map(|machine| builder.node(machine, &endpoints, &service, &witness));
+        let mut nodes = nodes.collect::<Result<Vec<Host>>>()?;
         let site = self.folder.join(SITE);
         std::fs::create_dir(&site)?;
         for peer in &mut peers {
@@ -106,12 +117,23 @@ impl Layout {
             switches: Switches::default(),
             lookout,
             witness,
+            redis: None,
             ends,
             next_release: builder.next_release,
             to_rebuild: Vec::new(),
         };
         hosts.await_recovery().await?;
-        Ok((hosts, depot))
+        Ok((hosts, service))
+    }
+
+    async fn create_service(&self, nodes: &[Machine], clock: Clock) -> Result<(Service, Arc<Witness>)> {
+        if self.has_redis {
+            let deployment = redis::deploy(&self.folder, nodes, clock).await?;
+            let witness = deployment.witness.clone();
+            return Ok((Service::Redis(Box::new(deployment)), witness));
+        }
+        let witness = Witness::start_at(network::HARNESS.into(), &self.folder.join("witness.jsonl"), clock).await?;
+        Ok((Service::Sample(Depot::create(self.folder.join("depot"))?), Arc::new(witness)))
     }
 }
 
@@ -159,9 +181,33 @@ impl<'a> HostBuilder<'a> {
         Ok(Host::new(machine, self.binaries.coordinator.clone(), data, Some(grpc)))
     }
 
-    fn node(&self, number: usize, endpoints: &[String], depot: &Depot, witness: &Witness) -> Result<Host> {
-        let mut machine = self.machine(format!("node-{number}"), FIRST_NODE + u8::try_from(number)? - 1)?;
+    fn node_machine(&self, number: usize) -> Result<Machine> {
+        self.machine(format!("node-{number}"), FIRST_NODE + u8::try_from(number)? - 1)
+    }
+
+    fn node(&self, mut machine: Machine, endpoints: &[String], service: &Service, witness: &Witness) -> Result<Host> {
         machine.lay_folder("agent")?;
+        let config = match service {
+            Service::Sample(depot) => self.sample_config(&machine, endpoints, depot, witness)?,
+            Service::Redis(deployment) => redis::agent_config(deployment, &machine, endpoints)?,
+        };
+        let mut reboot_command = sample::maintain_command(machine.folder(), witness);
+        reboot_command.push("ask-for-reboot".to_owned());
+        let data = machine.disk().join("agent");
+        let config = AgentConfig { data_dir: data.clone(), reboot_command, ..config };
+        let path = machine.folder().join("agent.toml");
+        config.write(&path)?;
+        machine.set_command(self.keeper_command(&machine, &self.binaries.node, &path, Vec::new())?);
+        Ok(Host::new(machine, self.binaries.node.clone(), data, None))
+    }
+
+    fn sample_config(
+        &self,
+        machine: &Machine,
+        endpoints: &[String],
+        depot: &Depot,
+        witness: &Witness,
+    ) -> Result<AgentConfig> {
         // The service does not sync its state files, so a power cut removes them.
         machine.lay_folder("state")?;
         let state = machine.disk().join("state");
@@ -172,14 +218,7 @@ impl<'a> HostBuilder<'a> {
         } else {
             sample::add_db_service(&mut config, &site);
         }
-        let mut reboot_command = sample::maintain_command(machine.folder(), witness);
-        reboot_command.push("ask-for-reboot".to_owned());
-        let data = machine.disk().join("agent");
-        let config = AgentConfig { data_dir: data.clone(), reboot_command, ..config };
-        let path = machine.folder().join("agent.toml");
-        config.write(&path)?;
-        machine.set_command(self.keeper_command(&machine, &self.binaries.node, &path, Vec::new())?);
-        Ok(Host::new(machine, self.binaries.node.clone(), data, None))
+        Ok(config)
     }
 
     /// Builds the command that runs the program under the keeper. It uses a symbolic link, so upgrades can swap the

@@ -13,6 +13,7 @@ pub mod switches;
 pub mod tool;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -20,6 +21,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::binaries::Binaries;
 use crate::power::machine::End;
+use crate::redis::live::LiveCluster;
 use crate::witness::Witness;
 use door::Door;
 use host::Host;
@@ -52,7 +54,9 @@ pub struct Hosts {
     /// Polls each peer's status.
     pub lookout: Lookout,
     /// Records hook runs and kills.
-    pub witness: Witness,
+    pub witness: Arc<Witness>,
+    /// The Redis Cluster on the nodes, once the Redis workload has formed it.
+    pub redis: Option<Arc<LiveCluster>>,
     /// Reports machines that stop.
     pub ends: UnboundedReceiver<End>,
     /// The binaries for upgrade faults.
@@ -76,6 +80,11 @@ impl Hosts {
     pub fn named_mut(&mut self, name: &str) -> Result<&mut Host> {
         let mut all = self.peers.iter_mut().chain(&mut self.nodes);
         all.find(|host| host.name() == name).with_context(|| format!("no host named {name}"))
+    }
+
+    /// The Redis Cluster, for the faults that need one.
+    pub fn redis(&self) -> Result<Arc<LiveCluster>> {
+        self.redis.clone().context("this run has no Redis Cluster")
     }
 
     /// The leader according to the latest poll.

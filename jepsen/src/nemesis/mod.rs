@@ -3,7 +3,9 @@
 
 pub mod clock;
 pub mod conductor;
+pub mod crash;
 pub mod disk;
+pub mod failover;
 pub mod hook;
 pub mod kill;
 pub mod late;
@@ -13,6 +15,8 @@ pub mod partition;
 pub mod pause;
 pub mod power;
 pub mod reboot;
+pub mod reshard;
+pub mod rewrite;
 pub mod rot;
 pub mod schedule;
 pub mod transfer;
@@ -55,11 +59,19 @@ pub enum Fault {
     Hook,
     /// A program is replaced by the next release
     Upgrade,
+    /// A Redis member's machine loses its power
+    Crash,
+    /// A Redis replica is promoted by hand
+    Failover,
+    /// Slots move between the Redis shards
+    Reshard,
+    /// The Redis servers save their running configuration
+    Rewrite,
 }
 
 impl Fault {
     /// All kinds of fault.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 17] = [
         Self::Kill,
         Self::Pause,
         Self::Partition,
@@ -73,12 +85,16 @@ impl Fault {
         Self::Reboot,
         Self::Hook,
         Self::Upgrade,
+        Self::Crash,
+        Self::Failover,
+        Self::Reshard,
+        Self::Rewrite,
     ];
 
     /// The minimum duration in milliseconds. A shorter fault could pass while its target is idle.
     pub fn least_ms(self) -> u64 {
         match self {
-            Self::Hook => 3_000,
+            Self::Hook | Self::Reshard => 3_000,
             Self::Link | Self::Clock => 1_500,
             Self::Partition | Self::Disk => 700,
             Self::Kill
@@ -88,13 +104,26 @@ impl Fault {
             | Self::Member
             | Self::Transfer
             | Self::Reboot
-            | Self::Upgrade => 0,
+            | Self::Upgrade
+            | Self::Crash
+            | Self::Failover
+            | Self::Rewrite => 0,
         }
     }
 
     /// Whether this fault applies only to nodes.
     pub fn needs_nodes(self) -> bool {
         self == Self::Hook
+    }
+
+    /// Whether this fault applies only to a Redis Cluster.
+    pub fn needs_redis(self) -> bool {
+        matches!(self, Self::Crash | Self::Failover | Self::Reshard | Self::Rewrite)
+    }
+
+    /// Whether a Redis Cluster must survive it. The other faults cost Redis keys or primaries even without Rollcall.
+    pub fn suits_redis(self) -> bool {
+        self.needs_redis() || matches!(self, Self::Kill | Self::Pause | Self::Transfer)
     }
 
     /// The name on the command line.
@@ -113,6 +142,10 @@ impl Fault {
             Self::Reboot => "reboot",
             Self::Hook => "hook",
             Self::Upgrade => "upgrade",
+            Self::Crash => "crash",
+            Self::Failover => "failover",
+            Self::Reshard => "reshard",
+            Self::Rewrite => "rewrite",
         }
     }
 }
@@ -168,6 +201,12 @@ pub enum Active {
     Hook(hook::Misbehaving),
     /// See [`upgrade`].
     Upgrade(upgrade::Upgraded),
+    /// See [`crash`].
+    Crash(crash::Crashed),
+    /// See [`reshard`].
+    Reshard(reshard::Resharding),
+    /// A fault that has had its effect, and leaves nothing to end.
+    Done(Effect),
 }
 
 /// The observed effect of a fault.
@@ -207,6 +246,10 @@ pub async fn begin(fault: Fault, number: usize, hosts: &mut Hosts, random: &mut 
         Fault::Reboot => reboot::begin(hosts, random).await,
         Fault::Hook => hook::begin(hosts, random),
         Fault::Upgrade => upgrade::begin(hosts, random).await,
+        Fault::Crash => crash::begin(hosts, random).await,
+        Fault::Failover => failover::begin(hosts, random).await,
+        Fault::Reshard => reshard::begin(hosts, random),
+        Fault::Rewrite => rewrite::begin(hosts).await,
     }
 }
 
@@ -226,5 +269,8 @@ pub async fn end(active: Active, hosts: &mut Hosts) -> Result<Effect> {
         Active::Reboot(it) => it.end(hosts).await,
         Active::Hook(it) => it.end(hosts),
         Active::Upgrade(it) => it.end(hosts).await,
+        Active::Crash(it) => it.end(hosts).await,
+        Active::Reshard(it) => Ok(it.end()),
+        Active::Done(effect) => Ok(effect),
     }
 }

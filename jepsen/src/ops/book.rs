@@ -50,6 +50,11 @@ impl Book {
         Ok(Self { inner: Arc::new(Mutex::new(inner)), clock })
     }
 
+    /// The clock of its entries.
+    pub fn clock(&self) -> Clock {
+        self.clock
+    }
+
     /// Allocates a logical process id.
     pub fn new_process(&self) -> u64 {
         let mut inner = self.lock();

@@ -243,6 +243,10 @@ fn colour(fault: Fault) -> &'static str {
         Fault::Reboot => "#c0672f",
         Fault::Hook => "#b08a2e",
         Fault::Upgrade => "#1f7a8c",
+        Fault::Crash => "#7a2e2e",
+        Fault::Failover => "#3f7f3f",
+        Fault::Reshard => "#2e5fa3",
+        Fault::Rewrite => "#8c7a1f",
     }
 }
 

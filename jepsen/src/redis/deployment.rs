@@ -1,9 +1,10 @@
-//! The Redis Cluster that the demo, the power-cut test and the benchmark update: its releases, configuration, start-up
-//! and load.
+//! The Redis Cluster that the demo, Jepsen, the power-cut test and the benchmark update: its releases, configuration,
+//! start-up and load.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -59,7 +60,7 @@ pub struct Deployment {
     /// All writes.
     pub ledger: Ledger,
     /// The recorder that hooks report to.
-    pub witness: Witness,
+    pub witness: Arc<Witness>,
     /// The releases in the depot.
     pub releases: Releases,
     /// The folders of the releases.
@@ -82,7 +83,7 @@ impl Deployment {
         let depot = Depot::create(folder.join("depot"))?;
         Ok(Self {
             releases: Releases::lay_out(&depot, templates, overlay)?,
-            witness: Witness::start_at(witness_host, &folder.join("witness.jsonl"), clock).await?,
+            witness: Arc::new(Witness::start_at(witness_host, &folder.join("witness.jsonl"), clock).await?),
             topology: Topology::new(members.iter().map(|member| member.address).collect()),
             seen: SharedAvailability::default(),
             down: SharedAvailability::default(),

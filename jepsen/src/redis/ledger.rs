@@ -1,10 +1,15 @@
 //! Records each Redis write and its outcome.
 
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 /// The outcome of a write, as its client sees it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fate {
     /// The primary has it and at least one replica confirmed it.
     Acknowledged,
@@ -13,7 +18,7 @@ pub enum Fate {
 }
 
 /// One write. Each has its own key.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Write {
     /// Its key.
     pub key: String,
@@ -25,6 +30,28 @@ pub struct Write {
     pub shard: usize,
     /// When the client had its answer, or gave up.
     pub ended_at: Duration,
+    /// The primary that accepted it, whether or not a replica confirmed it.
+    pub accepted_by: Option<SocketAddr>,
+}
+
+/// The first wrong answer for an acknowledged write since a client has last seen it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Miss {
+    /// The write's key.
+    pub key: String,
+    /// The wrong answer.
+    pub found: Option<String>,
+    /// When the write was acknowledged, or the last correct read began.
+    pub seen_at: Duration,
+    /// When the wrong answer had arrived.
+    pub missed_at: Duration,
+}
+
+impl std::fmt::Display for Miss {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { key, found, seen_at, missed_at } = self;
+        write!(formatter, "{key} was {found:?} at {missed_at:.2?}, and was last seen at {seen_at:.2?}")
+    }
 }
 
 /// All writes of a run, shared by the writers.
@@ -36,31 +63,50 @@ pub struct Ledger {
 #[derive(Debug, Default)]
 struct Entries {
     writes: Vec<Write>,
-    acknowledged_count: usize,
-    missed: Vec<String>,
+    /// By the key of each acknowledged write.
+    sightings: BTreeMap<String, Sighting>,
+    misses: Vec<Miss>,
     reads: u64,
+}
+
+#[derive(Debug)]
+struct Sighting {
+    value: String,
+    seen_at: Duration,
+    is_missing: bool,
 }
 
 impl Ledger {
     /// Records a finished write.
     pub fn wrote(&self, write: Write) {
         self.with(|entries| {
-            entries.acknowledged_count += usize::from(write.fate == Fate::Acknowledged);
+            if write.fate == Fate::Acknowledged {
+                let sighting = Sighting { value: write.value.clone(), seen_at: write.ended_at, is_missing: false };
+                entries.sightings.insert(write.key.clone(), sighting);
+            }
             entries.writes.push(write);
         });
     }
 
-    /// Records a read of an acknowledged write during the run. `missed` describes a wrong result.
-    pub fn read(&self, missed: Option<String>) {
+    /// Records the answer to a read that began after the write was acknowledged. Ignores other keys.
+    pub fn read(&self, key: &str, found: Option<String>, during: Range<Duration>) {
         self.with(|entries| {
+            let Some(sighting) = entries.sightings.get_mut(key) else { return };
             entries.reads += 1;
-            entries.missed.extend(missed);
+            let is_missing = found.as_ref() != Some(&sighting.value);
+            if !is_missing {
+                sighting.seen_at = sighting.seen_at.max(during.start);
+            } else if !sighting.is_missing {
+                let miss = Miss { key: key.to_owned(), found, seen_at: sighting.seen_at, missed_at: during.end };
+                entries.misses.push(miss);
+            }
+            sighting.is_missing = is_missing;
         });
     }
 
     /// The number of acknowledged writes.
     pub fn acknowledged_count(&self) -> usize {
-        self.with(|entries| entries.acknowledged_count)
+        self.with(|entries| entries.sightings.len())
     }
 
     /// The number of reads during the run.
@@ -74,8 +120,18 @@ impl Ledger {
     }
 
     /// The wrong results of reads during the run.
+    pub fn misses(&self) -> Vec<Miss> {
+        self.with(|entries| entries.misses.clone())
+    }
+
+    /// The same as text.
     pub fn missed(&self) -> Vec<String> {
-        self.with(|entries| entries.missed.clone())
+        self.misses().iter().map(Miss::to_string).collect()
+    }
+
+    /// The acknowledged writes so far.
+    pub fn acknowledged(&self) -> Vec<Write> {
+        self.with(|entries| entries.writes.iter().filter(|write| write.fate == Fate::Acknowledged).cloned().collect())
     }
 
     fn with<T>(&self, action: impl FnOnce(&mut Entries) -> T) -> T {
@@ -105,10 +161,26 @@ pub fn longest_gap(writes: &[Write], from: Duration, to: Duration, shard: Option
 mod tests {
     use super::*;
 
+    fn write(ms: u64, fate: Fate, shard: usize) -> Write {
+        let ended_at = Duration::from_millis(ms);
+        Write { key: "k".to_owned(), value: "v".to_owned(), fate, shard, ended_at, accepted_by: None }
+    }
+
+    #[test]
+    fn each_disappearance_of_a_key_is_one_miss() {
+        let at = Duration::from_millis;
+        let ledger = Ledger::default();
+        ledger.wrote(write(10, Fate::Acknowledged, 0));
+        for (ms, found) in [(20, None), (30, None), (40, Some("v")), (50, Some("w"))] {
+            ledger.read("k", found.map(str::to_owned), at(ms)..at(ms + 1));
+        }
+        let spans: Vec<_> = ledger.misses().iter().map(|miss| (miss.seen_at, miss.missed_at)).collect();
+        assert_eq!(spans, [(at(10), at(21)), (at(40), at(51))]);
+    }
+
     #[test]
     fn gap_includes_both_ends_and_ignores_unacknowledged_writes() {
         let at = Duration::from_millis;
-        let write = |ms, fate, shard| Write { key: String::new(), value: String::new(), fate, shard, ended_at: at(ms) };
         let writes = [
             write(100, Fate::Acknowledged, 0),
             write(200, Fate::Unknown, 0),

@@ -36,6 +36,11 @@ impl Load {
         Ok(Self { writers })
     }
 
+    /// Starts one more writer.
+    pub fn add(&mut self, writer: Writer) {
+        self.writers.push(tokio::spawn(writer.run()));
+    }
+
     /// Stops the writers and waits for them.
     pub async fn stop(mut self) {
         for writer in self.writers.drain(..) {

@@ -1,9 +1,12 @@
 //! The Redis workload: a Redis Cluster whose acknowledged writes must stay readable.
 
+pub mod client;
 pub mod deployment;
+pub mod evidence;
 pub mod form;
 pub mod ledger;
 pub mod link;
+pub mod live;
 pub mod load;
 pub mod read_back;
 pub mod releases;

@@ -20,7 +20,7 @@ const TIMEOUT_INTERVAL: Duration = Duration::from_millis(50);
 pub const LINK_DOWN: &str = "has no link to its primary";
 
 /// A member to sample.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Member {
     /// The node's name.
     pub name: String,

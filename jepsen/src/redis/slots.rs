@@ -3,9 +3,10 @@
 /// How many slots there are.
 pub const SLOT_COUNT: u16 = 16_384;
 
-/// The slot of a key without a hash tag.
+/// The slot of a key. If it has a hash tag, only that counts.
 pub fn slot_of(key: &str) -> u16 {
-    crc16(key.as_bytes()) % SLOT_COUNT
+    let tag = key.split_once('{').and_then(|(_, rest)| rest.split_once('}')).map(|(tag, _)| tag);
+    crc16(tag.filter(|tag| !tag.is_empty()).unwrap_or(key).as_bytes()) % SLOT_COUNT
 }
 
 /// CRC-16/XMODEM, as the specification names it.
@@ -28,5 +29,7 @@ mod tests {
     fn the_specifications_examples_hold() {
         assert_eq!(crc16(b"123456789"), 0x31c3);
         assert_eq!(slot_of("foo"), 12_182);
+        assert_eq!(slot_of("a{foo}b{c}"), 12_182);
+        assert_ne!(slot_of("a{}{foo}"), 12_182);
     }
 }

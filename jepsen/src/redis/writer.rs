@@ -4,25 +4,15 @@
 //! is followed by `WAIT 1` on the same connection. A shard whose replica is away therefore acknowledges nothing; its
 //! writers wait, those of the other shards don't.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
-
-use rand::Rng;
-use redis::{RedisError, RedisResult};
+use rand::seq::IndexedRandom;
 use tokio_stream::StreamExt;
 
 use crate::clock::Clock;
+use crate::redis::client::Client;
 use crate::redis::ledger::{Fate, Ledger, Write};
-use crate::redis::link::{Link, redirected_to};
 use crate::redis::scale::Scale;
 use crate::redis::slots::{SLOT_COUNT, slot_of};
 use crate::redis::topology::Topology;
-
-/// Milliseconds that a replica has to confirm a write.
-const CONFIRMED_WITHIN_MS: &str = "250";
-
-/// BOUND: redirections per write. A failover causes one or two.
-const REDIRECTIONS: usize = 5;
 
 /// The number of writes between two reads of an acknowledged key.
 const READ_EVERY: u64 = 5;
@@ -31,26 +21,27 @@ const READ_EVERY: u64 = 5;
 pub struct Writer {
     name: String,
     shard: usize,
+    /// If there are any, each key has one of these hash tags.
+    tags: Vec<String>,
     scale: Scale,
-    topology: Topology,
+    client: Client,
     ledger: Ledger,
     clock: Clock,
-    links: BTreeMap<SocketAddr, Link>,
-    acknowledged: Vec<(String, String)>,
-}
-
-/// How an operation failed.
-enum Failure {
-    /// It certainly had no effect, and may be tried elsewhere.
-    Redirected,
-    /// The outcome is unknown.
-    Unknown,
+    acknowledged: Vec<String>,
 }
 
 impl Writer {
-    /// A client named `name` for one shard.
+    /// A client named `name` for the slots that one shard has at first.
     pub fn new(name: String, shard: usize, scale: Scale, topology: Topology, ledger: Ledger, clock: Clock) -> Self {
-        Self { name, shard, scale, topology, ledger, clock, links: BTreeMap::new(), acknowledged: Vec::new() }
+        let client = Client::new(topology);
+        Self { name, shard, tags: Vec::new(), scale, client, ledger, clock, acknowledged: Vec::new() }
+    }
+
+    /// Writes only to these slots.
+    #[must_use]
+    pub fn only_to(self, slots: std::ops::Range<u16>) -> Self {
+        let tag_of = |slot| (0_u32..).map(|number| number.to_string()).find(|tag| slot_of(tag) == slot);
+        Self { tags: slots.filter_map(tag_of).collect(), ..self }
     }
 
     /// Writes until it is aborted. The write in flight at that moment is not recorded.
@@ -67,94 +58,25 @@ impl Writer {
     }
 
     async fn write(&mut self, number: u64) {
-        let key = key_in_shard(&self.name, number, self.shard, self.scale.shard_count);
+        let key = match self.tags.choose(&mut rand::rng()) {
+            Some(tag) => format!("{{{tag}}}{}:{number}", self.name),
+            None => key_in_shard(&self.name, number, self.shard, self.scale.shard_count),
+        };
         let value = format!("{}:{number}", self.name);
+        let accepted_by = self.client.set(&key, &value).await;
         let mut fate = Fate::Unknown;
-        for _ in 0..REDIRECTIONS {
-            match self.set_and_wait(&key, &value).await {
-                Ok(confirmed_by) => {
-                    fate = if confirmed_by >= 1 { Fate::Acknowledged } else { Fate::Unknown };
-                    break;
-                }
-                Err(Failure::Redirected) => {}
-                Err(Failure::Unknown) => break,
-            }
+        if let Some(primary) = accepted_by
+            && self.client.is_confirmed(primary).await
+        {
+            fate = Fate::Acknowledged;
+            self.acknowledged.push(key.clone());
         }
-        if fate == Fate::Acknowledged {
-            self.acknowledged.push((key.clone(), value.clone()));
-        }
-        self.ledger.wrote(Write { key, value, fate, shard: self.shard, ended_at: self.clock.now() });
-    }
-
-    async fn set_and_wait(&mut self, key: &str, value: &str) -> Result<i64, Failure> {
-        let slot = slot_of(key);
-        let primary = self.primary_of(slot).await?;
-        let link = self.link_to(primary).await?;
-        let answer: RedisResult<i64> = async {
-            link.ask::<String>(&["SET", key, value]).await?;
-            link.ask::<i64>(&["WAIT", "1", CONFIRMED_WITHIN_MS]).await
-        }
-        .await;
-        match answer {
-            Ok(confirmed_by) => Ok(confirmed_by),
-            Err(error) => Err(self.classify(slot, primary, &error).await),
-        }
+        self.ledger.wrote(Write { key, value, fate, shard: self.shard, ended_at: self.clock.now(), accepted_by });
     }
 
     async fn read_one_back(&mut self) {
-        if self.acknowledged.is_empty() {
-            return;
-        }
-        let (key, value) = self.acknowledged[rand::rng().random_range(0..self.acknowledged.len())].clone();
-        for _ in 0..REDIRECTIONS {
-            let slot = slot_of(&key);
-            let Ok(primary) = self.primary_of(slot).await else { return };
-            let Ok(link) = self.link_to(primary).await else { return };
-            match link.ask::<Option<String>>(&["GET", &key]).await {
-                Ok(found) => {
-                    let missed = (found.as_ref() != Some(&value))
-                        .then(|| format!("{key} was {found:?} at {:.2} s", self.clock.now().as_secs_f64()));
-                    return self.ledger.read(missed);
-                }
-                // A failed read is no evidence of a loss.
-                Err(error) => match self.classify(slot, primary, &error).await {
-                    Failure::Redirected => {}
-                    Failure::Unknown => return,
-                },
-            }
-        }
-    }
-
-    async fn primary_of(&self, slot: u16) -> Result<SocketAddr, Failure> {
-        if self.topology.primary_of(slot).is_none() {
-            self.topology.refresh().await.map_err(|_| Failure::Unknown)?;
-        }
-        self.topology.primary_of(slot).ok_or(Failure::Unknown)
-    }
-
-    async fn link_to(&mut self, primary: SocketAddr) -> Result<&mut Link, Failure> {
-        if !self.links.contains_key(&primary) {
-            let Ok(link) = Link::connect(primary).await else {
-                // The primary of these slots may have changed.
-                let _ = self.topology.refresh().await;
-                return Err(Failure::Unknown);
-            };
-            self.links.insert(primary, link);
-        }
-        self.links.get_mut(&primary).ok_or(Failure::Unknown)
-    }
-
-    /// Classifies an error and updates the slot map.
-    async fn classify(&mut self, slot: u16, primary: SocketAddr, error: &RedisError) -> Failure {
-        if error.code() == Some("MOVED")
-            && let Some(elsewhere) = redirected_to(error)
-        {
-            self.topology.moved(slot, elsewhere);
-            return Failure::Redirected;
-        }
-        self.links.remove(&primary);
-        let _ = self.topology.refresh().await;
-        Failure::Unknown
+        let Some(key) = self.acknowledged.choose(&mut rand::rng()) else { return };
+        self.client.read_back(key, &self.ledger, self.clock).await;
     }
 }
 

@@ -1,6 +1,7 @@
 //! Starts and stops all clients of a run.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,8 +13,10 @@ use tokio::task::JoinHandle;
 use crate::depot::Depot;
 use crate::hosts::Hosts;
 use crate::hosts::door::Door;
+use crate::hosts::layout::Service;
 use crate::ops::Kind;
 use crate::ops::book::Book;
+use crate::redis::deployment::Deployment;
 use crate::stored::Settings;
 use crate::workload::Workload;
 use crate::workload::budgets::mover::Mover;
@@ -21,6 +24,7 @@ use crate::workload::budgets::repairer::Repairer;
 use crate::workload::budgets::{self, LastRounds};
 use crate::workload::lock::Caller;
 use crate::workload::maintenance::Maintenance;
+use crate::workload::redis::RedisOperator;
 use crate::workload::register::Client;
 use crate::workload::releases::{PUBLISHERS, Publisher, READ_BACK_WITHIN};
 use crate::workload::rollout::{self, Change, Operator};
@@ -44,6 +48,7 @@ pub struct Crew {
     followers: Tasks<()>,
     publishers: Tasks<()>,
     operators: Tasks<Operator>,
+    redis_operators: Tasks<RedisOperator>,
     callers: Tasks<Caller>,
     maintenance: Tasks<Maintenance>,
     movers: Tasks<Result<Mover>>,
@@ -82,7 +87,7 @@ impl<T: Send + 'static> Tasks<T> {
 
 impl Crew {
     /// Starts the clients of all workloads.
-    pub async fn start(settings: &Settings, hosts: &Hosts, book: &Book, depot: Depot) -> Result<Self> {
+    pub async fn start(settings: &Settings, hosts: &mut Hosts, book: &Book, service: Service) -> Result<Self> {
         let register_doors = hosts.doors_for("register", "*.register").await?;
         let mut crew = Self {
             settings: settings.clone(),
@@ -92,6 +97,7 @@ impl Crew {
             followers: Tasks::new(),
             publishers: Tasks::new(),
             operators: Tasks::new(),
+            redis_operators: Tasks::new(),
             callers: Tasks::new(),
             maintenance: Tasks::new(),
             movers: Tasks::new(),
@@ -106,8 +112,10 @@ impl Crew {
         let client = |number| {
             Client::new(number, &register_doors, book, settings.keys, settings.seed, rest).with(settings.plant)
         };
-        if settings.nodes > 0 {
-            crew.start_on_nodes(hosts, depot).await?;
+        match service {
+            Service::Sample(depot) if settings.nodes > 0 => crew.start_on_nodes(hosts, depot).await?,
+            Service::Sample(_) => {}
+            Service::Redis(deployment) => crew.start_on_redis(hosts, *deployment).await?,
         }
         let mut first = client(0);
         tokio::time::timeout(BEGINS_WITHIN, first.write_all()).await.context("the registers can't be written")?;
@@ -161,6 +169,26 @@ impl Crew {
         Ok(())
     }
 
+    /// Forms the Redis Cluster, and starts the clients that use and disrupt it.
+    async fn start_on_redis(&mut self, hosts: &mut Hosts, deployment: Deployment) -> Result<()> {
+        let Settings { ref workloads, seed, .. } = self.settings;
+        let doors = hosts.doors_for(rollout::OPERATOR, "*.default").await?;
+        let operator = Operator::new(&doors, &self.book, deployment.depot.clone(), workloads, seed);
+        let operator = RedisOperator::prepare(operator, deployment, &self.book).await?;
+        hosts.redis = Some(operator.cluster());
+        self.redis_operators.start(|stop| operator.work(stop));
+        self.start_callers(hosts);
+        Ok(())
+    }
+
+    async fn finish_on_redis(&mut self, folder: &Path) -> Result<()> {
+        let within = 2 * rollout::ENDS_WITHIN;
+        let (callers, operators) = tokio::join!(self.callers.stop(within), self.redis_operators.stop(within));
+        let operator = operators?.pop().context("there is no operator")?;
+        operator.finish(callers.as_deref().unwrap_or_default(), folder).await?;
+        callers.map(drop)
+    }
+
     fn start_callers(&mut self, hosts: &Hosts) {
         for node in &hosts.nodes {
             let caller = Caller::new(node, &hosts.witness, &self.book, self.settings.seed);
@@ -189,8 +217,8 @@ impl Crew {
     }
 
     /// Finishes the rollouts, makes the final reads and writes, and lets the followers catch up. Returns each node's
-    /// release and the first failure of the cluster. An `Err` is a failure of the harness.
-    pub async fn end(mut self, hosts: &mut Hosts) -> Result<(BTreeMap<String, String>, Option<String>)> {
+    /// release and the first failure of the cluster. An `Err` is a failure of the harness. `folder` is the run's.
+    pub async fn end(mut self, hosts: &mut Hosts, folder: &Path) -> Result<(BTreeMap<String, String>, Option<String>)> {
         // They read their releases back while the last rollouts run.
         self.publishers.stop.send_replace(true);
         let mut runs = BTreeMap::new();
@@ -202,6 +230,9 @@ impl Crew {
                 let release = rollout::runs(node).unwrap_or_else(|error| format!("{error:#}"));
                 runs.insert(node.name().to_owned(), release);
             }
+        }
+        if hosts.redis.is_some() {
+            failed = hosts.serve_reboots(self.finish_on_redis(folder)).await?.err();
         }
         self.publishers.stop(2 * READ_BACK_WITHIN).await?;
         self.writers.stop(STOPS_WITHIN).await?;

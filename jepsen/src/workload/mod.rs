@@ -5,6 +5,7 @@ pub mod budgets;
 pub mod crew;
 pub mod lock;
 pub mod maintenance;
+pub mod redis;
 pub mod register;
 pub mod releases;
 pub mod rollout;
@@ -28,12 +29,14 @@ pub enum Workload {
     Releases,
     /// Updates, restarts and locks of six nodes in two zones, with replicas that move and machines under repair
     Budgets,
+    /// Updates, locks and reboots of a real Redis Cluster under load, shard beside shard
+    Redis,
 }
 
 impl Workload {
     /// All of them.
-    pub const ALL: [Self; 6] =
-        [Self::Register, Self::Watch, Self::Rollout, Self::Maintenance, Self::Releases, Self::Budgets];
+    pub const ALL: [Self; 7] =
+        [Self::Register, Self::Watch, Self::Rollout, Self::Maintenance, Self::Releases, Self::Budgets, Self::Redis];
 
     /// The name on the command line.
     pub fn name(self) -> &'static str {
@@ -44,6 +47,7 @@ impl Workload {
             Self::Maintenance => "maintenance",
             Self::Releases => "releases",
             Self::Budgets => "budgets",
+            Self::Redis => "redis",
         }
     }
 
@@ -56,6 +60,7 @@ impl Workload {
             Self::Maintenance => &maintenance::OPERATIONS,
             Self::Releases => &releases::OPERATIONS,
             Self::Budgets => &budgets::OPERATIONS,
+            Self::Redis => &redis::OPERATIONS,
         }
     }
 
@@ -63,7 +68,16 @@ impl Workload {
     pub fn needs_nodes(self) -> bool {
         match self {
             Self::Register | Self::Watch | Self::Releases => false,
-            Self::Rollout | Self::Maintenance | Self::Budgets => true,
+            Self::Rollout | Self::Maintenance | Self::Budgets | Self::Redis => true,
+        }
+    }
+
+    /// The number of its nodes, if it can't share them with another workload.
+    pub fn own_node_count(self) -> Option<usize> {
+        match self {
+            Self::Register | Self::Watch | Self::Releases | Self::Rollout | Self::Maintenance => None,
+            Self::Budgets => Some(budgets::MEMBERS.len()),
+            Self::Redis => Some(redis::SCALE.member_count()),
         }
     }
 }

@@ -25,6 +25,7 @@ use crate::hosts::door::{Door, within};
 use crate::ops::book::{Book, Entry};
 use crate::ops::outcome;
 use crate::ops::{Kind, Op};
+use crate::redis::deployment;
 use crate::sample;
 use crate::workload::Workload;
 
@@ -110,6 +111,7 @@ impl Change {
 
 /// The client that drives rollouts.
 pub struct Operator {
+    group: &'static str,
     doors: Vec<Door>,
     book: Book,
     random: StdRng,
@@ -124,6 +126,7 @@ impl Operator {
     /// Creates an operator that adds its releases to `depot`.
     pub fn new(doors: &[Door], book: &Book, depot: Depot, workloads: &[Workload], seed: u64) -> Self {
         Self {
+            group: if workloads.contains(&Workload::Redis) { deployment::GROUP } else { sample::GROUP },
             doors: doors.to_vec(),
             book: book.clone(),
             random: StdRng::seed_from_u64(seed ^ 0x0072_6f6c_6c65),
@@ -224,8 +227,7 @@ impl Operator {
     async fn look(&mut self) -> Option<Steered> {
         let door = self.any_door();
         self.record(Kind::Invoke, "look", &Steered::default(), &door, None);
-        let request =
-            v1::GetRolloutRequest { rollout_id: String::new(), group: sample::GROUP.to_owned(), options: None };
+        let request = v1::GetRolloutRequest { rollout_id: String::new(), group: self.group.to_owned(), options: None };
         let call = within_try(RolloutServiceClient::new(door.channel.clone()).get(within(TRY_FOR, request))).await;
         match call {
             Ok(answer) => {
@@ -250,6 +252,11 @@ impl Operator {
             Change::BrokenUpdate => sample::add_broken_release(&self.depot, self.releases).ok()?,
             Change::Restart | Change::Reboot => String::new(),
         };
+        self.start_to(change, target).await
+    }
+
+    /// Like [`Self::start`], with a release that the depot has. The target of a restart or a reboot is empty.
+    pub async fn start_to(&mut self, change: Change, target: String) -> Option<String> {
         let asked = Steered { target, request_id: self.request_id(), ..Steered::default() };
         self.write(change.operation(), asked).await.map(|rollout| rollout.rollout_id)
     }
@@ -280,7 +287,7 @@ impl Operator {
         self.record(Kind::Invoke, f, &asked, &door, None);
         let mut unknown_outcome = None;
         for _ in 0..TRIES {
-            match send(&door, f, &asked).await {
+            match send(&door, self.group, f, &asked).await {
                 Ok((revision, rollout)) => {
                     let mut done = steered(&rollout, Some(revision));
                     done.request_id = asked.request_id;
@@ -366,17 +373,17 @@ impl Operator {
 }
 
 /// Makes one attempt. Returns the revision of the write and the rollout.
-async fn send(door: &Door, f: &str, asked: &Steered) -> Result<(u64, v1::Rollout), Status> {
+async fn send(door: &Door, group: &str, f: &str, asked: &Steered) -> Result<(u64, v1::Rollout), Status> {
     let options = Some(options(&asked.request_id));
     let mut client = RolloutServiceClient::new(door.channel.clone());
     if f == "start" {
-        let (group, target) = (sample::GROUP.to_owned(), asked.target.clone());
+        let (group, target) = (group.to_owned(), asked.target.clone());
         let request = v1::StartRolloutRequest { group, target, options, ..Default::default() };
         let answer = within_try(client.start(within(TRY_FOR, request))).await?;
         return Ok((answer.revision, answer.rollout.unwrap_or_default()));
     }
     if matches!(f, "restart" | "reboot") {
-        let request = v1::RestartRolloutRequest { group: sample::GROUP.to_owned(), reboot: f == "reboot", options };
+        let request = v1::RestartRolloutRequest { group: group.to_owned(), reboot: f == "reboot", options };
         let answer = within_try(client.restart(within(TRY_FOR, request))).await?;
         return Ok((answer.revision, answer.rollout.unwrap_or_default()));
     }

@@ -7,7 +7,7 @@ use rollcall_jepsen::nemesis::Fault;
 use rollcall_jepsen::nemesis::late::Delayer;
 use rollcall_jepsen::power::first::FirstProcess;
 use rollcall_jepsen::power::keeper::Keeper;
-use rollcall_jepsen::workload::{Plant, Workload, budgets};
+use rollcall_jepsen::workload::{Plant, Workload};
 
 /// The default number of nodes.
 const NODES: usize = 3;
@@ -23,6 +23,7 @@ Examples:
   rollcall-jepsen run --workload register --nemesis all --time-limit 300 --seed 7
   rollcall-jepsen run --workload rollout,maintenance --nemesis all --secure
   rollcall-jepsen run --workload budgets --nemesis all
+  rollcall-jepsen run --workload redis --nemesis all
   rollcall-jepsen run --full --seed 7
   rollcall-jepsen check target/jepsen/latest
   rollcall-jepsen minimise target/jepsen/latest
@@ -73,7 +74,7 @@ pub enum Command {
 /// A run.
 #[derive(Debug, Clone, ClapArgs)]
 pub struct Run {
-    /// Everything for half an hour: all workloads but `budgets`, all faults, more clients
+    /// Everything for half an hour: all workloads but `budgets` and `redis`, all faults, more clients
     #[arg(long, conflicts_with_all = ["workload", "nemesis", "time_limit", "clients", "rate"])]
     pub full: bool,
 
@@ -97,7 +98,7 @@ pub struct Run {
     #[arg(long, value_name = "N", default_value_t = 3)]
     pub peers: usize,
 
-    /// How many nodes, if a workload needs them [default: 3, and 6 for `budgets`]
+    /// How many nodes, if a workload needs them [default: 3, and 6 for `budgets` and `redis`]
     #[arg(long, value_name = "N")]
     pub nodes: Option<usize>,
 
@@ -142,7 +143,7 @@ impl Run {
     /// Expands `--full`.
     pub fn spelled_out(mut self) -> Self {
         if self.full {
-            self.workload = Workload::ALL.into_iter().filter(|workload| *workload != Workload::Budgets).collect();
+            self.workload = Workload::ALL.into_iter().filter(|workload| workload.own_node_count().is_none()).collect();
             self.nemesis = vec!["all".to_owned()];
             self.time_limit = 1_800;
             self.clients = 12;
@@ -154,33 +155,37 @@ impl Run {
     /// The number of nodes. Fails if the workloads can't share them.
     pub fn node_count(&self) -> anyhow::Result<usize> {
         let on_nodes = || self.workload.iter().filter(|workload| workload.needs_nodes());
-        if !self.workload.contains(&Workload::Budgets) {
+        let Some((owner, count)) = on_nodes().find_map(|workload| Some((workload, workload.own_node_count()?))) else {
             return Ok(if on_nodes().next().is_some() { self.nodes.unwrap_or(NODES) } else { 0 });
+        };
+        let name = owner.name();
+        if let Some(other) = on_nodes().find(|workload| *workload != owner) {
+            anyhow::bail!("`{name}` and `{}` can't share their nodes; run them apart", other.name());
         }
-        if let Some(other) = on_nodes().find(|workload| **workload != Workload::Budgets) {
-            anyhow::bail!("`budgets` and `{}` need different limits on the same nodes; run them apart", other.name());
-        }
-        let count = budgets::MEMBERS.len();
-        anyhow::ensure!(
-            self.nodes.is_none_or(|nodes| nodes == count),
-            "`budgets` has {count} nodes; leave out --nodes"
-        );
+        anyhow::ensure!(self.nodes.is_none_or(|nodes| nodes == count), "`{name}` has {count} nodes; leave out --nodes");
         Ok(count)
     }
 
-    /// The requested faults. Fails for an unknown name, or for a fault that needs nodes in a run without any.
+    /// The requested faults. Fails for an unknown name, or for a fault that does not suit the workloads.
     pub fn faults(&self) -> anyhow::Result<Vec<Fault>> {
         let has_nodes = self.workload.iter().any(|workload| workload.needs_nodes());
+        let has_redis = self.workload.contains(&Workload::Redis);
+        let objection = |fault: Fault| match fault {
+            _ if fault.needs_nodes() && !has_nodes => Some("needs nodes; add --workload rollout"),
+            _ if fault.needs_redis() && !has_redis => Some("needs Redis; use --workload redis"),
+            _ if has_redis && !fault.suits_redis() => Some("harms Redis even without Rollcall; leave it out"),
+            _ => None,
+        };
         let mut faults = Vec::new();
         for name in &self.nemesis {
             match name.as_str() {
-                "all" => faults.extend(Fault::ALL.into_iter().filter(|fault| has_nodes || !fault.needs_nodes())),
+                "all" => faults.extend(Fault::ALL.into_iter().filter(|fault| objection(*fault).is_none())),
                 "none" => {}
                 name => match Fault::ALL.into_iter().find(|fault| fault.name() == name) {
-                    Some(fault) if fault.needs_nodes() && !has_nodes => {
-                        anyhow::bail!("there are no nodes for {name:?}; add --workload rollout")
-                    }
-                    Some(fault) => faults.push(fault),
+                    Some(fault) => match objection(fault) {
+                        Some(why) => anyhow::bail!("the nemesis {name:?} {why}"),
+                        None => faults.push(fault),
+                    },
                     None => anyhow::bail!("there is no nemesis {name:?}; `rollcall-jepsen list` lists them"),
                 },
             }

@@ -81,16 +81,17 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
         peer_count: settings.peers,
         node_count: settings.nodes,
         has_zones: settings.workloads.contains(&Workload::Budgets),
+        has_redis: settings.workloads.contains(&Workload::Redis),
         strict: settings.strict,
         secure: settings.secure,
         faketime: moves_clocks.then(clock::library).flatten(),
         planted: settings.plant_in_peers.clone(),
     };
-    let (mut hosts, depot) = layout.switch_on(clock).await?;
+    let (mut hosts, service) = layout.switch_on(clock).await?;
     screen.say(&format!("{} peers and {} nodes, each on its own machine", settings.peers, settings.nodes));
     let book = Book::create(&folder.join("history.jsonl"), clock)?;
     let recorder = evidence::Recorder::start(&hosts.doors);
-    let crew = Crew::start(settings, &hosts, &book, depot).await?;
+    let crew = Crew::start(settings, &mut hosts, &book, service).await?;
     let floor = coverage::TRAFFIC_FLOOR * 2;
     wait_for_traffic(&book, floor).await?;
     screen.say(&format!("{} clients are running; {floor} operations succeeded", settings.clients));
@@ -115,7 +116,7 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
     ending.faults_to = nanos(clock);
     screen.say("all faults are over");
     if ending.failed.is_none() {
-        end(&mut hosts, crew, &mut ending, screen).await?;
+        end(&mut hosts, crew, folder, &mut ending, screen).await?;
     }
     let evidence::Collected { log, notes } = recorder.end(&hosts).await?;
     for note in &notes {
@@ -131,7 +132,7 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
 }
 
 /// Waits for recovery and stops the clients.
-async fn end(hosts: &mut Hosts, crew: Crew, ending: &mut Ending, screen: &Screen) -> Result<()> {
+async fn end(hosts: &mut Hosts, crew: Crew, folder: &Path, ending: &mut Ending, screen: &Screen) -> Result<()> {
     match hosts.await_recovery().await {
         Ok(took) => {
             ending.recovered_in_ms = u64::try_from(took.as_millis()).ok();
@@ -139,7 +140,7 @@ async fn end(hosts: &mut Hosts, crew: Crew, ending: &mut Ending, screen: &Screen
         }
         Err(error) => ending.failed = Some(format!("{error:#}")),
     }
-    let (runs, failed) = crew.end(hosts).await?;
+    let (runs, failed) = crew.end(hosts, folder).await?;
     ending.runs = runs;
     ending.failed = ending.failed.take().or(failed);
     Ok(())
