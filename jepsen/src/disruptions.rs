@@ -28,9 +28,9 @@ pub struct Disruption<'a> {
     pub had_served: bool,
     /// Whether an operator may have revoked the grant. That frees the budget before the node knows it.
     pub is_revoked: bool,
-    /// When `ready-to-update` first began, if the service was healthy from before then until its drain. Commit point A
-    /// lies between the two. A disruption that takes another over has none.
-    pub asked_healthy_at: Option<Duration>,
+    /// When `ready-to-update` first began, if the service ran from then until its drain, whatever its check said. Commit
+    /// point A lies between the two. A disruption that may repair the member's own last turn has none.
+    pub asked_at: Option<Duration>,
     /// The command or reboot that hit the service while it served.
     pub work: Option<Work<'a>>,
 }
@@ -58,8 +58,10 @@ pub fn find<'a>(records: &'a [Record], log: &[Logged], groups: &[&'a str]) -> Ve
     for (node, records) in by_node {
         let of_node = revoked.iter().filter(|grant| grant.granted.iter().any(|granted| granted == node));
         let revoked: BTreeSet<u64> = of_node.map(|grant| grant.revision).collect();
+        let successes = log.iter().filter(|logged| logged.succeeded.iter().any(|succeeded| succeeded == node));
+        let successes: BTreeSet<u64> = successes.map(|logged| logged.revision).collect();
         for group in groups {
-            let mut member = Member { group, ..Member::default() };
+            let mut member = Member { group, successes: successes.clone(), ..Member::default() };
             records.iter().for_each(|record| member.observe(record));
             // A grant that takes a disruption over can be revoked before it runs a hook.
             let mut next_fence = u64::MAX;
@@ -86,7 +88,11 @@ struct Member<'a> {
     /// Good health checks in a row. The agent has seen all but the last.
     good_check_count: u32,
     is_under_check: bool,
-    /// The fence of the latest `ready-to-update`, and its [`Disruption::asked_healthy_at`].
+    /// The revisions at which a step of the node succeeded.
+    successes: BTreeSet<u64>,
+    /// The highest fence under which the node has done more than ask, or 0.
+    worked_fence: u64,
+    /// The fence of the latest `ready-to-update`, and its [`Disruption::asked_at`].
     asked: (u64, Option<Duration>),
     ready_fence: Option<u64>,
     /// `ready-to-update` and `drain` have passed, and `undrain` has not. A repair need not call them again.
@@ -103,6 +109,9 @@ impl<'a> Member<'a> {
         self.fence = self.fence.max(record.fence);
         let was_worked_on = self.is_worked_on();
         self.observe_health(record);
+        if !matches!(record.hook.as_str(), "preflight" | "ready-to-update") {
+            self.worked_fence = self.worked_fence.max(record.fence);
+        }
         match (record.event, record.hook.as_str()) {
             (EventKind::Killed, "all") => {
                 (self.is_healthy, self.has_served) = (false, false);
@@ -133,15 +142,24 @@ impl<'a> Member<'a> {
                 record.is_failure()
             }
             (EventKind::Begin, "ready-to-update") if self.asked.0 != record.fence => {
-                self.asked = (record.fence, (self.good_check_count > 1).then_some(record.at));
+                let is_no_repair = self.good_check_count > 1 || self.was_back_before(record.fence);
+                self.asked = (record.fence, is_no_repair.then_some(record.at));
                 false
             }
             (EventKind::Begin, "pre-stop" | "post-stop" | "run") => true,
             _ => false,
         };
         if is_in_doubt {
-            (self.good_check_count, self.asked.1) = (0, None);
+            self.good_check_count = 0;
+            if record.hook != "health-check" || !self.was_back_before(self.asked.0) {
+                self.asked.1 = None;
+            }
         }
+    }
+
+    /// Whether the member's last turn had certainly ended well before this grant. A bad check then has another cause.
+    fn was_back_before(&self, fence: u64) -> bool {
+        self.successes.range(self.worked_fence..).next().is_some_and(|success| *success < fence)
     }
 
     fn observe_hook(&mut self, record: &'a Record) {
@@ -193,7 +211,7 @@ impl<'a> Member<'a> {
         let open = self.disruptions.last_mut().filter(|last| last.to.is_none());
         if open.as_ref().is_none_or(|open| open.fence != fence) {
             let had_served = self.has_served && open.as_ref().is_none_or(|open| open.had_served);
-            let asked_healthy_at = self.asked.1.filter(|_| open.is_none() && self.asked.0 == fence);
+            let asked_at = self.asked.1.filter(|_| open.is_none() && self.asked.0 == fence);
             open.into_iter().for_each(|open| open.to = Some(record.at));
             let (group, node, from) = (self.group, record.node.as_str(), record.at);
             self.disruptions.push(Disruption {
@@ -202,7 +220,7 @@ impl<'a> Member<'a> {
                 fence,
                 from,
                 had_served,
-                asked_healthy_at,
+                asked_at,
                 ..Disruption::default()
             });
         }
@@ -243,6 +261,12 @@ pub(crate) mod made_up {
         records
     }
 
+    /// Like [`disruptions`], if a step on each of the `nodes` has succeeded at this revision.
+    pub fn disruptions_after_success<'a>(records: &'a [Record], nodes: &[&str], revision: u64) -> Vec<Disruption<'a>> {
+        let succeeded = nodes.iter().map(|node| (*node).to_owned()).collect();
+        find(records, &[Logged { revision, succeeded, ..Logged::default() }], &["web", "db"])
+    }
+
     /// The disruptions of `web` and `db`, without a revocation.
     pub fn disruptions(records: &[Record]) -> Vec<Disruption<'_>> {
         find(records, &[], &["web", "db"])
@@ -251,7 +275,7 @@ pub(crate) mod made_up {
 
 #[cfg(test)]
 mod tests {
-    use super::made_up::{disruptions, records};
+    use super::made_up::{disruptions, disruptions_after_success, records};
     use super::*;
 
     #[test]
@@ -266,7 +290,7 @@ mod tests {
     fn member_asks_in_good_health_only_without_a_doubtful_check_before_its_drain() {
         let asks_healthy = |before: &str, after: &str| {
             let records = records(&format!("{before}; a db ready-to-update 5; {after}; a db drain 5"));
-            disruptions(&records).last().unwrap().asked_healthy_at.is_some()
+            disruptions(&records).last().unwrap().asked_at.is_some()
         };
         assert!(asks_healthy("a db health-check", "a web health-check=2"));
         assert!(!asks_healthy("", ""), "the agent may not have seen its only check");
@@ -274,6 +298,19 @@ mod tests {
         for doubt in ["a db health-check=2", "a db +health-check; a db health-check", "a - killed"] {
             assert!(!asks_healthy("a db health-check", doubt), "{doubt}");
         }
+    }
+
+    #[test]
+    fn bad_check_is_no_sign_of_a_repair_after_the_last_turn_has_succeeded() {
+        let is_no_repair = |between: &str, success| {
+            let turn = "a db drain 3; a db undrain 3; a db health-check=1";
+            let records = records(&format!("{turn}; a db ready-to-update 9; {between}; a db drain 9"));
+            disruptions_after_success(&records, &["a"], success).last().unwrap().asked_at.is_some()
+        };
+        assert!(is_no_repair("a db health-check=2", 4));
+        assert!(!is_no_repair("", 2), "an earlier turn has succeeded");
+        assert!(!is_no_repair("", 10), "only this turn has succeeded");
+        assert!(!is_no_repair("a db +run", 4), "the service was down");
     }
 
     #[test]

@@ -146,6 +146,13 @@ pub fn write_sets(site: &Path, node: &str, sets: &BTreeSet<String>) -> Result<()
     Ok(std::fs::rename(new, site.join(format!("{node}.sets")))?)
 }
 
+/// Makes the health checks of all nodes exit with this code, although the service serves. 0 ends that.
+pub fn write_degraded(site: &Path, exit_code: u8) -> Result<()> {
+    let new = site.join("degraded.new");
+    std::fs::write(&new, format!("{exit_code}\n"))?;
+    Ok(std::fs::rename(new, site.join("degraded"))?)
+}
+
 /// Running samplers. Dropping it stops them.
 #[derive(Debug)]
 pub struct Samplers {

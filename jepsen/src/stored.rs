@@ -218,6 +218,7 @@ impl Stored {
         let placement = Placement::find(&MEMBERS, &self.history, records);
         let admissions = budgets::admissions(&disruptions, sample::GROUP, &placement, &self.faults);
         let mut verdicts = vec![
+            budgets::check_group(&admissions, GROUP_LIMIT),
             budgets::check_sets(&admissions, &placement, SET_LIMIT),
             budgets::check_zones(&admissions, &placement),
             budgets::check_majorities(&admissions, &placement),

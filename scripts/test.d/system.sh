@@ -212,7 +212,7 @@ queue_planted() {
     local plant options
     local plants=(stale-reads no-request-ids lost-writes silence_counts
         drained_is_free veto_ignored passive_soak_skipped unhealthy_is_free command_not_awaited
-        sets_ignored domains_ignored out_majority_ignored)
+        sets_ignored domains_ignored out_majority_ignored unhealthy_counts_only_turns)
     for plant in $(sample plant "${plants[@]}"); do
         # The rounds that end each workload show a fault in the peers.
         options=(--nemesis none --time-limit 1 --plant-in-peers "$plant")
@@ -220,7 +220,7 @@ queue_planted() {
             # Stale reads are reliably visible only on a partitioned peer.
             stale-reads | no-request-ids | lost-writes) options=(--nemesis "kill,partition" --time-limit 15 --plant "$plant") ;;
             silence_counts) options+=(--workload rollout) ;;
-            sets_ignored | domains_ignored | out_majority_ignored)
+            sets_ignored | domains_ignored | out_majority_ignored | unhealthy_counts_only_turns)
                 options=(--workload budgets --nemesis none --time-limit 0 --clients 2 --plant-in-peers "$plant")
                 ;;
             *) options+=(--workload maintenance --nodes 2 --clients 2) ;;

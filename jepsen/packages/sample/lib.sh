@@ -67,6 +67,13 @@ check_neighbours() {
     done
 }
 
+# check_degraded: warns or fails while the test says that the service misses a member. This member still serves.
+check_degraded() {
+    [ -n "$site" ] && [ -f "$site/degraded" ] && read -r code <"$site/degraded" && [ "$code" != 0 ] || return 0
+    echo "degraded"
+    exit "$code"
+}
+
 # report_sets: writes the replica sets that the test has chosen for this node into the status file, if they are new.
 report_sets() {
     chosen=$site/$ROLLCALL_NODE.sets

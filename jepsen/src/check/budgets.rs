@@ -1,4 +1,7 @@
-//! I-43 to I-45: the budgets of replica sets, zones and nodes that are out, over the disruptions that `width` counts.
+//! R1 and I-43 to I-45: did a member that served go down, and leave its group, a set, another zone or a majority short?
+//!
+//! A member serves whatever its check says. One that is drained, or whose machine is off, is worse off than any that
+//! serves. Only the repair of a member's own turn may pass a machine that is off.
 //!
 //! Of members that are down together, the last to pass commit point A must have counted the others. That moment lies
 //! between the `ready-to-update` and the `drain` of the member that drained last. The checks use only the sets and the
@@ -13,7 +16,7 @@ use crate::nemesis::conductor::Inflicted;
 use crate::placement::Placement;
 use crate::workload::budgets::repairer::Standing;
 
-/// For this long after a fault on its node, the cluster may take a member for unhealthy without a failed check.
+/// For this long after a fault on its node, the cluster may take a member for stopped.
 const DOUBTED_FOR: Duration = Duration::from_secs(5);
 
 /// A member that goes down, and what the cluster had to count then.
@@ -25,17 +28,20 @@ pub struct Admission<'a> {
     time: Range<Duration>,
     /// The members that are disrupted when its drain begins, itself included.
     pub disrupted: Vec<&'a str>,
-    /// Those of them that went down in good health. The others wait only for open disruptions.
-    were_healthy: Vec<&'a str>,
-    /// The node that is away, if this member went down in good health.
+    /// Those of them that were certainly no repairs.
+    were_serving: Vec<&'a str>,
+    /// The node that is away, unless this may be a repair.
     pub absent: Option<(&'a str, Standing)>,
 }
 
 impl Admission<'_> {
     /// The members that use the budgets.
     fn users(&self) -> impl Iterator<Item = &str> {
-        let absent = self.absent.filter(|(_, standing)| *standing == Standing::Counted).map(|(node, _)| node);
-        absent.into_iter().chain(self.disrupted.iter().copied())
+        self.counted_absence().into_iter().chain(self.disrupted.iter().copied())
+    }
+
+    fn counted_absence(&self) -> Option<&str> {
+        self.absent.filter(|(_, standing)| *standing == Standing::Counted).map(|(node, _)| node)
     }
 
     fn describe(&self, what: &str, down: &[&str]) -> String {
@@ -52,20 +58,20 @@ pub fn admissions<'a>(
     faults: &[Inflicted],
 ) -> Vec<Admission<'a>> {
     let counted: Vec<&Disruption> = width::counted(disruptions, group).collect();
-    let was_healthy = |it: &Disruption| {
+    let was_serving = |it: &Disruption| {
         let is_doubted =
             |at: Duration| faults.iter().any(|hit| hit.hit(it.node, at.saturating_sub(DOUBTED_FOR), it.from));
-        it.asked_healthy_at.is_some_and(|at| !is_doubted(at))
+        it.asked_at.is_some_and(|at| !is_doubted(at))
     };
     let admission = |disruption: &'a Disruption| {
         // A repair may pass members whose work is over. It is judged only by sets that have never changed.
-        let time = disruption.asked_healthy_at.unwrap_or_default()..disruption.from;
+        let time = disruption.asked_at.unwrap_or_default()..disruption.from;
         let open =
             || counted.iter().filter(|it| it.from <= disruption.from && it.to.is_none_or(|to| disruption.from < to));
-        let absence = placement.absence_throughout(&time).filter(|_| was_healthy(disruption));
+        let absence = placement.absence_throughout(&time).filter(|_| was_serving(disruption));
         let disrupted: Vec<&str> = open().map(|it| it.node).collect();
         Admission {
-            were_healthy: open().filter(|it| was_healthy(it)).map(|it| it.node).collect(),
+            were_serving: open().filter(|it| was_serving(it)).map(|it| it.node).collect(),
             absent: absence.map(|it| (it.node.as_str(), it.standing)).filter(|(node, _)| !disrupted.contains(node)),
             disruption,
             time,
@@ -73,6 +79,19 @@ pub fn admissions<'a>(
         }
     };
     counted.iter().copied().map(admission).collect()
+}
+
+/// R1 beside a node that is away. `width` checks the disruptions alone.
+pub fn check_group(admissions: &[Admission], limit: usize) -> Verdict {
+    let promise = format!("R1 at most {limit} members are down, counted with a node that is away");
+    let mut violations = Vec::new();
+    for admission in admissions {
+        let down: Vec<&str> = admission.counted_absence().into_iter().chain(admission.were_serving.clone()).collect();
+        if down.len() > limit {
+            violations.push(admission.describe(&format!("{} were down", down.len()), &down));
+        }
+    }
+    conclude(&promise, admissions.len(), &violations)
 }
 
 /// I-43.
@@ -110,7 +129,7 @@ pub fn check_majorities(admissions: &[Admission], placement: &Placement) -> Verd
         let Some((out, Standing::Out)) = admission.absent else { continue };
         count += 1;
         let sets_of = |node: &str| placement.certain_sets(node, &admission.time);
-        let down: Vec<&str> = [out].into_iter().chain(admission.were_healthy.iter().copied()).collect();
+        let down: Vec<&str> = [out].into_iter().chain(admission.were_serving.iter().copied()).collect();
         let mut units = vec![("the group".to_owned(), placement.members.len(), down.clone())];
         for set in &sets_of(out) & &sets_of(admission.disruption.node) {
             let down = down.iter().copied().filter(|node| sets_of(node).contains(&set)).collect();
@@ -134,7 +153,7 @@ fn conclude(promise: &str, judged_count: usize, violations: &[String]) -> Verdic
 mod tests {
     use super::*;
     use crate::check::Outcome::{self, Held, Unknown, Violated};
-    use crate::disruptions::made_up::disruptions;
+    use crate::disruptions::made_up::{disruptions, disruptions_after_success};
     use crate::nemesis::Fault;
     use crate::placement::made_up::run;
 
@@ -190,6 +209,33 @@ mod tests {
     }
 
     #[test]
+    fn node_that_is_away_uses_the_budget_of_its_group() {
+        let group = |script| judge(script, &[], |admissions, _| check_group(admissions, 2));
+        assert_eq!(group("1 leave; 1 absent counted; 2 down"), Held);
+        assert_eq!(group("1 leave; 1 absent counted; 2 down; 3 down"), Violated);
+        assert_eq!(group("1 leave; 1 absent waived; 2 down; 3 down"), Held);
+    }
+
+    #[test]
+    fn member_with_a_bad_check_still_serves_and_may_not_go_beside_a_dead_one() {
+        let judge = |standing, turn, exit| {
+            let away = format!("6 leave; 6 absent {standing}");
+            let (records, placement) = run(&format!("{turn}; {away}; 1 health-check={exit}; 1 down"));
+            let disruptions = disruptions_after_success(&records, &["node-1"], 1);
+            let admissions = admissions(&disruptions, "db", &placement, &[]);
+            let zones = check_zones(&admissions, &placement);
+            [check_sets(&admissions, &placement, 1), zones, check_majorities(&admissions, &placement)]
+                .map(|it| it.outcome)
+        };
+        for exit in [1, 2] {
+            assert_eq!(judge("counted", "", exit), [Violated, Violated, Unknown]);
+            assert_eq!(judge("out", "", exit), [Held, Held, Violated]);
+            assert_eq!(judge("waived", "", exit), [Held, Held, Unknown]);
+            assert_eq!(judge("counted", "1 drain 2", exit), [Held, Held, Unknown], "it repairs its own turn");
+        }
+    }
+
+    #[test]
     fn lost_majority_of_the_group_or_of_a_set_is_found() {
         assert_eq!(majorities(&format!("{OUT}; 2 down")), Held);
         assert_eq!(majorities(&format!("{OUT}; 2 down; 3 down")), Violated);
@@ -199,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn majority_is_not_judged_after_a_waiver_or_a_return_or_for_an_unhealthy_member() {
+    fn majority_is_not_judged_after_a_waiver_or_a_return_or_for_a_possible_repair() {
         for between in
             ["6 out waived; 6 absent waived", "6 in", "6 return", "6 +run", "1 health-check=2; 1 health-check"]
         {

@@ -64,6 +64,9 @@ pub struct Logged {
     /// Nodes whose step completed its soak.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub soaked: Vec<String>,
+    /// Nodes whose step succeeded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub succeeded: Vec<String>,
 }
 
 impl Logged {
@@ -229,6 +232,7 @@ fn logged(peer: &str, record: v1::AuditRecord) -> Logged {
         granted: [nodes_of("token_granted"), nodes_of("lock_granted")].concat(),
         revoked,
         soaked: nodes_of("step_soaked"),
+        succeeded: nodes_of("step_succeeded"),
         kinds: events.iter().map(|event| event.kind.clone()).collect(),
         actor: record.actor,
         reason: record.reason,

@@ -152,7 +152,7 @@ impl Crew {
             self.start_callers(hosts);
         } else if workloads.contains(&Workload::Budgets) {
             let mover = Mover::new(&doors, &hosts.site, &self.book, seed)?;
-            let repairer = Repairer::new(&doors, hosts.switches.switch(), &self.book, seed);
+            let repairer = Repairer::new(&doors, hosts.switches.switch(), &hosts.site, &self.book, seed);
             budgets::prepare(&mut operator).await?;
             // A run without time for faults has only the last rounds.
             if self.settings.time_limit_s == 0 {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rollcall_proto::v1;
-use rollcall_proto::v1::{Phase, RolloutStatus};
+use rollcall_proto::v1::{Health, Phase, RolloutStatus};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -138,12 +138,11 @@ impl LastRounds<'_> {
         let has_succeeded = |step: &v1::Step| step.phase() == Phase::Succeeded;
         self.repairer.leave(REPAIRED).await?;
         self.repairer.expect_absent(REPAIRED, Standing::Counted).await?;
+        self.change_survivors(1, Health::Warning).await?;
         let id = self.operator.start(Change::Update).await.context("the update during the repair did not start")?;
-        self.await_rollout("waits for the node that is away", |rollout| {
-            let reason = rollout.waiting_on.as_ref().map(|on| on.reason.as_str());
-            matches!(reason, Some("other_domain" | "set_budget_exhausted")) || rollout.steps.iter().any(has_succeeded)
-        })
-        .await?;
+        self.await_rollout("waits although its members warn", waits_or_has_stopped_a_member).await?;
+        self.change_survivors(0, Health::Healthy).await?;
+        self.await_rollout("waits for the node that is away", waits_or_has_stopped_a_member).await?;
         self.repairer.expect_absent(REPAIRED, Standing::Out).await?;
         self.await_rollout("passes the set that needs its majority", |rollout| {
             rollout.steps.iter().filter(|step| UNRELATED.contains(&step.node_name.as_str())).all(has_succeeded)
@@ -155,6 +154,17 @@ impl LastRounds<'_> {
         self.repairer.come_back(REPAIRED, Some(missed)).await?;
         self.await_rollout("catches the node up", |rollout| rollout.rollout_id != id && is_over(rollout)).await?;
         self.repairer.bring_in(REPAIRED).await
+    }
+
+    /// Sets the exit code of the health checks, and waits until the cluster knows the health of the nodes that run.
+    async fn change_survivors(&self, exit_code: u8, health: Health) -> Result<()> {
+        self.repairer.degrade(exit_code)?;
+        let is_known = |member: &v1::Member| member.node_name == REPAIRED || member.health() == health;
+        // BOUND: the caller limits the time of the whole repair.
+        while !self.api.group(GROUP).await?.members.iter().all(is_known) {
+            tokio::time::sleep(LOOKS_EVERY).await;
+        }
+        Ok(())
     }
 
     /// Waits until the group's latest rollout meets a condition, which `what` describes.
@@ -171,4 +181,12 @@ impl LastRounds<'_> {
             tokio::time::sleep(LOOKS_EVERY).await;
         }
     }
+}
+
+/// Whether a budget holds the rollout up before any step, or a step has passed it. The checks find the latter.
+fn waits_or_has_stopped_a_member(rollout: &v1::Rollout) -> bool {
+    let reason = rollout.waiting_on.as_ref().map(|on| on.reason.as_str());
+    let is_blocked = matches!(reason, Some("other_domain" | "set_budget_exhausted"));
+    let has_stopped = |step: &v1::Step| matches!(step.phase(), Phase::Verifying | Phase::Succeeded);
+    (is_blocked && !rollout.steps.iter().any(|step| step.holds_token)) || rollout.steps.iter().any(has_stopped)
 }

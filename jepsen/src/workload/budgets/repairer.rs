@@ -1,4 +1,4 @@
-//! Takes one machine at a time away for repair.
+//! Takes one machine at a time away for repair. Meanwhile, the checks of the others may warn or fail.
 //!
 //! | Operation | Meaning |
 //! | --- | --- |
@@ -7,6 +7,7 @@
 //! | `absent` | A linearizable read shows the node away. If it is out, it also has no open disruption. |
 
 use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
@@ -26,6 +27,7 @@ use crate::hosts::door::{Door, within};
 use crate::hosts::switches::{Power, Switch};
 use crate::ops::book::{Book, Entry};
 use crate::ops::{Kind, outcome};
+use crate::sample;
 use crate::workload::rollout::{ENDS_WITHIN, TRY_FOR, options, within_try};
 
 /// The pause between two repairs, in milliseconds.
@@ -44,6 +46,9 @@ const REPAIRS: [&[Standing]; 4] = [
     &[Standing::Waived, Standing::Out],
     &[Standing::Out, Standing::Counted],
 ];
+
+/// What the others' health checks exit with during a repair.
+const SURVIVORS_EXIT_CODES: [u8; 4] = [0, 0, 1, 2];
 
 /// How the budgets must treat a node that is away.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +79,7 @@ pub struct Repair {
 pub struct Repairer {
     doors: Vec<Door>,
     switch: Switch,
+    site: PathBuf,
     book: Book,
     random: StdRng,
     /// That of the node under repair.
@@ -81,10 +87,17 @@ pub struct Repairer {
 }
 
 impl Repairer {
-    /// Creates the client.
-    pub fn new(doors: &[Door], switch: Switch, book: &Book, seed: u64) -> Self {
+    /// Creates the client. The services read the folder `site`.
+    pub fn new(doors: &[Door], switch: Switch, site: &Path, book: &Book, seed: u64) -> Self {
         let random = StdRng::seed_from_u64(seed ^ 0x7265_7061_6972);
-        Self { doors: doors.to_vec(), switch, book: book.clone(), random, standing: Standing::Counted }
+        Self {
+            doors: doors.to_vec(),
+            switch,
+            site: site.to_owned(),
+            book: book.clone(),
+            random,
+            standing: Standing::Counted,
+        }
     }
 
     /// Repairs nodes at random until `stop` is set. At the end, all nodes run and none is out.
@@ -92,11 +105,14 @@ impl Repairer {
         while self.rest(RESTS_MS, &mut stop).await {
             let node = MEMBERS[self.random.random_range(0..MEMBERS.len())].node;
             self.leave(node).await?;
+            let exit_code = SURVIVORS_EXIT_CODES[self.random.random_range(0..SURVIVORS_EXIT_CODES.len())];
+            self.degrade(exit_code)?;
             for standing in REPAIRS[self.random.random_range(0..REPAIRS.len())] {
                 self.change_standing(node, *standing).await?;
                 self.see_absent(node, SEEN_WITHIN).await;
                 self.rest(STAYS_MS, &mut stop).await;
             }
+            self.degrade(0)?;
             self.come_back(node, None).await?;
             // It runs for a while before it is brought in.
             self.rest(STAYS_MS, &mut stop).await;
@@ -108,6 +124,11 @@ impl Repairer {
     /// Switches the machine off.
     pub async fn leave(&self, node: &str) -> Result<()> {
         self.turn("leave", self.repair(node), Power::Off).await
+    }
+
+    /// Makes all health checks exit with this code.
+    pub fn degrade(&self, exit_code: u8) -> Result<()> {
+        sample::write_degraded(&self.site, exit_code)
     }
 
     /// Switches the machine on.
