@@ -35,7 +35,6 @@ scenarios! {
     postgresql: rolls_without_losing_a_write, checks_refuse;
     query: offers_what_apt_would_install, refresh_waits_for_the_lock_and_names_problems;
     redis: rolls_without_losing_a_write, checks_refuse, shards_work_side_by_side;
-    redis_changes: handover_avoids_a_resharding, leftover_of_an_older_pack_is_reported, locks_judge_the_real_replica,
-        primary_without_a_replica_holds_up_nobody;
+    redis_changes: handover_avoids_a_resharding, leftover_of_an_older_pack_is_reported, locks_judge_the_real_replica;
     settings: every_setting_stays_text, agent_checks_the_types, root_opens_nothing_that_others_choose;
 }

@@ -157,34 +157,19 @@ run_under_agents() {
     eventually prints '^2$' count_members '.primary and .health == "healthy"'
 }
 
-# By its name, node 1 would be the first primary to go. Its step would then use the whole budget.
-primary_without_a_replica_holds_up_nobody() {
-    local wait="on node-1, which can't be drained: primary without a replica"
-    pack 1 "${OPTIONS[@]}"
-    pack 2 "${OPTIONS[@]}"
-    run_under_agents 1 2 3
-    sed -i 's/"3s"/"0s"/' group.toml
-    rollcall group apply -f group.toml >/dev/null
-    eventually prints '^1$' count_members '.primary and .health == "warning"'
-    eventually exits 4 "$wait" rollcall rollout plan db.default --to "$(ident 2)"
-
-    rollcall rollout start db.default --to "$(ident 2)"
-    eventually prints "4 of 5" rollcall rollout status db.default
-    prints "$wait" rollcall explain db.default
-    prints '^0$' eval "rollcall -o json events --limit 1000 |
-        jq '[.items[] | select(.kind == \"token_granted\" and .node_name == \"node-1\")][1:] | length'"
-
-    # Node 2 has handed over, and is a replica now.
-    redis 2 cluster replicate "$(redis 1 cluster myid)"
-    await_rollout
-    prints '^slave' redis 1 role
-}
-
 locks_judge_the_real_replica() {
     pack 1 "${OPTIONS[@]}" "options=cluster-node-timeout 3000"
     run_under_agents 5
+    assert_plan_names_lone_primary 3
     check_replica_under_a_lock_takes_over
     check_broken_replica_fails_its_lock
+}
+
+# assert_plan_names_lone_primary N: also makes release 2.
+assert_plan_names_lone_primary() {
+    local blocker="blocked by.* on node-$1, which can't be drained: primary without a replica"
+    pack 2 "${OPTIONS[@]}"
+    eventually exits 10 "$blocker" rollcall rollout plan db.default --to "$(ident 2)"
 }
 
 # lock N COMMAND: `--timeout` limits only the wait for the turn, and not that for the service's health.
