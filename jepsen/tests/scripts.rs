@@ -63,10 +63,11 @@ fn unknown_suite_is_refused_with_the_valid_names() {
 
 #[test]
 fn job_that_hangs_is_killed_with_its_children_and_the_next_one_runs() {
-    // The second job gets the lock only if the child of the first one has ended.
+    // The second job gets the lock only if the children of the first one have ended. One has its own process group, as a
+    // peer has, and one ignores SIGTERM.
     let (code, output) = run_jobs(
         2,
-        r#"job sample hangs . bash -c 'flock "$SCRATCH/lock" sleep 600 & echo "last words"; wait'
+        r#"job sample hangs . bash -c 'exec 3>"$SCRATCH/lock"; flock 3; setsid sleep 600 & (trap "" TERM; sleep 600) & echo "last words"; wait'
         job sample follows . flock "$SCRATCH/lock" true"#,
     );
     assert_eq!(code, 1, "{output}");
@@ -81,6 +82,39 @@ fn run_passes_only_if_it_has_jobs_and_all_of_them_pass() {
     assert_eq!(run_jobs(60, "job sample first . false; job sample second . true").0, 1);
     assert_eq!(run_jobs(60, "job sample missing . no-such-program").0, 1);
     assert_eq!(run_jobs(60, "true").0, 1);
+}
+
+#[test]
+fn second_run_is_refused_and_keeps_the_failures_of_the_first() {
+    let second_run = r#"job sample second . bash -c '. scripts/needs.sh; . scripts/test.d/jobs.sh; begin_run 60'"#;
+    let (code, output) = run_jobs(60, &format!("job sample first . false; {second_run}"));
+    assert_eq!(code, 1, "{output}");
+    assert!(output.contains("Another run uses") && output.contains("0 passed, 2 failed"), "{output}");
+}
+
+#[test]
+fn suite_without_a_test_program_fails() {
+    let (code, output) = bash(
+        r#". scripts/needs.sh; . scripts/test.d/jobs.sh; . scripts/test.d/programs.sh
+        begin_run 60; touch "$LOGS/programs"; queue_tests cluster 2>&1"#,
+    );
+    assert_eq!(code, 1, "{output}");
+    assert!(output.contains("no test program for the suite cluster"), "{output}");
+}
+
+#[test]
+fn planted_fault_is_not_found_if_sudo_refuses() {
+    let (code, output) = bash(
+        r#". scripts/needs.sh; . scripts/cargo.sh; . scripts/test.d/jobs.sh; . scripts/test.d/system.sh
+        ln -s /bin/false "$SCRATCH/sudo"
+        PROFILE=light PATH=$SCRATCH:$PATH
+        id() { echo 1000; }
+        begin_run 60
+        queue_system_suites planted | run_jobs 1 normal
+        print_result"#,
+    );
+    assert_eq!(code, 1, "{output}");
+    assert!(output.contains("0 passed, 1 failed"), "{output}");
 }
 
 #[test]

@@ -19,6 +19,10 @@ is_one_of() {
 begin_run() {
     job_seconds=$1
     [[ $job_seconds =~ ^[1-9][0-9]*$ ]] || { echo "ROLLCALL_TEST_SECONDS must be a number of seconds, not '$1'." >&2 && exit 2; }
+    # The result of a run is read from its logs, which a second run would delete.
+    mkdir -p "${LOGS%/*}"
+    exec 9>"$LOGS.lock"
+    flock --nonblock 9 || { echo "Another run uses $LOGS. Wait for it, or set ROLLCALL_TEST_OUT to another folder." >&2 && exit 2; }
     rm -rf "$LOGS"
     mkdir -p "$LOGS"
     touch "$LOGS"/{results,skipped}
@@ -66,7 +70,9 @@ run_jobs() {
     [ -n "$queue" ] || return 0
     # An idle-priority job gets little processor time while others run.
     [ "$2" = normal ] || niceness=19 seconds=$((2 * seconds))
-    nice -n "$niceness" xargs -d '\n' -n 1 -P "$1" scripts/test.d/run-job "$LOGS" "$seconds" <<<"$queue" | report_jobs "$queue"
+    nice -n "$niceness" xargs -d '\n' -n 1 -P "$1" \
+        timeout --foreground --preserve-status --signal=ALRM "$seconds" scripts/test.d/run-job "$LOGS" "$seconds" <<<"$queue" 9>&- |
+        report_jobs "$queue"
 }
 
 # report_jobs QUEUE: prints each failed job's output at once, and a line for each suite when its last job has ended.

@@ -16,7 +16,7 @@ export_test_environment() {
 
 # targets KIND: prints the name and the source file of each cargo target of that kind that has tests.
 targets() {
-    cargo metadata --format-version 1 --no-deps --locked | grep -o "\"kind\":\[\"$1\"\][^}]*\"test\":true" |
+    grep -o "\"kind\":\[\"$1\"\][^}]*\"test\":true" <<<"$workspace_metadata" |
         sed 's/.*"name":"\([^"]*\)".*"src_path":"\([^"]*\)".*/\1 \2/' | sort
 }
 
@@ -86,6 +86,7 @@ build_computing_tests() {
 queue_tests() {
     local wanted suite crate folder program
     for wanted; do
+        grep -q "^$wanted"$'\t' "$LOGS/programs" || { echo "cargo has built no test program for the suite $wanted." >&2 && return 1; }
         while IFS=$'\t' read -r suite crate folder program; do
             [ "$suite" != "$wanted" ] || queue_tests_of_program "$suite" "$crate" "$folder" "$program"
         done < <(sort -u "$LOGS/programs")
@@ -94,23 +95,23 @@ queue_tests() {
 
 # queue_tests_of_program SUITE CRATE FOLDER FILE
 queue_tests_of_program() {
-    local name prefix='' names ignored_names skipped_names=() runner=()
+    local name suffix='' names ignored_names skipped_names=() runner=()
     local -A is_ignored=()
-    [ "$1" != units ] || prefix=$2::
+    [ "$1" != units ] || suffix=" ($2)"
     names=$("$4" --list --format terse "${test_filter[@]}" | sed -n 's/: test$//p')
     ignored_names=$("$4" --list --format terse --ignored "${test_filter[@]}" | sed -n 's/: test$//p')
-    [ "$(id -u)" = 0 ] || runner=(sudo -nE env "PATH=$PATH")
+    [ "$(id -u)" = 0 ] || is_one_of "$1" "${COMPUTING_PROGRAMS[@]}" || runner=(sudo -nE env "PATH=$PATH")
     # The ignored tests take longest, so they start first.
     for name in $ignored_names; do
         is_ignored[$name]=yes
         if runs_ignored_test "$name"; then
-            job "$1" "$prefix$name" "$3" "${runner[@]}" "$4" --exact "$name" --nocapture --ignored
+            job "$1" "$name$suffix" "$3" "${runner[@]}" "$4" --exact "$name" --nocapture --ignored
         else
             skipped_names+=("$name")
         fi
     done
     for name in $names; do
-        [ -n "${is_ignored[$name]:-}" ] || job "$1" "$prefix$name" "$3" "$4" --exact "$name" --nocapture
+        [ -n "${is_ignored[$name]:-}" ] || job "$1" "$name$suffix" "$3" "$4" --exact "$name" --nocapture
     done
     # Without --ignored, the program only prints what each of them needs.
     [ ${#skipped_names[@]} = 0 ] ||

@@ -62,7 +62,7 @@ print_system_suites() {
 
 print_left_out() {
     [ -s "$LOGS/skipped" ] || return 0
-    echo "Left out; scripts/test --system runs these:"
+    echo "Left out; scripts/test --system runs these, and --full the longest of them:"
     sort "$LOGS/skipped" | uniq -c | sed -E 's/^ *([0-9]+) (.*)/- tests that need \2 (\1)/'
     [ ${#named_suites[@]} -gt 0 ] || echo "- the demo, power cuts, Jepsen, the lints and the other suites that --list marks"
 }
@@ -125,7 +125,7 @@ sample() {
     printf '%s\n' "${choices[@]}"
 }
 
-# queue_system_suites SUITE…: prints their jobs. Each job's name is a command that repeats it.
+# queue_system_suites SUITE…: prints their jobs. Each job's name has the options that the commit has chosen.
 queue_system_suites() {
     local suite programs as_root=()
     programs=$(profile_folder "$PROFILE")
@@ -226,9 +226,9 @@ queue_planted() {
             *) options+=(--workload maintenance --nodes 2 --clients 2) ;;
         esac
         options+=(--seed "$(commit_number "$plant")")
-        # Exit code 1 says that Jepsen has found a violation.
-        job planted "scripts/jepsen run ${options[*]}" . bash -c '"$@"; [ $? = 1 ]' - \
-            "${as_root[@]}" "$programs/rollcall-jepsen" run "${options[@]}" --out "$TARGET/jepsen"
+        # Exit code 1 says that Jepsen has found a violation. It is checked inside sudo, which refuses with the same code.
+        job planted "scripts/jepsen run ${options[*]}" . "${as_root[@]}" bash -c '"$@"; [ $? = 1 ]' - \
+            "$programs/rollcall-jepsen" run "${options[@]}" --out "$TARGET/jepsen"
     done
 }
 

@@ -146,3 +146,8 @@ impl MemberSets {
         }
     }
 }
+
+/// Any limited key can declare an empty group with any package, so such a group neither grants nor withholds a right.
+pub(crate) fn has_say(group: &&Group) -> bool {
+    !(group.has_limited_author && group.members.is_empty())
+}

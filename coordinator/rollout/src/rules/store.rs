@@ -8,7 +8,7 @@ use rollcall_ident::{Digest, NodeId, PackageName, ReleaseIdent};
 
 use crate::model::state::{Group, State};
 use crate::model::store::Need;
-use crate::rules::access::has_say;
+use crate::rules::members::has_say;
 
 impl State {
     /// The releases of `package` that something needs, stored or not. It reads all members of the package's groups.

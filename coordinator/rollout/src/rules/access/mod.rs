@@ -18,5 +18,4 @@ mod store;
 pub(crate) use authorize::refuse_unless;
 pub use identity::Identity;
 pub(crate) use identity::is_same_person;
-pub(crate) use packages::has_say;
 pub use pending::PendingCaller;

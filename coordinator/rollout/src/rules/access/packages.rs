@@ -8,6 +8,7 @@ use rollcall_ident::{ChannelName, Feature, GroupName, ReleaseIdent};
 use super::authorize::{Rules, Verdict};
 use crate::model::access::{KeyHolder, Patterns, Role};
 use crate::model::state::{Group, State};
+use crate::rules::members::has_say;
 
 impl Rules<'_> {
     /// A release needs the rights for each group that takes it from this channel. If there is none, it needs them for its
@@ -51,11 +52,6 @@ impl Rules<'_> {
         let verdicts = groups.map(|group| self.covers(Some(&group.name)));
         verdicts.reduce(Result::or).unwrap_or_else(|| self.covers(None))
     }
-}
-
-/// Any limited key can declare an empty group with any package, so such a group neither grants nor withholds a right.
-pub(crate) fn has_say(group: &&Group) -> bool {
-    !(group.has_limited_author && group.members.is_empty())
 }
 
 impl State {

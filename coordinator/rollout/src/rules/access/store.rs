@@ -2,10 +2,11 @@
 
 use rollcall_ident::ReleaseIdent;
 
+use super::Identity;
 use super::authorize::{Rules, Verdict, refuse_unless};
-use super::{Identity, has_say};
 use crate::model::access::{AccessRejection, Role};
 use crate::model::store::{Need, StoreCommand};
+use crate::rules::members::has_say;
 
 impl Rules<'_> {
     pub(super) fn may_change_store(&self, command: &StoreCommand) -> Verdict {
