@@ -150,3 +150,14 @@ fn doctor_names_a_release_from_an_older_pack() {
     cluster.roll("web", 2);
     assert_mentions(&cluster.doctor(), &["pack_outdated", &format!("rollcall pack --renew {}", ident("web", 2))]);
 }
+
+#[test]
+fn step_gives_its_turn_back_when_its_member_can_no_longer_be_drained() {
+    let drain = "[ $ROLLCALL_NODE = node-2 ] || { echo no replica yet; exit 75; }";
+    let mut cluster = TracedCluster::running(2, "", "", &[REPORTS_FILE, ("drain", drain)]);
+    cluster.release("web", 2, "", &[]);
+    let id = cluster.start("web", 2);
+    cluster.until_traced("node-1 web drain");
+    report(&cluster, 1, "status cannot_drain=it has no replica\n");
+    cluster.until("node-2 goes first", |cluster| steps(&cluster.status(&id), "phase") == ["queued", "succeeded"]);
+}

@@ -53,6 +53,46 @@ fn skip_drain_passes_a_failing_hook_and_abort_does_not_quarantine_the_target() {
 }
 
 #[test]
+fn skip_drain_does_not_pass_a_failing_preflight() {
+    let mut cluster = TracedCluster::running(1, "", "", &[]);
+    // The check before the first step passes.
+    let preflight = "[ -z \"$ROLLCALL_PHASE\" ] || { echo line 7 is invalid; exit 1; }";
+    cluster.release("web", 2, "", &[("preflight", preflight)]);
+    let id = cluster.start("web", 2);
+    cluster.until_status(&id, "paused");
+    cluster.cli(&format!("rollout retry {id} --skip-drain"));
+    let failure = steps(&cluster.until_status(&id, "paused"), "failure").remove(0);
+    assert_mentions(&failure.to_string(), &["line 7 is invalid"]);
+    // The member was never disturbed, so there is nothing to roll back.
+    cluster.cli(&format!("rollout abort {id}"));
+    cluster.until_status(&id, "rolled_back");
+    assert_eq!(cluster.trace("pre-stop"), Vec::<String>::new());
+}
+
+#[test]
+fn forced_timeouts_end_the_hooks_but_wait_for_preflight_and_the_fresh_check() {
+    let policy = "ready_timeout = '1s'\nready_timeout_action = 'force'\n\
+                  drain_timeout = '1s'\ndrain_timeout_action = 'force'";
+    // The check traces whether it began after the end of `drain`.
+    let drain = "echo $$ > $SHARED/drain.pid; exec sleep 1000";
+    let check =
+        "[ ! -s $SHARED/drain.pid ] || kill -0 $(cat $SHARED/drain.pid) || { sleep 0.3; echo fresh >> $SHARED/trace; }";
+    let hooks = [("ready-to-update", "exec sleep 1000"), ("drain", drain), ("health-check", check)];
+    let mut cluster = TracedCluster::running(1, "", "", &hooks);
+    cluster.group("web", policy);
+    let preflight = "[ -z \"$ROLLCALL_PHASE\" ] || [ -e $SHARED/unlocked ] || exit 75";
+    cluster.release("web", 2, "", &[("preflight", preflight)]);
+    let id = cluster.start("web", 2);
+    cluster.until("ready_timeout passes", |cluster| !cluster.events("step_forced").is_empty());
+    assert_eq!(steps(&cluster.status(&id), "phase"), ["preparing"]);
+    cluster.touch("unlocked");
+    cluster.until_status(&id, "succeeded");
+    let trace = cluster.trace("");
+    let place = |pattern| trace.iter().position(|line| line.contains(pattern)).unwrap();
+    assert!(place("fresh") < place("pre-stop"), "{trace:#?}");
+}
+
+#[test]
 fn last_line_of_a_waiting_hook_is_shown_until_the_hook_is_skipped() {
     for hook in ["drain", "ready-to-update"] {
         let mut cluster = TracedCluster::running(1, "", "", &[(hook, "echo checking; echo 3 clients left; exit 75")]);

@@ -114,7 +114,7 @@ pub struct ServiceFacts {
 
 impl ServiceFacts {
     /// The facts of a failed check whose service still counts as healthy, because of `failure_threshold`. The cluster
-    /// trusts a healthy status to be complete, so this one keeps the sets and the vote that were reported `before`.
+    /// trusts a healthy status to be complete, so this one keeps what the reports `before` it have protected.
     #[must_use]
     pub fn of_tolerated_failure(self, before: &Self) -> Self {
         let sets = match (self.sets, &before.sets) {
@@ -122,7 +122,8 @@ impl ServiceFacts {
             (Some(Err(problem)), _) => Some(Err(problem)),
             (_, before) => before.clone(),
         };
-        Self { sets, voters: self.voters.or(before.voters), ..self }
+        let cannot_drain = if self.cannot_drain.is_empty() { before.cannot_drain.clone() } else { self.cannot_drain };
+        Self { sets, cannot_drain, voters: self.voters.or(before.voters), ..self }
     }
 }
 

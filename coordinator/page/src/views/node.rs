@@ -58,6 +58,7 @@ fn service_card(service: &v1::NodeServiceState) -> Markup {
         ("Role", if member.primary { "primary".to_owned() } else { String::new() }),
         ("Shards", format!("{}{more_sets}{}", sets.names.join(", "), sets.problem)),
         ("Drift", reported.drift),
+        ("Can't be drained", reported.cannot_drain),
         ("Health check", member.health_detail.clone()),
     ];
     html! {

@@ -6,7 +6,7 @@ use rollcall_ident::{NodeId, RolloutId};
 use super::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::history::Event;
-use crate::model::policy::{Policy, TimeoutAction};
+use crate::model::policy::TimeoutAction;
 use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, Phase, Presence, SkipCause, Turn};
 use crate::model::testing::planted::{Planted, is_planted};
 
@@ -56,22 +56,18 @@ impl Transition<'_> {
             DeadlineKey::Soak(node) | DeadlineKey::MinHealthyTime(_, node) | DeadlineKey::HealthyDeadline(_, node) => {
                 self.verify(node)
             }
-            DeadlineKey::ReadyTimeout(rollout, node)
-                if self.is_forced(rollout, |policy| policy.ready_timeout_action) =>
-            {
-                self.force(rollout, node, key, Phase::Draining);
-            }
-            DeadlineKey::DrainTimeout(rollout, node)
-                if self.is_forced(rollout, |policy| policy.drain_timeout_action) =>
-            {
-                self.force(rollout, node, key, Phase::Stopping);
-            }
             DeadlineKey::ReadyTimeout(rollout, node) => {
-                self.fail_step_for(rollout, node, key.name(), Cause::NotReadyInTime.into());
+                let action = self.policy_of(rollout).ready_timeout_action;
+                if action != TimeoutAction::Force || !self.force(rollout, node, key, Phase::Draining) {
+                    self.fail_step_for(rollout, node, key.name(), Cause::NotReadyInTime.into());
+                }
             }
             DeadlineKey::DrainTimeout(rollout, node) => {
-                let detail = Cause::NotDrainedInTime.into();
-                self.turn(rollout, node, Turn::Fail { reason: key.name().to_owned(), detail });
+                let action = self.policy_of(rollout).drain_timeout_action;
+                if action != TimeoutAction::Force || !self.force(rollout, node, key, Phase::Stopping) {
+                    let detail = Cause::NotDrainedInTime.into();
+                    self.turn(rollout, node, Turn::Fail { reason: key.name().to_owned(), detail });
+                }
             }
             DeadlineKey::RebootTimeout(rollout, _) => self.add_pause_cause(rollout, PauseCause::NodeAway),
             DeadlineKey::ProgressDeadline(rollout) => self.add_pause_cause(rollout, PauseCause::ProgressDeadline),
@@ -85,21 +81,17 @@ impl Transition<'_> {
         }
     }
 
-    fn is_forced(&self, rollout: RolloutId, action: impl Fn(&Policy) -> TimeoutAction) -> bool {
-        action(&self.policy_of(rollout)) == TimeoutAction::Force
-    }
-
-    /// Advances a step whose hook has timed out. The checks of the commit point still apply.
-    fn force(&mut self, id: RolloutId, node: NodeId, key: DeadlineKey, next: Phase) {
+    /// Stops waiting for a hook that has timed out. Returns false if the step already waits for something else, such as
+    /// `preflight`, which nothing skips.
+    fn force(&mut self, id: RolloutId, node: NodeId, key: DeadlineKey, next: Phase) -> bool {
         let step = self.step(id, node);
         if step.turn.is_some() {
-            return;
+            return true;
         }
         if step.phase == Phase::Granted {
             self.enter(id, node, Phase::Preparing);
         }
-        self.emit_forced(id, node, Cause::TimedOut { key: key.name().to_owned() }.into());
-        self.pass_commit_point(id, node, next);
+        self.go_past_hook(id, node, next, Cause::TimedOut { key: key.name().to_owned() })
     }
 
     pub(crate) fn health_detail(&self, rollout: RolloutId, node: NodeId) -> Reason {

@@ -56,6 +56,7 @@ mod step;
 mod step_report;
 mod stopping;
 mod store;
+mod undrainable;
 mod verification;
 mod window;
 

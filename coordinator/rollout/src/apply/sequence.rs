@@ -14,6 +14,9 @@ use crate::model::testing::planted::{Planted, is_planted};
 const SHORTEST_YIELD: Millis = Millis::from_secs(1);
 const LONGEST_YIELD: Millis = Millis::from_secs(30);
 
+/// BOUND: the least time that an agent gets to end a hook and to check its services, however short the timeout is.
+const SHORTEST_WAIT_AFTER_SKIP: Millis = Millis::from_secs(60);
+
 impl Transition<'_> {
     pub(super) fn apply_sequence_report(
         &mut self,
@@ -51,6 +54,7 @@ impl Transition<'_> {
             let is_stored = self.state.has(Feature::UndrainableMembers);
             self.state.locks.get_mut(&id).into_iter().for_each(|lock| lock.skips_drain = is_stored);
         }
+        self.yield_if_undrainable(id);
         Ok(())
     }
 
@@ -102,12 +106,22 @@ impl Transition<'_> {
     }
 
     pub(super) fn set_hook_deadline(&mut self, id: NodeId) {
+        self.set_hook_deadline_in(id, self.hook_limit(id).0);
+    }
+
+    /// Limits the wait for an agent that was ordered to skip a hook.
+    pub(super) fn set_deadline_after_skip(&mut self, id: NodeId) {
+        let shortest = if self.state.has(Feature::FreshCheck) { SHORTEST_WAIT_AFTER_SKIP } else { Millis(0) };
+        self.set_hook_deadline_in(id, self.hook_limit(id).0.max(shortest));
+    }
+
+    fn set_hook_deadline_in(&mut self, id: NodeId, timeout: Millis) {
         let key = match (self.state.step_of(id), self.state.disruptions[&id].stage) {
             (Some((_, rollout)), Stage::Ready) => DeadlineKey::ReadyTimeout(rollout, id),
             (Some((_, rollout)), _) => DeadlineKey::DrainTimeout(rollout, id),
             (None, _) => DeadlineKey::LockTimeout(id),
         };
-        self.state.deadlines.set(key, self.clock() + self.hook_limit(id).0);
+        self.state.deadlines.set(key, self.clock() + timeout);
     }
 
     /// Whether a timeout now concerns a passive service. No other group's `force` may then pass the commit point.
@@ -131,7 +145,7 @@ impl Transition<'_> {
             (None, false) => self.note_overdue(node),
             (Some(_), false) => {}
         }
-        if is_forced { self.set_hook_deadline(node) } else { self.give_up(node, key) }
+        if is_forced { self.set_deadline_after_skip(node) } else { self.give_up(node, key) }
     }
 
     fn awaited_hook(&self, id: NodeId) -> Reason {

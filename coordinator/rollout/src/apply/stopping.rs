@@ -38,7 +38,7 @@ impl Transition<'_> {
         self.go_past_hooks(id, node);
     }
 
-    /// Advances a step past the hooks that it skips. The checks of the commit points still apply.
+    /// Stops waiting for the hooks that a step skips. The checks of the commit points still apply.
     pub(super) fn go_past_hooks(&mut self, id: RolloutId, node: NodeId) {
         if !self.step(id, node).skips_hooks {
             return;
@@ -47,12 +47,29 @@ impl Transition<'_> {
             [(Phase::Preparing, Phase::Draining, "ready-to-update"), (Phase::Draining, Phase::Stopping, "drain")]
         {
             let step = self.step(id, node);
-            if step.phase != phase || step.turn.is_some() {
-                continue;
+            if step.phase == phase && step.turn.is_none() {
+                self.go_past_hook(id, node, next, Cause::HookSkipped { hook: hook.to_owned() });
             }
-            self.emit_forced(id, node, Cause::HookSkipped { hook: hook.to_owned() }.into());
-            self.pass_commit_point(id, node, next);
         }
+    }
+
+    /// Stops waiting for the step's hook before the phase `next`. Returns false if its agent was told so before.
+    ///
+    /// The agent ends the hook, finishes its other checks, and asks for the commit point as usual. An older agent would
+    /// let the hook run, so its step passes the commit point here.
+    pub(super) fn go_past_hook(&mut self, id: RolloutId, node: NodeId, next: Phase, why: Cause) -> bool {
+        if !self.state.has(Feature::ChecksPastHooks) || !self.state.nodes[&node].checks_past_hooks() {
+            self.emit_forced(id, node, why.into());
+            self.pass_commit_point(id, node, next);
+            return true;
+        }
+        let group = self.state.rollouts[&id].group.clone();
+        let is_new = self.disruption_mut(node).timed_out.insert(group);
+        if is_new {
+            self.emit_forced(id, node, why.into());
+            self.set_deadline_after_skip(node);
+        }
+        is_new
     }
 
     /// Orders the agents of stopping steps to kill the service. Returns the number of steps.

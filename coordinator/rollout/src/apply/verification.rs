@@ -37,6 +37,7 @@ impl Transition<'_> {
             service.confirmed = report.confirmed.unwrap_or_default();
             self.verify(node);
         }
+        self.yield_if_undrainable(node);
         Ok(())
     }
 

@@ -57,10 +57,7 @@ pub(crate) fn can_be_drained(state: &State, node: &Node, step: Option<&Candidate
     let goes_down = |group: &GroupName| step.is_none_or(|step| step.group.name == *group || step.takes_down(group));
     let is_in_turn = |group: &GroupName| state.disruptions.get(&node.id).is_some_and(|open| open.covers(group));
     let would_wait = |(group, service): &(&GroupName, &Service)| {
-        !service.facts.cannot_drain.is_empty()
-            && matches!(node.health_of(service), Health::Healthy | Health::Warning)
-            && goes_down(group)
-            && !is_in_turn(group)
+        is_undrainable(node, service) && goes_down(group) && !is_in_turn(group)
     };
     let Some((group, service)) = node.services.iter().find(would_wait) else { return Ok(()) };
     let skips_drain = match step {
@@ -72,6 +69,11 @@ pub(crate) fn can_be_drained(state: &State, node: &Node, step: Option<&Candidate
     }
     let why = service.facts.cannot_drain.clone();
     Err(WaitingOn::CannotDrain { node: node.name.clone(), group: group.clone(), why })
+}
+
+/// Whether the service says that it can't be drained, and may well serve.
+pub(crate) fn is_undrainable(node: &Node, service: &Service) -> bool {
+    !service.facts.cannot_drain.is_empty() && matches!(node.health_of(service), Health::Healthy | Health::Warning)
 }
 
 impl Candidate<'_> {

@@ -189,7 +189,7 @@ impl World {
             machine_id: format!("machine of {name}"),
             hosts_peer: machine.hosts_peer.clone(),
             boot_id: BootId([machine.boot; 16]),
-            agent_version: if machine.agent.is_some() { "0.3.0" } else { "0.1.0" }.to_owned(),
+            agent_version: if machine.agent.is_some() { "0.4.0" } else { "0.1.0" }.to_owned(),
             address: format!("{name}:1"),
             labels: machine.zone.iter().map(|zone| ("zone".to_owned(), zone.clone())).collect(),
             services,

@@ -12,7 +12,7 @@ pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
         for note in notes_of_kind(context.state, group, "drift", |service| service.facts.drift.clone()) {
             let text = format!("drift on {}: {}", note.nodes, note.text);
-            found.add(Severity::Warning, of_group(group), text, drift_advice(group));
+            found.add(Severity::Warning, of_group(group), text, drift_advice(context.state, group));
         }
     }
 }

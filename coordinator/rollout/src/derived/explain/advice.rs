@@ -6,6 +6,7 @@ use super::RepairCycle;
 use super::access::approval_advice;
 use super::disruption::recovery_advice;
 use super::hooks::{skip_failed_hook, waiting_advice};
+use super::kept::marking_downgrade;
 use super::member::{away_advice, let_go_advice};
 use super::pause::pause_advice;
 use super::placement::budget_advice;
@@ -38,9 +39,12 @@ pub(crate) fn good_release(rollout: &Rollout) -> Advice {
 }
 
 /// What to do about members that differ from their release.
-pub(crate) fn drift_advice(group: &Group) -> AdviceList {
+pub(crate) fn drift_advice(state: &State, group: &Group) -> AdviceList {
     let start = |release| Action::StartRollout { group: group.name.clone(), release };
-    let again = group.target.as_ref().map(|it| Advice::new("install this release again with", start(Some(it.bare()))));
+    let again = group.target.as_ref().map(|target| {
+        let advice = Advice::new("install this release again with", start(Some(target.bare())));
+        marking_downgrade(state, group, target, advice)
+    });
     Advice::new("roll out the version that you want with", start(None)).or(again)
 }
 
@@ -136,7 +140,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         | WaitingOn::OutMajority { .. } => {
             let first = rollout.next_in_turn().map(|(_, node)| &state.nodes[node]);
             let first = first.filter(|node| node.services.contains_key(&group.name));
-            budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node)))
+            budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node, on)))
         }
         WaitingOn::CannotDrain { node, .. } => {
             let skip_drain = Action::SkipDrain { rollout: id, node: node.clone() };

@@ -40,7 +40,7 @@ fn grant_advice(state: &State, on: &WaitingOn) -> AdviceList {
         WaitingOn::MachineNeeded { node, group, on } if on.is_about_budget() => {
             let group = &state.groups[group];
             budget_advice(state, group, on)
-                .or(state.node_named(node).and_then(|node| let_go_advice(state, group, node)))
+                .or(state.node_named(node).and_then(|node| let_go_advice(state, group, node, on)))
         }
         WaitingOn::MachineNeeded { on, .. } => grant_advice(state, on),
         WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),

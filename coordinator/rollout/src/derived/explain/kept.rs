@@ -64,9 +64,14 @@ fn move_group(state: &State, group: &Group, release: &ReleaseIdent, is_restored:
 fn start(state: &State, group: &Group, target: &ReleaseIdent) -> Option<Advice> {
     state.check_start(group, target, None).ok()?;
     let advice = Advice::run(Action::StartRollout { group: group.name.clone(), release: Some(target.clone()) });
+    Some(marking_downgrade(state, group, target, advice))
+}
+
+/// Says that the advice is a downgrade, if naming `target` takes a member to a lower version.
+pub(super) fn marking_downgrade(state: &State, group: &Group, target: &ReleaseIdent, advice: Advice) -> Advice {
     let mut releases = state.members(group).filter_map(|(_, service)| service.release.as_ref());
     let downgrades = releases.any(|release| downgrade::is_downgrade(group, release, target));
-    Some(if downgrades { advice.giving_up(Guarantee::NoDowngrade) } else { advice })
+    if downgrades { advice.giving_up(Guarantee::NoDowngrade) } else { advice }
 }
 
 impl Chain<'_> {

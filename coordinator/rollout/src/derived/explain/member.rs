@@ -3,6 +3,7 @@
 use rollcall_ident::Feature;
 
 use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
 use crate::rules::candidate::Candidate;
@@ -41,13 +42,15 @@ pub(crate) fn away_advice(state: &State, node: &Node, rollout: Option<&Rollout>)
 }
 
 /// Offers `node let-go` for an unhealthy member that waits for members that are worse off. Open turns would still count.
-pub(super) fn let_go_advice(state: &State, group: &Group, node: &Node) -> Option<Advice> {
-    let worse = match Cost::of(state, group, node) {
+pub(super) fn let_go_advice(state: &State, group: &Group, node: &Node, on: &WaitingOn) -> Option<Advice> {
+    let cost = Cost::of(state, group, node);
+    let worse = match cost {
         Cost::Warning => &group.worse_than_warning,
         Cost::Critical => &group.worse_than_critical,
         _ => return None,
     };
-    let helps = worse.keys().any(|other| *other != node.id && !group.open.contains_key(other));
+    let has_too_few_voters = cost == Cost::Warning && matches!(on, WaitingOn::MajorityNeeded { .. }) && on.is_blocked();
+    let helps = has_too_few_voters || worse.keys().any(|other| *other != node.id && !group.open.contains_key(other));
     helps.then(|| Advice::run(Action::LetGo { node: node.name.clone() }).when("if it needs this turn all the same,"))
 }
 

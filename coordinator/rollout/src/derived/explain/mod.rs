@@ -166,7 +166,7 @@ impl Chain<'_> {
                 let since = self.last_end(&group.name).unwrap_or(now);
                 self.link(0, subject, "settled", text, since, Advice::none());
                 for note in notes_of_kind(self.state, group, "drift", |service| service.facts.drift.clone()) {
-                    self.link(1, note.nodes.to_string(), "drift", note.text, now, drift_advice(group));
+                    self.link(1, note.nodes.to_string(), "drift", note.text, now, drift_advice(self.state, group));
                 }
             }
             (Some(target), false) => {

@@ -107,7 +107,7 @@ pub struct StepOrder {
     pub confirm: Option<Revision>,
     /// Kill the stopping process.
     pub kill: bool,
-    /// An operator skips `ready-to-update` and `drain`, so the agent must not start them.
+    /// End a running `ready-to-update` or `drain`, and start none.
     pub skip_hooks: bool,
     /// Whether it may reboot the machine.
     pub reboot: RebootLeave,
@@ -239,7 +239,7 @@ fn step_order(state: &State, rollout: &Rollout, step: &Step, max_reboots: u32) -
         reboots: step.reboots,
         confirm: state.disruptions[&step.node].check_request(&rollout.group).or(step.legacy_soak.confirmation_asked),
         kill: step.kill_asked,
-        skip_hooks: step.skips_hooks,
+        skip_hooks: step.skips_hooks || state.disruptions[&step.node].timed_out.contains(&rollout.group),
         reboot: match step.reboot {
             Some(RebootAnswer::Granted) => RebootLeave::Granted,
             Some(RebootAnswer::Refused) => RebootLeave::Refused,

@@ -44,7 +44,7 @@ pub struct Disruption {
     pub(crate) awaited: Option<ServiceProgress>,
     /// The agent has brought every passive service through this stage.
     pub(crate) is_stage_done: bool,
-    /// The services whose `ready-to-update` or `drain` has timed out.
+    /// The services whose `ready-to-update` or `drain` has timed out. The step's own is also here if it skips that hook.
     pub(crate) timed_out: BTreeSet<GroupName>,
     /// The agent has ordered a reboot that has not happened yet.
     pub awaits_reboot: bool,

@@ -156,6 +156,11 @@ impl Node {
         is_old_agent(&self.agent_version)
     }
 
+    /// Whether its agent ends a hook on an order to skip it, and checks its services before commit point B.
+    pub(crate) fn checks_past_hooks(&self) -> bool {
+        !self.has_old_agent() && !self.agent_version.starts_with("0.3.")
+    }
+
     /// Whether it is connected through an agent that knows restarts and locks.
     pub(crate) fn has_capable_agent(&self) -> bool {
         self.session().is_some_and(|session| self.capable_session == Some(session.epoch))

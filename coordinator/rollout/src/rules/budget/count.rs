@@ -81,7 +81,7 @@ impl Cost {
 fn counts_only_turns(state: &State, group: &Group, node: &Node) -> bool {
     !state.has(Feature::OrderedHealth)
         || node.is_let_go
-        || state.is_set_aside(group, node)
+        || (node.out.is_some() && !group.updated_while_out.contains_key(&node.id))
         || is_planted(Planted::UnhealthyCountsOnlyTurns)
 }
 

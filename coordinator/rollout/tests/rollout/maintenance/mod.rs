@@ -24,6 +24,7 @@ const LOCKS: &str = include_str!("../../maintenance/locks.txt");
 const SEQUENCES: &str = include_str!("../../maintenance/sequences.txt");
 const REPAIRS: &str = include_str!("../../maintenance/repairs.txt");
 const FACTS: &str = include_str!("../../maintenance/facts.txt");
+const SKIPPED_HOOKS: &str = include_str!("../../maintenance/skipped_hooks.txt");
 const SETS: &str = include_str!("../../maintenance/sets.txt");
 const DOMAINS: &str = include_str!("../../maintenance/domains.txt");
 const OUT: &str = include_str!("../../maintenance/out.txt");
@@ -59,7 +60,8 @@ fn run(setup: &str, scenarios: &str) -> Vec<Log> {
 pub fn logs() -> Vec<Log> {
     let older = [run("", RESTARTS), run("", LOCKS), vec![rights()]].concat();
     let budgets = [run(UNLIMITED, SETS), run(UNLIMITED, DOMAINS), run(UPGRADE, OUT)].concat();
-    let sequences = [run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS)].concat();
+    let sequences =
+        [run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS), run(UPGRADE, SKIPPED_HOOKS)].concat();
     let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE), run(UNLIMITED, UNDRAINABLE)].concat();
     [older, sequences, level_change::logs(), budgets, run(SUBSCRIBED, NOTIFY), turns].concat()
 }
@@ -87,6 +89,21 @@ fn repair_scenarios_hold() {
 #[test]
 fn fact_scenarios_hold() {
     run(UPGRADE, FACTS);
+}
+
+#[test]
+fn scenarios_with_skipped_hooks_hold() {
+    run(UPGRADE, SKIPPED_HOOKS);
+}
+
+#[test]
+fn level_6_passes_skipped_hooks_without_the_agent() {
+    Fleet::at_level(6).expect(
+        "upgrade a b c d
+         hook a ready waits
+         start 3; run; ? steps => preparing queued
+         retry --skip-drain; ? steps => stopping queued",
+    );
 }
 
 #[test]

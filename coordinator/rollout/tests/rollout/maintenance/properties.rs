@@ -69,6 +69,8 @@ pub const FACTS: &[&str] = &[
     "says N voters 1",
     "says N voters 0",
     "says N drift changed",
+    "says N cannot_drain alone",
+    "says N cannot_drain",
     "fetches N contents 2",
     "fetches N contents 1",
     "fetches N no_way_back gone",
