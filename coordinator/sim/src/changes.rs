@@ -58,6 +58,9 @@ pub(crate) fn draw_events(setup: &Setup, kinds: &[Kind]) -> Vec<(u64, Fault)> {
     if kinds.contains(&Kind::Checks) {
         events.extend(draw_series(setup, rng, draw_misleading_check));
     }
+    if kinds.contains(&Kind::Checks) && rng.random_bool(0.3) {
+        events.extend(draw_series(setup, rng, |node, _| Fault::Command(0, Verb::LetGo(node))));
+    }
     if kinds.contains(&Kind::Failovers) {
         events.extend(draw_series(setup, rng, |node, _| Fault::Failover { node }));
     }

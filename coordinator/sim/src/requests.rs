@@ -59,6 +59,10 @@ pub(crate) async fn ask(
             let request = v1::BringNodeInRequest { node: node_name(node), options };
             NodeServiceClient::new(channel).bring_in(request).await.map(|answer| answer.into_inner().revision)
         }
+        Verb::LetGo(node) => {
+            let request = v1::LetNodeGoRequest { node: node_name(node), options };
+            NodeServiceClient::new(channel).let_node_go(request).await.map(|answer| answer.into_inner().revision)
+        }
         Verb::Revoke(node) => {
             let request = v1::RevokeTokenRequest { node: node_name(node), force: true, options };
             TokenServiceClient::new(channel).revoke(request).await.map(|answer| answer.into_inner().revision)

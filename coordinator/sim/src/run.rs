@@ -241,6 +241,9 @@ impl Run<'_> {
             faults::trigger(self, &name, hook);
         }
         self.follow_absence();
+        if let Some((node, group)) = self.control.repaired.take() {
+            self.nodes[node].borrow().services[group].borrow_mut().broken_in = None;
+        }
         let emptied = self.control.emptied.take();
         emptied.into_iter().for_each(|peer| self.empty(peer));
         if let Some(snapshot) = self.control.restores.take() {
@@ -346,9 +349,6 @@ impl Run<'_> {
         }
         let now_ms = self.judge.now_ms();
         self.nodes.iter().for_each(|machine| machine.borrow_mut().heal(now_ms));
-        let is_broken =
-            |machine: &Rc<RefCell<Machine>>| machine.borrow().services.iter().any(|it| it.borrow().broken_in.is_some());
-        self.control.has_broken_service.set(self.nodes.iter().any(is_broken));
         self.control.stage.set(Stage::Recovery);
     }
 

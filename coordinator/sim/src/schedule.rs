@@ -217,6 +217,7 @@ pub enum Verb {
         waives_majority: bool,
     },
     BringIn(usize),
+    LetGo(usize),
     Promote,
     TransferLeader(usize),
     ReplacePeer(usize),

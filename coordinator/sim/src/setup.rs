@@ -63,6 +63,8 @@ pub struct Setup {
     pub groups: usize,
     /// Whether the cluster is secured before the faults begin.
     pub is_secure: bool,
+    /// Whether the operator can repair a broken service on its machine. Otherwise only another release does.
+    pub repairs_by_hand: bool,
     /// Each group's `max_parallel`.
     pub max_parallel: usize,
     /// Each group's `max_unavailable`.
@@ -170,6 +172,7 @@ impl Setup {
             groups: if kinds.contains(&Kind::Reboots) || has_dependents { 2 } else { 1 },
             is_secure: kinds.contains(&Kind::Access)
                 || (only.is_empty() && size == Size::Full && seed.is_multiple_of(3)),
+            repairs_by_hand: stream(seed, "repairs").random(),
             max_parallel: rng.random_range(if is_wide { 2..=5 } else { 1..=2 }),
             max_unavailable,
             failure_action: if rng.random_bool(0.7) { "pause" } else { "rollback" },

@@ -13,12 +13,6 @@ impl Judge {
         self.lock().serving[self.group].observed(node, condition);
     }
 
-    /// How many members of this group pass their check.
-    #[must_use]
-    pub fn healthy_count(&self) -> usize {
-        self.lock().serving[self.group].healthy_count()
-    }
-
     /// Records what a node's services say about their sets from now on.
     pub fn says(&self, node: &str, says: &Statement) {
         let Inner { serving, trails, .. } = &mut *self.lock();
@@ -31,11 +25,6 @@ impl Judge {
         let Inner { serving, trails, .. } = &mut *self.lock();
         serving[..NO_GROUP].iter_mut().for_each(|serving| serving.relabelled(node, place));
         trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.places.relabelled(node));
-    }
-
-    /// Records that an operator lets a node go, whatever the budgets say.
-    pub fn let_go(&self, node: &str) {
-        self.lock().serving.iter_mut().for_each(|serving| serving.let_go(node));
     }
 
     /// Judges the start of a member's `drain`.

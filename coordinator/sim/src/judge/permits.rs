@@ -35,6 +35,8 @@ pub(super) struct Known {
     pub report: Report,
     pub absence: Absence,
     pub is_voter: bool,
+    /// An operator has let its node go.
+    pub is_let_go: bool,
 }
 
 /// One decision to drain or to stop.
@@ -92,7 +94,12 @@ impl Permits {
     fn known(&self, id: NodeId, states: [&State; 2]) -> Option<Known> {
         let [earlier, node] = [states[0].nodes().get(&id)?, states[1].nodes().get(&id)?];
         let Some(group) = &self.group else {
-            return Some(Known { report: Report::Healthy, absence: Absence::Counts, is_voter: false });
+            return Some(Known {
+                report: Report::Healthy,
+                absence: Absence::Counts,
+                is_voter: false,
+                is_let_go: false,
+            });
         };
         let [before, service] = [earlier.services.get(group)?, node.services.get(group)?];
         let is_away = node.session().is_none();
@@ -117,6 +124,7 @@ impl Permits {
             (Some(old), Some(new)) if old == new && !new.waives_majority && !is_in_turn => Absence::KeepsMajority,
             _ => Absence::Waived,
         };
-        Some(Known { report, absence, is_voter: before.facts.voters.is_some() && service.facts.voters.is_some() })
+        let is_voter = before.facts.voters.is_some() && service.facts.voters.is_some();
+        Some(Known { report, absence, is_voter, is_let_go: earlier.is_let_go || node.is_let_go })
     }
 }

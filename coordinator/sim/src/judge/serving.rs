@@ -52,18 +52,8 @@ struct Member {
     position: Position,
     /// An operator has revoked its grants up to this one.
     revoked: Fence,
-    waiver: Waiver,
     /// Its `undrain` has failed at some time, so it may need a repair although its check passes.
     has_failed_undrain: bool,
-}
-
-/// An operator's `node let-go`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Waiver {
-    #[default]
-    None,
-    Unused,
-    UsedBy(Fence),
 }
 
 /// A member that does not serve, and has no excuse in at least one budget.
@@ -90,10 +80,6 @@ impl Serving {
         if condition.passes {
             member.position.passes();
         }
-    }
-
-    pub(super) fn healthy_count(&self) -> usize {
-        self.members.values().filter(|member| member.condition.passes).count()
     }
 
     /// Records the labels with which a node starts.
@@ -123,10 +109,6 @@ impl Serving {
         self.members.entry(node.to_owned()).and_modify(|member| member.revoked = up_to);
     }
 
-    pub(super) fn let_go(&mut self, node: &str) {
-        self.members.entry(node.to_owned()).and_modify(|member| member.waiver = Waiver::Unused);
-    }
-
     /// Records that a restored cluster begins at `revision`. It can't know the turns of the entries that it has lost.
     pub(super) fn restored(&mut self, revision: Revision) {
         for member in self.members.values_mut() {
@@ -146,18 +128,12 @@ impl Serving {
     }
 
     /// Judges the start of a drain (`Stage::Drain`), or of a stop, a command or a reboot (`Stage::Act`).
-    pub(super) fn takes(&mut self, node: &str, fence: Fence, stage: Stage) -> Verdict {
-        let member = self.member(node);
-        let is_waived = member.waiver == Waiver::Unused || member.waiver == Waiver::UsedBy(fence);
-        if is_waived && stage == Stage::Act {
-            member.waiver = Waiver::UsedBy(fence);
-        }
+    pub(super) fn takes(&self, node: &str, fence: Fence, stage: Stage) -> Verdict {
         let verdict = match self.permits.get(fence, stage) {
             Some(permit) => self.judge(node, permit),
             None => Verdict::Allowed("outages without a known commit point"),
         };
         match verdict {
-            Verdict::Violated(_) if is_waived => Verdict::Allowed("outages that an operator waived"),
             Verdict::Violated(Violation { rule, detail }) => {
                 let verb = if stage == Stage::Drain { "drained" } else { "stopped" };
                 let of = self.group.as_ref().map(|group| format!(" {group}")).unwrap_or_default();
@@ -171,14 +147,15 @@ impl Serving {
     }
 
     fn judge(&self, node: &str, permit: &Permit) -> Verdict {
-        let member = &self.members[node];
+        let member = self.members.get(node).filter(|member| member.condition.works);
         let own = permit.members.get(node).filter(|own| own.report != Report::Down);
-        let Some(own) = own.filter(|_| member.condition.works) else {
+        let Some((member, own)) = member.zip(own) else {
             return Verdict::Allowed("outages of members that may not serve");
         };
         let is_healthy = own.report == Report::Healthy;
-        // An operator who takes an unhealthy member out says that nobody relies on it.
-        let standing = if is_healthy || own.absence == Absence::Counts { own.report } else { Report::Down };
+        // An operator who takes an unhealthy member out, or lets it go, says that nobody relies on it.
+        let is_waived = !is_healthy && (own.is_let_go || own.absence != Absence::Counts);
+        let standing = if is_waived { Report::Down } else { own.report };
         let missing = self.missing_beside(node, standing, permit);
         let is_repair = permit.continues_turn && (!is_healthy || member.has_failed_undrain);
         match self.shortage(&member.position, own.is_voter, &missing, permit.knew_up_to) {
@@ -187,6 +164,7 @@ impl Serving {
                 Verdict::Violated(Violation::new(rule, format_args!("as {:?} while {what}", own.report)))
             }
             None if is_healthy => Verdict::Allowed("outages of healthy members"),
+            None if is_waived => Verdict::Allowed("outages that an operator waived"),
             None => Verdict::Allowed("outages of unhealthy members that serve"),
         }
     }

@@ -29,7 +29,9 @@ impl Case {
 
     fn with(mut self, node: &str, condition: Condition, report: Report) -> Self {
         self.serving.observed(node, condition);
-        self.permit.members.insert(node.to_owned(), Known { report, absence: Absence::Counts, is_voter: false });
+        self.permit
+            .members
+            .insert(node.to_owned(), Known { report, absence: Absence::Counts, is_voter: false, is_let_go: false });
         self
     }
 
@@ -88,6 +90,17 @@ fn member_that_is_out_counts_only_for_majorities() {
     assert_eq!(out(Absence::KeepsMajority).rule().as_deref(), Some("I-45"));
     assert_eq!(out(Absence::Waived).rule(), None);
     assert_eq!(out(Absence::Waived).knowing("n1", |known| known.is_voter = true).rule().as_deref(), Some("R1"));
+}
+
+#[test]
+fn let_go_excuses_only_an_unhealthy_member_and_no_other_turn() {
+    let let_go = |own, other| {
+        let case = Case::new(1).with("n1", SERVES, own).with("n2", other, Report::Down);
+        case.knowing("n1", |known| known.is_let_go = true).rule()
+    };
+    assert_eq!(let_go(Report::Warning, DEAD), None);
+    assert_eq!(let_go(Report::Healthy, DEAD).as_deref(), Some("R1"));
+    assert_eq!(let_go(Report::Warning, Condition { taken_under: Some(Fence(9)), ..DEAD }).as_deref(), Some("R1"));
 }
 
 #[test]

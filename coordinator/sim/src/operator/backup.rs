@@ -24,6 +24,7 @@ impl Operator {
     pub(super) async fn restore(&mut self) {
         let Some(snapshot) = self.snapshot.take() else { return };
         self.control.restores.set(Some(snapshot));
+        self.has_restored = true;
         self.caller.forget_writes();
         sleep(RECONNECTING).await;
         let list = |channel| async {

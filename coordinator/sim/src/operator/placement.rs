@@ -1,14 +1,12 @@
 //! What the operator does in runs with replica sets, failure domains and machines under repair.
 
-use std::collections::BTreeSet;
-
 use rollcall_proto::v1;
 use tokio::time::sleep;
 
 use super::{Operator, POLL_INTERVAL};
 use crate::groups::{GROUPS, LAST_RELEASE};
 use crate::placement::{DOMAIN_LABEL, PerSet, SET_LABEL};
-use crate::schedule::{Fault, Verb};
+use crate::schedule::Verb;
 
 /// BOUND: polls in which the cluster may come to rest before the final rollout. A broken service never does.
 const RESTING_POLLS: u32 = 30;
@@ -42,20 +40,6 @@ impl Operator {
         (0..self.setup.groups).all(|group| self.judge.for_group(group).is_calm())
     }
 
-    /// Releases the nodes that the schedule holds, and brings in those that it takes out.
-    pub(super) async fn return_nodes(&mut self) {
-        let (setup, mut done) = (self.setup.clone(), BTreeSet::new());
-        for event in &setup.schedule {
-            match event.fault {
-                Fault::Command(_, Verb::Hold(node)) => self.caller.issue_until_known(Verb::Release(node)).await,
-                Fault::Command(_, Verb::TakeOut { node, .. }) if done.insert(node) => {
-                    self.caller.issue_until_known(Verb::BringIn(node)).await;
-                }
-                _ => {}
-            }
-        }
-    }
-
     /// If the cluster comes to rest, takes the last absentee away and shows the judge the plan for the final rollout.
     pub(super) async fn prepare_last_rollout(&mut self) {
         let Some(absentee) = self.setup.placement.as_ref().map(|placement| placement.last_absentee) else { return };
@@ -83,17 +67,14 @@ impl Operator {
         }
     }
 
-    /// Returns the last absentee's machine, and waits until it has caught up without any command.
+    /// Waits until the last absentee has caught up without any command.
     pub(super) async fn await_catch_up(&mut self) {
-        let Some(node) = self.control.absent.take() else { return };
         for group in &GROUPS[..self.setup.groups] {
             self.caller.selected = *group;
             let last = group.release(LAST_RELEASE).to_string();
             while self.caller.group().await.unwrap_or_default().members.iter().any(|member| member.release != last) {
-                self.wait(format!("n{} to catch up in {}", node + 1, group.name)).await;
+                self.wait(format!("the last absentee to catch up in {}", group.name)).await;
             }
         }
-        self.complete_rollouts(true).await;
-        self.caller.issue_until_known(Verb::BringIn(node)).await;
     }
 }
