@@ -4,7 +4,6 @@
 #![cfg(debug_assertions)]
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use rollcall_sim::campaign::Children;
@@ -15,14 +14,15 @@ fn simulator(arguments: &[&str]) -> Children {
     Children { program, arguments: arguments.iter().map(ToString::to_string).collect() }
 }
 
-/// A canary stops at the first seed that detects its fault, which usually takes only a few.
-const SEEDS: RangeInclusive<u64> = 1..=100;
+/// BOUND: the seeds that a canary tries. It starts at one that is known to detect its fault, and needs the others only after
+/// a change has moved the timing of the runs.
+const SEED_COUNT: usize = 200;
 
 /// Runs seeds with these kinds of faults until one reports a violation that contains `expected`, in which `|`
 /// separates alternatives.
-fn assert_detected(fault: &str, size: &str, kinds: &str, expected: &str) {
+fn assert_detected(fault: &str, size: &str, kinds: &str, first_seed: u64, expected: &str) {
     let children = simulator(&["--plant", fault, "--faults", kinds, "--size", size]);
-    for seed in SEEDS {
+    for seed in (first_seed..).take(SEED_COUNT) {
         let result = children.run(seed, &BTreeSet::new()).expect("the simulator runs");
         println!("{}", result.line);
         if result
@@ -33,19 +33,21 @@ fn assert_detected(fault: &str, size: &str, kinds: &str, expected: &str) {
             return;
         }
     }
-    panic!("no seed in {SEEDS:?} detects {fault} as {expected:?}");
+    panic!("none of {SEED_COUNT} seeds from {first_seed} detects {fault} as {expected:?}");
 }
 
 /// Defines one test per planted fault. Each enables the kinds of faults that expose it, so that many seeds detect it
 /// and no test depends on the timing of one seed.
 macro_rules! canaries {
-    ($($(#[$attribute:meta])? $fault:ident in $size:ident under $kinds:literal => $expected:literal),+ $(,)?) => {
+    ($(
+        $(#[$attribute:meta])? $fault:ident in $size:ident under $kinds:literal from $seed:literal => $expected:literal
+    ),+ $(,)?) => {
         const ALL: &[&str] = &[$(stringify!($fault)),+];
         $(
             #[test]
             $(#[$attribute])?
             fn $fault() {
-                assert_detected(stringify!($fault), stringify!($size), $kinds, $expected);
+                assert_detected(stringify!($fault), stringify!($size), $kinds, $seed, $expected);
             }
         )+
     };
@@ -54,52 +56,53 @@ macro_rules! canaries {
 canaries! {
     // A lost write can break several rules or an assertion in openraft, so these two accept any violation.
     #[ignore = "needs an optimised simulator"]
-    ack_before_sync in full under "amnesia" => "",
+    ack_before_sync in full under "amnesia" from 1 => "",
     #[ignore = "needs an optimised simulator"]
-    tail_not_synced in full under "amnesia" => "",
+    tail_not_synced in full under "amnesia" from 1 => "",
     #[ignore = "needs an optimised simulator"]
-    requests_forgotten in full under "peer-crash" => "L4|L6",
+    requests_forgotten in full under "peer-crash" from 1 => "L4|L6",
     #[ignore = "needs an optimised simulator"]
-    epoch_reused in full under "peer-crash" => "I-22",
+    epoch_reused in full under "peer-crash" from 1 => "I-22",
     #[ignore = "needs an optimised simulator"]
-    stale_read in full under "stall" => "L1",
-    no_budget in quick under "service" => "its group misses",
-    unknown_is_healthy in quick under "node-power" => "its group misses",
-    no_commit_point in quick under "service" => "its group misses",
-    grant_unchecked in quick under "planner" => "R4",
-    hold_ignored in quick under "reboots" => "R8",
-    pause_forgotten in quick under "service" => "R8",
-    soak_goes_on in quick under "hooks,service" => "I-05",
-    silence_counts in quick under "hooks" => "good samples cover",
-    departed_loses_token in quick under "agent-crash" => "I-07",
-    no_fence in quick under "repeats,service" => "I-04",
-    unsynced_mark in quick under "node-power" => "R6",
-    reboot_unasked in quick under "reboots" => "its group misses",
-    unhealthy_is_free in quick under "locks,neighbours,service" => "its group misses",
-    uncovered_is_free in quick under "locks" => "its group misses",
-    veto_ignored in quick under "reboots,restarts" => "R16",
-    passive_soak_skipped in quick under "reboots,restarts" => "good samples cover",
-    drained_is_free in quick under "locks,hooks" => "its group misses",
-    command_not_awaited in quick under "locks" => "its group misses|good samples cover",
-    pending_reboot_ignored in quick under "late-reboots,locks" => "its group misses",
-    turn_not_yielded in quick under "locks,hooks" => "R17",
-    no_take_over in quick under "locks" => "R13",
-    majority_ignored in quick under "majority,locks" => "the majority of the voters",
-    dependents_unasked in quick under "dependents" => "R16",
-    sets_ignored in wide under "sets,moves" => "its set misses",
-    domains_ignored in wide under "domains" => "I-44",
-    out_majority_ignored in wide under "out" => "I-45",
+    stale_read in full under "stall" from 1 => "L1",
+    no_budget in quick under "service" from 2 => "its group misses",
+    unknown_is_healthy in quick under "node-power" from 3 => "its group misses",
+    no_commit_point in quick under "service" from 10 => "its group misses",
+    grant_unchecked in quick under "planner" from 3 => "R4",
+    hold_ignored in quick under "reboots" from 1 => "R8",
+    pause_forgotten in quick under "service" from 1 => "R8",
+    soak_goes_on in quick under "hooks,service" from 1 => "I-05",
+    silence_counts in quick under "hooks" from 2 => "good samples cover",
+    departed_loses_token in quick under "agent-crash" from 8 => "I-07",
+    no_fence in quick under "repeats,service" from 1 => "I-04",
+    unsynced_mark in quick under "node-power" from 1 => "R6",
+    reboot_unasked in quick under "reboots" from 11 => "its group misses",
+    unhealthy_is_free in quick under "locks,neighbours,service" from 2 => "its group misses",
+    uncovered_is_free in quick under "locks" from 16 => "its group misses",
+    veto_ignored in quick under "reboots,restarts" from 2 => "R16",
+    passive_soak_skipped in quick under "reboots,restarts" from 2 => "good samples cover",
+    drained_is_free in quick under "locks,hooks" from 2 => "its group misses",
+    command_not_awaited in quick under "locks" from 2 => "its group misses|good samples cover",
+    pending_reboot_ignored in quick under "late-reboots,locks" from 5 => "its group misses",
+    turn_not_yielded in quick under "locks,hooks" from 4 => "R17",
+    no_take_over in quick under "locks" from 5 => "R13",
+    majority_ignored in quick under "majority,locks" from 13 => "the majority of the voters",
+    dependents_unasked in quick under "dependents" from 1 => "R16",
+    sets_ignored in wide under "sets,moves" from 1 => "its set misses",
+    domains_ignored in wide under "domains" from 1 => "I-44",
+    out_majority_ignored in wide under "out" from 1 => "I-45",
+    unhealthy_counts_only_turns in quick under "neighbours,node-power" from 25 => "as Warning while its group misses",
+    downgrades_unasked in quick under "restores" from 11 => "differs from the restored snapshot",
+    retry_before_replicas in wide under "failovers,hooks" from 4 => "the only advice is to wait",
     #[ignore = "needs an optimised simulator"]
-    role_unchecked in full under "access" => "S1",
+    role_unchecked in full under "access" from 1 => "S1",
 }
 
 #[test]
 fn every_planted_fault_has_a_canary() {
     let known: BTreeSet<String> = planted::names().into_iter().collect();
     let tested: BTreeSet<String> = ALL.iter().map(ToString::to_string).collect();
-    // The model check and the state machine's scenarios detect these.
-    let elsewhere = ["unhealthy_counts_only_turns", "retry_before_replicas"].map(String::from);
-    assert_eq!(&tested | &elsewhere.into(), known);
+    assert_eq!(tested, known);
 }
 
 #[test]

@@ -209,7 +209,7 @@ fn judge_accepts_a_member_without_a_way_back_and_a_stop_after_a_revocation() {
 /// In these seeds an operator retries a step whose reboot is still pending.
 #[test]
 fn other_service_stays_drained_through_a_retry_until_the_late_reboot() {
-    for seed in ["4033", "690"] {
+    for seed in ["16", "690"] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
         let output = command.args(["--size", "quick", "--seed", seed]).output().expect("our own program runs");
         let summary = String::from_utf8_lossy(&output.stdout);

@@ -12,6 +12,7 @@ use rollcall_ident::{Feature, NodeId, ReleaseIdent};
 
 use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::state::{Group, PackageVersion, Phase, Restored, Service, State};
+use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::package_order::compare_versions;
 
@@ -37,7 +38,7 @@ pub(crate) enum Choice {
 
 /// Whether the cluster enforces the rule.
 pub(crate) fn is_enforced(state: &State) -> bool {
-    state.has(Feature::DowngradeGuard)
+    state.has(Feature::DowngradeGuard) && !is_planted(Planted::DowngradesUnasked)
 }
 
 /// Why no step may take the member to `to`, if none may.

@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 7] = [
+const NOT_OF_THE_MODEL: [Planted; 8] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
@@ -24,6 +24,7 @@ const NOT_OF_THE_MODEL: [Planted; 7] = [
     Planted::StaleRead,
     Planted::RoleUnchecked,
     Planted::RetryBeforeReplicas,
+    Planted::DowngradesUnasked,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.

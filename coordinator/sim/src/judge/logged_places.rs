@@ -144,6 +144,15 @@ impl LoggedPlaces {
             .is_some_and(|states| matches!(states.map(queued_with), [Some(old), Some(new)] if old == new))
     }
 
+    /// Whether the node's turn around the entry has taken over an earlier one.
+    pub fn continues_turn(&self, revision: u64, node: &str) -> bool {
+        let continues = |state: &State| {
+            let own = state.disruptions().iter().find(|(id, _)| state.nodes()[*id].name.as_str() == node);
+            own.is_some_and(|(_, open)| open.first_fence < open.fence)
+        };
+        self.around(revision).is_some_and(|states| states.into_iter().any(continues))
+    }
+
     /// Whether two members share a set before and after the entry.
     pub fn share_a_set(&self, revision: u64, nodes: [&str; 2]) -> bool {
         let Some(states) = self.around(revision) else { return false };

@@ -104,7 +104,8 @@ fn illegal_change(before: &State, after: &State) -> Option<String> {
         }
         for step in rollout.steps.values() {
             let Some(was) = earlier.steps.get(&step.node) else { continue };
-            if step.fence < was.fence || step.attempt < was.attempt {
+            // A member that leaves the target after its step gets a new one, which has no fence before its grant.
+            if (step.fence.is_some() && step.fence < was.fence) || step.attempt < was.attempt {
                 return Some(format!("{} {}: its fence or attempt fell", rollout.id, step.node));
             }
             let stood_still = step.fence == was.fence && !was.phase.holds_token() && was.phase != Phase::Failed;

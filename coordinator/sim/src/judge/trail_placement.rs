@@ -197,6 +197,8 @@ impl PlacementTrail {
     ) -> Option<Broken> {
         let is_sound = |member: &Member| member.release.is_some() && !member.is_unavailable() && !member.is_broken();
         (self.primaries.contains(node) && !logged.goes_back && is_sound(members.get(node)?)).then_some(())?;
+        // The replicas wait for the end of the turn that it continues.
+        (!self.places.continues_turn(revision, node)).then_some(())?;
         let is_ahead = |name: &str| {
             !self.primaries.contains(name)
                 && self.places.stays_queued(revision, id, name)

@@ -82,6 +82,8 @@ impl Chooser {
         let is_untried = |deed: &Deed| self.tries.get(&format!("{deed:?}")).is_none_or(|count| *count < MAX_TRIES);
         let chosen = going_on.chain(leaving).chain(revoking).find(is_untried);
         match &chosen {
+            // Each batch needs its own.
+            Some(Deed::Command { verb: Verb::Promote, .. }) => {}
             Some(deed) => *self.tries.entry(format!("{deed:?}")).or_default() += 1,
             None if still_ms >= STANDSTILL_MS => return Err(standstill(answers)),
             None => {}

@@ -72,6 +72,8 @@ pub enum Planted {
     UnhealthyCountsOnlyTurns,
     /// The retry of a failed step stays first in the queue although its member has become the primary.
     RetryBeforeReplicas,
+    /// Every member gets its group's target, also a newer one and one that differs from a restored state.
+    DowngradesUnasked,
 }
 
 #[cfg(debug_assertions)]
