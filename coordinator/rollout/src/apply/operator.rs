@@ -107,12 +107,14 @@ impl Transition<'_> {
         self.emit(Event::TokenRevoked { rollout, group, node: id, name, fence });
         let detail = self.reason.map_or_else(|| Cause::TokenRevoked.into(), Reason::from);
         let is_away = self.state.nodes.get(&id).is_none_or(|node| node.session().is_none());
+        // After a restore, the agent may know a later grant. It then ignores the order to turn back.
+        let is_outdated = self.state.has(Feature::OneQueue) && self.state.nodes[&id].highest_fence > fence;
         match phase {
             Phase::Granted | Phase::Preparing => {
                 self.enter(rollout, id, Phase::Queued);
                 self.add_pause_cause(rollout, PauseCause::Operator);
             }
-            Phase::Draining if !is_away => {
+            Phase::Draining if !is_away && !is_outdated => {
                 self.turn(rollout, id, Turn::Fail { reason: REVOKED.to_owned(), detail });
                 self.add_pause_cause(rollout, PauseCause::Operator);
             }

@@ -9,7 +9,7 @@
 //! - All groups are frozen until an operator lifts the freeze. Lost entries may have updated members. A member that
 //!   differs from the recovered state keeps what it runs, also after that (I-50).
 
-use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, UserName, WallTime};
+use rollcall_ident::{ClusterId, Fence, FreezeId, PeerId, Revision, UserName, WallTime};
 
 use super::announce::Watched;
 use super::{NewCa, RecoveredAccess, Transition};
@@ -70,6 +70,11 @@ impl State {
     pub(super) fn standing_recovery(&self) -> Option<Revision> {
         let mut freezes = self.freezes.keys().rev().map(|freeze| Revision(freeze.0));
         freezes.find(|created| created.0.is_multiple_of(RECOVERY_STEP))
+    }
+
+    /// Whether the cluster was recovered or restored after it had issued `fence`.
+    pub(crate) fn is_recovered_since(&self, fence: Fence) -> bool {
+        fence.0 / RECOVERY_STEP < self.revision.0 / RECOVERY_STEP
     }
 
     /// Turns this into the state of a new cluster. `last` is the last entry of the old cluster that it includes.

@@ -4,7 +4,7 @@ use rollcall_ident::{FreezeId, GroupName, NodeName, WallTime};
 
 use super::RepairCycle;
 use super::access::approval_advice;
-use super::disruption::recovery_advice;
+use super::disruption::{lost_step_advice, recovery_advice};
 use super::hooks::{skip_failed_hook, waiting_advice};
 use super::kept::marking_downgrade;
 use super::member::{away_advice, let_go_advice};
@@ -97,7 +97,7 @@ pub(crate) fn advice_on(state: &State, on: &WaitingOn, rollout: &Rollout) -> Adv
 
 /// What removes the reason `on`.
 pub(super) fn remedies(state: &State, on: &WaitingOn, rollout: &Rollout) -> AdviceList {
-    remedies_in(state, on, rollout, &state.groups[&rollout.group])
+    remedies_in(state, on, rollout, &state.groups[&rollout.group]).or(lost_step_advice(state, on))
 }
 
 /// `group` is the one whose gate gave the reason.

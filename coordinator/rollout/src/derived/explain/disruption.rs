@@ -34,6 +34,17 @@ pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> 
     advice.or(Advice::new(first, Action::Revoke { node: node.name.clone(), force: true })).accepted_by(state)
 }
 
+/// Offers to revoke a step behind `on` that was granted before a restore. The lost entries may have held its end, and its
+/// agent does not report that again.
+pub(super) fn lost_step_advice(state: &State, on: &WaitingOn) -> Option<Advice> {
+    let names = if let WaitingOn::MachineNeeded { on, .. } = on { on.nodes() } else { on.nodes() };
+    let may_be_lost = |open: &Disruption| open.step().is_some() && state.is_recovered_since(open.fence);
+    let mut nodes = names.iter().filter_map(|name| state.node_named(name));
+    let node = nodes.find(|node| state.disruptions.get(&node.id).is_some_and(may_be_lost))?;
+    let revoke = Advice::new("check the machine and run", Action::Revoke { node: node.name.clone(), force: true });
+    Some(revoke.when(format!("if the step of {} had ended before the cluster was restored,", node.name)))
+}
+
 /// What removes the reason why a lock is not granted.
 fn grant_advice(state: &State, on: &WaitingOn) -> AdviceList {
     match on {
@@ -91,7 +102,8 @@ impl Chain<'_> {
             None => refusal.as_ref().map_or_else(wait_for_turn, |on| grant_advice(state, on)),
         };
         let cancel = Advice::new("cancel the request with", Action::Revoke { node: name.clone(), force: false });
-        let by = by.or(cancel).accepted_by(state);
+        let lost_step = refusal.as_ref().and_then(|on| lost_step_advice(state, on));
+        let by = by.or(cancel).or(lost_step).accepted_by(state);
         self.link(depth, format!("node {name}"), "lock_waiting", text, lock.requested_at, by);
         match &refusal {
             Some(on @ WaitingOn::MachineNeeded { group, .. }) => self.members_in(on, group, depth + 1),

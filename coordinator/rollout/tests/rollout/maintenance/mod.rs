@@ -5,6 +5,7 @@ mod fleet;
 mod level_change;
 pub mod notify;
 mod properties;
+mod restore;
 mod waves;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
