@@ -220,7 +220,7 @@ mod tests {
     fn member_with_a_bad_check_still_serves_and_may_not_go_beside_a_dead_one() {
         let judge = |standing, turn, exit| {
             let away = format!("6 leave; 6 absent {standing}");
-            let (records, placement) = run(&format!("{turn}; {away}; 1 health-check={exit}; 1 down"));
+            let (records, placement) = run(&format!("1 undrain; {turn}; {away}; 1 health-check={exit}; 1 down"));
             let disruptions = disruptions_after_success(&records, &["node-1"], 1);
             let admissions = admissions(&disruptions, "db", &placement, &[]);
             let zones = check_zones(&admissions, &placement);
