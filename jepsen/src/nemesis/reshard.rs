@@ -87,7 +87,7 @@ impl Resharder {
     /// Returns the number of slots, if they have moved.
     async fn move_some_slots(&mut self) -> Option<usize> {
         let redis = self.redis.clone();
-        if redis.has_dead_machine.load(Ordering::SeqCst) {
+        if !self.is_cluster_settled().await {
             return None;
         }
         let source = redis.topology.primary_of(self.random.random_range(MOVING_SLOTS))?;
@@ -121,7 +121,7 @@ impl Resharder {
     async fn close_open_slots(&mut self, slots: &[u16]) {
         let mut has_read = false;
         loop {
-            if !self.redis.has_dead_machine.load(Ordering::SeqCst) {
+            if self.is_cluster_settled().await {
                 let Some(server) = self.find_open_slot().await else { return };
                 if !std::mem::replace(&mut has_read, true) {
                     self.read_keys(slots).await;
@@ -130,6 +130,26 @@ impl Resharder {
             }
             tokio::time::sleep(REST).await;
         }
+    }
+
+    /// Whether all machines have power, and each replaced primary has become a replica. Redis leaves one that returns
+    /// as a primary without slots if its shard's slots have changed meanwhile, and `fix` then gives it some.
+    async fn is_cluster_settled(&self) -> bool {
+        if self.redis.has_dead_machine.load(Ordering::SeqCst) {
+            return false;
+        }
+        let mut is_settled = true;
+        for shard in &self.redis.shards {
+            for (member, other) in shard.iter().zip(shard.iter().rev()) {
+                let Ok(nodes) = ask::<String>(member.address, &["CLUSTER", "NODES"]).await else { continue };
+                is_settled &= nodes.lines().filter(|line| line.contains("master")).count() == self.redis.shards.len();
+                if nodes.lines().any(is_own_line_of_a_primary_without_slots) {
+                    // The next call tries again.
+                    let _ = make_replica(member.address, other.address).await;
+                }
+            }
+        }
+        is_settled
     }
 
     /// Returns a server that has an open slot.
@@ -150,6 +170,19 @@ impl Resharder {
             client.read_back(&write.key, &self.redis.ledger, self.redis.clock).await;
         }
     }
+}
+
+/// The slots follow the eighth word of a line of `CLUSTER NODES`. Open ones are in brackets.
+fn is_own_line_of_a_primary_without_slots(line: &str) -> bool {
+    line.contains("myself,master") && line.split_whitespace().skip(8).all(|slot| slot.starts_with('['))
+}
+
+/// Redis demands that a primary drops its keys first. Those of a primary without slots are stale copies.
+async fn make_replica(server: SocketAddr, primary: SocketAddr) -> Result<()> {
+    let primary_id: String = ask(primary, &["CLUSTER", "MYID"]).await?;
+    ask::<String>(server, &["FLUSHALL"]).await?;
+    ask::<String>(server, &["CLUSTER", "REPLICATE", &primary_id]).await?;
+    Ok(())
 }
 
 /// Returns whether the call succeeded. Without input, `fix` gives no slot away that only seems to lack an owner.
