@@ -48,7 +48,7 @@ pub use version::version_text;
 pub use written::refuse_shell_words;
 
 /// The revision of this version's packs. It rises when users should renew the releases that they made from a pack.
-pub const PACK_REVISION: u32 = 2;
+pub const PACK_REVISION: u32 = 3;
 
 /// Why a text isn't a well-formed name, ident, id or duration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
