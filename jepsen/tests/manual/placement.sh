@@ -15,6 +15,11 @@ lose_node_3() {
     eventually holds '.services[0].member.health == "unknown"' node get node-3
 }
 
+break_node_1() {
+    touch node-1/svc/hello.default/data/broken
+    eventually holds '.services[0].member.health == "critical"' node get node-1
+}
+
 cp node.toml node.toml.plain
 ./make-release 1.1.0
 relabel 1 a east && relabel 2 a west && relabel 3 b west
