@@ -69,7 +69,7 @@ def judge(member: Member, code: int, status: Document) -> Result:
 def lacks_successor(member: Member) -> bool:
     """A failed query proves nothing, and must not make the leader unhealthy."""
     try:
-        return not successors(member, Cluster(member))
+        return not (replicas_in_sync(member) and successors(member, Cluster(member)))
     except Unknown:
         return False
 
@@ -147,15 +147,18 @@ def switch_over(member: Member, cluster: Cluster) -> Result:
     return "wait", f"switchover to {successor}: {code} {text}"
 
 
-def successors(member: Member, cluster: Cluster) -> List[Document]:
-    """Prefers the replica that connected last. It already runs the new release, so the role moves only once."""
-    in_sync = member.sql(f"""
+def replicas_in_sync(member: Member) -> List[str]:
+    """The replica that connected last comes first. It already runs the new release, so the role moves only once."""
+    return member.sql(f"""
         SELECT application_name FROM pg_stat_replication
         WHERE state = 'streaming' AND {MAX_LAG_BYTES} >=
             CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END - replay_lsn
         ORDER BY backend_start DESC""")
-    peers = cluster.status["members"]
-    return [peer for name in in_sync for peer in peers if peer["name"] == name and cluster.may_lead(peer)]
+
+
+def successors(member: Member, cluster: Cluster) -> List[Document]:
+    names, peers = replicas_in_sync(member), cluster.status["members"]
+    return [peer for name in names for peer in peers if peer["name"] == name and cluster.may_lead(peer)]
 
 
 def main() -> None:
