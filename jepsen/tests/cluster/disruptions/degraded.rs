@@ -1,10 +1,17 @@
 //! Members that serve although their check warns, because a neighbour is dead.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{nodes, release, set_hook};
 use crate::caller::Caller;
-use crate::traced_cluster::{assert_mentions, steps};
+use crate::traced_cluster::{TracedCluster, assert_mentions};
+
+/// The action of the last advice on a rollout, and what it gives up.
+fn last_advice(cluster: &TracedCluster, id: &str) -> Value {
+    let answer = cluster.json(&format!("explain {id}"));
+    let last = answer["chain"][0]["advice"].as_array().unwrap().last().unwrap();
+    json!([last["action"], last["gives_up"]])
+}
 
 #[test]
 fn last_member_that_serves_stops_only_when_an_operator_lets_it_go() {
@@ -23,13 +30,12 @@ fn last_member_that_serves_stops_only_when_an_operator_lets_it_go() {
     cluster.cli("node out node-1");
     let id = cluster.start("web", 2);
     cluster.until_explained(&id, "keeps a majority");
+    assert_eq!(last_advice(&cluster, &id), json!(["waive_majority", "majority"]));
+    cluster.cli("node in node-1");
+    assert_eq!(last_advice(&cluster, &id), json!(["let_go", "availability"]));
     assert_eq!(cluster.trace("web drain"), Vec::<String>::new());
-    let chain = cluster.json(&format!("explain {id}"));
-    let last = chain["chain"][0]["advice"].as_array().unwrap().last().unwrap();
-    assert_eq!((&last["action"], &last["gives_up"]), (&json!("let_go"), &json!("availability")), "{chain}");
 
     cluster.cli("node let-go node-2 --reason agreed");
-    let status = cluster.until_status(&id, "succeeded");
-    assert!(steps(&status, "phase").contains(&json!("succeeded")), "{status}");
+    cluster.until_member(2, "web", 2, "healthy");
     assert_eq!(cluster.events("node_let_go")[0]["reason"], "agreed");
 }
