@@ -18,8 +18,8 @@ impl Transition<'_> {
             None => step.filter(|it| !it.step.hook_says.is_empty()).map(|it| &it.group.name),
         };
         let node = &self.state.nodes[&id];
-        let waiting = waiting.filter(|group| !open.timed_out.contains(*group)).and_then(|it| node.services.get(it));
-        if !waiting.is_some_and(|service| is_undrainable(node, service)) {
+        let waiting = waiting.filter(|group| !open.timed_out.contains(*group));
+        if !waiting.is_some_and(|group| is_undrainable(self.state, node, group)) {
             return;
         }
         match step.map(|step| step.rollout.id) {

@@ -52,13 +52,10 @@ pub(super) fn has_no_other_work(state: &State, node: &Node) -> Result<(), Waitin
 }
 
 /// Checks that no service which `step`, or else the node's lock, takes down would only wait in `drain`. It would use the
-/// budget meanwhile. A service that is broken, or in a turn already, still gets its repair.
+/// budget meanwhile.
 pub(crate) fn can_be_drained(state: &State, node: &Node, step: Option<&Candidate<'_>>) -> Result<(), WaitingOn> {
     let goes_down = |group: &GroupName| step.is_none_or(|step| step.group.name == *group || step.takes_down(group));
-    let is_in_turn = |group: &GroupName| state.disruptions.get(&node.id).is_some_and(|open| open.covers(group));
-    let would_wait = |(group, service): &(&GroupName, &Service)| {
-        is_undrainable(node, service) && goes_down(group) && !is_in_turn(group)
-    };
+    let would_wait = |(group, _): &(&GroupName, &Service)| is_undrainable(state, node, group) && goes_down(group);
     let Some((group, service)) = node.services.iter().find(would_wait) else { return Ok(()) };
     let skips_drain = match step {
         Some(step) => step.step.skips_hooks,
@@ -71,9 +68,17 @@ pub(crate) fn can_be_drained(state: &State, node: &Node, step: Option<&Candidate
     Err(WaitingOn::CannotDrain { node: node.name.clone(), group: group.clone(), why })
 }
 
-/// Whether the service says that it can't be drained, and may well serve.
-pub(crate) fn is_undrainable(node: &Node, service: &Service) -> bool {
-    !service.facts.cannot_drain.is_empty() && matches!(node.health_of(service), Health::Healthy | Health::Warning)
+/// Whether the member says that it can't be drained, and may well serve. One that is critical, or that its own turn has
+/// left with a warning, must get its repair.
+///
+/// The gate and the end of a waiting turn both ask this. If they disagreed, the member would get its turn back at once.
+pub(crate) fn is_undrainable(state: &State, node: &Node, group: &GroupName) -> bool {
+    let Some(service) = node.services.get(group).filter(|it| !it.facts.cannot_drain.is_empty()) else { return false };
+    match node.health_of(service) {
+        Health::Healthy => true,
+        Health::Warning => !state.disruptions.get(&node.id).is_some_and(|open| open.has_disturbed(group)),
+        Health::Critical | Health::Unknown | Health::Unprovisioned => false,
+    }
 }
 
 impl Candidate<'_> {
