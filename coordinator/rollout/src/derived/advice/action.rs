@@ -4,7 +4,7 @@ use rollcall_ident::{FreezeId, GroupName, Millis, NodeName, ReleaseIdent, Rollou
 
 use super::Guarantee;
 use crate::model::answer::Time;
-use crate::model::log::{Command, RolloutVerb};
+use crate::model::log::{Command, Proposal, RolloutVerb};
 use crate::model::state::{RolloutKind, State};
 
 /// The days for which advice takes a node out.
@@ -153,6 +153,11 @@ impl Action {
             Self::RemoveQuarantine { .. } => Some(Guarantee::Quarantine),
             _ => None,
         }
+    }
+
+    /// Whether `apply` would accept its command now.
+    pub(crate) fn is_accepted_by(&self, state: &State) -> bool {
+        self.command(state).is_some_and(|command| state.would_accept(&Proposal::internal(command)))
     }
 
     /// The command that enters the log. `None` if there is none, or if the operator must choose an argument.

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use super::{Action, Advice};
-use crate::model::log::Proposal;
 use crate::model::state::State;
 
 /// Advice, best first. What gives up a guarantee is always last, and no command appears twice.
@@ -66,7 +65,7 @@ impl AdviceList {
                     | Action::Kill { .. }
                     | Action::Revoke { .. }
             );
-            is_tried && !action.command(state).is_some_and(|command| state.would_accept(&Proposal::internal(command)))
+            is_tried && !action.is_accepted_by(state)
         })
     }
 }

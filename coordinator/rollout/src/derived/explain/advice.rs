@@ -45,6 +45,8 @@ pub(crate) fn drift_advice(state: &State, group: &Group) -> AdviceList {
         let advice = Advice::new("install this release again with", start(Some(target.bare())));
         marking_downgrade(state, group, target, advice)
     });
+    // A rollout may be going to the target already.
+    let again = again.filter(|advice| advice.action.is_accepted_by(state));
     Advice::new("roll out the version that you want with", start(None)).or(again)
 }
 
