@@ -31,7 +31,11 @@ impl Transition<'_> {
     /// Makes a step skip `ready-to-update` and `drain`, in this and later attempts.
     pub(super) fn skip_hooks_of(&mut self, id: RolloutId, node: NodeId) {
         self.step_mut(id, node).skips_hooks = true;
-        if self.step(id, node).phase == Phase::Queued {
+        // An agent that a timeout has told to skip the hook gets no second order, but the command needs its event.
+        let group = &self.state.rollouts[&id].group;
+        let is_told = self.state.has(Feature::ChecksPastHooks)
+            && self.state.disruptions.get(&node).is_some_and(|open| open.timed_out.contains(group));
+        if is_told || self.step(id, node).phase == Phase::Queued {
             self.emit_forced(id, node, Cause::HookSkipped { hook: "drain".to_owned() }.into());
             self.touch_services(node);
         }
