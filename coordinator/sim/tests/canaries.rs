@@ -75,7 +75,7 @@ canaries! {
     silence_counts in quick under "hooks" from 2 => "good samples cover",
     departed_loses_token in quick under "agent-crash" from 8 => "I-07",
     no_fence in quick under "repeats,service" from 1 => "I-04",
-    unsynced_mark in quick under "node-power" from 1 => "R6",
+    unsynced_mark in quick under "node-power" from 18 => "R6",
     reboot_unasked in quick under "reboots" from 11 => "its group misses",
     unhealthy_is_free in quick under "locks,neighbours,service" from 2 => "its group misses",
     uncovered_is_free in quick under "locks" from 16 => "its group misses",
