@@ -40,6 +40,8 @@ fn members_keep_what_they_run_after_a_restore_until_an_operator_chooses() {
     let catch_up = cluster.until_status("web.default", "succeeded");
     assert_eq!(steps(&catch_up, "skipped"), [json!("kept"), json!("kept"), Value::Null]);
     assert_eq!(cluster.trace("pre-stop 2"), [""; 0]);
+    let watch = cluster.run(&["rollout", "status", "web.default", "--watch"]);
+    assert_mentions(&stderr(&watch), &["node-1 was skipped and keeps its release", "node-2 was skipped"]);
 
     let plan = cluster.run(&["rollout", "plan", "web.default", "--to", &ident("web", 1)]).stdout;
     assert_mentions(&String::from_utf8(plan).unwrap(), &["downgrade node-1, node-2", "`rollback = false`"]);

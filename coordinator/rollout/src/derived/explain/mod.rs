@@ -154,17 +154,17 @@ impl Chain<'_> {
             }
             (Some(target), true) => {
                 let left_out: Vec<&NodeId> = group.left_out.keys().collect();
+                let has_kept = !kept_members(self.state, group).is_empty();
                 let text = match self.names(&left_out) {
-                    _ if !kept_members(self.state, group).is_empty() => {
-                        format!("its target is {target}, but some members keep another release")
-                    }
+                    _ if has_kept => format!("its target is {target}, but some members keep another release"),
                     None => format!("it runs its target, {target}"),
                     Some(names) => {
                         format!("it runs its target, {target}, except for the members left out: {names}")
                     }
                 };
                 let since = self.last_end(&group.name).unwrap_or(now);
-                self.link(0, subject, "settled", text, since, Advice::none());
+                let by = if has_kept { Advice::new("see the members below", Action::None) } else { Advice::none() };
+                self.link(0, subject, "settled", text, since, by);
                 for note in notes_of_kind(self.state, group, "drift", |service| service.facts.drift.clone()) {
                     self.link(1, note.nodes.to_string(), "drift", note.text, now, drift_advice(self.state, group));
                 }
