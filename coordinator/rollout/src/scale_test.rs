@@ -176,7 +176,10 @@ impl Fleet {
     }
 
     fn report_healthy(&mut self, node: NodeId, release: ReleaseIdent) {
-        let status = status(Some(release), Health::Healthy);
+        self.report_status(node, status(Some(release), Health::Healthy));
+    }
+
+    fn report_status(&mut self, node: NodeId, status: ServiceStatus) {
         let Some(placement) = self.placement else { return self.report(node, Report::Status(status)) };
         let (sets, primary) = placement(u128::from_be_bytes(node.0) as usize - 1, self.nodes.len());
         let facts = ServiceFacts { sets: SetReport::Named(SetNames::new(sets).unwrap()), ..Default::default() };
@@ -407,6 +410,23 @@ fn every_shape_of_sets() {
             fleet.start(2);
             fleet.fetch();
             fleet.read();
+            fleet.stage("update", Fleet::update);
+            assert_eq!(fleet.rollout().status, RolloutStatus::Succeeded);
+        });
+    }
+}
+
+#[test]
+fn large_sets_in_which_every_member_is_unhealthy() {
+    for health in [Health::Warning, Health::Critical] {
+        assert_flat(PolicyPatch { max_unavailable_per_set: "1".parse().ok(), ..Default::default() }, |fleet| {
+            let report = |fleet: &mut Fleet, node| fleet.report_status(node, status(Some(release(1)), health));
+            fleet.placement = Some(|index, _| (vec![format!("cluster {}", index % 2)], false));
+            fleet.each("unhealthy", report);
+            fleet.start(2);
+            fleet.fetch();
+            fleet.stage("grant", Fleet::grant);
+            fleet.each("still unhealthy", report);
             fleet.stage("update", Fleet::update);
             assert_eq!(fleet.rollout().status, RolloutStatus::Succeeded);
         });

@@ -13,10 +13,11 @@ use rollcall_jepsen::binaries::Binaries;
 use serde_json::{Value, json};
 
 use crate::support::{Peers, done, eventually};
+use crate::traced_cluster::TracedCluster;
 
 const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/0.1.0.tar.gz");
 
-/// The stored membership fixes these addresses. No other test uses this part of loopback.
+/// The stored membership fixes these addresses. Only the tests of this file use this part of loopback.
 const PEERS: [&str; 3] = ["127.86.19.1:7400", "127.86.19.2:7400", "127.86.19.3:7400"];
 const ALONE: &str = "127.86.19.4:7400";
 
@@ -37,8 +38,7 @@ fn stored_rollout_of_version_0_1_0_continues() {
     if let Some(programs) = std::env::var_os("RECORD_DATA") {
         return record(Binaries::in_folder(Path::new(&programs)).unwrap());
     }
-    let mut peers = Peers::placed(Binaries::find().unwrap(), &PEERS);
-    run(Command::new("tar").arg("-xzf").arg(RECORDED).arg("-C").arg(peers.path()));
+    let (_addresses, mut peers) = stored_peers();
     let recorded = |name: &str| -> Value {
         serde_json::from_slice(&fs::read(peers.path().join(format!("{name}.json"))).unwrap()).unwrap()
     };
@@ -73,6 +73,34 @@ fn stored_rollout_of_version_0_1_0_continues() {
     assert_eq!(peers.ask(&["audit", "--verify"])["verified"], true);
     // A group from before feature level 2 keeps its behaviour.
     assert_eq!(peers.ask(&["group", "get", GROUP])["policy"]["kill_action"], "continue");
+}
+
+#[test]
+fn facts_that_an_agent_reported_at_a_low_level_arrive_when_the_level_rises() {
+    let (_addresses, mut peers) = stored_peers();
+    // The third peer is down, and holds the level back.
+    peers.start(0);
+    peers.start(1);
+    peers.await_leader();
+    let mut cluster = TracedCluster::at_any_level(peers, false);
+    cluster.group("db", "");
+    cluster.release("db", 1, "", &[("health-check", "echo status cannot_drain=it has no replica")]);
+    cluster.add_node(&["db"]);
+    cluster.roll("db", 1);
+    let knows_the_fact = |cluster: &TracedCluster| cluster.cli("-o json group get db.default").contains("no replica");
+    assert!(!knows_the_fact(&cluster));
+
+    cluster.peers.start(2);
+    cluster.until("the cluster knows the fact", knows_the_fact);
+}
+
+/// The stored peers, switched off. The file's lock keeps other tests off their addresses.
+fn stored_peers() -> (fs::File, Peers) {
+    let addresses = fs::File::open(RECORDED).unwrap();
+    addresses.lock().unwrap();
+    let peers = Peers::placed(Binaries::find().unwrap(), &PEERS);
+    run(Command::new("tar").arg("-xzf").arg(RECORDED).arg("-C").arg(peers.path()));
+    (addresses, peers)
 }
 
 #[test]

@@ -54,6 +54,10 @@ impl Transition<'_> {
             mark(&mut group.voters, now.is_voter);
             mark(&mut group.astray, now.is_astray);
         }
+        let condition = |sets: &MemberSets| (sets.is_worse_than_warning, sets.is_worse_than_critical);
+        if condition(&now) != condition(&before) {
+            self.note_changed_condition(name, id);
+        }
     }
 
     /// Like `touch_member`, for a change to the step alone. The group's sets don't depend on steps.

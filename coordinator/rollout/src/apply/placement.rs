@@ -28,27 +28,40 @@ impl Transition<'_> {
         let Some(group) = self.state.groups.get(name).filter(|_| self.state.has(Feature::Placement)) else { return };
         let before = group.layout.of(id).cloned();
         let now = Placed::of(self.state, group, id);
-        // The layout does not say how unhealthy a member is, on which the other unhealthy members depend.
-        let is_unhealthy = now.as_ref().and_then(|placed| placed.share).is_some_and(|it| it.is_down && !it.is_open);
-        let wakes_others = before != now || (is_unhealthy && self.state.has(Feature::OrderedHealth));
         let rollout = self.state.active_rollout(name).filter(|it| has_lanes(group, it) || !it.lanes.is_empty());
         let step = rollout.filter(|it| has_lanes(group, it)).and_then(|rollout| rollout.steps.get(&id));
         let rank = step.and_then(|step| step.rank.clone());
-        let rollout = rollout.filter(|it| wakes_others || rank.is_some() || it.lanes.lane_of(id).is_some());
-        let woken = || [&before, &now].into_iter().flatten().filter(|_| wakes_others);
-        if let Some(rollout) = rollout.map(|rollout| rollout.id) {
-            let lanes = self.lanes_to_sort(rollout);
-            lanes.put(id, rank.map(|rank| (Lane::Unchecked, rank)));
-            woken().for_each(|placed| lanes.wake(None, placed.sets.as_ref()));
+        let rollout = rollout.filter(|it| before != now || rank.is_some() || it.lanes.lane_of(id).is_some());
+        let rollout = rollout.map(|rollout| rollout.id);
+        if let Some(rollout) = rollout {
+            self.lanes_to_sort(rollout).put(id, rank.map(|rank| (Lane::Unchecked, rank)));
         }
-        for watcher in self.watchers_of(name).into_iter().filter(|_| wakes_others) {
-            let lanes = self.lanes_to_sort(watcher);
-            woken().for_each(|placed| lanes.wake(Some(name), placed.sets.as_ref()));
+        if before == now {
+            return;
         }
-        if before != now
-            && let Some(group) = self.state.groups.get_mut(name)
-        {
+        for placed in [&before, &now].into_iter().flatten() {
+            self.wake_lanes(name, rollout, placed);
+        }
+        if let Some(group) = self.state.groups.get_mut(name) {
             group.layout.put(id, now);
+        }
+    }
+
+    /// Has the steps that wait for a member's sets checked again after it got better or worse. The layout says only
+    /// whether it is down.
+    pub(super) fn note_changed_condition(&mut self, name: &GroupName, id: NodeId) {
+        let Some(placed) = self.state.groups[name].layout.of(id).cloned() else { return };
+        let rollout = self.state.active_rollout(name).filter(|rollout| !rollout.lanes.is_empty());
+        self.wake_lanes(name, rollout.map(|rollout| rollout.id), &placed);
+    }
+
+    /// Wakes the lanes that wait for the member's sets, in the group's own rollout and in those that watch the group.
+    fn wake_lanes(&mut self, name: &GroupName, own_rollout: Option<RolloutId>, member: &Placed) {
+        if let Some(rollout) = own_rollout {
+            self.lanes_to_sort(rollout).wake(None, member.sets.as_ref());
+        }
+        for watcher in self.watchers_of(name) {
+            self.lanes_to_sort(watcher).wake(Some(name), member.sets.as_ref());
         }
     }
 

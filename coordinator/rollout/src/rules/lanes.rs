@@ -43,11 +43,7 @@ fn blocking_set(step: &Candidate<'_>, group: &Group) -> Option<(Lane, WaitingOn)
     let other_group = Some(&group.name).filter(|name| **name != rollout.group);
     let placed = group.layout.of(node.id)?;
     let member = Member::new(state, group, node);
-    let waiters = if group.disrupted.contains_key(&node.id) || group.discounted.contains_key(&node.id) {
-        Waiters::Only(node.id)
-    } else {
-        Waiters::Healthy
-    };
+    let waiters = member.waiters();
     let Some(sets) = &placed.sets else {
         let on = budget::unknown_sets_are_up(&member).err()?;
         return Some((Lane::of_set(other_group, None, waiters), on));

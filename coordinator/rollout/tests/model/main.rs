@@ -13,8 +13,8 @@ use std::sync::{PoisonError, RwLock};
 
 use model_check::Cluster;
 use model_check::search::{
-    Bounds, DEGRADED, DEPENDENTS, DOMAINS, FaultKind, LOCKS, NEIGHBOURS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR,
-    SETS, UNCOVERED, VOTERS, Work, exhaust,
+    Bounds, DEGRADED, DEGRADED_LOCKS, DEGRADED_VOTERS, DEPENDENTS, DOMAINS, FaultKind, LOCKS, NEIGHBOURS, ONE_COMMAND,
+    ONE_FAULT, OUT, REBOOT, REPAIR, SETS, UNCOVERED, VOTERS, Work, exhaust,
 };
 use rollcall_rollout::FailureAction;
 use support::agent::Suffers;
@@ -127,6 +127,11 @@ fn member_that_fails_its_check_keeps_serving_beside_a_lost_one() {
 }
 
 #[test]
+fn lock_waits_on_a_member_that_fails_its_check_beside_a_lost_one() {
+    assert_holds(DEGRADED_LOCKS);
+}
+
+#[test]
 #[should_panic(expected = "did not exhaust")]
 fn search_that_stops_early_fails() {
     assert_holds(Bounds { max_states: 10, ..ONE_COMMAND });
@@ -135,6 +140,12 @@ fn search_that_stops_early_fails() {
 /// Only `scripts/test --full` runs these.
 mod deep {
     use super::*;
+
+    #[test]
+    #[ignore = "needs minutes of an optimised build"]
+    fn voter_that_fails_its_check_keeps_the_majority_beside_a_lost_one() {
+        assert_holds(Bounds { max_states: 2_000_000, ..DEGRADED_VOTERS });
+    }
 
     #[test]
     #[ignore = "needs minutes of an optimised build"]

@@ -9,8 +9,8 @@ use strum::IntoEnumIterator as _;
 use crate::PLANTING;
 use crate::model_check::Cluster;
 use crate::model_check::search::{
-    Bounds, DEGRADED, DEPENDENTS, DOMAINS, LOCKS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT, REPAIR, SETS, UNCOVERED, VOTERS,
-    exhaust,
+    Bounds, DEGRADED, DEGRADED_LOCKS, DEGRADED_VOTERS, DEPENDENTS, DOMAINS, LOCKS, ONE_COMMAND, ONE_FAULT, OUT, REBOOT,
+    REPAIR, SETS, UNCOVERED, VOTERS, exhaust,
 };
 use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
@@ -28,7 +28,7 @@ const NOT_OF_THE_MODEL: [Planted; 8] = [
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.
-const OF_THE_MODEL: [(Planted, Bounds, &str); 26] = [
+const OF_THE_MODEL: [(Planted, Bounds, &str); 28] = [
     (Planted::NoBudget, ONE_FAULT, "is unhealthy"),
     (Planted::NoCommitPoint, ONE_FAULT, "is unhealthy"),
     (Planted::NoFence, ONE_FAULT, "with a stale fence was accepted"),
@@ -55,6 +55,8 @@ const OF_THE_MODEL: [(Planted, Bounds, &str); 26] = [
     (Planted::DomainsIgnored, DOMAINS, "is down in another domain"),
     (Planted::OutMajorityIgnored, OUT, "no majority stays up"),
     (Planted::UnhealthyCountsOnlyTurns, DEGRADED, "is down and not out"),
+    (Planted::UnhealthyCountsOnlyTurns, DEGRADED_LOCKS, "is unhealthy"),
+    (Planted::UnhealthyCountsOnlyTurns, DEGRADED_VOTERS, "is unhealthy"),
 ];
 
 /// The right to plant faults. Dropping it removes the fault, also when a test fails.
@@ -79,9 +81,11 @@ fn take_turn() -> Turn {
 fn each_planted_fault_is_found_by_the_rule_that_it_breaks() {
     let _turn = take_turn();
     for fault in Planted::iter().filter(|fault| !NOT_OF_THE_MODEL.contains(fault)) {
-        let (_, bounds, rule) = OF_THE_MODEL.iter().find(|row| row.0 == fault).expect("each fault is in one list");
+        assert!(OF_THE_MODEL.iter().any(|row| row.0 == fault), "{fault} is in no list");
+    }
+    for (fault, bounds, rule) in OF_THE_MODEL {
         plant(None);
-        let model = Cluster { has_only_own_rules: true, ..Cluster::new(*bounds) };
+        let model = Cluster { has_only_own_rules: true, ..Cluster::new(bounds) };
         plant(Some(fault));
         let found = exhaust(model).expect_err(&format!("{fault} breaks no rule"));
         println!("{fault}: {} after {:?}", found.rule, found.path);

@@ -22,6 +22,7 @@ mod dispatch;
 mod hosting;
 mod hub;
 mod queries;
+mod reduced;
 mod registry;
 mod renewal;
 mod reports;

@@ -46,10 +46,10 @@ impl Judge {
     }
 
     /// Records that a member's `undrain` has not succeeded.
-    pub fn undrain_failed(&self, node: &str) {
+    pub fn undrain_failed(&self, node: &str, fence: Fence) {
         let Inner { witnesses, serving, .. } = &mut *self.lock();
         witnesses[self.group].undrain_failed(node);
-        serving[self.group].undrain_failed(node);
+        serving[self.group].undrain_failed(node, fence);
     }
 
     /// Records what a member runs when its agent starts. Only the first time counts.

@@ -3,7 +3,7 @@
 //! A peer may apply several entries at once, so the decision lies between two states. A report that changed between them
 //! is not known for sure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Fence, GroupName, NodeId, Revision};
 use rollcall_rollout::{Health, Node, Scope, Stage, State};
@@ -44,8 +44,8 @@ pub(super) struct Known {
 pub(super) struct Permit {
     /// The log held everything up to this revision before it decided.
     pub knew_up_to: Revision,
-    /// The turn continues an earlier one, from which the node had not come back.
-    pub continues_turn: bool,
+    /// If the turn continues earlier ones, from which this group's member had not come back: the first one's fence.
+    pub continues_turn: Option<Fence>,
     /// The members whose reports are known for sure, by name.
     pub members: BTreeMap<String, Known>,
 }
@@ -54,12 +54,14 @@ pub(super) struct Permit {
 pub(super) struct Permits {
     group: Option<GroupName>,
     latest: Option<State>,
+    /// The turns of each node that were seen to involve the group.
+    involved_under: BTreeMap<NodeId, BTreeSet<Fence>>,
     permits: BTreeMap<(Fence, Stage), (Scope, Permit)>,
 }
 
 impl Permits {
     pub fn new(group: Option<GroupName>) -> Self {
-        Self { group, latest: None, permits: BTreeMap::new() }
+        Self { group, latest: None, involved_under: BTreeMap::new(), permits: BTreeMap::new() }
     }
 
     /// The decision that let the turn with this fence enter `stage`.
@@ -72,17 +74,25 @@ impl Permits {
         if self.latest.as_ref().is_some_and(|latest| latest.revision() >= state.revision()) {
             return false;
         }
+        for (node, open) in state.disruptions().iter() {
+            if self.group.as_ref().is_none_or(|group| open.covers(group)) {
+                self.involved_under.entry(*node).or_default().insert(open.fence);
+            }
+        }
         let Some(before) = self.latest.replace(state.clone()) else { return true };
-        for open in state.disruptions().values().filter(|open| matches!(open.stage, Stage::Drain | Stage::Act)) {
+        for (id, open) in state.disruptions().iter().filter(|(_, open)| matches!(open.stage, Stage::Drain | Stage::Act))
+        {
             let key = (open.fence, open.stage);
             // A step that needs an unannounced reboot passes the commit points again, for the whole machine.
             if self.permits.get(&key).is_some_and(|(scope, _)| *scope == open.scope) {
                 continue;
             }
             let known = |node: &Node| Some((node.name.to_string(), self.known(node.id, [&before, state])?));
+            let mut earlier_turns = self.involved_under.get(id).into_iter().flatten();
+            let was_involved = earlier_turns.any(|fence| (open.first_fence..open.fence).contains(fence));
             let permit = Permit {
                 knew_up_to: before.revision(),
-                continues_turn: open.first_fence < open.fence,
+                continues_turn: was_involved.then_some(open.first_fence),
                 members: state.nodes().values().filter_map(known).collect(),
             };
             self.permits.insert(key, (open.scope.clone(), permit));

@@ -52,8 +52,8 @@ struct Member {
     position: Position,
     /// An operator has revoked its grants up to this one.
     revoked: Fence,
-    /// Its `undrain` has failed at some time, so it may need a repair although its check passes.
-    has_failed_undrain: bool,
+    /// The latest grant under which its `undrain` failed. It may need a repair of that turn although its check passes.
+    undrain_failed_under: Option<Fence>,
 }
 
 /// A member that does not serve, and has no excuse in at least one budget.
@@ -101,8 +101,8 @@ impl Serving {
         self.member(node).position.says(statement);
     }
 
-    pub(super) fn undrain_failed(&mut self, node: &str) {
-        self.member(node).has_failed_undrain = true;
+    pub(super) fn undrain_failed(&mut self, node: &str, fence: Fence) {
+        self.member(node).undrain_failed_under = Some(fence);
     }
 
     pub(super) fn revoked(&mut self, node: &str, up_to: Fence) {
@@ -157,7 +157,8 @@ impl Serving {
         let is_waived = !is_healthy && (own.is_let_go || own.absence != Absence::Counts);
         let standing = if is_waived { Report::Down } else { own.report };
         let missing = self.missing_beside(node, standing, permit);
-        let is_repair = permit.continues_turn && (!is_healthy || member.has_failed_undrain);
+        let is_repair =
+            permit.continues_turn.is_some_and(|first| !is_healthy || member.undrain_failed_under >= Some(first));
         match self.shortage(&member.position, own.is_voter, &missing, permit.knew_up_to) {
             Some(_) if is_repair => Verdict::Allowed("repairs that left a budget short"),
             Some((rule, what)) => {

@@ -114,7 +114,17 @@ fn new_label_moves_a_member_only_when_its_check_passes() {
 #[test]
 fn only_an_unhealthy_member_is_repaired_at_any_cost() {
     let mut case = Case::new(1).with("n2", DEAD, Report::Down);
-    case.permit.continues_turn = true;
+    case.permit.continues_turn = Some(Fence(5));
     assert_eq!(case.rule().as_deref(), Some("R1"));
     assert_eq!(case.with("n1", SERVES, Report::Warning).rule(), None);
+}
+
+#[test]
+fn failed_undrain_excuses_only_the_repair_of_its_own_turn() {
+    let mut case = Case::new(1).with("n2", DEAD, Report::Down);
+    case.permit.continues_turn = Some(Fence(5));
+    case.serving.undrain_failed("n1", Fence(4));
+    assert_eq!(case.rule().as_deref(), Some("R1"));
+    case.serving.undrain_failed("n1", Fence(5));
+    assert_eq!(case.rule(), None);
 }

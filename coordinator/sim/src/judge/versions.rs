@@ -59,6 +59,7 @@ impl Versions {
                 if is_from_operator && !matches!(kind, RolloutKind::Restart | RolloutKind::Reboot) {
                     self.named.insert(*rollout);
                     self.saved.clear();
+                    self.left.remove(&self.targets[rollout]);
                     self.leave_all_above(*rollout);
                 }
             }
@@ -145,6 +146,17 @@ mod tests {
             start(&mut versions, 2, 1, RolloutKind::CatchUp);
             assert_eq!(is_allowed(&mut versions, 2, 1), joins_first);
         }
+    }
+
+    #[test]
+    fn release_that_is_named_again_is_no_longer_left() {
+        let mut versions = Versions::new(GROUP);
+        for (rollout, target) in [(1, 3), (2, 1), (3, 3)] {
+            start(&mut versions, rollout, target, RolloutKind::Update);
+            assert!(is_allowed(&mut versions, rollout, target));
+        }
+        start(&mut versions, 4, 1, RolloutKind::CatchUp);
+        assert!(!is_allowed(&mut versions, 4, 1));
     }
 
     #[test]

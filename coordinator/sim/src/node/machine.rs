@@ -162,12 +162,8 @@ impl Machine {
         self.callers.clear();
     }
 
-    /// Turns off the random faults of every service. A service that a command has broken stays so, unless it is a dependent:
-    /// every step of its dependency would fail, so its owner repairs it.
+    /// Turns off the random faults of every service. A service that a command has broken stays so.
     pub fn heal(&mut self, now_ms: u64) {
-        if self.services.first().is_some_and(|first| !first.borrow().facts.dependent_groups.is_empty()) {
-            self.services[1].borrow_mut().broken_in = None;
-        }
         self.reboot_delay_ms = 0;
         self.callers.iter_mut().for_each(|(request, _)| request.effect = Effect::Nothing);
         self.services.iter().for_each(|service| service.borrow_mut().heal(now_ms));

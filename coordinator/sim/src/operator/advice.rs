@@ -11,6 +11,7 @@ use rollcall_proto::v1;
 use crate::groups::{GROUPS, LAST_RELEASE};
 use crate::judge::Violation;
 use crate::schedule::Verb;
+use crate::setup::Setup;
 
 /// How long nothing must have moved before the operator leaves something behind.
 const PATIENCE_MS: u64 = 10_000;
@@ -28,7 +29,7 @@ const MAX_TRIES: u32 = 2;
 pub(super) struct Answer {
     /// The group's index.
     pub group: usize,
-    /// Whether its target is the last release.
+    /// Whether its last rollout has begun.
     pub is_last: bool,
     pub chain: Vec<v1::Explanation>,
 }
@@ -44,6 +45,8 @@ pub(super) enum Deed {
 #[derive(Default)]
 pub(super) struct Chooser {
     repairs_by_hand: bool,
+    /// The second group stops with the first. No release of the first repairs it, so the operator always does.
+    has_dependents: bool,
     is_restored: bool,
     /// The node that stays without power, and so can't follow any advice.
     absent: Option<usize>,
@@ -53,8 +56,9 @@ pub(super) struct Chooser {
 }
 
 impl Chooser {
-    pub fn new(repairs_by_hand: bool, is_restored: bool, absent: Option<usize>) -> Self {
-        Self { repairs_by_hand, is_restored, absent, ..Self::default() }
+    pub fn new(setup: &Setup, is_restored: bool, absent: Option<usize>) -> Self {
+        let Setup { repairs_by_hand, has_dependents, .. } = *setup;
+        Self { repairs_by_hand, has_dependents, is_restored, absent, ..Self::default() }
     }
 
     /// What to do about the answers at `revision`. `None` means to wait.
@@ -93,8 +97,9 @@ impl Chooser {
 
     /// The deed, if the advice lets the work go on.
     fn going_on(&self, answer: &Answer, advice: &v1::Advice) -> Option<Deed> {
+        let is_of_dependent = self.has_dependents && group_of(answer, advice) == 1;
         let verb = match advice.action.as_str() {
-            "repair" if self.repairs_by_hand && !answer.is_last => {
+            "repair" if is_of_dependent || (self.repairs_by_hand && !answer.is_last) => {
                 return Some(Deed::Repair { group: group_of(answer, advice), node: node_of(advice)? });
             }
             "resume" => Verb::Resume,

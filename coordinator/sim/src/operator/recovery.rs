@@ -16,7 +16,7 @@ const REPEATED: usize = 6;
 /// When a group's work is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Goal {
-    /// It has no active rollout.
+    /// It has no active rollout, and no member that keeps another release.
     Idle,
     /// Besides, each member whose machine has power runs the last release.
     Updated,
@@ -53,7 +53,7 @@ impl Operator {
 
     /// Does what `explain` advises, and nothing else, until each group has reached `goal`.
     async fn follow_advice(&mut self, goal: Goal) {
-        let mut chooser = Chooser::new(self.setup.repairs_by_hand, self.has_restored, self.control.absent.get());
+        let mut chooser = Chooser::new(&self.setup, self.has_restored, self.control.absent.get());
         loop {
             let (revision, answers) = self.explain_groups(goal).await;
             if answers.is_empty() {
@@ -83,7 +83,8 @@ impl Operator {
             let absent = self.control.absent.get().map(|node| format!("n{}", node + 1));
             let is_done = |member: &&v1::Member| member.release == last || Some(&member.node_name) == absent.as_ref();
             let is_updated = found.members.iter().filter(is_done).count() == self.setup.nodes;
-            if found.active_rollout_id.is_empty() && (goal == Goal::Idle || is_updated) {
+            let is_idle = found.active_rollout_id.is_empty();
+            if is_idle && is_updated {
                 continue;
             }
             let explain = |channel| async move {
@@ -92,8 +93,12 @@ impl Operator {
                 Ok((answer.revision, answer))
             };
             let answer = self.caller.read(explain).await.unwrap_or_default();
+            if is_idle && goal == Goal::Idle && answer.chain.iter().all(|link| link.reason != "member_kept") {
+                continue;
+            }
             revision = revision.max(answer.revision);
-            answers.push(Answer { group: index, is_last: found.target == last, chain: answer.chain });
+            let is_last = found.target == last && !(is_idle && goal == Goal::Idle);
+            answers.push(Answer { group: index, is_last, chain: answer.chain });
         }
         (revision, answers)
     }

@@ -140,9 +140,9 @@ fn filters_are_in_the_url_and_a_peer_takes_no_action() {
     (0..120).for_each(|number| drop(cluster.cli(&format!("channel create c{number}"))));
     let page = |path: &str| get(&cluster.peers.machines[0], path);
     for (path, shown, hidden) in [
-        ("/nodes?condition=HELD", "node-2", "node-1"),
-        ("/nodes?name=+NODE-1&group=web.default&from=99", "node-1", "node-2"),
-        ("/nodes?name=N*-1&group=Web", "node-1", "node-2"),
+        ("/nodes?condition=HELD", ">node-2<", ">node-1<"),
+        ("/nodes?name=+NODE-1&group=web.default&from=99", ">node-1<", ">node-2<"),
+        ("/nodes?name=N*-1&group=Web", ">node-1<", ">node-2<"),
         ("/rollout?group=web.default&standing=held", "name=node-2\">node-2</a><span", "name=node-1\">node-1</a><span"),
         ("/history?node=node-2&people=yes", "fan", "joined"),
         ("/history?kind=channel+created", "c119 created", "c19 created"),

@@ -2,7 +2,7 @@
 
 use rollcall_ident::Feature;
 
-use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
@@ -24,8 +24,23 @@ fn offer_out(state: &State, node: &Node) -> Option<Advice> {
     let helps = state.has(Feature::NodesOut)
         && (node.out.is_none() || counts_again())
         && !state.disruptions.contains_key(&node.id);
-    (helps && !node.services.is_empty())
-        .then(|| Advice::run(Action::Out { node: node.name.clone() }).when("to go on during a long repair,"))
+    if !helps || node.services.is_empty() {
+        return None;
+    }
+    let advice = Advice::run(Action::Out { node: node.name.clone() }).when("to go on during a long repair,");
+    // A lock on a node that is out no longer waits for the members that are worse off.
+    let is_needed = state.groups_of(node).any(|(group, _)| waits_for_worse_off(state, group, node));
+    Some(if is_needed { advice.giving_up(Guarantee::Availability) } else { advice })
+}
+
+/// Whether the member is unhealthy and runs, and another one is worse off without an open turn.
+fn waits_for_worse_off(state: &State, group: &Group, node: &Node) -> bool {
+    let worse = match Cost::of(state, group, node) {
+        Cost::Warning => &group.worse_than_warning,
+        Cost::Critical => &group.worse_than_critical,
+        _ => return false,
+    };
+    worse.keys().any(|other| *other != node.id && !group.open.contains_key(other))
 }
 
 /// What to do about a node that is not connected. If `rollout` waits for its step, that can be skipped.
@@ -44,13 +59,8 @@ pub(crate) fn away_advice(state: &State, node: &Node, rollout: Option<&Rollout>)
 /// Offers `node let-go` for an unhealthy member that waits for members that are worse off. Open turns would still count.
 pub(super) fn let_go_advice(state: &State, group: &Group, node: &Node, on: &WaitingOn) -> Option<Advice> {
     let cost = Cost::of(state, group, node);
-    let worse = match cost {
-        Cost::Warning => &group.worse_than_warning,
-        Cost::Critical => &group.worse_than_critical,
-        _ => return None,
-    };
     let has_too_few_voters = cost == Cost::Warning && matches!(on, WaitingOn::MajorityNeeded { .. }) && on.is_blocked();
-    let helps = has_too_few_voters || worse.keys().any(|other| *other != node.id && !group.open.contains_key(other));
+    let helps = has_too_few_voters || waits_for_worse_off(state, group, node);
     helps.then(|| Advice::run(Action::LetGo { node: node.name.clone() }).when("if it needs this turn all the same,"))
 }
 

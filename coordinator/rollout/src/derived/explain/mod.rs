@@ -104,7 +104,8 @@ fn with_detail(text: String, detail: Option<&impl Display>) -> String {
 
 /// Offers `rollout undo`, if the group has an earlier target that may start.
 pub(crate) fn undo_advice(state: &State, group: &Group) -> Option<Advice> {
-    state.undo_target(&group.name).map(|_| Advice::run(Action::Undo { group: group.name.clone() }))
+    let target = state.undo_target(&group.name)?;
+    Some(kept::marking_downgrade(state, group, target, Advice::run(Action::Undo { group: group.name.clone() })))
 }
 
 /// Builds the chain.

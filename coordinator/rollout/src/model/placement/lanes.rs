@@ -4,8 +4,6 @@
 //! moves to the lane of what blocks it. One answer holds for all steps of such a lane, so the lane is blocked as a whole
 //! until a member of its set changes. The head is the first step of the lanes that are not blocked.
 
-use std::ops::Bound;
-
 use bincode::{Decode, Encode};
 use rollcall_ident::{GroupName, NodeId, SetNames};
 
@@ -52,6 +50,15 @@ pub(crate) enum Waiters {
     Primaries,
     /// A member that uses the budget itself.
     Only(NodeId),
+    /// Members that warn, and wait for those that are worse off. Since feature level 7.
+    Warning,
+    /// The same for critical members.
+    Critical,
+}
+
+impl Waiters {
+    const FIRST: Self = Self::Healthy;
+    const LAST: Self = Self::Critical;
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
@@ -103,9 +110,8 @@ impl Lanes {
     /// Has the lanes checked again that wait for a member with these sets, in the rollout's own group or else in `other_group`.
     pub fn wake(&mut self, other_group: Option<&GroupName>, sets: Option<&SetNames>) {
         let of_set = |set: Option<String>| {
-            let last = Lane::of_set(other_group, set.clone(), Waiters::Only(NodeId([u8::MAX; 16])));
-            self.blocked
-                .range((Bound::Included(Lane::of_set(other_group, set, Waiters::Healthy)), Bound::Included(last)))
+            let first = Lane::of_set(other_group, set.clone(), Waiters::FIRST);
+            self.blocked.range(first..=Lane::of_set(other_group, set, Waiters::LAST))
         };
         let woken: Vec<Lane> = match sets {
             Some(sets) if sets.as_slice().len() > self.blocked.len() => {

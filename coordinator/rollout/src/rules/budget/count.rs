@@ -6,6 +6,7 @@ use crate::legacy;
 use crate::model::answer::NameList;
 use crate::model::disruption::Cost;
 use crate::model::map::Map;
+use crate::model::placement::Waiters;
 use crate::model::state::{Group, Node, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::members::Condition;
@@ -100,6 +101,23 @@ impl<'a> Member<'a> {
             Cost::Warning => Some(&self.group.worse_than_warning),
             Cost::Critical => Some(&self.group.worse_than_critical),
             Cost::Free | Cost::Healthy | Cost::Unhealthy | Cost::Repair | Cost::Unprovisioned => None,
+        }
+    }
+
+    /// The members to which each set's budgets give the same answer as to this one.
+    pub(crate) fn waiters(&self) -> Waiters {
+        let id = self.node.id;
+        if self.group.discounted.contains_key(&id) {
+            return Waiters::Only(id);
+        }
+        if !self.group.disrupted.contains_key(&id) {
+            return Waiters::Healthy;
+        }
+        match self.cost {
+            _ if self.worse_off().is_some_and(|worse_off| worse_off.contains_key(&id)) => Waiters::Only(id),
+            Cost::Warning => Waiters::Warning,
+            Cost::Critical => Waiters::Critical,
+            Cost::Free | Cost::Healthy | Cost::Unhealthy | Cost::Repair | Cost::Unprovisioned => Waiters::Only(id),
         }
     }
 

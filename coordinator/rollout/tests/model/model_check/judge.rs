@@ -3,6 +3,7 @@
 use rollcall_ident::NodeId;
 use rollcall_rollout::{Command, Health, Node, PauseCause, Phase, RolloutStatus, State};
 
+use super::serving::missing_beside;
 use super::{Action, NAMES};
 use crate::support::{World, group};
 
@@ -36,22 +37,14 @@ pub fn phase(state: &State, node: NodeId) -> Option<Phase> {
     Some(state.rollouts().get(&token.rollout)?.steps.get(&node)?.phase)
 }
 
-/// A service may stop only while its rollout is moving. A healthy one also needs all others to be actually healthy.
+/// A service may stop only while its rollout is moving. One that serves also needs all others.
 fn stop_violation(before: &World, name: &str) -> Option<String> {
     let token = before.state.tokens().get(&before.id(name))?.clone();
     let rollout = before.state.rollouts().get(&token.rollout)?;
     if !rollout.status.is_moving() {
         return Some(format!("{name} goes down while its rollout is {}", rollout.status));
     }
-    let is_healthy = |name: &str| {
-        let machine = &before.machines[name];
-        let service = &machine.services[&group()];
-        machine.connected && service.instance.is_some() && service.health == Health::Healthy
-    };
-    let other = NAMES[..before.machines.len()].iter().find(|other| {
-        **other != name && !is_healthy(other) && before.state.node_named(&other.parse().unwrap()).is_some()
-    });
-    other.filter(|_| is_healthy(name)).map(|other| format!("{name} goes down while {other} is unhealthy"))
+    missing_beside(before, name, &group()).map(|other| format!("{name} goes down while {other} is unhealthy"))
 }
 
 /// Checks that a step succeeds only on a healthy machine that runs its target, that an ended or paused rollout does not

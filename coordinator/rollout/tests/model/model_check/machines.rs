@@ -48,7 +48,10 @@ pub fn start(bounds: Bounds) -> World {
         agent::install(&mut world, name);
         agent::report_change(&mut world, name);
         match bounds.work {
-            Work::LocksOfVoters => world.service(name).facts.voters = Some(1),
+            Work::LocksOfVoters => {
+                world.machine(name).services.values_mut().for_each(|service| service.facts.voters = Some(1));
+                world.within(&etcd(), |world| world.report_status(name)).unwrap();
+            }
             Work::UpdateWithDependents => world.service(name).facts.dependent_groups = vec![etcd()],
             _ => continue,
         }
@@ -84,6 +87,11 @@ pub fn adjust_actions(bounds: Bounds, may_fail: bool, actions: &mut Vec<Action>)
     }
     let has = |kind| bounds.fault_kind == kind;
     actions.retain(|action| match action {
+        Action::Disconnect(0) | Action::ToggleHealth(1) | Action::Machine(1, ToggleOtherHealth)
+            if has(FaultKind::Degraded) =>
+        {
+            true
+        }
         Action::Fail(_) | Action::Machine(_, BadHook(_)) => has(FaultKind::Hook) || has(FaultKind::Any),
         Action::Disconnect(_)
         | Action::Reboot(_)

@@ -20,6 +20,7 @@ mod judge;
 mod machines;
 mod placement;
 pub mod search;
+mod serving;
 mod view;
 mod witness;
 

@@ -2,10 +2,10 @@
 //! Its rules read the machines and the model's own record of sets and commands, and none of the state's indexes.
 
 use rollcall_ident::SetNames;
-use rollcall_rollout::{Command, DeadlineKey, Health, Phase, PolicyPatch, SetReport};
+use rollcall_rollout::{Command, DeadlineKey, Phase, PolicyPatch, SetReport};
 
 use super::search::{Bounds, Work};
-use super::{Action, NAMES, judge};
+use super::{Action, NAMES, judge, serving};
 use crate::support::{World, group, release};
 
 /// The failure domain of each node in [`Work::Domains`].
@@ -142,9 +142,8 @@ impl Places {
             return (rollout.steps[&after.id(NAMES[node])].failures == 0).then(|| "it has the target".to_owned());
         }
         let is_proved = after.state.active_rollout(&group())?.steps.values().any(|step| step.phase == Phase::Succeeded);
-        // Nobody can tell which of two members serves if both fail their check.
-        let seems_worse =
-            |other: usize| !serves(before, other) || (!is_healthy(before, other) && is_healthy(before, node));
+        let machine = |node: usize| &before.machines[NAMES[node]];
+        let seems_worse = |other: usize| serving::seems_worse(machine(other), machine(node), &group());
         let is_down = |other: &usize| *other != node && (is_open(after, *other) || seems_worse(*other));
         (0..NAMES.len()).filter(is_down).find_map(|other| {
             let (own_set, other_set) = (self.sets[node], self.sets[other]);
@@ -169,14 +168,12 @@ impl Places {
     }
 }
 
-/// A process that runs serves, whatever its check says.
 fn serves(world: &World, node: usize) -> bool {
-    let machine = &world.machines[NAMES[node]];
-    machine.connected && machine.services[&group()].instance.is_some()
+    serving::serves(&world.machines[NAMES[node]], &group())
 }
 
 fn is_healthy(world: &World, node: usize) -> bool {
-    serves(world, node) && world.machines[NAMES[node]].services[&group()].health == Health::Healthy
+    serving::is_healthy(&world.machines[NAMES[node]], &group())
 }
 
 fn is_open(world: &World, node: usize) -> bool {

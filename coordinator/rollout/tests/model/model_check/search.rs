@@ -75,6 +75,8 @@ pub enum FaultKind {
     Any,
     /// A service fails during its soak, and no check has noticed. Operator commands come only afterwards.
     Unnoticed,
+    /// The first node is lost, or a service of the second one fails its check while it still serves.
+    Degraded,
 }
 
 pub const ONE_FAULT: Bounds = Bounds {
@@ -102,6 +104,8 @@ pub const DOMAINS: Bounds = Bounds { work: Work::Domains, ..ONE_FAULT };
 pub const OUT: Bounds = Bounds { work: Work::Out, commands: 2, ..ONE_FAULT };
 /// One node is lost, and another fails its check while it still serves.
 pub const DEGRADED: Bounds = Bounds { commands: 1, faults: 2, ..OUT };
+pub const DEGRADED_LOCKS: Bounds = Bounds { faults: 3, fault_kind: FaultKind::Degraded, ..LOCKS };
+pub const DEGRADED_VOTERS: Bounds = Bounds { faults: 3, fault_kind: FaultKind::Degraded, ..VOTERS };
 
 /// A broken rule, and a path to it.
 #[derive(Debug)]

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rollcall_ident::{ClusterTime, GroupName};
 use rollcall_rollout::{Health, LockPhase, RolloutKind, Stage, Work, orders_for};
 
+use super::serving::missing_beside;
 use super::{Action, NAMES, OperatorCommand};
 use crate::support::agent::{Effect, Setback};
 use crate::support::{Machine, Service, World};
@@ -129,7 +130,7 @@ fn turn_violation(world: &World, name: &str) -> Option<String> {
     Some(format!("{group} on {name} is drained and uses no budget"))
 }
 
-/// A lock or a reboot passes commit point B within every group's budget. A healthy service needs healthy neighbours.
+/// A lock or a reboot passes commit point B within every group's budget.
 fn scope_violation(before: &World, after: &World, name: &str) -> Option<String> {
     let machine = &before.machines[name];
     let open = after.state.disruptions().get(&machine.id).filter(|open| open.stage == Stage::Act)?;
@@ -137,12 +138,11 @@ fn scope_violation(before: &World, after: &World, name: &str) -> Option<String> 
     if let Work::Step(_, rollout) = open.work {
         (after.state.rollouts()[&rollout].kind == RolloutKind::Reboot).then_some(())?;
     }
-    let is_healthy = |it: &Machine, group| it.connected && it.services[group].health == Health::Healthy;
     machine.services.iter().filter(|(_, service)| service.release.is_some()).find_map(|(group, _)| {
         if !open.covers(group) {
             return Some(format!("{name} reboots outside the budget of {group}"));
         }
-        let (other, _) = before.machines.iter().find(|(_, it)| is_healthy(machine, group) && !is_healthy(it, group))?;
+        let other = missing_beside(before, name, group)?;
         Some(format!("{name} goes down while {group} on {other} is unhealthy"))
     })
 }

@@ -10,7 +10,7 @@ use rollcall_rollout::{
     Patterns, PendingCaller, PrefetchReport, Proof, Recovery, Rejection, Report, RolloutKind, Subject, diagnose,
     explain,
 };
-use rollcall_rollout::{Archive, ArchiveFormat, StoreCommand, StoredFile};
+use rollcall_rollout::{Archive, ArchiveFormat, StoreCommand, StoredFile, Upgrade};
 
 use crate::script;
 use crate::support::{MIDNIGHT, World, release};
@@ -137,6 +137,11 @@ impl Scenario {
             ["start", version, "digest", number] => {
                 let (group, target, digest) = (world.group.clone(), release(version), Some(digest(number)));
                 world.propose(Command::StartRollout { group, target, digest, kind: RolloutKind::Update })
+            }
+            ["upgrade", version] => {
+                let group = world.group.clone();
+                let upgrade = Upgrade { group, target: release(version), digest: None, version: None, is_named: true };
+                world.propose(Command::StartUpgrade(Box::new(upgrade)))
             }
             ["promote", version, "into", channel, ref number @ ..] => {
                 let releases = vec![(release(version), number.last().map(|number| digest(number)))];
