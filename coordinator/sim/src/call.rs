@@ -184,6 +184,11 @@ impl Caller {
                 self.sent[place].1 = again.clone();
                 true
             }
+            // A peer looks a node's name up before it proposes, so this refusal never reached the log.
+            (Outcome::Refused(reason), _) if reason == "unknown_node" => {
+                self.sent[place].1 = again.clone();
+                true
+            }
             (_, Outcome::Unknown) => true,
             (first, again) => first == again,
         };

@@ -83,9 +83,13 @@ fn facts_that_an_agent_reported_at_a_low_level_arrive_when_the_level_rises() {
     peers.start(1);
     peers.await_leader();
     let mut cluster = TracedCluster::at_any_level(peers, false);
+    for node in NODES {
+        cluster.cli(&format!("node remove {node} --force"));
+    }
     cluster.group("db", "");
     cluster.release("db", 1, "", &[("health-check", "echo status cannot_drain=it has no replica")]);
-    cluster.add_node(&["db"]);
+    // On a peer's machine, its step would wait for the third peer.
+    cluster.add_node_with(&["db"], |config| config.machine_id = Some("apart".to_owned()));
     cluster.roll("db", 1);
     let knows_the_fact = |cluster: &TracedCluster| cluster.cli("-o json group get db.default").contains("no replica");
     assert!(!knows_the_fact(&cluster));

@@ -107,8 +107,9 @@ impl Transition<'_> {
         self.emit(Event::TokenRevoked { rollout, group, node: id, name, fence });
         let detail = self.reason.map_or_else(|| Cause::TokenRevoked.into(), Reason::from);
         let is_away = self.state.nodes.get(&id).is_none_or(|node| node.session().is_none());
-        // After a restore, the agent may know a later grant. It then ignores the order to turn back.
-        let is_outdated = self.state.has(Feature::OneQueue) && self.state.nodes[&id].highest_fence > fence;
+        // After a restore, the agent may know a later grant or be past commit point B. It then ignores the order to turn back.
+        let is_outdated = self.state.has(Feature::OneQueue)
+            && (self.state.nodes[&id].highest_fence > fence || self.state.is_recovered_since(fence));
         match phase {
             Phase::Granted | Phase::Preparing => {
                 self.enter(rollout, id, Phase::Queued);

@@ -247,6 +247,7 @@ pub fn orders(orders: &Orders) -> v1::Orders {
         highest_fence: orders.highest_fence.0,
         machine: orders.machine.as_ref().map(machine_orders),
         assignments: orders.assignments.as_deref().map(super::assignment::assignment_orders),
+        feature_level: orders.feature_level,
     }
 }
 

@@ -2,15 +2,13 @@
 //!
 //! - derives the orders of the affected nodes and sends those that changed,
 //! - ends the streams of sessions that the log has closed or replaced,
-//! - closes sessions in the log that no longer have a stream,
-//! - tells the sessions when the feature level has risen.
+//! - closes sessions in the log that no longer have a stream.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 use rollcall_rollout::{Orders, State, orders_changed, orders_for, sessions_opened};
-use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -25,17 +23,11 @@ pub(super) struct Dispatcher {
     me: PeerId,
     registry: Arc<Registry>,
     closer: Closer,
-    feature_level: watch::Sender<u32>,
 }
 
 impl Dispatcher {
     pub fn new(me: PeerId, registry: Arc<Registry>, closer: Closer) -> Self {
-        Self { me, registry, closer, feature_level: watch::Sender::new(0) }
-    }
-
-    /// Unlike a watch of the state, this wakes a session only when the level changes.
-    pub fn feature_level(&self) -> watch::Receiver<u32> {
-        self.feature_level.subscribe()
+        Self { me, registry, closer }
     }
 
     /// Handles each new state until the peer stops.
@@ -59,8 +51,6 @@ impl Dispatcher {
     /// Updates the sessions of `nodes`. Also checks `unhosted`: sessions that the state assigns to this peer and that
     /// have not yet been seen in the registry.
     fn update_sessions(&self, view: &View, nodes: &BTreeSet<NodeId>, unhosted: &mut BTreeSet<(SessionEpoch, NodeId)>) {
-        let level = view.state.feature_level();
-        self.feature_level.send_if_modified(|known| std::mem::replace(known, level) != level);
         let mut inner = self.registry.lock();
         for node in nodes {
             update_session(&mut inner, self.me, view, *node);
@@ -112,7 +102,10 @@ fn ended_by(state: &State, me: PeerId, node: NodeId, epoch: SessionEpoch) -> Opt
 fn push(hosted: &mut Hosted, state: &State, node: NodeId) {
     let Some(orders) = orders_for(state, node) else { return };
     let is_unchanged = |last: &Orders| {
-        last.groups == orders.groups && last.machine == orders.machine && last.assignments == orders.assignments
+        last.groups == orders.groups
+            && last.machine == orders.machine
+            && last.assignments == orders.assignments
+            && last.feature_level == orders.feature_level
     };
     if !hosted.last.as_ref().is_some_and(is_unchanged) {
         hosted.orders.send_replace(Some(convert::orders(&orders)));

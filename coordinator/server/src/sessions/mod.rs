@@ -22,7 +22,6 @@ mod dispatch;
 mod hosting;
 mod hub;
 mod queries;
-mod reduced;
 mod registry;
 mod renewal;
 mod reports;

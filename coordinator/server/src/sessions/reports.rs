@@ -30,8 +30,8 @@ const RETRY_LAST: Duration = Duration::from_millis(250);
 pub(super) struct PendingReport {
     pub number: u64,
     pub report: NodeReport,
-    /// A slot for the answer, reserved in the session's outbound channel. `None` if the agent has its answer already.
-    pub answer: Option<mpsc::OwnedPermit<ToAgent>>,
+    /// A slot for the answer, reserved in the session's outbound channel.
+    pub answer: mpsc::OwnedPermit<ToAgent>,
     /// Cancelled when the session ends. The report is then dropped.
     pub session_ended: CancellationToken,
 }
@@ -119,13 +119,12 @@ fn send_answers(batch: Vec<PendingReport>, applied: &WriteOutcome) {
         Err(rejection) => vec![Err(Rejection::clone(rejection)); batch.len()],
     };
     for (pending, outcome) in batch.into_iter().zip(outcomes) {
-        let Some(slot) = pending.answer else { continue };
         let (refusal, text) = match outcome {
             Ok(()) => (String::new(), String::new()),
             Err(rejection) => (rejection.name().to_owned(), rejection.to_string()),
         };
         let answer = v1::ReportAnswer { number: pending.number, refusal, message: text, revision: applied.revision.0 };
-        slot.send(Ok(message(v1::peer_message::Kind::Answer(answer))));
+        pending.answer.send(Ok(message(v1::peer_message::Kind::Answer(answer))));
     }
 }
 
@@ -158,7 +157,7 @@ mod tests {
                 epoch: SessionEpoch(1),
                 report: Report::Status(status.clone()),
             },
-            answer: Some(answers.clone().try_reserve_owned().unwrap()),
+            answer: answers.clone().try_reserve_owned().unwrap(),
             session_ended: CancellationToken::new(),
         };
         let mut waiting: Vec<_> = (0..MAX_BATCH_REPORTS as u64).map(pending).collect();

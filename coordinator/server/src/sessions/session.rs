@@ -12,7 +12,6 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
 
 use super::hub::Hub;
-use super::reduced::ReducedStatuses;
 use super::registry::{EndedBy, Hosted};
 use super::renewal::Renewal;
 use super::reports::PendingReport;
@@ -252,7 +251,6 @@ impl Session {
             session_ended,
             last_heard: Instant::now(),
             sets: SetChanges::default(),
-            reduced: ReducedStatuses::default(),
         };
         let end = tokio::select! {
             status = reader.read(&self.hub, self.node, self.epoch) => End::Lost(status),
@@ -309,24 +307,13 @@ struct Reader {
     session_ended: CancellationToken,
     last_heard: Instant,
     sets: SetChanges,
-    reduced: ReducedStatuses,
 }
 
 impl Reader {
     /// Reads until the stream ends or times out, and returns the reason.
     async fn read(&mut self, hub: &Hub, node: NodeId, epoch: SessionEpoch) -> Status {
-        let mut feature_level = hub.dispatcher.feature_level();
         loop {
-            let silent_at = self.last_heard + HEARTBEAT_TIMEOUT;
-            let received = tokio::select! {
-                biased;
-                Ok(()) = feature_level.changed(), if !self.reduced.is_empty() => {
-                    Box::pin(self.repeat_reduced_statuses(hub, node, epoch)).await;
-                    continue;
-                }
-                received = timeout_at(silent_at, self.connection.inbound.message()) => received,
-            };
-            let next = match received {
+            let next = match timeout_at(self.last_heard + HEARTBEAT_TIMEOUT, self.connection.inbound.message()).await {
                 Ok(Ok(Some(next))) => next,
                 Ok(Ok(None)) => return Status::cancelled("the agent has ended the session"),
                 Ok(Err(status)) => return status,
@@ -367,17 +354,6 @@ impl Reader {
         Ok((answer, queue))
     }
 
-    /// Queues the statuses of which today's feature level stores more than that of their arrival.
-    async fn repeat_reduced_statuses(&mut self, hub: &Hub, node: NodeId, epoch: SessionEpoch) {
-        let view = hub.consensus.state();
-        for mut report in self.reduced.grown_at(node, epoch, view.state.feature_level()) {
-            self.sets.shorten(&view.state, &mut report);
-            let pending = PendingReport { number: 0, report, answer: None, session_ended: self.session_ended.clone() };
-            // The queue closes only when the peer stops, which ends the session.
-            let _ = hub.reports.send(pending).await;
-        }
-    }
-
     /// Converts and queues a report, or refuses an invalid one. This is not async, because the future of every session
     /// would then include space for a whole report.
     fn queue_report(
@@ -389,12 +365,10 @@ impl Reader {
         queue: mpsc::Permit<'_, PendingReport>,
     ) {
         let v1::Report { number, kind } = report;
-        self.reduced.note(state, node, kind.as_ref());
         match convert::node_report(node, epoch, kind, state.feature_level()) {
             Ok(mut report) => {
                 self.sets.shorten(state, &mut report);
-                let session_ended = self.session_ended.clone();
-                queue.send(PendingReport { number, report, answer: Some(answer), session_ended });
+                queue.send(PendingReport { number, report, answer, session_ended: self.session_ended.clone() })
             }
             Err(error) => {
                 let refusal = v1::ReportAnswer {

@@ -48,6 +48,7 @@ pub(super) struct Service {
     pub turned_back: Cell<Option<(Fence, u32)>>,
     pub exits_before: Cell<u64>,
     status_requested: Notify,
+    prefetch_requested: Notify,
     /// The status as of the latest sample.
     pub status: RefCell<ServiceStatus>,
     writing: Mutex<()>,
@@ -106,6 +107,7 @@ impl Service {
             turned_back: Cell::new(None),
             exits_before: Cell::new(0),
             status_requested: Notify::new(),
+            prefetch_requested: Notify::new(),
             writing: Mutex::new(()),
         }
     }
@@ -221,6 +223,11 @@ impl Service {
     /// Reports the status again.
     pub fn resend_status(&self) {
         self.status_requested.notify_one();
+    }
+
+    /// Reports the ordered release again, as the agent does in each session. A restored cluster may have lost the report.
+    pub fn repeat_prefetch(&self) {
+        self.prefetch_requested.notify_one();
     }
 
     /// Tells the witness that a hook starts. Returns the value to pass when it ends.
@@ -391,8 +398,10 @@ async fn prefetch(service: Rc<Service>) {
             reported = Some((release, waiter));
             continue;
         }
-        if orders.changed().await.is_err() {
-            return;
+        tokio::select! {
+            biased;
+            () = service.prefetch_requested.notified() => reported = None,
+            changed = orders.changed() => if changed.is_err() { return },
         }
     }
 }

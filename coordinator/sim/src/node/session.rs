@@ -99,6 +99,7 @@ async fn session(
     agent.outbox.borrow_mut().begin_session();
     agent.outgoing.notify_one();
     agent.new_session.notify_one();
+    services.iter().for_each(|service| service.repeat_prefetch());
     let mut heartbeats = interval(Duration::from_millis(welcome.heartbeat_interval_ms.clamp(50, 60_000)));
     // A hello has no facts. As the agent's `repeat_facts` does, report them once the cluster stores them.
     let mut with_facts: Vec<_> = services.iter().filter(|it| it.model.borrow().facts != Default::default()).collect();

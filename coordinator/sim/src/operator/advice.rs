@@ -83,12 +83,16 @@ impl Chooser {
         let revocations = risky.iter().filter(|(_, advice)| may_revoke && advice.action == "revoke");
         let revoking =
             revocations.filter_map(|(answer, advice)| Some(command(answer, advice, Verb::Revoke(node_of(advice)?))));
-        let is_untried = |deed: &Deed| self.tries.get(&format!("{deed:?}")).is_none_or(|count| *count < MAX_TRIES);
+        // Each killed service pauses its rollout again, so it renews the tries.
+        let links = answers.iter().flat_map(|answer| &answer.chain);
+        let killed_count = links.filter(|link| link.reason == "service_killed").count();
+        let key = |deed: &Deed| format!("{deed:?} {killed_count}");
+        let is_untried = |deed: &Deed| self.tries.get(&key(deed)).is_none_or(|count| *count < MAX_TRIES);
         let chosen = going_on.chain(leaving).chain(revoking).find(is_untried);
         match &chosen {
             // Each batch needs its own.
             Some(Deed::Command { verb: Verb::Promote, .. }) => {}
-            Some(deed) => *self.tries.entry(format!("{deed:?}")).or_default() += 1,
+            Some(deed) => *self.tries.entry(key(deed)).or_default() += 1,
             None if still_ms >= STANDSTILL_MS => return Err(standstill(answers)),
             None => {}
         }

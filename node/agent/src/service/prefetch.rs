@@ -88,15 +88,15 @@ pub(super) async fn run_prefetch(
     checks: EarlyChecks,
     prefetched: watch::Sender<Option<ReleaseIdent>>,
 ) {
-    let mut sessions = context.node.outbox.sessions();
+    let mut repeat_requests = context.node.outbox.repeat_requests();
     loop {
-        sessions.mark_unchanged();
+        repeat_requests.mark_unchanged();
         let target = target_of(&orders.borrow_and_update());
         let work = async {
             if let Some((target, rollout)) = &target {
                 fetch_with_retries(&context, target, *rollout, &checks, &prefetched).await;
                 // Report again in the next session: a recovered or restored cluster may have lost the report.
-                let _ = sessions.changed().await;
+                let _ = repeat_requests.changed().await;
             } else {
                 std::future::pending().await
             }

@@ -79,19 +79,20 @@ impl Sequencer {
 
     /// Reports each change, and repeats the report in each session and in each phase of a lock.
     pub async fn report_to(&self, outbox: &Outbox) {
-        let (mut sessions, mut sequence, mut reported) = (outbox.sessions(), self.sequence.subscribe(), None);
+        let mut repeat_requests = outbox.repeat_requests();
+        let (mut sequence, mut reported) = (self.sequence.subscribe(), None);
         loop {
             let current = {
-                let (sequence, session) = (sequence.borrow_and_update(), *sessions.borrow_and_update());
+                let (sequence, repeats) = (sequence.borrow_and_update(), *repeat_requests.borrow_and_update());
                 // Level 5 may have ignored the claim during an earlier lock, or have applied a delayed report since.
-                sequence.report().map(|report| (report, session, sequence.lock().map(|lock| (lock.id, lock.phase))))
+                sequence.report().map(|report| (report, repeats, sequence.lock().map(|lock| (lock.id, lock.phase))))
             };
             if let Some((report, ..)) = current.clone().filter(|_| current != reported) {
                 outbox.push(Report::Machine(Box::new(report)), None);
                 reported = current;
             }
             tokio::select! {
-                _ = sessions.changed() => {}
+                _ = repeat_requests.changed() => {}
                 _ = sequence.changed() => {}
             }
         }

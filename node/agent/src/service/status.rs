@@ -142,18 +142,18 @@ pub(super) async fn publish_status(
     }
 }
 
-/// Repeats a status with facts in each session, once the cluster is at a level that stores them. A hello has none.
+/// Repeats a status with facts in each session and at each new level, once the cluster stores them. A hello has none.
 pub(super) async fn repeat_facts(context: Arc<ServiceContext>, status: watch::Receiver<ServiceStatus>) {
-    let mut sessions = context.node.outbox.sessions();
+    let mut repeat_requests = context.node.outbox.repeat_requests();
     let stores_facts = |sequence: &Sequence| sequence.machine.as_ref()?.services.as_ref().map(drop);
     loop {
         context.node.sequencer.until(stores_facts).await;
-        sessions.mark_unchanged();
+        repeat_requests.mark_unchanged();
         let now = status.borrow().clone();
         if now.facts != ServiceFacts::default() && !now.is_pending {
             context.node.outbox.push_status(now);
         }
-        if sessions.changed().await.is_err() {
+        if repeat_requests.changed().await.is_err() {
             return;
         }
     }

@@ -354,6 +354,10 @@ impl Session {
         match message.kind {
             Some(In::Orders(orders)) => {
                 self.record_cluster_fence(Fence(orders.highest_fence));
+                if orders.feature_level > self.feature_level {
+                    self.feature_level = orders.feature_level;
+                    self.node.outbox.request_repeats();
+                }
                 self.router.route(&orders, &self.node);
                 if !self.node.is_confirmed.send_replace(true) {
                     tracing::warn!("the cluster takes this data folder for the node's: going on with it");

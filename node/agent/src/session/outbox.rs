@@ -13,7 +13,7 @@ type OnReply = Box<dyn FnOnce(&ReportReply) + Send>;
 pub struct Outbox {
     queue: Mutex<ReportQueue<OnReply>>,
     has_unsent: Notify,
-    sessions: watch::Sender<u64>,
+    repeat_requests: watch::Sender<u64>,
 }
 
 impl fmt::Debug for Outbox {
@@ -65,13 +65,18 @@ impl Outbox {
     /// Starts a session, in which every report without a reply is sent again.
     pub fn begin_session(&self) {
         self.lock().begin_session();
-        self.sessions.send_modify(|count| *count += 1);
+        self.request_repeats();
         self.has_unsent.notify_one();
     }
 
-    /// Subscribes to the session count, for tasks that repeat a report in each session.
-    pub fn sessions(&self) -> watch::Receiver<u64> {
-        self.sessions.subscribe()
+    /// Has the latest reports made again, because the cluster may lack them or a part of them.
+    pub fn request_repeats(&self) {
+        self.repeat_requests.send_modify(|count| *count += 1);
+    }
+
+    /// The number of these requests. There is one for each session, and one when the cluster's feature level rises.
+    pub fn repeat_requests(&self) -> watch::Receiver<u64> {
+        self.repeat_requests.subscribe()
     }
 
     /// Handles the reply to report `number`.

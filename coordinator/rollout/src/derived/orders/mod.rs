@@ -29,6 +29,8 @@ pub struct Orders {
     pub machine: Option<MachineOrders>,
     /// Present with [`Feature::Assignments`].
     pub assignments: Option<Box<[AssignedService]>>,
+    /// The cluster's feature level.
+    pub feature_level: u32,
 }
 
 /// The orders for the whole machine.
@@ -151,7 +153,14 @@ pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
     let machine =
         state.has(Feature::Locks).then(|| MachineOrders { lock: lock::order_for(state, node).map(Box::new), sequence });
     let assignments = state.has(Feature::Assignments).then(|| state.assigned_services(node));
-    Some(Orders { revision: state.revision, groups, machine, assignments, highest_fence: node.highest_fence })
+    Some(Orders {
+        revision: state.revision,
+        groups,
+        machine,
+        assignments,
+        highest_fence: node.highest_fence,
+        feature_level: state.feature_level,
+    })
 }
 
 fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {

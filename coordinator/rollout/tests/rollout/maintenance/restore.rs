@@ -1,12 +1,12 @@
 //! Tests of steps that are in flight in a snapshot, and have ended by the time that it is restored.
 
 use rollcall_ident::{ClusterId, Fence, PeerId};
-use rollcall_rollout::{Actor, Command, Hello, Recovery, known_level};
+use rollcall_rollout::{Actor, Command, Recovery, known_level};
 
 use super::fleet::Fleet;
 
-/// A restored cluster in which the step of `a` is in `phase`. Its agent has had a later grant.
-fn restored_in(phase: &str, level: u32) -> Fleet {
+/// A restored cluster in which the step of `a` is in `phase`.
+fn restored_in(phase: &str, level: u32, has_later_grant: bool) -> Fleet {
     let mut fleet = Fleet::at_level(level);
     fleet.expect(&format!("start 3; plan; act a; act b; act c; act d; until a {phase}"));
     fleet.expect("? advice => not revoke");
@@ -15,19 +15,24 @@ fn restored_in(phase: &str, level: u32) -> Fleet {
     let wall_time = world.wall_time();
     let recovery = Recovery { cluster_id: ClusterId([8; 16]), peer: Some(PeerId(1)), address: String::new() };
     world.state.recover(last, wall_time, &Actor::coordinator(), None, &recovery);
-    let hello = Hello { highest_fence: Fence(last.0 + 1), ..world.hello("a") };
+    let mut hello = world.hello("a");
+    if has_later_grant {
+        hello.highest_fence = Fence(last.0 + 1);
+    }
     world.propose(Command::OpenSession { host: PeerId(1), hello }).outcome.unwrap();
     fleet
 }
 
 #[test]
 fn explain_offers_to_revoke_a_step_from_before_the_restore() {
-    let mut fleet = restored_in("installing", known_level());
+    let mut fleet = restored_in("installing", known_level(), true);
     fleet.expect("? advice => [wait revoke]; ? explain => if the step of a had ended before the cluster was restored");
 }
 
 #[test]
-fn revocation_does_not_wait_for_an_agent_that_knows_a_later_grant() {
-    restored_in("draining", known_level()).expect("revoke a --force; ? steps => failed queued");
-    restored_in("draining", 6).expect("revoke a --force; ? steps => draining queued");
+fn revocation_does_not_wait_for_an_agent_that_may_be_further_than_the_snapshot() {
+    for has_later_grant in [false, true] {
+        restored_in("draining", known_level(), has_later_grant).expect("revoke a --force; ? steps => failed queued");
+        restored_in("draining", 6, has_later_grant).expect("revoke a --force; ? steps => draining queued");
+    }
 }
