@@ -161,3 +161,40 @@ fn step_gives_its_turn_back_when_its_member_can_no_longer_be_drained() {
     report(&cluster, 1, "status cannot_drain=it has no replica\n");
     cluster.until("node-2 goes first", |cluster| steps(&cluster.status(&id), "phase") == ["queued", "succeeded"]);
 }
+
+#[test]
+fn service_that_gets_its_role_back_while_another_one_drains_is_drained_again() {
+    let mut cluster = TracedCluster::new();
+    let hands_over = ("drain", "echo status primary=false > $SHARED/$ROLLCALL_NODE.status");
+    let waits = ("drain", "[ -e $SHARED/web-drained ] || exit 75");
+    for (service, hooks) in [("db", &[REPORTS_FILE, hands_over][..]), ("web", &[waits])] {
+        cluster.group(service, "");
+        cluster.release(service, 1, "", hooks);
+    }
+    report(&cluster, 1, "status primary=true\n");
+    // Only the checks of the turn can see the role change.
+    cluster.add_node_with(&["db", "web"], |config| config.service[0].health_check_interval = "1h".to_owned());
+    cluster.roll("db", 1);
+    cluster.roll("web", 1);
+
+    let role = cluster.path("role");
+    let command = format!("cp {} {}", cluster.path("node-1.status").display(), role.display());
+    let mut lock = cluster.agent(1).command().into_std();
+    let mut lock = lock.args(["lock", "--", "sh", "-c", &command]).spawn().unwrap();
+    cluster
+        .until("db has handed over", |cluster| cluster.json("group get db.default")["members"][0]["primary"] == false);
+    report(&cluster, 1, "status primary=true\n");
+    cluster.touch("web-drained");
+    assert!(lock.wait().unwrap().success());
+    assert_eq!(fs::read_to_string(role).unwrap(), "status primary=false\n");
+    assert_eq!(cluster.trace("db drain").len(), 2);
+}
+
+#[test]
+fn explain_shows_what_a_failed_hook_said_last() {
+    let mut cluster = TracedCluster::running(1, "", "", &[("drain", "echo keys may be hidden; exit 1")]);
+    cluster.release("web", 2, "", &[]);
+    let id = cluster.start("web", 2);
+    cluster.until_status(&id, "paused");
+    assert_mentions(&cluster.explain(&id), &["hook drain exited with 1: keys may be hidden"]);
+}

@@ -11,6 +11,7 @@ mod balancer;
 mod caller;
 mod cli;
 mod databases;
+mod deploys;
 mod disruptions;
 mod downgrades;
 mod error_resets;

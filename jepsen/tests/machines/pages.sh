@@ -142,6 +142,52 @@ while (my \$client = \$listener->accept) {
 END
 }
 
+# build_shop VERSION: a second program, which answers on port 8081 with the text of a private file.
+build_shop() {
+    on m1 sh -ec "mkdir -p shop; echo secret $1 >shop/key; chmod 600 shop/key; cat >shop/server; chmod +x shop/server" <<'END'
+#!/usr/bin/perl
+use File::Basename;
+use IO::Socket::INET;
+$SIG{PIPE} = 'IGNORE';
+open my $key, '<', dirname($0) . '/key' or die $!;
+my $text = <$key>;
+my $listener = IO::Socket::INET->new(LocalPort => 8081, Listen => 1024, ReuseAddr => 1) or die $!;
+while (my $client = $listener->accept) {
+    while (<$client>) { last if /^\r?$/ }
+    print $client "HTTP/1.0 200 OK\r\n\r\n$text";
+}
+END
+}
+
+# shop_unit PROGRAM
+shop_unit() {
+    printf '[Service]\nUser=shop\nExecStart=%s\n' "$1" >"$SITE/m4/etc/systemd/system/shop.service"
+    on m4 systemctl daemon-reload
+}
+
+SHOP_RELEASE=/var/lib/rollcall-node/svc/shop.default/release
+
+add_shop_unit() {
+    build_shop 1
+    on m4 useradd --system shop
+    shop_unit $SHOP_RELEASE/server
+}
+
+# The unit runs each new build and goes back, only its user can read the key, and a unit that ignores the link is refused.
+expect_shop() {
+    local ask=(curl -fsS --noproxy '*' http://10.0.0.4:8081/)
+    expect 'secret 1' "${ask[@]}"
+    expect '*Permission denied*' on m4 runuser -u nobody -- cat $SHOP_RELEASE/key
+    fails on m4 runuser -u shop -- test -w $SHOP_RELEASE/key
+    build_shop 2
+    rollcall deploy shop ./shop --yes >/dev/null
+    expect 'secret 2' "${ask[@]}"
+    rollcall rollout undo shop --watch &>/dev/null
+    expect 'secret 1' "${ask[@]}"
+    shop_unit '/bin/sleep infinity'
+    expect "*m4: shop.service does not use $SHOP_RELEASE*" rollcall deploy shop ./shop --yes
+}
+
 expect_app() {
     local machine
     for machine in $WEB; do

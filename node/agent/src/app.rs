@@ -86,7 +86,11 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
         tokio::join!(reporter.sequencer.report_to(&reporter.outbox), locks.run());
     });
     let own_groups = config.services.iter().map(|service| service.group.to_string()).collect();
-    let router = Router::new(roster.services(), Inspector::new(Arc::clone(&assignments), own_groups), assignments);
+    let router = Router::new(
+        roster.services(),
+        Inspector::new(Arc::clone(&assignments), own_groups, layout.clone()),
+        assignments,
+    );
     let http_shutdown = shutdown.child_token();
     let http = config.http.map(|address| {
         tokio::spawn(http::serve(

@@ -14,6 +14,7 @@ use crate::UnpackError;
 use crate::contents::{Contents, FileNode, Node};
 use crate::sparse::{SparseFile, is_named_sparse};
 use crate::tree::MAX_BYTES;
+use crate::tree::is_closed_to_others;
 
 /// An archive's decompressed bytes.
 pub(crate) type Decompressed = Box<dyn Read>;
@@ -89,8 +90,8 @@ pub(crate) struct Member {
 }
 
 enum MemberKind {
-    Folder,
-    File { bytes: u64, is_executable: bool },
+    Folder { mode: u32 },
+    File { bytes: u64, mode: u32 },
     Link { target: PathBuf },
     HardLink { target: PathBuf },
 }
@@ -99,8 +100,11 @@ impl Member {
     /// Adds this member to `contents`. `entry` is its index in the archive.
     pub(crate) fn add_to(self, contents: &mut Contents, entry: usize) -> Result<(), UnpackError> {
         let node = match self.kind {
-            MemberKind::Folder => Node::Folder,
-            MemberKind::File { bytes, is_executable } => Node::File(FileNode { entry, bytes, is_executable }),
+            MemberKind::Folder { mode } => Node::Folder { is_closed: is_closed_to_others(mode, true) },
+            MemberKind::File { bytes, mode } => {
+                let is_private = is_closed_to_others(mode, false);
+                Node::File(FileNode { entry, bytes, is_executable: mode & 0o100 != 0, is_private })
+            }
             MemberKind::Link { target } => Node::Link { target },
             MemberKind::HardLink { target } => return contents.add_hard_link(&self.path, &target),
         };
@@ -174,11 +178,11 @@ fn member_of(
     // Very old archives store a folder as a file whose name ends in a slash.
     let is_folder = entry.path_bytes().ends_with(b"/");
     let kind = match (header.entry_type(), link) {
-        (EntryType::Directory, _) => MemberKind::Folder,
-        (EntryType::Regular, _) if is_folder => MemberKind::Folder,
+        (EntryType::Directory, _) => MemberKind::Folder { mode: header.mode().unwrap_or(0o755) },
+        (EntryType::Regular, _) if is_folder => MemberKind::Folder { mode: header.mode().unwrap_or(0o755) },
         (EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse, _) => MemberKind::File {
             bytes: sparse.map_or(entry.size(), |sparse| sparse.bytes),
-            is_executable: header.mode().unwrap_or(0o644) & 0o100 != 0,
+            mode: header.mode().unwrap_or(0o644),
         },
         (EntryType::Symlink, Some(target)) => MemberKind::Link { target: target.into_owned() },
         (EntryType::Link, Some(target)) => MemberKind::HardLink { target: target.into_owned() },
@@ -186,7 +190,7 @@ fn member_of(
             return Err(UnpackError::Damaged(format!("the entry {} is a {kind:?}, which is refused", path.display())));
         }
     };
-    if matches!(kind, MemberKind::Folder) && path.components().all(|part| part == std::path::Component::CurDir) {
+    if matches!(kind, MemberKind::Folder { .. }) && path.components().all(|part| part == std::path::Component::CurDir) {
         return Ok(None);
     }
     let path = sparse.and_then(|sparse| sparse.path.clone()).unwrap_or(path);

@@ -7,7 +7,7 @@ use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
 
 use crate::UnpackError;
-use crate::tree::{MAX_BYTES, MAX_ENTRIES, is_inside, link_is_inside};
+use crate::tree::{MAX_BYTES, MAX_ENTRIES, is_inside, link_is_inside, may_be_private};
 
 /// The file name of a release's manifest.
 pub const MANIFEST: &str = "rollcall.toml";
@@ -22,7 +22,10 @@ const MAX_NAME_BYTES: usize = 64 << 20;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Node {
     /// A folder.
-    Folder,
+    Folder {
+        /// Whether other users can't enter it.
+        is_closed: bool,
+    },
     /// A file.
     File(FileNode),
     /// A symbolic link.
@@ -41,13 +44,15 @@ pub(crate) struct FileNode {
     pub bytes: u64,
     /// Whether the owner's execute bit is set.
     pub is_executable: bool,
+    /// Whether other users can't read it.
+    pub is_private: bool,
 }
 
 impl Node {
     fn bytes(&self) -> u64 {
         match self {
             Self::File(file) => file.bytes,
-            Self::Folder | Self::Link { .. } => 0,
+            Self::Folder { .. } | Self::Link { .. } => 0,
         }
     }
 }
@@ -113,7 +118,7 @@ impl Contents {
         }
         match self.nodes.get(&normal(target)).cloned() {
             Some(node @ (Node::File(_) | Node::Link { .. })) => self.add(path, node),
-            Some(Node::Folder) | None => Err(UnpackError::Damaged(format!(
+            Some(Node::Folder { .. }) | None => Err(UnpackError::Damaged(format!(
                 "the hard link {} leads to {}, but no such file comes before it",
                 path.display(),
                 target.display()
@@ -140,6 +145,26 @@ impl Contents {
             .collect();
     }
 
+    /// Decides which files are private: those that other users can't read or reach.
+    ///
+    /// A manifest that is closed too shows that a strict umask has closed everything. The modes then say nothing, and
+    /// all files are public.
+    pub(crate) fn settle_privacy(&mut self) {
+        let is_closed = |path: &Path| match self.nodes.get(path) {
+            Some(Node::File(file)) => file.is_private,
+            Some(Node::Folder { is_closed }) => *is_closed,
+            Some(Node::Link { .. }) | None => false,
+        };
+        let has_modes = !is_closed(Path::new(MANIFEST));
+        let is_private = |path: &PathBuf| has_modes && may_be_private(path) && path.ancestors().any(is_closed);
+        let private: Vec<bool> = self.nodes.keys().map(is_private).collect();
+        for (node, is_private) in self.nodes.values_mut().zip(private) {
+            if let Node::File(file) = node {
+                file.is_private = is_private;
+            }
+        }
+    }
+
     /// Runs the checks that need all entries.
     ///
     /// # Errors
@@ -151,7 +176,7 @@ impl Contents {
             {
                 return Err(leads_out(path, target));
             }
-            let is_no_folder = |above: &&Path| !matches!(self.nodes.get(*above), None | Some(Node::Folder));
+            let is_no_folder = |above: &&Path| !matches!(self.nodes.get(*above), None | Some(Node::Folder { .. }));
             if let Some(above) = path.ancestors().skip(1).find(is_no_folder) {
                 let (path, above) = (path.display(), above.display());
                 return Err(UnpackError::Damaged(format!("{path} lies below {above}, which isn't a folder")));
@@ -185,7 +210,7 @@ impl Contents {
     pub(crate) fn bytes_on_disk(&self, block: u64) -> u64 {
         let blocks = |node: &Node| match node {
             Node::File(file) => file.bytes.div_ceil(block),
-            Node::Folder => 1,
+            Node::Folder { .. } => 1,
             Node::Link { .. } => 0,
         };
         self.nodes.values().map(blocks).sum::<u64>() * block
@@ -211,14 +236,16 @@ pub fn is_macos_metadata(name: &OsStr) -> bool {
 mod tests {
     use super::*;
 
+    const FOLDER: Node = Node::Folder { is_closed: false };
+
     fn file(entry: usize, bytes: u64) -> Node {
-        Node::File(FileNode { entry, bytes, is_executable: false })
+        Node::File(FileNode { entry, bytes, is_executable: false, is_private: false })
     }
 
     fn contents(paths: &[&str]) -> Contents {
         let mut contents = Contents::default();
         for (entry, path) in paths.iter().enumerate() {
-            let node = if path.ends_with('/') { Node::Folder } else { file(entry, 1) };
+            let node = if path.ends_with('/') { FOLDER } else { file(entry, 1) };
             contents.add(Path::new(path), node).unwrap();
         }
         contents
@@ -252,9 +279,9 @@ mod tests {
 
         let mut contents = Contents::default();
         for entry in 0..MAX_ENTRIES {
-            contents.add(&PathBuf::from(entry.to_string()), Node::Folder).unwrap();
+            contents.add(&PathBuf::from(entry.to_string()), FOLDER).unwrap();
         }
-        assert!(contents.add(Path::new("one-more"), Node::Folder).is_err());
+        assert!(contents.add(Path::new("one-more"), FOLDER).is_err());
     }
 
     #[test]

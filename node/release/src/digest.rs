@@ -82,9 +82,9 @@ pub fn digest_of_entries(root: &Path, entries: &[Entry]) -> Result<Digest, FileE
     Ok(Digest(*hasher.finalize().as_bytes()))
 }
 
-/// The digest by which uploads recognise the same release. It is that of the folder, with three differences: the
-/// manifest is a plain file with the text `manifest`, each folder counts as an empty entry of kind `d`, and the files
-/// that macOS adds do not count.
+/// The digest by which uploads recognise the same release. It is that of the folder, with four differences: the
+/// manifest is a plain file with the text `manifest`, each folder counts as an empty entry of kind `d`, an empty entry
+/// of kind `p` follows each private file, and the files that macOS adds do not count.
 pub(crate) fn digest_of_contents(root: &Path, entries: &[Entry], manifest: &str) -> Result<Digest, FileError> {
     let mut hasher = blake3::Hasher::new();
     for entry in entries.iter().filter(|entry| !entry.path.iter().any(is_macos_metadata)) {
@@ -96,6 +96,9 @@ pub(crate) fn digest_of_contents(root: &Path, entries: &[Entry], manifest: &str)
             add_header(&mut hasher, b'd', entry, 0);
         } else {
             add_entry(&mut hasher, &path, entry).map_err(FileError::at(&path))?;
+        }
+        if matches!(entry.kind, EntryKind::File { is_private: true, .. }) {
+            add_header(&mut hasher, b'p', entry, 0);
         }
     }
     Ok(Digest(hasher.finalize().into()))

@@ -13,7 +13,8 @@ use crate::manifest_text::ManifestText;
 use crate::pack::pack;
 use crate::unpack::contents_of_folder;
 use crate::{
-    ArchiveFormat, Entry, FileError, Found, MANIFEST, Manifest, Problem, UnpackError, format_size, inspect, walk,
+    ArchiveFormat, Entry, EntryKind, FileError, Found, MANIFEST, Manifest, Problem, UnpackError, format_size, inspect,
+    run_program, walk,
 };
 
 /// A release that no node would refuse, except for something that the node itself lacks.
@@ -22,7 +23,10 @@ pub struct Draft {
     manifest: ManifestText,
     contents: Digest,
     has_run_hook: bool,
-    private_files: Vec<PathBuf>,
+    has_setup_hook: bool,
+    run_problem: Option<String>,
+    has_private_files: bool,
+    likely_secrets: Vec<PathBuf>,
     form: Form,
     /// The state of the files before they were checked.
     stamp: Stamp,
@@ -121,11 +125,16 @@ impl Draft {
         if !problems.is_empty() {
             return Err(DraftError::Refused(problems));
         }
+        let has_setup_hook = ["hooks/install", "hooks/init"].iter().any(|hook| folder.join(hook).is_file());
         Ok(Self {
+            has_setup_hook,
+            // Such a hook may build or download the program.
+            run_problem: run_program::problem_in(folder).filter(|_| !has_setup_hook),
+            has_private_files: entries.iter().any(|it| matches!(it.kind, EntryKind::File { is_private: true, .. })),
             contents: digest_of_contents(folder, &entries, &manifest.without_timestamp())?,
             manifest,
             has_run_hook: folder.join("hooks/run").is_file(),
-            private_files: entries.into_iter().map(|entry| entry.path).filter(|path| looks_private(path)).collect(),
+            likely_secrets: entries.into_iter().map(|entry| entry.path).filter(|path| looks_private(path)).collect(),
             form: Form::Folder(folder.to_owned()),
             stamp,
         })
@@ -155,10 +164,28 @@ impl Draft {
         self.has_run_hook
     }
 
+    /// Whether it has `install` or `init`, which can put its files wherever a unit looks for them.
+    #[must_use]
+    pub fn has_setup_hook(&self) -> bool {
+        self.has_setup_hook
+    }
+
+    /// Why the program that `hooks/run` starts from the release can't start.
+    #[must_use]
+    pub fn run_problem(&self) -> Option<&str> {
+        self.run_problem.as_deref()
+    }
+
+    /// Whether other users can't read some of its files.
+    #[must_use]
+    pub fn has_private_files(&self) -> bool {
+        self.has_private_files
+    }
+
     /// The entries that often hold secrets and rarely belong in a release, such as `.git` and `.env`.
     #[must_use]
-    pub fn private_files(&self) -> &[PathBuf] {
-        &self.private_files
+    pub fn likely_secrets(&self) -> &[PathBuf] {
+        &self.likely_secrets
     }
 
     /// The format that [`Self::archive`] gives.

@@ -19,6 +19,7 @@ mod inspect;
 mod manifest;
 mod manifest_text;
 mod pack;
+mod run_program;
 mod size;
 mod sparse;
 mod template;
@@ -38,7 +39,9 @@ pub use hook_file::{hook_command, names, obstacle_to_start};
 pub use inspect::{inspect, install_text};
 pub use manifest::{HookSettings, Manifest, NO_STOP_TIMEOUT, StopSignal};
 pub use size::{format_size, parse_size};
-pub use tree::{CONTENTS_FILE, DIGEST_FILE, Entry, EntryKind, SHA256_FILE, walk};
+pub use tree::{
+    CONTENTS_FILE, DIGEST_FILE, Entry, EntryKind, INSTALLED_FILE, OWN_FILES, PRIVATE_FILE, SHA256_FILE, walk,
+};
 pub use unpack::{Durability, copy_or_unpack, open_folders};
 pub use unpack_error::UnpackError;
 pub use user::find_user;

@@ -1,7 +1,7 @@
 //! Packs a folder into a tar.zst archive.
 //!
-//! DETERMINISM: the archive depends only on the paths, the contents, the link targets and the owner's run bits. Entries
-//! are sorted, and have no owner and no time.
+//! DETERMINISM: the archive depends only on the paths, the contents, the link targets, the owner's run bits and which
+//! files are private. Entries are sorted, and have no owner and no time.
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Write};
@@ -11,6 +11,7 @@ use std::path::Path;
 use rollcall_ident::Digest;
 use tar::{Builder, EntryType, Header};
 
+use crate::tree::file_mode;
 use crate::{DraftError, Entry, EntryKind, FileError, MANIFEST};
 
 /// zstd's default. BOUND: it needs a few MiB of memory, and it skips quickly over data that does not compress.
@@ -51,8 +52,8 @@ fn append(builder: &mut Builder<impl Write>, path: &Path, entry: &Entry, manifes
             builder.append_data(&mut header, MANIFEST, manifest.as_bytes())
         }
         EntryKind::Folder => builder.append_data(&mut header(EntryType::Directory, 0o755, 0), &entry.path, io::empty()),
-        EntryKind::File { is_executable, bytes } => {
-            let mut header = header(EntryType::Regular, if *is_executable { 0o755 } else { 0o644 }, *bytes);
+        EntryKind::File { is_executable, is_private, bytes } => {
+            let mut header = header(EntryType::Regular, file_mode(*is_executable, *is_private), *bytes);
             let content = BufReader::with_capacity(BUFFER_BYTES, File::open(path)?);
             builder.append_data(&mut header, &entry.path, content.take(*bytes))
         }

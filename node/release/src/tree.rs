@@ -5,7 +5,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
 
-use crate::FileError;
+use crate::{FileError, MANIFEST};
 
 /// BOUND: entries of one release.
 pub(crate) const MAX_ENTRIES: usize = 100_000;
@@ -22,9 +22,15 @@ pub const SHA256_FILE: &str = ".rollcall-sha256";
 /// A file beside it that holds the digest of the files that the release came with.
 pub const CONTENTS_FILE: &str = ".rollcall-contents";
 
+/// A file beside it that lists what the release held at the end of its first installation.
+pub const INSTALLED_FILE: &str = ".rollcall-installed";
+
+/// A file beside it that lists the release's private files, if it has any.
+pub const PRIVATE_FILE: &str = ".rollcall-private";
+
 /// The agent's own files at the top of a stored release. They are not part of the release, so a depot can be filled
 /// from a node's store.
-const OWN_FILES: [&str; 3] = [DIGEST_FILE, SHA256_FILE, CONTENTS_FILE];
+pub const OWN_FILES: [&str; 5] = [DIGEST_FILE, SHA256_FILE, CONTENTS_FILE, INSTALLED_FILE, PRIVATE_FILE];
 
 /// One entry of a release.
 pub struct Entry {
@@ -42,6 +48,8 @@ pub enum EntryKind {
     File {
         /// Whether the owner's execute bit is set.
         is_executable: bool,
+        /// Whether other users can't read it, because of its own mode or that of a folder in the release.
+        is_private: bool,
         /// The file size.
         bytes: u64,
     },
@@ -58,8 +66,8 @@ pub enum EntryKind {
 /// [`FileError`], including for too many entries or an unsupported file type.
 pub fn walk(root: &Path) -> Result<Vec<Entry>, FileError> {
     let mut entries = Vec::new();
-    let mut folders = vec![PathBuf::new()];
-    while let Some(folder) = folders.pop() {
+    let mut folders = vec![(PathBuf::new(), false)];
+    while let Some((folder, is_closed)) = folders.pop() {
         let full = root.join(&folder);
         for found in fs::read_dir(&full).map_err(FileError::at(&full))? {
             let found = found.map_err(FileError::at(&full))?;
@@ -67,9 +75,11 @@ pub fn walk(root: &Path) -> Result<Vec<Entry>, FileError> {
             if path.to_str().is_some_and(|path| OWN_FILES.contains(&path.strip_suffix(".tmp").unwrap_or(path))) {
                 continue;
             }
-            let kind = kind_of(&found.path())?;
+            let metadata = found.metadata().map_err(FileError::at(&found.path()))?;
+            let is_closed = is_closed || is_closed_to_others(metadata.permissions().mode(), metadata.is_dir());
+            let kind = kind_of(&found.path(), &metadata, is_closed && may_be_private(&path))?;
             if matches!(kind, EntryKind::Folder) {
-                folders.push(path.clone());
+                folders.push((path.clone(), is_closed));
             }
             entries.push(Entry { path, kind });
             if entries.len() > MAX_ENTRIES {
@@ -82,12 +92,31 @@ pub fn walk(root: &Path) -> Result<Vec<Entry>, FileError> {
     Ok(entries)
 }
 
-fn kind_of(path: &Path) -> Result<EntryKind, FileError> {
-    let metadata = fs::symlink_metadata(path).map_err(FileError::at(path))?;
+/// Whether this mode keeps other users from reading a file, or from entering a folder.
+pub(crate) fn is_closed_to_others(mode: u32, is_folder: bool) -> bool {
+    mode & if is_folder { 0o001 } else { 0o004 } == 0
+}
+
+/// The manifest and the hooks are always public, because they are read under several users.
+pub(crate) fn may_be_private(path: &Path) -> bool {
+    path != Path::new(MANIFEST) && !path.starts_with("hooks")
+}
+
+/// The mode that a release's file gets, in an archive and on a node.
+pub(crate) fn file_mode(is_executable: bool, is_private: bool) -> u32 {
+    let mode = if is_executable { 0o755 } else { 0o644 };
+    if is_private { mode & 0o700 } else { mode }
+}
+
+fn kind_of(path: &Path, metadata: &fs::Metadata, is_private: bool) -> Result<EntryKind, FileError> {
     if metadata.is_dir() {
         Ok(EntryKind::Folder)
     } else if metadata.is_file() {
-        Ok(EntryKind::File { is_executable: metadata.permissions().mode() & 0o100 != 0, bytes: metadata.len() })
+        Ok(EntryKind::File {
+            is_executable: metadata.permissions().mode() & 0o100 != 0,
+            is_private,
+            bytes: metadata.len(),
+        })
     } else if metadata.is_symlink() {
         Ok(EntryKind::Link { target: fs::read_link(path).map_err(FileError::at(path))? })
     } else {

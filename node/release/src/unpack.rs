@@ -10,8 +10,8 @@ use std::path::Path;
 use crate::FileError;
 use crate::archive::{Decompressed, open_gz, open_zst, read_members};
 use crate::contents::{Contents, FileNode, Node};
-use crate::tree::{EntryKind, walk};
-use crate::{Found, UnpackError};
+use crate::tree::{EntryKind, file_mode, is_closed_to_others, walk};
+use crate::{Found, MANIFEST, UnpackError};
 
 /// The mode of a release's folders. The service's user must be able to read them, whatever the umask.
 const FOLDER_MODE: u32 = 0o755;
@@ -46,14 +46,21 @@ pub fn copy_or_unpack(found: &Found, into: &Path, durability: Durability) -> Res
 /// As for [`copy_or_unpack`].
 pub(crate) fn contents_of_folder(from: &Path) -> Result<Contents, UnpackError> {
     let mut contents = Contents::default();
+    let manifest = from.join(MANIFEST).metadata();
+    let is_manifest_closed = manifest.is_ok_and(|found| is_closed_to_others(found.permissions().mode(), false));
     for (number, entry) in walk(from)?.into_iter().enumerate() {
         let node = match entry.kind {
-            EntryKind::Folder => Node::Folder,
-            EntryKind::File { is_executable, bytes } => Node::File(FileNode { entry: number, bytes, is_executable }),
+            // The walk has passed a folder's mode on to its files.
+            EntryKind::Folder => Node::Folder { is_closed: false },
+            EntryKind::File { is_executable, is_private, bytes } => {
+                let is_private = is_private || entry.path == Path::new(MANIFEST) && is_manifest_closed;
+                Node::File(FileNode { entry: number, bytes, is_executable, is_private })
+            }
             EntryKind::Link { target } => Node::Link { target },
         };
         contents.add(&entry.path, node)?;
     }
+    contents.settle_privacy();
     contents.check()?;
     Ok(contents)
 }
@@ -76,6 +83,7 @@ pub(crate) fn contents_of_archive(archive: Decompressed) -> Result<Contents, Unp
     let mut contents = Contents::default();
     read_members(archive, |number, member, _| member.add_to(&mut contents, number))?;
     contents.strip_top_folder();
+    contents.settle_privacy();
     contents.check()?;
     Ok(contents)
 }
@@ -126,7 +134,7 @@ impl<'a> Target<'a> {
             return Err(FileError::at(root)(error).into());
         }
         for (path, node) in contents.nodes() {
-            let folder = if matches!(node, Node::Folder) { Some(path) } else { path.parent() };
+            let folder = if matches!(node, Node::Folder { .. }) { Some(path) } else { path.parent() };
             if let Some(folder) = folder.map(|folder| root.join(folder)) {
                 fs::create_dir_all(&folder).map_err(target.writing(&folder))?;
             }
@@ -140,7 +148,7 @@ impl<'a> Target<'a> {
 
     fn write_file(&self, path: &Path, file: FileNode, mut content: impl Read) -> Result<(), UnpackError> {
         let full = self.root.join(path);
-        let mode = if file.is_executable { 0o755 } else { 0o644 };
+        let mode = file_mode(file.is_executable, file.is_private);
         let mut write = || -> io::Result<u64> {
             let written = File::options().write(true).create_new(true).mode(mode).open(&full)?;
             let mut buffer = BufWriter::with_capacity(file.bytes.min(BUFFER_BYTES) as usize, written);

@@ -175,5 +175,5 @@ fn files_that_often_hold_secrets_are_named() {
     for name in [".git/config", "api/.env.production", ".env.example", ".gitignore"] {
         write(dir.path(), name, "", 0o644);
     }
-    assert_eq!(Draft::open(dir.path(), NOW).unwrap().private_files(), [".git", "api/.env.production"].map(Path::new));
+    assert_eq!(Draft::open(dir.path(), NOW).unwrap().likely_secrets(), [".git", "api/.env.production"].map(Path::new));
 }

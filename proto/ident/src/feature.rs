@@ -138,6 +138,12 @@ features! {
         FreshCheck,
         /// A member can say that it can't be drained. It then waits without a turn.
         UndrainableMembers,
+        /// A turn is given back if a service has become the primary since its drain.
+        PromotedAfterDrain,
+        /// A member whose sets are unreadable may share one with a member that is out, also without a budget for sets.
+        UnreadableSetsBesideOut,
+        /// Only those who work on a package's groups may download its releases, if the cluster is new or an admin says so.
+        RestrictedDownloads,
     }
 }
 

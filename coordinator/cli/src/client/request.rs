@@ -75,7 +75,7 @@ impl ApiRequest for v1::TestReceiverRequest {
 }
 
 reads! { CheckUploadRequest, DownloadRequest, ListStoredRequest }
-writes! { RemoveStoredRequest, SetStoreLimitsRequest }
+writes! { RemoveStoredRequest, RestrictDownloadsRequest, SetStoreLimitsRequest }
 
 writes! {
     AllowClearRequest, AllowOperatorsRequest, CreateKeyRequest, FinishSecuringRequest, InviteRequest, RevokeRequest,

@@ -82,8 +82,19 @@ pub struct LimitsArgs {
     /// How many releases of each package stay although nothing needs them
     #[arg(long, value_name = "N")]
     keep: Option<u32>,
+    /// Who may download a release
+    #[arg(long, value_name = "WHO", ignore_case = true)]
+    downloads: Option<Downloaders>,
     #[command(flatten)]
     write: WriteArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Downloaders {
+    /// The operators, publishers and approvers of a group that runs its package
+    Groups,
+    /// Everyone with a role
+    Viewers,
 }
 
 fn size(text: &str) -> Result<u64, &'static str> {
@@ -250,9 +261,21 @@ pub async fn remove(args: RemoveArgs, app: &App) -> Outcome {
 pub async fn limits(args: LimitsArgs, app: &App) -> Outcome {
     let limits =
         v1::StoreLimits { max_release_bytes: args.max_release, quota_bytes: args.quota, keep_count: args.keep };
+    let mut write = args.write;
     if limits != v1::StoreLimits::default() {
-        let request = v1::SetStoreLimitsRequest { limits: Some(limits), options: Some(args.write.into_wire()) };
+        let follow_up = write.for_follow_up();
+        let options = Some(std::mem::replace(&mut write, follow_up).into_wire());
+        let request = v1::SetStoreLimitsRequest { limits: Some(limits), options };
         app.client.call(request, async |channel, request| stores(channel).set_limits(request).await).await?;
+    }
+    if let Some(downloaders) = args.downloads {
+        let restricted = downloaders == Downloaders::Groups;
+        let request = v1::RestrictDownloadsRequest { restricted, options: Some(write.into_wire()) };
+        let call = app.client.call(request, async |channel, request| stores(channel).restrict_downloads(request).await);
+        call.await.map_err(|failure| match failure.is_refusal(Failure::UNIMPLEMENTED) {
+            true => Failure::peer_too_old("`--downloads`"),
+            false => failure,
+        })?;
     }
     app.output.show(&StoreLimitsView::from(store::read_usage(app, &ReadArgs::default()).await?))?;
     Ok(Exit::Done)

@@ -73,8 +73,13 @@ pub async fn inspect(request: v1::InspectRequest, app: &App) -> Result<Vec<Inspe
     let mut answers = answers?;
     answers.sort_by_cached_key(|node| natural_key(&node.name));
     let warnings = answers.iter().flat_map(|node| node.inventory.warnings.iter().map(|it| (&*node.name, it.clone())));
-    by_text(warnings).iter().for_each(|line| app.output.note(&format!("warning: {line}")));
+    warn_of(warnings, app);
     Ok(answers)
+}
+
+/// Prints the warnings, each a node's name and a text.
+pub fn warn_of<'a>(warnings: impl Iterator<Item = (&'a str, String)>, app: &App) {
+    by_text(warnings).iter().for_each(|line| app.output.note(&format!("warning: {line}")));
 }
 
 async fn collect(request: &v1::InspectRequest, progress: &ProgressBar, app: &App) -> Result<Vec<Inspected>, Failure> {

@@ -12,7 +12,7 @@ use crate::app::App;
 use crate::args::Format;
 use crate::failure::{Exit, Outcome};
 pub use consent::ConsentArgs;
-pub use inspection::{Inspected, inspect, package_version, refuse_problems};
+pub use inspection::{Inspected, inspect, package_version, refuse_problems, warn_of};
 pub use members::{SelectorArgs, assign, await_members, declare_group};
 pub use roll::{Roll, RollView};
 

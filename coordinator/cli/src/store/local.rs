@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use rollcall_ident::ReleaseIdent;
+use rollcall_proto::v1;
 use rollcall_release::{Archive, Draft, DraftError};
 
 use super::in_background;
@@ -17,7 +18,7 @@ const MAX_NAMED: usize = 5;
 #[derive(Debug)]
 pub struct LocalRelease {
     path: PathBuf,
-    pub(super) draft: Arc<Draft>,
+    pub draft: Arc<Draft>,
     /// The archive that a dry run has packed, for the upload that follows it.
     kept: Mutex<Option<(ReleaseIdent, Archive)>>,
 }
@@ -27,7 +28,8 @@ impl LocalRelease {
     pub fn open(path: &Path) -> Result<Self, Failure> {
         let now = jiff::Timestamp::now().strftime("%Y%m%d%H%M%S").to_string();
         let draft = Draft::open(path, &now).map_err(|error| failure_of(path, error))?;
-        let private: Vec<_> = draft.private_files().iter().take(MAX_NAMED).map(|file| file.to_string_lossy()).collect();
+        let private: Vec<_> =
+            draft.likely_secrets().iter().take(MAX_NAMED).map(|file| file.to_string_lossy()).collect();
         if !private.is_empty() {
             let (path, private) = (path.display(), private.join(", "));
             print_note(&format!(
@@ -40,6 +42,13 @@ impl LocalRelease {
     /// The manifest's ident, with the current time if it lacks a timestamp.
     pub fn ident(&self) -> &ReleaseIdent {
         self.draft.ident()
+    }
+
+    /// Whether `stored` can stand for this release: it has the same files, and the manifest names no timestamp.
+    pub fn is_same_as(&self, stored: &v1::StoredRelease) -> bool {
+        let is_same_version =
+            stored.ident.parse::<ReleaseIdent>().is_ok_and(|it| it.version() == self.ident().version());
+        !self.draft.has_timestamp() && is_same_version && stored.contents == self.draft.contents().to_string()
     }
 
     /// Whether the `supervise` driver can run the release.

@@ -155,6 +155,9 @@ fn warnings(node: &NodeView) -> Vec<String> {
         if let Some(drift) = service.member.as_ref().and_then(|member| member.drift.as_deref()) {
             warnings.push(format!("{group} has drifted: {}", escape_controls(drift)));
         }
+        if let Some(why) = service.member.as_ref().and_then(|member| member.cannot_drain.as_deref()) {
+            warnings.push(format!("{group} can't be drained: {}", escape_controls(why)));
+        }
         if service.service_killed {
             warnings.push(format!("{group} was killed in its last update, and may have lost unsaved data"));
         }

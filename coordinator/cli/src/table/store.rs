@@ -29,10 +29,11 @@ impl View for StoreLimitsView {
         let size = |bytes: Option<u64>| bytes.map_or_else(|| NONE.to_owned(), format_size);
         let keep = self.keep_count.map_or_else(|| NONE.to_owned(), |count| count.to_string());
         format!(
-            "max release  {}\nquota        {} ({} used)\nkeep         {keep} of each package that nothing needs",
+            "max release  {}\nquota        {} ({} used)\nkeep         {keep} of each package that nothing needs\ndownloads    {}",
             size(self.max_release_bytes),
             size(self.quota_bytes),
-            format_size(self.used_bytes)
+            format_size(self.used_bytes),
+            self.downloads
         )
     }
 }

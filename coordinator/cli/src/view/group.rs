@@ -100,6 +100,8 @@ pub struct MemberView {
     pub version: Option<String>,
     /// How its machine differs from its release.
     pub drift: Option<String>,
+    /// Why its `drain` hook could only wait.
+    pub cannot_drain: Option<String>,
     /// The systemd units that stop and start with it.
     pub dependents: Vec<String>,
     /// Its replica sets. `None` if it names none.
@@ -168,6 +170,7 @@ impl From<v1::Member> for MemberView {
             health,
             version: empty_as_none(facts.version),
             drift: empty_as_none(facts.drift),
+            cannot_drain: empty_as_none(facts.cannot_drain),
             dependents: facts.dependents,
             sets: facts.sets.map(SetsView::from),
             health_since_at: wall(member.health_since.as_ref()),

@@ -64,11 +64,15 @@ pub struct StoreLimitsView {
     pub quota_bytes: Option<u64>,
     pub keep_count: Option<u32>,
     pub used_bytes: u64,
+    /// Who may download: `groups` or `viewers`.
+    pub downloads: &'static str,
 }
 
 impl From<v1::ListStoredResponse> for StoreLimitsView {
     fn from(usage: v1::ListStoredResponse) -> Self {
         let v1::StoreLimits { max_release_bytes, quota_bytes, keep_count } = usage.limits.unwrap_or_default();
-        Self { revision: usage.revision, max_release_bytes, quota_bytes, keep_count, used_bytes: usage.used_bytes }
+        let downloads = if usage.downloads_restricted { "groups" } else { "viewers" };
+        let v1::ListStoredResponse { revision, used_bytes, .. } = usage;
+        Self { revision, max_release_bytes, quota_bytes, keep_count, used_bytes, downloads }
     }
 }

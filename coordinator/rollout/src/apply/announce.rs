@@ -11,6 +11,7 @@ use crate::model::map::Map;
 use crate::model::notify::{Notice, NoticeKind, RolloutFacts, Told, Topic};
 use crate::model::state::{
     DeadlineKey, LONG_LOCK, Lock, LockChange, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, State,
+    last_line_of,
 };
 use crate::rules::waiting::{away_members, bad_members};
 
@@ -207,7 +208,7 @@ fn awaits_next(rollout: &Rollout) -> bool {
 /// A failure's code, its detail, and the last line of the hook's output.
 fn coded(code: &str, detail: &Reason, output: &str) -> Reason {
     let text = |text: &str| Cause::Text { text: text.to_owned() };
-    let last_line = output.lines().map(str::trim).rfind(|line| !line.is_empty()).map(text);
+    let last_line = last_line_of(output).map(text);
     text(code).because(&detail.causes().iter().cloned().chain(last_line).collect::<Vec<_>>())
 }
 

@@ -40,6 +40,9 @@ impl Transition<'_> {
         if level == Feature::OneQueue.level() {
             self.rebuild_indexes();
         }
+        if level == Feature::RestrictedDownloads.level() {
+            self.restrict_downloads_if_new();
+        }
         if legacy::migrate(self.state) {
             self.find_hosts();
         }

@@ -40,6 +40,7 @@ impl Transition<'_> {
         }
         let (node, Some(open)) = (&self.state.nodes[&id], self.state.disruptions.get_mut(&id)) else { return };
         let left = std::mem::replace(&mut open.stage, stage);
+        open.promoted.clear();
         (open.awaited, open.is_stage_done) = (None, false);
         if stage <= Stage::Drain {
             open.timed_out.clear();
@@ -108,6 +109,14 @@ impl Transition<'_> {
         self.close_disruption(node);
         self.touch_node(node);
         Ok(Reply::Done)
+    }
+
+    /// Notes that a service has become the primary, if its `drain` may have ended before that.
+    pub(super) fn note_promotion(&mut self, id: NodeId, group: &GroupName) {
+        let is_draining = |open: &Disruption| open.stage == Stage::Drain && open.scope.contains(group);
+        if self.state.has(Feature::PromotedAfterDrain) && self.state.disruptions.get(&id).is_some_and(is_draining) {
+            self.disruption_mut(id).promoted.insert(group.clone());
+        }
     }
 
     pub(crate) fn disruption_mut(&mut self, id: NodeId) -> &mut Disruption {

@@ -10,7 +10,7 @@ use crate::model::policy::{Policy, TimeoutAction};
 use crate::model::state::{AlarmKey, DeadlineKey, Lock, LockChange, LockClaim, LockPhase, LockProgress, QueuePlace};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
-use crate::rules::gate::{Point, admit};
+use crate::rules::gate::{Point, admit, may_commit};
 use crate::rules::lock_queue::first_in_queues;
 
 impl Transition<'_> {
@@ -117,7 +117,7 @@ impl Transition<'_> {
     }
 
     fn pass_lock_commit_point(&mut self, id: NodeId, next: LockPhase) {
-        let is_allowed = admit(self.state, &self.state.nodes[&id], None, Point::Commit).is_ok();
+        let is_allowed = may_commit(self.state, &self.state.nodes[&id], None);
         self.enter_lock_phase(id, if is_allowed { next } else { LockPhase::TurningBack });
     }
 

@@ -91,6 +91,9 @@ impl Transition<'_> {
         self.store_health(id, group, health, status.health_detail.as_str().into());
         if was_primary != status.primary {
             self.emit(Event::RoleChanged { node: id, name, group: group.clone(), primary: status.primary });
+            if status.primary {
+                self.note_promotion(id, group);
+            }
         }
         self.on_service_changed(id, group);
         if reports_drain {

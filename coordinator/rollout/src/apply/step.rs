@@ -14,7 +14,7 @@ use crate::model::policy::Policy;
 use crate::model::state::{DeadlineKey, Instance, PauseCause, Phase, Rollout, Step, StepFailure, Turn, Way};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
-use crate::rules::gate::Point;
+use crate::rules::gate::{self, Point};
 
 /// The failure reason of a step whose token was revoked.
 pub(super) const REVOKED: &str = "revoked";
@@ -221,15 +221,13 @@ impl Transition<'_> {
         // The scope may have changed since the grant, by a reboot or a new dependent. Its new services were not asked.
         let has_scope = candidate.node.services.len() == 1
             || legacy::stored_scope(&candidate) == self.state.disruptions[&node].scope;
-        match candidate.admit(Point::Commit) {
-            Ok(()) if has_scope => {
-                self.enter(id, node, next);
-                if next == Phase::Stopping {
-                    self.grant_announced_reboot(id, node);
-                    self.note_replaced(id, node);
-                }
-            }
-            _ => self.turn_back_if_uncommitted(id, node),
+        if !has_scope || !gate::may_commit(self.state, candidate.node, Some(&candidate)) {
+            return self.turn_back_if_uncommitted(id, node);
+        }
+        self.enter(id, node, next);
+        if next == Phase::Stopping {
+            self.grant_announced_reboot(id, node);
+            self.note_replaced(id, node);
         }
     }
 

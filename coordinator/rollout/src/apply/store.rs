@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, GroupName, PackageName, ReleaseIdent, RolloutId};
+use rollcall_ident::{Feature, GroupName, PackageName, ReleaseIdent, Revision, RolloutId};
 
 use super::Transition;
 use crate::model::answer::{Rejection, Reply};
@@ -33,6 +33,11 @@ impl Transition<'_> {
         match command {
             StoreCommand::Record { release, archive } => self.record_release(release.bare(), *archive),
             StoreCommand::Remove { release } => self.remove_release(release.bare()),
+            StoreCommand::RestrictDownloads { is_restricted } => {
+                self.expect_feature(Feature::RestrictedDownloads)?;
+                self.restrict_downloads(*is_restricted);
+                Ok(())
+            }
             StoreCommand::SetLimits { max_release_bytes, quota_bytes, keep_count } => {
                 let old = self.state.store.limits;
                 self.set_store_limits(StoreLimits {
@@ -44,6 +49,21 @@ impl Transition<'_> {
         }?;
         self.state.store.modified_revision = self.revision;
         Ok(Reply::Done)
+    }
+
+    fn restrict_downloads(&mut self, is_restricted: bool) {
+        if std::mem::replace(&mut self.state.store.restricts_downloads, is_restricted) != is_restricted {
+            self.emit(Event::Store(match is_restricted {
+                true => StoreEvent::DownloadsRestricted,
+                false => StoreEvent::DownloadsOpened,
+            }));
+        }
+    }
+
+    /// A cluster that reaches the level before its first upload and its first rollout is new. Nobody relies on its downloads.
+    pub(super) fn restrict_downloads_if_new(&mut self) {
+        let is_new = self.state.store.modified_revision == Revision(0) && self.state.rollouts.is_empty();
+        self.state.store.restricts_downloads = is_new;
     }
 
     fn record_release(&mut self, release: ReleaseIdent, archive: Archive) -> Result<(), StoreRejection> {

@@ -53,6 +53,19 @@ fn prospect_of(waiter: &Waiter<'_>) -> Prospect {
     Prospect::After(blockers.filter(|id| state.has_running_turn(*id)).collect())
 }
 
+/// Whether a disruption may pass commit point A or B.
+///
+/// A service that has become the primary since its `drain` would stop without a handover. Its turn is given back, and
+/// the next one drains it again.
+pub(crate) fn may_commit(state: &State, node: &Node, step: Option<&Candidate<'_>>) -> bool {
+    let skips_drain = step.is_none() && state.locks().get(&node.id).is_some_and(|lock| lock.skips_drain);
+    let is_drain_outdated = state.disruptions.get(&node.id).is_some_and(|open| {
+        let is_primary = |group: &GroupName| node.services.get(group).is_some_and(|service| service.primary);
+        open.promoted.difference(&open.timed_out).any(is_primary)
+    });
+    (skips_drain || !is_drain_outdated) && admit(state, node, step, Point::Commit).is_ok()
+}
+
 /// Every gate except the queue.
 fn meets_conditions(state: &State, node: &Node, step: Option<&Candidate<'_>>, point: Point) -> Result<(), WaitingOn> {
     match (step, point) {

@@ -9,8 +9,9 @@ use bincode::Kind;
 use rollcall_ident::{ClusterTime, Feature, NodeId};
 
 use crate::model::disruption::Cost;
+use crate::model::placement::SetReport;
 use crate::model::placement::shared_domain_of;
-use crate::model::state::{DeadlineKey, Lock, LockPhase, Node, Queue, QueuePlace, State};
+use crate::model::state::{DeadlineKey, Lock, LockPhase, Node, Queue, QueuePlace, Service, State};
 use crate::rules::quorum;
 
 impl QueuePlace {
@@ -21,11 +22,13 @@ impl QueuePlace {
             return None;
         }
         let groups = state.groups_of(node).map(|(group, _)| (group.name.clone(), Cost::of(state, group, node)));
+        let has_unreadable_sets = |service: &Service| matches!(service.facts.sets, SetReport::Unreadable(_));
         let is_special = (node.services.is_empty() && !state.has(Feature::Disruptions))
             || node.hold.is_some()
             || node.out.is_some()
             || node.is_claim_unconfirmed
             || node.services.values().any(|service| service.facts.is_voter() || !service.facts.cannot_drain.is_empty())
+            || (state.has(Feature::UnreadableSetsBesideOut) && node.services.values().any(has_unreadable_sets))
             || state.disruptions.contains_key(&node.id)
             || !quorum::hosted(state, node).is_empty();
         let queue = Queue {

@@ -99,7 +99,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Store", "List" | "Download") => (AnyKey, UntilFinished),
         // An upload runs code on the nodes, which no caller without a key could do before.
         ("Store", "CheckUpload" | "Upload" | "Remove") => (Publisher, WhileOpen),
-        ("Store", "SetLimits") => (Admin, WhileOpen),
+        ("Store", "SetLimits" | "RestrictDownloads") => (Admin, WhileOpen),
         ("Token", "List") => (Viewer, UntilFinished),
         ("Token", "Revoke") => (Operator, UntilFinished),
         ("View", "Get" | "Watch") => (Viewer, UntilFinished),

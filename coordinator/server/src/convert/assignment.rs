@@ -53,6 +53,7 @@ pub fn selector(request: &v1::InspectRequest) -> Result<Selector, FieldError> {
 /// # Errors
 /// Names the first invalid field.
 pub fn check_inventory_query(query: &v1::InventoryQuery) -> Result<(), FieldError> {
+    query.deploy.iter().filter(|deploy| !deploy.unit.is_empty()).try_for_each(|deploy| unit(&deploy.unit).map(drop))?;
     [("packages", &query.packages), ("units", &query.units)].into_iter().try_for_each(|(field, patterns)| {
         at_most(field, patterns.len(), MAX_SELECTORS)?;
         patterns.iter().try_for_each(|pattern| short(field, pattern).map(drop))

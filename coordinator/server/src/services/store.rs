@@ -91,6 +91,7 @@ impl StoreService for Stores {
             next_page_token,
             used_bytes: state.store().used_bytes(),
             limits: Some(limits(state.store().limits())),
+            downloads_restricted: state.store().restricts_downloads(),
         }))
     }
 
@@ -151,6 +152,18 @@ impl StoreService for Stores {
         let limits = Some(limits(written.view.state.store().limits()));
         Ok(Response::new(v1::SetStoreLimitsResponse { revision: written.revision.0, limits }))
     }
+
+    async fn restrict_downloads(
+        &self,
+        request: Request<v1::RestrictDownloadsRequest>,
+    ) -> Result<Response<v1::RestrictDownloadsResponse>, Status> {
+        let caller = Caller::of(&request);
+        let v1::RestrictDownloadsRequest { restricted, options } = request.into_inner();
+        self.api.expect_feature(Feature::RestrictedDownloads, "restricting downloads")?;
+        let command = StoreCommand::RestrictDownloads { is_restricted: restricted };
+        let written = self.api.write(&caller, options, Command::Store(Box::new(command))).await?;
+        Ok(Response::new(v1::RestrictDownloadsResponse { revision: written.revision.0 }))
+    }
 }
 
 /// The node whose key the caller has.
@@ -163,9 +176,13 @@ fn node_of(caller: &Caller, state: &State) -> Option<NodeId> {
 
 /// The record of a release that the caller may download.
 fn find(caller: &Caller, state: &State, release: &ReleaseIdent) -> Result<StoredRelease, Status> {
-    if node_of(caller, state).is_some_and(|node| !state.may_fetch(node, release)) {
-        let message = format!("{release} is not a release for any group of this node");
-        return Err(convert::problem(Code::PermissionDenied, "package_not_allowed", message));
+    match node_of(caller, state) {
+        Some(node) if state.may_fetch(node, release) => {}
+        Some(_) => {
+            let message = format!("{release} is not a release for any group of this node");
+            return Err(convert::problem(Code::PermissionDenied, "package_not_allowed", message));
+        }
+        None => state.authorize_download(caller.proof(), release).map_err(|rejection| convert::refused(&rejection))?,
     }
     let stored = state.store().get(release).cloned();
     stored.ok_or_else(|| convert::refused(&StoreRejection::NotStored(release.clone()).into()))

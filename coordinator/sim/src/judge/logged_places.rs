@@ -119,7 +119,10 @@ impl LoggedPlaces {
             let is_idle = node.hold.is_none() && !state.disruptions().contains_key(&node.id);
             is_idle && node.session().is_some() && service.health == Health::Healthy
         };
-        let down = self.members(state).filter(|(node, service)| !is_up(node, service));
+        // A step that reboots also waits for the sets of the machine's other service.
+        let services =
+            state.nodes().values().flat_map(|node| node.services.values().map(move |service| (node, service)));
+        let down = services.filter(|(node, service)| !is_up(node, service));
         let blocked: BTreeSet<&str> = down.filter_map(|(node, service)| sets_of(node, service)).flatten().collect();
         // A step that reboots the machine of another group's primary waits like a primary.
         let is_free = |(node, service): &(&Node, &Service)| {
@@ -129,7 +132,8 @@ impl LoggedPlaces {
                 && sets_of(node, service).is_some_and(|sets| sets.is_disjoint(&blocked))
         };
         let (node, _) = self.members(state).find(is_free)?;
-        Some(format!("{} waits for a set, although the sets of {} are whole", rollout.id, node.name))
+        let on = &rollout.waiting.as_ref()?.on;
+        Some(format!("{} waits on {on}, although the sets of {} are whole", rollout.id, node.name))
     }
 
     /// Whether the node's step is queued before and after the entry, with no attempt in between. The steps with which a

@@ -109,6 +109,9 @@ check_slot_that_opens_during_the_handover() {
     # The agent may call the hook again after its own crash.
     says 1 "a slot was moved during the handover" 2 drain
     says 0 "" 2 undrain
+    # A retry must not pass while keys are hidden.
+    says 1 "a slot was moved during the handover" 2 drain
+    says 0 "" 2 undrain
     redis-cli --cluster fix 127.0.0.1:7003 >fix.log
     says 0 "" 2 drain
 }
@@ -131,10 +134,10 @@ leftover_of_an_older_pack_is_reported() {
     # What the `drain` of an older pack does.
     redis 1 config set cluster-replica-no-failover yes
     touch data-1/drained
-    says 1 "in sync, but cluster-replica-no-failover is set in the server, .*$advice" 1 health-check
+    says 1 "cluster-replica-no-failover is set in the server: .*$advice" 1 health-check
     redis 1 config rewrite
     says 0 "" 1 undrain
-    says 1 "is set in its configuration file, .*$advice" 1 health-check
+    says 1 "is set in its configuration file: .*$advice" 1 health-check
     stop 1
     start 1
     eventually says 1 "is set in the server and in its configuration file" 1 health-check

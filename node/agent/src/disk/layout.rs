@@ -12,12 +12,14 @@
 //!   pkgs/origin/name/version/release/
 //!   pkgs/.new/                fetches in progress
 //!   pkgs/.downloads/          unfinished downloads
+//!   pkgs/.kept/origin/name/   what services wrote into releases that were removed
 //!   svc/.retired/journal      the highest fence of services that were retired
 //!   svc/service.group/        the folder that hooks run in
 //!     journal                 the authoritative record of steps
 //!     current                 the current release, for operators and as a backup
 //!     instance, instance.copy the process that runs
 //!     unit                    with driver `systemd`: the unit, and the last installation
+//!     release                 with that driver: a link to the current release
 //!     config.toml             the service's `config`, passed to hooks
 //!     config.c42.toml         the same, merged over configuration c42 of the group
 //!     configs/c42.toml        configuration c42 of the group, as received from the coordinator
@@ -170,6 +172,12 @@ impl ServiceLayout {
         [self.root.join("instance"), self.root.join("instance.copy")]
     }
 
+    /// The link through which a unit reaches the current release.
+    #[must_use]
+    pub fn release_link(&self) -> PathBuf {
+        self.root.join("release")
+    }
+
     /// The record of a systemd unit.
     #[must_use]
     pub fn unit(&self) -> PathBuf {
@@ -249,7 +257,8 @@ fn is_agent_file(path: &Path) -> bool {
         "drained",
         "unit",
     ];
-    is_config_file(path) || files.contains(&name) || ["configs", "logs"].contains(&name)
+    let is_release_link = name == "release" && path.is_symlink();
+    is_config_file(path) || is_release_link || files.contains(&name) || ["configs", "logs"].contains(&name)
 }
 
 /// Whether this entry of a service's folder is a config for hooks.

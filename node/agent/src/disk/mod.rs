@@ -28,6 +28,6 @@ pub use journal::{Journal, JournalError, highest_fence, keep_highest_fence, read
 pub use layout::{Layout, ServiceLayout};
 pub use lock::{DataDirLock, LockError};
 pub use place::Place;
-pub use private::{append_private, protect_service_files};
+pub use private::{append_private, protect, protect_service_files};
 pub use sealed::{open_sealed_text, read_sealed_text, seal_text};
 pub use session::{Located, SessionMemory};

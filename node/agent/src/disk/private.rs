@@ -33,7 +33,7 @@ pub fn protect_service_files(layout: &Layout) -> Result<(), DiskError> {
 }
 
 /// Takes all access from the group and from others. Leaves a symbolic link's target, which may be shared.
-pub(super) fn protect(path: &Path) {
+pub fn protect(path: &Path) {
     let Ok(found) = path.symlink_metadata() else { return };
     let mode = found.permissions().mode();
     if !found.is_symlink()

@@ -1,5 +1,7 @@
 //! Answers a peer's query about the node's packages and units. It runs the built-in `query.sh`, and no hook.
 
+mod deploy_check;
+
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +12,7 @@ use tokio::process::Command;
 use tokio::sync::{Mutex, mpsc};
 
 use crate::assignments::Assignments;
+use crate::disk::Layout;
 use crate::service::Services;
 
 const SCRIPT: &str = include_str!("query.sh");
@@ -27,14 +30,15 @@ const MAX_LINE_CHARS: usize = 500;
 pub struct Inspector {
     assignments: Arc<Assignments>,
     own_groups: Vec<String>,
+    layout: Layout,
     turn: Arc<Mutex<()>>,
 }
 
 impl Inspector {
     /// `own_groups` are those of the agent's config.
     #[must_use]
-    pub fn new(assignments: Arc<Assignments>, own_groups: Vec<String>) -> Self {
-        Self { assignments, own_groups, turn: Arc::default() }
+    pub fn new(assignments: Arc<Assignments>, own_groups: Vec<String>, layout: Layout) -> Self {
+        Self { assignments, own_groups, layout, turn: Arc::default() }
     }
 
     /// Answers in the background, so heartbeats and reports do not wait for the package manager.
@@ -50,7 +54,18 @@ impl Inspector {
         let units =
             services.managed.iter().filter_map(|(group, it)| Some((it.context().unit.clone()?, group.to_string())));
         let (turn, units) = (Arc::clone(&self.turn), units.collect::<Vec<_>>());
+        let service = services.managed.iter().find(|(group, _)| group.as_str() == query.group);
+        let service = service.map(|(_, service)| Arc::clone(service.context()));
+        let layout = self.layout.clone();
         tokio::spawn(async move {
+            if let (Some(asked), Ok(group)) = (&query.deploy, query.group.parse())
+                && (inventory.managed || inventory.own_service)
+            {
+                inventory.deploy = Some(deploy_check::check(asked, &group, service.as_deref(), &layout).await);
+                if let Some(service) = service {
+                    inventory.warnings = deploy_check::warnings(service).await;
+                }
+            }
             if (inventory.managed || inventory.own_service) && !query.packages.is_empty() {
                 match run(&query, &turn).await {
                     Ok(output) => parse(&output, &mut inventory),

@@ -3,11 +3,14 @@
 //! A release appears under its name only after it is fully checked and synced, so every stored release is complete.
 //! Nothing here affects a running service.
 
+mod added_files;
 mod error;
 mod https;
 mod listing;
+mod private_files;
 mod record;
 mod release;
+mod removal;
 mod source;
 mod store;
 mod user;
@@ -16,7 +19,9 @@ pub use error::FetchError;
 pub use https::{
     DepotAddress, DownloadProblem, DownloadProgress, DownloadSettings, Downloader, Staged, hide_credentials,
 };
+pub use private_files::{has_private_files, share_private_files};
 pub use release::{HookConfig, Release};
+pub use removal::TakenOut;
 #[doc(hidden)]
 pub use rollcall_release::for_fuzzing;
 pub use rollcall_release::{
@@ -24,4 +29,4 @@ pub use rollcall_release::{
     check_release, digest_of_tree, hook_command, obstacle_to_start,
 };
 pub use source::Source;
-pub use store::{PackageStore, TakenOut};
+pub use store::PackageStore;

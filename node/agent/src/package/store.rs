@@ -14,7 +14,7 @@ use rustix::fs::StatVfsMountFlags;
 use super::release::load_manifest;
 use super::user::{allow_traversal, inspect_user};
 use super::{FetchError, Found, Release, Source, SourceDigests, Staged, record};
-use crate::disk::{DiskError, create_dir, sync_dir};
+use crate::disk::{DiskError, create_dir, protect, sync_dir};
 
 /// Mode bits that let the group and others list and enter a folder.
 const OPEN_TO_ALL: u32 = 0o055;
@@ -22,12 +22,12 @@ const OPEN_TO_ALL: u32 = 0o055;
 /// The folder of releases.
 #[derive(Debug, Clone)]
 pub struct PackageStore {
-    root: PathBuf,
+    pub(super) root: PathBuf,
     needs_run_hook: bool,
 }
 
 impl PackageStore {
-    /// Opens the store and removes interrupted fetches.
+    /// Opens the store and cleans up after interrupted fetches and removals.
     ///
     /// # Errors
     /// [`DiskError`]
@@ -38,7 +38,11 @@ impl PackageStore {
             fs::remove_dir_all(&new).map_err(DiskError::new("remove", &new))?;
         }
         create_dir(&new)?;
+        // An archive may hold private files.
+        create_dir(&store.downloads())?;
+        protect(&store.downloads());
         open_if_closed(root)?;
+        store.finish_removals();
         Ok(store)
     }
 
@@ -57,7 +61,7 @@ impl PackageStore {
         self.root.join(".downloads")
     }
 
-    fn folder(&self, ident: &ReleaseIdent) -> PathBuf {
+    pub(super) fn folder(&self, ident: &ReleaseIdent) -> PathBuf {
         self.root.join(ident.bare().to_string())
     }
 
@@ -291,12 +295,9 @@ impl PackageStore {
         let folder = self.folder(ident);
         let parent = folder.parent().unwrap_or(&self.root);
         create_dir(parent)?;
-        if folder.exists() {
-            let old = new.with_extension("old");
-            fs::rename(&folder, &old).map_err(FetchError::io(&folder))?;
-            let _ = fs::remove_dir_all(&old);
-        }
+        let replaced = self.take_out(ident)?;
         fs::rename(new, &folder).map_err(FetchError::io(&folder))?;
+        replaced.delete();
         for dir in parent.ancestors().take_while(|dir| dir.starts_with(&self.root)) {
             sync_dir(dir)?;
         }
@@ -320,39 +321,6 @@ impl PackageStore {
             .collect();
         releases.sort_unstable();
         releases
-    }
-
-    /// Removes a release from the store. Call [`TakenOut::delete`] to delete its files. Succeeds if the release is
-    /// already gone, as after a crash.
-    ///
-    /// # Errors
-    /// [`DiskError`]. The release is still stored.
-    pub fn take_out(&self, ident: &ReleaseIdent) -> Result<TakenOut, DiskError> {
-        let folder = self.folder(ident);
-        let trash = self.new_folder().join(uuid::Uuid::new_v4().to_string());
-        match fs::rename(&folder, &trash) {
-            Ok(()) => Ok(TakenOut(Some(trash))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(TakenOut(None)),
-            Err(error) => Err(DiskError::new("remove", &folder)(error)),
-        }
-    }
-}
-
-/// The files of a removed release. If they are not deleted now, opening the store deletes them.
-#[derive(Debug)]
-#[must_use]
-pub struct TakenOut(Option<PathBuf>);
-
-impl TakenOut {
-    /// Deletes the files. This can block for a long time.
-    ///
-    /// # Errors
-    /// [`DiskError`]
-    pub fn delete(self) -> Result<(), DiskError> {
-        match self.0 {
-            Some(trash) => fs::remove_dir_all(&trash).map_err(DiskError::new("remove", &trash)),
-            None => Ok(()),
-        }
     }
 }
 
@@ -441,23 +409,5 @@ mod tests {
         fs::write(&stray, "#!/bin/sh\n").unwrap();
         assert_eq!(fetch(true), Ok(digest));
         assert!(stray.exists());
-    }
-
-    #[test]
-    fn interrupted_removal_is_completed_on_open() {
-        let folder = tempfile::tempdir().unwrap();
-        let store = PackageStore::open(folder.path()).unwrap();
-        let ident: ReleaseIdent = "acme/app/1.0/20260101000000".parse().unwrap();
-        fs::create_dir_all(store.folder(&ident).join("hooks")).unwrap();
-        let left = || fs::read_dir(store.new_folder()).unwrap().count();
-
-        let taken_out = store.take_out(&ident).unwrap();
-        assert!(matches!(store.load(&ident), Err(FetchError::NotFound { .. })));
-        assert_eq!(left(), 1);
-        // After a crash here, the agent repeats the removal and reopens the store.
-        store.take_out(&ident).unwrap().delete().unwrap();
-        PackageStore::open(folder.path()).unwrap();
-        assert_eq!(left(), 0);
-        drop(taken_out);
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::process::Command;
 
-use nix::unistd::{Gid, User, getgrouplist};
+use nix::unistd::{Gid, Uid, User, getgrouplist};
 
 /// An entry of the machine's user database.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +36,15 @@ impl Account {
             Ok(Some(user)) => Ok(user.into()),
             Ok(None) => Err("there is no such user here".to_owned()),
             Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Looks up what a unit's `User=` names.
+    #[must_use]
+    pub fn find_by_name_or_id(user: &str) -> Option<Self> {
+        match user.parse() {
+            Ok(uid) => User::from_uid(Uid::from_raw(uid)).ok().flatten().map(Self::from),
+            Err(_) => Self::find(user).ok(),
         }
     }
 

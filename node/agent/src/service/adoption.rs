@@ -134,6 +134,7 @@ pub(super) async fn register_unit(
     })?;
     if let Ok(loaded) = context.load(&release) {
         context.hand_over(&loaded);
+        context.share_private_files(&loaded).await;
     }
     tracing::info!(unit = %name, %release, "adopted the unit");
     Ok(())

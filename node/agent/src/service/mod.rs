@@ -12,6 +12,7 @@ mod health;
 mod post_run;
 mod prefetch;
 mod preflight;
+mod release_use;
 mod roster;
 mod sample;
 mod sequencer;

@@ -1,5 +1,6 @@
 //! Fetches releases ahead of a step. Fetching needs no token and does not affect the running service.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use super::download_reports::DownloadReports;
 use super::preflight::EarlyChecks;
 use crate::driver::Backoff;
 use crate::package::{DownloadProgress, FetchError, Manifest};
+use crate::step::remove_abandoned;
 
 /// The longest delay between retries. A missing release or a full disk may be fixed at any time.
 const RETRY_LIMIT: Duration = Duration::from_secs(60);
@@ -76,7 +78,7 @@ async fn fetch_with_progress(
 }
 
 /// Whether a service of this node runs the release, or ran it before.
-fn has_run(context: &ServiceContext, release: &ReleaseIdent) -> bool {
+pub(super) fn has_run(context: &ServiceContext, release: &ReleaseIdent) -> bool {
     let in_use = context.node.in_use.lock().unwrap_or_else(PoisonError::into_inner);
     in_use.values().flatten().any(|used| used.bare() == release.bare())
 }
@@ -89,11 +91,17 @@ pub(super) async fn run_prefetch(
     prefetched: watch::Sender<Option<ReleaseIdent>>,
 ) {
     let mut repeat_requests = context.node.outbox.repeat_requests();
+    // The releases that orders have named, until they are installed or removed.
+    let mut ordered = BTreeSet::new();
     loop {
         repeat_requests.mark_unchanged();
         let target = target_of(&orders.borrow_and_update());
+        if let Some((target, _)) = &target {
+            remove_earlier_targets(&context, &checks, &mut ordered, &target.release).await;
+        }
         let work = async {
             if let Some((target, rollout)) = &target {
+                ordered.insert(target.release.bare());
                 fetch_with_retries(&context, target, *rollout, &checks, &prefetched).await;
                 // Report again in the next session: a recovered or restored cluster may have lost the report.
                 let _ = repeat_requests.changed().await;
@@ -109,6 +117,21 @@ pub(super) async fn run_prefetch(
                 }
                 checks.target_voters.send_replace(None);
             }
+        }
+    }
+}
+
+/// Removes the releases of rollouts that ended without installing them, so that refused builds don't fill the disk.
+async fn remove_earlier_targets(
+    context: &ServiceContext,
+    checks: &EarlyChecks,
+    ordered: &mut BTreeSet<ReleaseIdent>,
+    target: &ReleaseIdent,
+) {
+    for release in ordered.clone().into_iter().filter(|release| *release != target.bare()) {
+        let state = checks.journal.lock().unwrap_or_else(PoisonError::into_inner).state().clone();
+        if remove_abandoned(context, &state, &release).await {
+            ordered.remove(&release);
         }
     }
 }

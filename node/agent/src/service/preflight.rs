@@ -71,6 +71,7 @@ impl EarlyChecks {
         if awaits_approval {
             return Ok(String::new());
         }
+        context.share_private_files(&release).await;
         let end = run_preflight(context, &release, HookReason::Start, None).await;
         if let Some(end) = end.as_ref().filter(|end| end.exit != Exit::Code(0)) {
             return Err(FetchError::Preflight(end.summary(Hook::Preflight)));

@@ -9,6 +9,7 @@ use tokio::task::spawn_blocking;
 
 use super::engine::{Engine, lock};
 use crate::disk::{Claims, JournalError};
+use crate::driver::UnitRecord;
 use crate::hooks::{Exit, HookReason};
 use crate::service::{ServiceContext, new_token};
 
@@ -67,6 +68,19 @@ impl Engine {
     }
 }
 
+/// Removes a release that was fetched for an earlier rollout and never installed. Returns false if it is too early to tell.
+pub(crate) async fn remove_abandoned(context: &ServiceContext, state: &ServiceState, release: &ReleaseIdent) -> bool {
+    let _fetch_lock = context.node.fetching.lock().await;
+    let claims = Claims::of_others(&context.layout.node(), &context.group);
+    let Some(claims) = claims.ok().filter(|_| state.open_step().is_none()) else { return false };
+    let lender = UnitRecord::load(&context.layout).hooks_from.and_then(|lender| lender.parse::<ReleaseIdent>().ok());
+    if lender.is_some_and(|lender| lender.bare() == *release) {
+        return false;
+    }
+    let has_run = [&state.current, &state.previous].into_iter().flatten().any(|own| own.bare() == *release);
+    has_run || state.installed.contains(release) || claims.has(release) || remove_release(context, release).await
+}
+
 /// Runs a release's `uninstall` hook, then removes the release. Logs the cause and returns false if it stays.
 pub(crate) async fn uninstall(context: &ServiceContext, release: &ReleaseIdent) -> bool {
     // A unit's releases share their system packages, so the hook would remove what is running.
@@ -92,9 +106,8 @@ pub(crate) async fn remove_release(context: &ServiceContext, release: &ReleaseId
         }
     };
     // Delete on another thread, so the step's last report is not delayed. The next node waits for that report.
-    if let Ok(Err(error)) = spawn_blocking(move || taken_out.delete()).await {
-        tracing::warn!(group = %context.group, %release, %error, "cannot delete the release; retrying at the next start");
-    }
+    // The task fails only when the runtime shuts down.
+    let _ = spawn_blocking(move || taken_out.delete()).await;
     tracing::info!(group = %context.group, %release, "an old release was removed");
     true
 }

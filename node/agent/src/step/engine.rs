@@ -288,6 +288,9 @@ impl Engine {
         self.context.node.note_in_use(&self.context.group, in_use);
         let current = state.current.clone();
         self.context.node.sequencer.change_member(&self.context.group, |member| member.state = state);
+        if let Some(Err(error)) = current.as_ref().map(|current| self.context.link_release(current)) {
+            tracing::warn!(%error, "the unit's link leads to an earlier release");
+        }
         if *self.current.borrow() != current {
             let text = current.as_ref().map_or_else(String::new, |release| format!("{release}\n"));
             if let Err(error) = write_volatile(&self.context.layout.current(), seal_text(&text).as_bytes()) {

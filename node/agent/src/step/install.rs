@@ -3,7 +3,7 @@
 
 use rollcall_steps::{Event, Failure, FailureReason, Hook, Phase, Reason, StepOpened, StepState, Target};
 
-use super::engine::{Engine, failure};
+use super::engine::{Engine, failure, lock};
 use super::hooks::failure_of;
 use crate::disk::JournalError;
 use crate::driver::Backoff;
@@ -52,6 +52,9 @@ impl Engine {
         match self.run_install(&release).await? {
             Installed::Done { hook_ran } => {
                 self.set_needs_machine(false);
+                if hook_ran && !lock(&self.journal).state().installed.contains(&release.ident.bare()) {
+                    self.context.note_first_installation(&release.ident).await;
+                }
                 self.done(Phase::Installing, hook_ran).await
             }
             Installed::WantsReboot if step.reboots >= step.opened.max_reboots => {

@@ -17,5 +17,5 @@ mod stop;
 mod undrain;
 mod unit;
 
-pub(crate) use cleanup::{remove_release, uninstall};
+pub(crate) use cleanup::{remove_abandoned, remove_release, uninstall};
 pub use engine::{Engine, EngineChannels};

@@ -35,7 +35,11 @@ impl Engine {
             Ok(release) => Arc::new(release),
             Err(failure) => return self.fail(Phase::Starting, failure).await,
         };
+        if let Err(error) = self.context.link_release(&release.ident) {
+            return self.fail(Phase::Starting, failure(FailureReason::Io, error)).await;
+        }
         self.context.hand_over(&release);
+        self.context.share_private_files(&release).await;
         if with_init
             && !is_placeholder(&release.ident)
             && !self.is_end_ordered()

@@ -28,6 +28,8 @@ pub struct UnitCommand {
     pub words: Vec<String>,
     /// `WorkingDirectory=`, or empty.
     pub folder: String,
+    /// `User=`, or empty.
+    pub user: String,
 }
 
 /// A consistent reading of a unit's properties.
@@ -89,7 +91,8 @@ impl Properties {
         let (program, arguments, ..) = self.take::<Vec<ExecEntry>>("ExecStart").pop().unwrap_or_default();
         // The first argument is the name under which the program runs. `!` marks a folder that may be missing.
         let words = std::iter::once(program).chain(arguments.into_iter().skip(1)).collect();
-        UnitCommand { words, folder: self.take::<String>("WorkingDirectory").trim_start_matches('!').to_owned() }
+        let folder = self.take::<String>("WorkingDirectory").trim_start_matches('!').to_owned();
+        UnitCommand { words, folder, user: self.take("User") }
     }
 }
 

@@ -4,6 +4,9 @@
 //! the last service in the scope has drained, the agent therefore checks each of them again, and only then asks for B.
 //! The result does not matter here: a check may fail just because its service is drained.
 //!
+//! A service that waits for the others is also checked when its own drain ends. The cluster then knows that it has handed
+//! its role over, and notices if it gets the role back before B.
+//!
 //! # Invariants
 //! - No request for B enters the outbox before the statuses of those checks. [`crate::ReportQueue`] keeps that order.
 //! - The checks are not journalled, so a restarted agent repeats them.
@@ -18,7 +21,8 @@ use crate::{Direction, Go, OrderedStep};
 pub struct Drains {
     fence: Fence,
     /// The milestones of all steps under that fence. A later drain, such as for an unannounced reboot, raises it.
-    milestone_count: usize,
+    /// `None` while other services still drain.
+    milestone_count: Option<usize>,
 }
 
 impl Member {
@@ -38,7 +42,15 @@ impl Sequence {
     #[must_use]
     pub fn check_due(&self, group: &GroupName) -> Option<Drains> {
         let member = self.members_before_b().find(|member| member.group == *group)?;
-        self.finished_drains().filter(|drains| member.checked_after != Some(*drains))
+        let drains = self.finished_drains().or_else(|| self.own_drain(member));
+        drains.filter(|drains| member.checked_after != Some(*drains))
+    }
+
+    /// Stands for the member's own drain, once that has ended.
+    fn own_drain(&self, member: &Member) -> Option<Drains> {
+        let order =
+            self.order_before_b(member).filter(|order| order.stage == Stage::Drain && member.is_done(*order))?;
+        Some(Drains { fence: order.fence, milestone_count: None })
     }
 
     /// Whether every service in the scope has drained, and has been checked since.
@@ -66,7 +78,7 @@ impl Sequence {
         let fence = fence?;
         let steps = self.members.iter().filter_map(|member| member.state.step.as_ref());
         let milestone_count = steps.filter(|step| step.opened.fence == fence).map(|step| step.milestones.len()).sum();
-        Some(Drains { fence, milestone_count })
+        Some(Drains { fence, milestone_count: Some(milestone_count) })
     }
 
     fn members_before_b(&self) -> impl Iterator<Item = &Member> {

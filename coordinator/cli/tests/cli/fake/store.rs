@@ -86,4 +86,11 @@ impl StoreService for Service {
         let SetStoreLimitsRequest { limits, options } = request.into_inner();
         self.write(options, SetStoreLimitsResponse { revision: REVISION, limits })
     }
+
+    async fn restrict_downloads(
+        &self,
+        request: Request<RestrictDownloadsRequest>,
+    ) -> Result<Response<RestrictDownloadsResponse>, Status> {
+        self.write(request.into_inner().options, RestrictDownloadsResponse { revision: REVISION })
+    }
 }

@@ -1,6 +1,6 @@
 //! Checks of security: the mode, the CA, keys and people.
 
-use rollcall_ident::Millis;
+use rollcall_ident::{Feature, Millis};
 
 use super::{Context, Findings, Severity, few, of_group};
 use crate::derived::advice::{Advice, AdviceList};
@@ -20,6 +20,15 @@ fn of_cluster(found: &mut Findings, severity: Severity, text: &str, advice: impl
 fn of_callers(found: &mut Findings, callers: Vec<PendingCaller>, text: &str) {
     for PendingCaller { kind, name, advice } in callers {
         found.add(Severity::Warning, format!("{kind} {name}"), text.to_owned(), advice);
+    }
+}
+
+pub(super) fn downloads_open(context: &Context<'_>, found: &mut Findings) {
+    let state = context.state;
+    let has_roles = state.access().mode != SecurityMode::Open;
+    if has_roles && state.has(Feature::RestrictedDownloads) && !state.store.restricts_downloads {
+        let text = "every viewer can download every stored release, with the secrets in it";
+        of_cluster(found, Severity::Note, text, Advice::run_line("rollcall package limits --downloads groups"));
     }
 }
 

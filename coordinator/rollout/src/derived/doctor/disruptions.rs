@@ -62,4 +62,13 @@ pub(super) fn agent_lacks_guarantees(context: &Context<'_>, found: &mut Findings
         );
         found.add(Severity::Warning, "agents".to_owned(), text, "upgrade these agents".to_owned());
     }
+    let old = context.state.nodes_by_name(None).filter(|node| node.runs_sequences && !node.checks_past_hooks());
+    if let Some(names) = few(old.map(|node| node.name.as_str())).filter(|_| context.state.has(Feature::FreshCheck)) {
+        let text = format!(
+            "the agents of {names} are older than 0.4. They take no fresh health check before they stop a service, and \
+             --skip-drain also skips their preflight. A pack's grace can hide a fault of their own turn. They make a \
+             release's private files readable by all, and delete what a service has written into an old release"
+        );
+        found.add(Severity::Warning, "agents".to_owned(), text, "upgrade these agents".to_owned());
+    }
 }

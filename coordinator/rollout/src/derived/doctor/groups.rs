@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Context, Findings, Severity, because, error_if_blocking, few, of_group, of_node};
 use crate::derived::advice::{Action, Advice};
 use crate::derived::explain::{APPLY_GROUP, away_advice, clear_health, release, repair};
+use crate::derived::plan::notes_of_kind;
 use crate::model::answer::WaitingOn;
+use crate::model::policy::WarningPolicy;
 use crate::model::policy::{Closed, Order, openness};
-use crate::model::state::{Node, PauseCause, Rollout, RolloutStatus, member_count};
+use crate::model::state::{Health, Node, PauseCause, Rollout, RolloutStatus, Service, member_count};
 
 pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
@@ -158,5 +160,21 @@ pub(super) fn unknown_group(context: &Context<'_>, found: &mut Findings) {
             .or(Advice::new("declare the group with", Action::Run { line: APPLY_GROUP.to_owned() }))
             .or(Advice::shown_by("rollcall group list", "the names"));
         found.add(Severity::Warning, format!("group {group}"), text, advice);
+    }
+}
+
+/// Finds the warnings that `on_warning = "pass"` keeps from every other check.
+pub(super) fn member_warns(context: &Context<'_>, found: &mut Findings) {
+    let warning_of = |service: &Service| match service.health {
+        Health::Warning => {
+            format!("warns{}", because(Some(&*service.health_detail.to_string()).filter(|it| !it.is_empty())))
+        }
+        _ => String::new(),
+    };
+    for (group, _) in context.groups().filter(|(group, _)| group.policy.on_warning == WarningPolicy::Pass) {
+        for note in notes_of_kind(context.state, group, "warning", warning_of) {
+            let text = format!("the health check of {} {}", note.nodes, note.text);
+            found.add(Severity::Note, of_group(group), text, Advice::manual("remove the cause of the warning"));
+        }
     }
 }

@@ -62,7 +62,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 54] = [
+const CHECKS: [(&str, Check); 56] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
@@ -73,6 +73,7 @@ const CHECKS: [(&str, Check); 54] = [
     ("release_not_fetched", rollouts::release_not_fetched),
     ("budget_used_by_departed", groups::budget_used_by_departed),
     ("member_unhealthy", groups::member_unhealthy),
+    ("member_warns", groups::member_warns),
     ("every_member_held", groups::every_member_held),
     ("order_does_not_fit", groups::order_does_not_fit),
     ("label_missing", placement::label_missing),
@@ -116,6 +117,7 @@ const CHECKS: [(&str, Check); 54] = [
     ("invitation_expiring", access::invitation_expiring),
     ("ca_key_not_exported", access::ca_key_not_exported),
     ("ca_rotation_unfinished", access::ca_rotation_unfinished),
+    ("downloads_open", access::downloads_open),
     ("group_hosts_peer", access::group_hosts_peer),
 ];
 

@@ -31,7 +31,7 @@ use crate::derived::plan::notes_of_kind;
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::log::Stamp;
 use crate::model::policy::in_words;
-use crate::model::state::{Group, Node, Phase, Presence, Rollout, State, Step};
+use crate::model::state::{Group, Node, Phase, Presence, Rollout, State, Step, last_line_of};
 use crate::rules::candidate::Candidate;
 use crate::rules::fetched;
 use crate::rules::waiting::{step_waiting_on, waiting_on};
@@ -306,7 +306,9 @@ impl Chain<'_> {
         let mut text = match (&on, step.phase) {
             (WaitingOn::StepFailed { reason, .. }, _) => {
                 let phase = step.failure.as_ref().map_or(step.phase, |failure| failure.phase);
-                format!("its step to {} failed while {phase}: {reason}", rollout.target_of(step))
+                let text = format!("its step to {} failed while {phase}: {reason}", rollout.target_of(step));
+                let last_line = step.failure.as_ref().and_then(|failure| last_line_of(&failure.output));
+                with_detail(text, last_line.filter(|line| !reason.ends_with(line)).as_ref())
             }
             (WaitingOn::Ended, phase) => match step.skipped {
                 Some(cause) => format!("it was left out of {}: {cause}", rollout.id),

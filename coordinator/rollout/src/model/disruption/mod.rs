@@ -48,6 +48,8 @@ pub struct Disruption {
     pub(crate) timed_out: BTreeSet<GroupName>,
     /// The agent has ordered a reboot that has not happened yet.
     pub awaits_reboot: bool,
+    /// The services that have become primaries during the stage `Drain`. Since feature level 7.
+    pub(crate) promoted: BTreeSet<GroupName>,
 }
 
 /// What a disruption is for.
@@ -166,6 +168,7 @@ impl Disruption {
             is_stage_done: false,
             timed_out: BTreeSet::new(),
             awaits_reboot: false,
+            promoted: BTreeSet::new(),
         }
     }
 

@@ -46,6 +46,7 @@ pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
 };
 pub(crate) use step::Replaced;
+pub(crate) use step::last_line_of;
 pub use step::{RebootAnswer, SkipCause, Step, StepFailure, StepTimings, Token, Turn, Way};
 pub(crate) use step_set::{StepIndex, StepSet};
 pub use tally::Tally;
@@ -156,7 +157,8 @@ impl State {
     #[cfg(debug_assertions)]
     #[must_use]
     pub fn at_level(self, feature_level: u32) -> Self {
-        Self { feature_level, ..self }
+        let store = Store { restricts_downloads: Feature::RestrictedDownloads.is_in(feature_level), ..self.store };
+        Self { feature_level, store, ..self }
     }
 
     /// The cluster's id, from its first entry on.

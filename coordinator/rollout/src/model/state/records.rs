@@ -129,7 +129,7 @@ record! { Step {
 
 record! { Disruption {
     required: [work, scope, fence, granted_at, first_fence],
-    optional: [1 stage, 2 services, 3 awaited, 4 is_stage_done, 5 timed_out, 6 awaits_reboot],
+    optional: [1 stage, 2 services, 3 awaited, 4 is_stage_done, 5 timed_out, 6 awaits_reboot, 7 promoted],
 }}
 
 record! { Affected {

@@ -200,6 +200,11 @@ pub struct StepFailure {
     pub output: String,
 }
 
+/// The last line of a hook's output that is not empty.
+pub(crate) fn last_line_of(output: &str) -> Option<&str> {
+    output.lines().map(str::trim).rfind(|line| !line.is_empty())
+}
+
 /// What the node measured of an attempt, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 pub struct StepTimings {

@@ -31,6 +31,11 @@ pub enum StoreCommand {
         /// The unneeded releases that each package keeps.
         keep_count: Option<u32>,
     },
+    /// Says who may download. Since feature level 7.
+    RestrictDownloads {
+        /// Only those who work on a package's groups, and not every viewer.
+        is_restricted: bool,
+    },
 }
 
 /// An [`Event`](crate::Event) of the store.
@@ -50,6 +55,8 @@ pub enum StoreEvent {
         release: ReleaseIdent,
     },
     StoreLimitsChanged(StoreLimits),
+    DownloadsRestricted,
+    DownloadsOpened,
 }
 
 impl fmt::Display for StoreEvent {
@@ -60,6 +67,8 @@ impl fmt::Display for StoreEvent {
             }
             Self::ReleaseRemoved { release } => write!(f, "{release} removed from the store"),
             Self::ReleaseExpired { release } => write!(f, "{release} removed from the store: old and not needed"),
+            Self::DownloadsRestricted => f.write_str("a download needs a role for one of the package's groups"),
+            Self::DownloadsOpened => f.write_str("every viewer may download every release"),
             Self::StoreLimitsChanged(StoreLimits { max_release_bytes, quota_bytes, keep_count }) => write!(
                 f,
                 "the store takes {} a release and {} in all, and keeps {keep_count} unneeded releases of each package",

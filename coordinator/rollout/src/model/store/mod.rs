@@ -35,11 +35,13 @@ pub struct Store {
     pub(crate) removed: Map<ReleaseIdent, (Digest, Revision)>,
     pub(crate) limits: StoreLimits,
     pub(crate) modified_revision: Revision,
+    /// Since feature level 7.
+    pub(crate) restricts_downloads: bool,
 }
 
 record! { Store {
     required: [],
-    optional: [1 releases, 2 removed, 3 limits, 4 modified_revision],
+    optional: [1 releases, 2 removed, 3 limits, 4 modified_revision, 5 restricts_downloads],
 }}
 
 /// One stored release.
@@ -150,6 +152,12 @@ impl Store {
     #[must_use]
     pub fn limits(&self) -> StoreLimits {
         self.limits
+    }
+
+    /// Whether a download needs a role for one of the package's groups. Otherwise every viewer may download.
+    #[must_use]
+    pub fn restricts_downloads(&self) -> bool {
+        self.restricts_downloads
     }
 
     /// The size of all archives.

@@ -4,9 +4,27 @@ use rollcall_ident::ReleaseIdent;
 
 use super::Identity;
 use super::authorize::{Rules, Verdict, refuse_unless};
-use crate::model::access::{AccessRejection, Role};
+use crate::model::access::{AccessRejection, Proof, Role, SecurityMode};
+use crate::model::state::State;
 use crate::model::store::{Need, StoreCommand};
 use crate::rules::members::has_say;
+
+impl State {
+    /// Checks that a person or a program may download the release, which may hold secrets. [`State::may_fetch`] has the
+    /// rule for nodes.
+    ///
+    /// # Errors
+    /// The rejection names the missing right.
+    pub fn authorize_download(&self, proof: Proof, release: &ReleaseIdent) -> Verdict {
+        if !self.store.restricts_downloads || self.access().mode == SecurityMode::Open {
+            return Ok(());
+        }
+        let identity = self.identify(proof, self.now)?;
+        let has_role = |role| identity.require(role);
+        has_role(Role::Publisher).or(has_role(Role::Approver)).or(has_role(Role::Operator))?;
+        Rules { state: self, identity }.covers_any(self.groups_running(release).filter(has_say))
+    }
+}
 
 impl Rules<'_> {
     pub(super) fn may_change_store(&self, command: &StoreCommand) -> Verdict {
@@ -14,7 +32,9 @@ impl Rules<'_> {
         match command {
             StoreCommand::Record { release, .. } => self.may_publish(release).and_then(|()| self.may_supply(release)),
             StoreCommand::Remove { release } => self.may_publish(release),
-            StoreCommand::SetLimits { .. } => self.identity.require(Role::Admin),
+            StoreCommand::SetLimits { .. } | StoreCommand::RestrictDownloads { .. } => {
+                self.identity.require(Role::Admin)
+            }
         }
     }
 

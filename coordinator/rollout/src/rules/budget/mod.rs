@@ -16,7 +16,7 @@ pub(crate) use votes::{unfilled_votes, voter_count};
 
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::disruption::Cost;
-use crate::model::placement::{domain_of, shared_domain_of};
+use crate::model::placement::{SetReport, domain_of, shared_domain_of};
 use crate::model::policy::Amount;
 use crate::model::state::{Group, Node, State, member_count};
 use crate::model::testing::planted::{Planted, is_planted};
@@ -28,6 +28,7 @@ pub(crate) fn check_member(member: &Member<'_>) -> Result<(), WaitingOn> {
     other_domains_are_up(member)?;
     unknown_sets_are_up(member)?;
     majority_stays_beside_out(member, None)?;
+    sets_beside_out_are_readable(member)?;
     let layout = &member.group.layout;
     let Some(sets) = layout.sets_of(member.node.id) else { return Ok(()) };
     layout.sets_in_use(sets).try_for_each(|set| check_set(member, set))
@@ -202,6 +203,33 @@ fn majority_stays_beside_out(member: &Member<'_>, set: Option<&str>) -> Result<(
         set: set.map(str::to_owned),
         nodes: users.names(),
         members,
+    })
+}
+
+/// Keeps I-45 in a group without a budget for sets. If the sets of the member or of one that is out are unreadable, the
+/// two may share a set whose majority needs this member.
+fn sets_beside_out_are_readable(member: &Member<'_>) -> Result<(), WaitingOn> {
+    let Member { state, group, node, .. } = *member;
+    if group.guarded.is_empty() || group.policy.limits_sets() || !state.has(Feature::UnreadableSetsBesideOut) {
+        return Ok(());
+    }
+    let is_unreadable =
+        |id: NodeId| matches!(state.nodes[&id].services[&group.name].facts.sets, SetReport::Unreadable(_));
+    let may_have_sets =
+        |id: NodeId| is_unreadable(id) || group.layout.sets_of(id).is_some_and(|sets| !sets.as_slice().is_empty());
+    let may_share_a_set = |id: NodeId| {
+        id != node.id && [id, node.id].into_iter().all(may_have_sets) && [id, node.id].into_iter().any(is_unreadable)
+    };
+    let budget = Budget {
+        limit: 1,
+        sharers: Sharers::Only(&may_share_a_set),
+        not_healthy: &[&group.guarded],
+        not_healthy_count: &|| group.guarded.keys().filter(|id| may_share_a_set(**id)).count(),
+        overdraft: Overdraft::AmongSharers,
+    };
+    budget.check(member).map_err(|users| {
+        let unknown = [&node].into_iter().chain(&users.named).find(|named| is_unreadable(named.id)).unwrap_or(&node);
+        WaitingOn::SetsUnknown { node: unknown.name.clone(), nodes: users.names() }
     })
 }
 

@@ -134,6 +134,29 @@ fn securing_needs_level_4() {
 }
 
 #[test]
+fn download_needs_a_role_for_a_group_with_a_say_in_the_package() {
+    Scenario::run(
+        "secure-cluster\nperson vic viewer\nperson amy approver groups=redis.*\nperson wes operator groups=web.*
+         ada group\nmachine a\nada upload 1\nin web.empty\nwes group",
+    )
+    .expect(
+        "? download amy 1 => ok\n? download vic 1 => role_missing\n? download wes 1 => group_not_allowed\n\
+         ? doctor => not downloads_open\nwes downloads viewers => role_missing",
+    );
+}
+
+#[test]
+fn cluster_with_releases_keeps_its_downloads_open_until_an_admin_restricts_them() {
+    let mut scenario = Scenario { world: crate::support::World::at_level(6), last: None };
+    scenario.expect("secure-cluster\nperson vic viewer\nada upload 1\nada downloads groups => level_too_low");
+    (scenario.world.proof, scenario.world.actor) = (Proof::Claimed, "rollcall".to_owned());
+    scenario.world.raise_level();
+    scenario.expect(
+        "? download vic 1 => ok\n? doctor => downloads_open\nada downloads groups\n? download vic 1 => role_missing",
+    );
+}
+
+#[test]
 fn store_needs_level_6() {
     let mut scenario = Scenario { world: crate::support::World::at_level(5), last: None };
     scenario.expect("claim:ann upload 1 => level_too_low");

@@ -208,6 +208,11 @@ impl Scenario {
                 let (name, version) = asked.split_once(' ').unwrap();
                 vec![state.may_fetch(world.id(name), &release(version)).to_string()]
             }
+            ("download", asked) => {
+                let (name, version) = asked.split_once(' ').unwrap();
+                let verdict = state.authorize_download(Proof::Key(key(name)), &release(version));
+                vec![verdict.as_ref().map_or_else(Rejection::name, |()| "ok").to_owned()]
+            }
             ("barred", version) => vec![state.quarantined(&world.group, &release(version)).is_some().to_string()],
             ("peers-on", name) => {
                 state.peers_on(&state.nodes()[&world.id(name)]).iter().map(PeerId::to_string).collect()
@@ -268,6 +273,7 @@ fn store_command(words: &[&str]) -> Option<StoreCommand> {
                 archive: Archive { file, format: ArchiveFormat::TarZst, contents },
             }
         }
+        ["downloads", who] => StoreCommand::RestrictDownloads { is_restricted: who == "groups" },
         ["unstore", version] => StoreCommand::Remove { release: release(version) },
         ["limits", ..] => StoreCommand::SetLimits {
             max_release_bytes: number("max"),

@@ -1,16 +1,23 @@
 //! `rollcall deploy`: uploads a release of one's own, and rolls it out.
 
+mod checks;
+mod start;
+
 use std::path::PathBuf;
 
 use rollcall_ident::{GroupName, UnitName};
 use rollcall_proto::v1;
 use serde::Serialize;
 
+use self::checks::{check_fit, check_members};
+use self::start::{Planned, start_or_join};
 use crate::app::App;
 use crate::args::Format;
 use crate::commands::group;
 use crate::failure::{Failure, Outcome};
-use crate::guided::{Roll, RollView, SelectorArgs, assign, await_members, declare_group, refuse_problems, say};
+use crate::guided::{
+    Inspected, Roll, RollView, SelectorArgs, assign, await_members, declare_group, refuse_problems, say,
+};
 use crate::store::{LocalRelease, upload};
 use crate::view::{AssignmentView, GroupView};
 
@@ -32,7 +39,7 @@ pub struct DeployArgs {
     release: PathBuf,
     #[command(flatten)]
     selector: SelectorArgs,
-    /// The systemd unit that runs the program [default: the agent runs the release's `run` hook]
+    /// The systemd unit that runs the program from /var/lib/rollcall-node/svc/GROUP/release [default: the agent runs the release's `run` hook]
     #[arg(long, value_name = "UNIT")]
     unit: Option<UnitName>,
     #[command(flatten)]
@@ -56,6 +63,8 @@ struct NewMembers {
     request: v1::AssignRequest,
     /// The selected nodes that are not members yet.
     names: Vec<String>,
+    /// The answers of all selected nodes.
+    answers: Vec<Inspected>,
 }
 
 /// Runs the command.
@@ -82,19 +91,16 @@ async fn deploy(
     check_fit(args, release, group.as_ref())?;
     roll.check_rights(name, package, app).await?;
     let members = new_members(args, group.as_ref(), app).await?;
+    check_members(args, release, group.as_ref(), members.as_ref(), app).await?;
     let offer = upload(app, release, true, &roll.write).await?;
     view.new_nodes = members.as_ref().map(|members| members.names.clone()).unwrap_or_default();
     (view.uploaded, view.roll.target) = (offer.is_new, Some(offer.ident.to_string()));
-    let mut plan = if group.is_some() { Some(roll.plan(name, &offer.ident, None, app).await?) } else { None };
-    if let Some(plan) =
-        plan.take_if(|plan| members.is_none() && (!plan.item.changes || plan.item.active_rollout_id.is_some()))
-    {
-        let plan = view.roll.plan.insert(plan.item);
-        let (active, except) = (plan.active_rollout_id.clone(), plan.except_out());
-        return match active {
-            Some(id) => roll.follow(&id, &mut view.roll, app).await,
-            None => say(&format!("{name} already runs {}{except}", offer.ident), app),
-        };
+    let mut planned = match group {
+        Some(_) => Some(Planned::fetch(args, release, &offer, app).await?),
+        None => None,
+    };
+    if let Some(planned) = planned.take_if(|planned| members.is_none() && !planned.needs_start()) {
+        return planned.follow(None, "already runs", args, &mut view.roll, app).await;
     }
     if members.is_some() {
         let verb = if group.is_none() { "create the group with" } else { "the rollout also covers the new members" };
@@ -102,10 +108,10 @@ async fn deploy(
         roll.consent.show(&format!("{name}: {verb} {nodes}"), app)?;
     }
     view.roll.changed = true;
-    let downgrades = plan.as_ref().is_some_and(|plan| plan.item.downgrades());
+    let downgrades = planned.as_ref().is_some_and(|planned| planned.plan.item.downgrades());
     let as_what = if downgrades { " as a downgrade" } else { "" };
     if !roll.consent.ask(&format!("Deploy {} to {name}{as_what}?", offer.ident))? {
-        view.roll.plan = plan.map(|plan| plan.item);
+        view.roll.plan = planned.map(|planned| planned.plan.item);
         return say(&format!("dry run: {} would be deployed{as_what}", offer.ident), app);
     }
     if group.is_none() {
@@ -113,49 +119,15 @@ async fn deploy(
     }
     let stored = upload(app, release, false, &roll.write).await?;
     view.roll.target = Some(stored.ident.to_string());
-    if let Some(NewMembers { request, names }) = members {
+    if let Some(NewMembers { request, names, .. }) = members {
         if AssignmentView::is_changed_by(group.as_ref().and_then(|group| group.assignment.as_ref()), &request) {
             assign(request, roll.write.for_follow_up(), app).await?;
         }
         await_members(name, &names, |_| true, app).await?;
-        plan = None;
+        planned = None;
     }
-    let plan = match plan {
-        Some(plan) => plan,
-        None => roll.plan(name, &stored.ident, None, app).await?,
-    };
-    // A catch-up may have begun to bring the new members to the same release.
-    let id = match plan.item.active_rollout_id.clone() {
-        None if plan.item.changes => Some(roll.start(&plan, &stored.ident, &stored.digest, None, app).await?),
-        active => active,
-    };
-    view.roll.plan = Some(plan.item);
-    match id {
-        Some(id) => roll.follow(&id, &mut view.roll, app).await,
-        None => say(&format!("{name} runs {}", stored.ident), app),
-    }
-}
-
-/// Refuses a release that the group's nodes could not run.
-fn check_fit(args: &DeployArgs, release: &LocalRelease, group: Option<&GroupView>) -> Result<(), Failure> {
-    let (name, package) = (&args.group, release.ident().package().to_string());
-    if let Some(own) = group.and_then(|group| group.package.as_ref()).filter(|own| **own != package) {
-        return Err(Failure::Usage(format!("{name} runs the package {own}, but this release is of {package}")));
-    }
-    if group.is_none_or(|group| group.members.is_empty() && group.assignment.is_none()) && args.selector.is_empty() {
-        let cause =
-            if group.is_none() { format!("there is no group {name}") } else { format!("{name} has no members") };
-        return Err(Failure::Usage(format!("{cause}; name its members with --nodes or --label")));
-    }
-    let assignment = group.and_then(|group| group.assignment.as_ref());
-    let is_supervised = args.unit.is_none() && assignment.map_or(!args.selector.is_empty(), |it| it.unit.is_none());
-    if is_supervised && !release.has_run_hook() {
-        return Err(Failure::Usage(format!(
-            "{} has no hooks/run; add one, or name the systemd unit that runs the program with --unit",
-            args.release.display()
-        )));
-    }
-    Ok(())
+    let (planned, started) = start_or_join(args, release, &stored, planned, app).await?;
+    planned.follow(started, "runs", args, &mut view.roll, app).await
 }
 
 /// Returns `None` if the group has the selected members already. That case needs no admin.
@@ -173,9 +145,11 @@ async fn new_members(args: &DeployArgs, group: Option<&GroupView>, app: &App) ->
     if has_members && !AssignmentView::is_changed_by(current, &request) {
         return Ok(None);
     }
-    let mut nodes = args.selector.inspect(&request, v1::InventoryQuery::default(), app).await?;
-    nodes.retain(|node| group.is_none_or(|group| group.members.iter().all(|member| member.node_id != node.id)));
-    let problems = nodes.iter().filter_map(|node| Some((node.name.as_str(), node.obstacle_to_assignment()?)));
+    let answers = args.selector.inspect(&request, checks::query(args, group), app).await?;
+    let is_new = |node: &&Inspected| group.is_none_or(|group| group.members.iter().all(|it| it.node_id != node.id));
+    let problems =
+        answers.iter().filter(is_new).filter_map(|node| Some((node.name.as_str(), node.obstacle_to_assignment()?)));
     refuse_problems(&format!("can't assign these nodes to {name}; nothing was changed"), problems)?;
-    Ok(Some(NewMembers { request, names: nodes.into_iter().map(|node| node.name).collect() }))
+    let names = answers.iter().filter(is_new).map(|node| node.name.clone()).collect();
+    Ok(Some(NewMembers { request, names, answers }))
 }

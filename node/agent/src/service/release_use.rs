@@ -1,0 +1,74 @@
+//! Connects a service with the files of its release: the unit's link, the private files, and what the service adds.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::symlink;
+use std::sync::Arc;
+
+use rollcall_ident::ReleaseIdent;
+use tokio::task::spawn_blocking;
+
+use super::prefetch::has_run;
+use super::{ServiceContext, is_placeholder};
+use crate::disk::{DiskError, sync_dir};
+use crate::driver::prepare_unit;
+use crate::package::{Release, has_private_files, share_private_files};
+use crate::process::Account;
+
+impl ServiceContext {
+    /// Points the link through which a unit reaches its release at `current`. Leaves anything else of that name alone.
+    ///
+    /// CRASH: the link is replaced in one step, and synced, because systemd may start the unit before the agent.
+    ///
+    /// # Errors
+    /// [`DiskError`]. The link is unchanged.
+    pub fn link_release(&self, current: &ReleaseIdent) -> Result<(), DiskError> {
+        if self.unit.is_none() || is_placeholder(current) {
+            return Ok(());
+        }
+        let link = self.layout.release_link();
+        let target = self.layout.node().packages().join(current.bare().to_string());
+        let is_to_replace = match fs::read_link(&link) {
+            Ok(found) => found != target && found.iter().any(|name| name == "pkgs"),
+            Err(error) => error.kind() == io::ErrorKind::NotFound,
+        };
+        if !is_to_replace {
+            return Ok(());
+        }
+        let new = link.with_extension("tmp");
+        let _ = fs::remove_file(&new);
+        symlink(&target, &new).and_then(|()| fs::rename(&new, &link)).map_err(DiskError::new("link", &link))?;
+        sync_dir(self.layout.root())
+    }
+
+    /// Lets the manifest's user and the unit's user read the release's private files. A failure is only logged; the
+    /// service then reports what it can't read.
+    pub async fn share_private_files(&self, release: &Release) {
+        if !has_private_files(&release.path) {
+            return;
+        }
+        let mut users = Vec::from_iter(release.manifest.service.user.clone());
+        if let Some(unit) = &self.unit {
+            users.extend(prepare_unit(unit).await.ok().map(|state| state.command.user));
+        }
+        // A user that `install` creates gets the files before the start.
+        for reader in users.iter().filter_map(|user| Account::find_by_name_or_id(user)) {
+            let folder = release.path.clone();
+            if let Ok(Err(error)) = spawn_blocking(move || share_private_files(&folder, &reader)).await {
+                tracing::warn!(group = %self.group, %error, "the service's user can't read a private file");
+            }
+        }
+    }
+
+    /// Records that `release` has brought all that its folder holds, unless a service has run it.
+    pub async fn note_first_installation(self: &Arc<Self>, release: &ReleaseIdent) {
+        if has_run(self, release) {
+            return;
+        }
+        let context = Arc::clone(self);
+        let release = release.clone();
+        if let Ok(Err(error)) = spawn_blocking(move || context.store.note_installed(&release)).await {
+            tracing::warn!(group = %self.group, %error, "the files that `install` added will outlast the release");
+        }
+    }
+}
