@@ -82,6 +82,10 @@ fn files_that_the_program_wrote_beside_itself_are_named_and_kept() {
     let kept = folders_in(&cluster, ".kept/acme/app").remove(0);
     assert_eq!(fs::read_to_string(kept.join("uploads/first")).unwrap(), "photo\n");
     assert_mentions(&stderr(&deploy(&cluster, "")), &[".kept/acme/app holds files that the service wrote"]);
+
+    // These files are older than the release that they are moved into.
+    fs::rename(kept.join("uploads"), releases_on_node(&cluster).into_iter().max().unwrap().join("old")).unwrap();
+    assert_mentions(&stderr(&deploy(&cluster, "")), &["the service has written old into"]);
 }
 
 #[test]
@@ -157,7 +161,7 @@ fn repeated_older_job_says_that_it_goes_back() {
     build(&cluster, 1, "");
     let repeated = deploy(&cluster, "");
     assert_mentions(&done(&repeated), &["downgrade"]);
-    assert_mentions(&stderr(&repeated), &["downgrades node-1"]);
+    assert_mentions(&stderr(&repeated), &["downgrades node-1", "goes back to a build that was uploaded before"]);
 }
 
 #[test]

@@ -101,10 +101,7 @@ impl Member {
     pub(crate) fn add_to(self, contents: &mut Contents, entry: usize) -> Result<(), UnpackError> {
         let node = match self.kind {
             MemberKind::Folder { mode } => Node::Folder { is_closed: is_closed_to_others(mode, true) },
-            MemberKind::File { bytes, mode } => {
-                let is_private = is_closed_to_others(mode, false);
-                Node::File(FileNode { entry, bytes, is_executable: mode & 0o100 != 0, is_private })
-            }
+            MemberKind::File { bytes, mode } => Node::File(FileNode::with_mode(entry, bytes, mode)),
             MemberKind::Link { target } => Node::Link { target },
             MemberKind::HardLink { target } => return contents.add_hard_link(&self.path, &target),
         };

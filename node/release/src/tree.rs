@@ -22,7 +22,7 @@ pub const SHA256_FILE: &str = ".rollcall-sha256";
 /// A file beside it that holds the digest of the files that the release came with.
 pub const CONTENTS_FILE: &str = ".rollcall-contents";
 
-/// A file beside it that lists what the release held at the end of its first installation.
+/// A file beside it that lists what the release held before it first ran.
 pub const INSTALLED_FILE: &str = ".rollcall-installed";
 
 /// A file beside it that lists the release's private files, if it has any.

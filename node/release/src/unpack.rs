@@ -10,8 +10,8 @@ use std::path::Path;
 use crate::FileError;
 use crate::archive::{Decompressed, open_gz, open_zst, read_members};
 use crate::contents::{Contents, FileNode, Node};
-use crate::tree::{EntryKind, file_mode, is_closed_to_others, walk};
-use crate::{Found, MANIFEST, UnpackError};
+use crate::tree::{EntryKind, file_mode, walk};
+use crate::{Found, UnpackError};
 
 /// The mode of a release's folders. The service's user must be able to read them, whatever the umask.
 const FOLDER_MODE: u32 = 0o755;
@@ -46,15 +46,15 @@ pub fn copy_or_unpack(found: &Found, into: &Path, durability: Durability) -> Res
 /// As for [`copy_or_unpack`].
 pub(crate) fn contents_of_folder(from: &Path) -> Result<Contents, UnpackError> {
     let mut contents = Contents::default();
-    let manifest = from.join(MANIFEST).metadata();
-    let is_manifest_closed = manifest.is_ok_and(|found| is_closed_to_others(found.permissions().mode(), false));
     for (number, entry) in walk(from)?.into_iter().enumerate() {
         let node = match entry.kind {
             // The walk has passed a folder's mode on to its files.
             EntryKind::Folder => Node::Folder { is_closed: false },
-            EntryKind::File { is_executable, is_private, bytes } => {
-                let is_private = is_private || entry.path == Path::new(MANIFEST) && is_manifest_closed;
-                Node::File(FileNode { entry: number, bytes, is_executable, is_private })
+            EntryKind::File { is_private, bytes, .. } => {
+                let path = from.join(&entry.path);
+                let mode = path.symlink_metadata().map_err(FileError::at(&path))?.permissions().mode();
+                let file = FileNode::with_mode(number, bytes, mode);
+                Node::File(FileNode { is_private: is_private || file.is_private, ..file })
             }
             EntryKind::Link { target } => Node::Link { target },
         };

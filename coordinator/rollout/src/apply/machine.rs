@@ -9,7 +9,7 @@ use crate::model::disruption::{Scope, Stage};
 use crate::model::history::Event;
 use crate::model::state::{AlarmKey, DeadlineKey, Phase, RebootAnswer, Rollout, Turn};
 use crate::rules::candidate::Candidate;
-use crate::rules::gate::Point;
+use crate::rules::gate::{self, Point};
 
 /// The failure reason of an agent that restored the earlier release because its reboot was refused.
 pub(super) const REBOOT_REFUSED: &str = "reboot_refused";
@@ -91,7 +91,8 @@ impl Transition<'_> {
     /// Passes a commit point for the other services.
     pub(super) fn pass_widening(&mut self, node: NodeId) {
         let Some((_, id)) = self.state.step_of(node) else { return };
-        if self.step(id, node).turn.is_some() || !self.may_widen(node) {
+        let is_drain_outdated = gate::is_drain_outdated(self.state, &self.state.nodes[&node]);
+        if self.step(id, node).turn.is_some() || is_drain_outdated || !self.may_widen(node) {
             self.refuse_reboot(id, node);
         } else if self.state.disruptions[&node].stage == Stage::Ready {
             self.state.deadlines.clear(&DeadlineKey::ReadyTimeout(id, node));

@@ -59,11 +59,13 @@ fn prospect_of(waiter: &Waiter<'_>) -> Prospect {
 /// the next one drains it again.
 pub(crate) fn may_commit(state: &State, node: &Node, step: Option<&Candidate<'_>>) -> bool {
     let skips_drain = step.is_none() && state.locks().get(&node.id).is_some_and(|lock| lock.skips_drain);
-    let is_drain_outdated = state.disruptions.get(&node.id).is_some_and(|open| {
-        let is_primary = |group: &GroupName| node.services.get(group).is_some_and(|service| service.primary);
-        open.promoted.difference(&open.timed_out).any(is_primary)
-    });
-    (skips_drain || !is_drain_outdated) && admit(state, node, step, Point::Commit).is_ok()
+    (skips_drain || !is_drain_outdated(state, node)) && admit(state, node, step, Point::Commit).is_ok()
+}
+
+/// Whether one of the node's services has become the primary since its `drain`, and still is.
+pub(crate) fn is_drain_outdated(state: &State, node: &Node) -> bool {
+    let is_primary = |group: &GroupName| node.services.get(group).is_some_and(|service| service.primary);
+    state.disruptions.get(&node.id).is_some_and(|open| open.promoted.difference(&open.timed_out).any(is_primary))
 }
 
 /// Every gate except the queue.

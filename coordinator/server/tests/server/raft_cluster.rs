@@ -154,7 +154,8 @@ async fn a_killed_leader_is_replaced_and_cluster_time_does_not_go_back() {
     drop(old);
 
     let killed = cluster.peers.remove(leader).kill().await;
-    let applied = cluster.peers[0].propose(write("after")).await.unwrap();
+    // The first attempt may still go to the dead leader. Only a write with an id is retried then.
+    let applied = cluster.peers[0].propose(write_with_id("after", "request-1")).await.unwrap();
     applied.outcome.unwrap();
     let view = cluster.peers[1].read().await;
     assert!(view.state.clock() >= before, "{:?} after {before:?}", view.state.clock());

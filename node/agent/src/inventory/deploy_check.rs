@@ -24,11 +24,12 @@ pub(super) async fn check(
     let Some(unit) = query.unit.parse::<UnitName>().ok().or(own_unit) else { return check };
     check.unit = unit.to_string();
     match check_with_companions(&mut Bus::default(), &unit).await {
-        // The step reloads the unit's files, which may differ from what systemd has read.
+        Ok((state, _)) if uses_release(&state.command, group) => check.runs_release = true,
+        // The unit's files may use the link already, but systemd can only say what it has read.
         Ok((state, _)) if state.needs_reload => {
             check.unit_problem = format!("the files of {unit} have changed; run `systemctl daemon-reload`");
         }
-        Ok((state, _)) => check.runs_release = uses_release(&state.command, group),
+        Ok(_) => {}
         Err(problem) => check.unit_problem = problem,
     }
     check

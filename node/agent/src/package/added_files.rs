@@ -1,7 +1,7 @@
 //! Tells the files that a release brought from those that its service has written beside them.
 //!
-//! A release brings its own files, and whatever its first `install` adds. The agent lists them at the end of that hook.
-//! Without a list, it goes by the time at which the release was stored.
+//! A release brings its own files, and whatever its first `install` adds. The agent lists them when it stores the
+//! release, and again at the end of that hook. For a release that an older agent has stored, it goes by the time of that.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fs::{self, Metadata};
@@ -34,11 +34,14 @@ impl Brought {
     /// Whether deleting this file loses nothing. Sockets and pipes hold no data, and Python compiles its cache again.
     fn covers(&self, path: &Path, file: &Metadata) -> bool {
         let has_data = (file.is_file() || file.is_symlink()) && !path.iter().any(|name| name == "__pycache__");
-        let times = |file: &Metadata| (file.modified().ok(), file.created().ok());
+        // Unlike the time of the last write, this one also changes when the file is moved.
+        let changed_at = |file: &Metadata| (file.ctime(), file.ctime_nsec());
+        let is_older =
+            |stamp: &Metadata| file.modified().ok() <= stamp.modified().ok() && changed_at(file) <= changed_at(stamp);
         match self {
             _ if !has_data => true,
             Self::Listed(entries) => entries.contains(&list_entry(path, file)),
-            Self::StoredBefore(stamp) => times(file).0 <= times(stamp).0 && times(file).1 <= times(stamp).1,
+            Self::StoredBefore(stamp) => is_older(stamp),
             Self::Unknown => false,
         }
     }
@@ -73,12 +76,9 @@ fn visit_files(root: &Path, mut visit: impl FnMut(&Path, &Metadata) -> io::Resul
     Ok(folders)
 }
 
-/// Lists the files of a release that has never run, unless that was done before. Blocks.
+/// Lists the files of a release that has never run. Blocks.
 pub(super) fn record_installed(folder: &Path) -> Result<(), DiskError> {
     let path = folder.join(INSTALLED_FILE);
-    if path.exists() {
-        return Ok(());
-    }
     let mut list = Vec::new();
     let add = |path: &Path, file: &Metadata| {
         list.extend(list_entry(path, file));
@@ -153,7 +153,6 @@ mod tests {
         for path in ["static/uploads/photo", "app.db", "venv/__pycache__/cached"] {
             write(folder, path, "new");
         }
-        record_installed(folder).unwrap();
         assert_eq!(Vec::from_iter(added_names(folder).unwrap()), ["app.db", "static"]);
         assert!(delete_brought(folder).unwrap());
         assert_eq!(files_in(folder), ["app.db", "static", "static/uploads", "static/uploads/photo"]);

@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use rollcall_ident::Digest;
 use rollcall_release::{
-    CONTENTS_FILE, DIGEST_FILE, Entry, EntryKind, FileError, INSTALLED_FILE, MANIFEST, PRIVATE_FILE, SHA256_FILE,
-    digest_of_entries, is_macos_metadata, walk,
+    CONTENTS_FILE, DIGEST_FILE, Entry, EntryKind, FileError, MANIFEST, PRIVATE_FILE, SHA256_FILE, digest_of_entries,
+    is_macos_metadata, walk,
 };
 
-use super::{FetchError, SourceDigests, private_files};
+use super::{FetchError, SourceDigests, added_files, private_files};
 use crate::disk::{DiskError, write_atomic};
 
 /// The most time between the creation of a small file and its last write.
@@ -22,12 +22,11 @@ const WRITE_TIME: Duration = Duration::from_secs(2);
 
 /// Records the digests of a release that was just unpacked into `folder`.
 pub(super) fn store_all(folder: &Path, source: SourceDigests) -> Result<(), FetchError> {
-    // An archive that was made from a node's store brings lists that describe that node.
-    for list in [INSTALLED_FILE, PRIVATE_FILE] {
-        let _ = fs::remove_file(folder.join(list));
-    }
+    // An archive that was made from a node's store may bring that node's list.
+    let _ = fs::remove_file(folder.join(PRIVATE_FILE));
     let files = release_files(folder)?;
     private_files::record(folder, &files)?;
+    added_files::record_installed(folder)?;
     store(folder, CONTENTS_FILE, digest_of_entries(folder, &files)?, source.blake3)?;
     store_sha256(folder, source)?;
     Ok(write_atomic(&folder.join(DIGEST_FILE), format!("{}\n", source.blake3).as_bytes())?)

@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 
 use super::prefetch::has_run;
 use super::{ServiceContext, is_placeholder};
-use crate::disk::{DiskError, sync_dir};
+use crate::disk::{Claims, DiskError, sync_dir};
 use crate::driver::prepare_unit;
 use crate::package::{Release, has_private_files, share_private_files};
 use crate::process::Account;
@@ -62,7 +62,8 @@ impl ServiceContext {
 
     /// Records that `release` has brought all that its folder holds, unless a service has run it.
     pub async fn note_first_installation(self: &Arc<Self>, release: &ReleaseIdent) {
-        if has_run(self, release) {
+        let claims = Claims::of_others(&self.layout.node(), &self.group);
+        if has_run(self, release) || !claims.is_ok_and(|claims| !claims.installed.contains(&release.bare())) {
             return;
         }
         let context = Arc::clone(self);

@@ -273,7 +273,11 @@ pub async fn keep_up(
         }
     };
     match release {
-        Ok(release) => supervisor.keep_up(Arc::new(release), HookReason::Start).await,
+        Ok(release) => {
+            // A release that was fetched again is closed to the service's user.
+            context.share_private_files(&release).await;
+            supervisor.keep_up(Arc::new(release), HookReason::Start).await;
+        }
         Err(error) if is_running => tracing::error!(%error, "the service runs, but can't be started again"),
         Err(error) => tracing::error!(%error, "the service can't be started"),
     }

@@ -34,10 +34,13 @@ fn lies_here(machine: &Machine, version: u32) -> bool {
 async fn releases_that_were_fetched_and_never_ran_are_removed() {
     let machine = Machine::with(&[1, 2, 3, 4].map(Package::new));
     let coordinator = Coordinator::start().await;
-    let _agent = machine.start(&coordinator);
+    let mut agent = machine.start(&coordinator);
     coordinator.run_step(1, None, 10).await;
     for version in [2, 4] {
+        // A running agent would remove release 2 as soon as the orders name another.
+        drop(agent);
         coordinator.order(|orders| orders.prefetch = ident(version));
+        agent = machine.start(&coordinator);
         let is_fetched = |report: &rollcall_proto::v1::Report| match &report.kind {
             Some(Reported::Prefetch(fetched)) => fetched.release == ident(version) && fetched.failure.is_empty(),
             _ => false,
@@ -49,6 +52,7 @@ async fn releases_that_were_fetched_and_never_ran_are_removed() {
     eventually("the removal", || (!lies_here(&machine, 2)).then_some(())).await;
     // The previous, current and ordered releases remain.
     assert!([1, 3, 4].into_iter().all(|version| lies_here(&machine, version)));
+    drop(agent);
 }
 
 /// The agent's command with a config that doesn't list the service any more.

@@ -4,6 +4,8 @@ use rollcall_proto::v1;
 
 use super::{DeployArgs, NewMembers};
 use crate::app::App;
+use crate::args::ReadArgs;
+use crate::commands::node_out;
 use crate::failure::Failure;
 use crate::guided::{Inspected, inspect, refuse_problems, warn_of};
 use crate::store::LocalRelease;
@@ -41,7 +43,7 @@ pub(super) fn query(args: &DeployArgs, group: Option<&GroupView>) -> v1::Invento
     v1::InventoryQuery { group: args.group.to_string(), deploy: Some(v1::DeployQuery { unit }), ..Default::default() }
 }
 
-/// Refuses a deploy that would only restart the old program on some node. It passes a node that is away.
+/// Refuses a deploy that would only restart the old program on some node. It passes a node that is away or under repair.
 pub(super) async fn check_members(
     args: &DeployArgs,
     release: &LocalRelease,
@@ -65,7 +67,15 @@ pub(super) async fn check_members(
     }
     let checked = answers.iter().filter(|_| needs_link);
     let problems = checked.filter_map(|node| Some((node.name.as_str(), problem_of(node.inventory.deploy.as_ref()?)?)));
-    refuse_problems(&format!("{} would run nothing of this release; nothing was changed", args.group), problems)
+    let mut problems: Vec<_> = problems.collect();
+    if !problems.is_empty() && group.is_some() {
+        let out = node_out::fetch_members(&args.group, &ReadArgs::default(), app).await?;
+        problems.retain(|(node, _)| !out.iter().any(|member| member.discounted && member.node_name == *node));
+    }
+    refuse_problems(
+        &format!("{} would run nothing of this release; nothing was changed", args.group),
+        problems.into_iter(),
+    )
 }
 
 const OPENS_PRIVATE_FILES: &str =

@@ -10,7 +10,7 @@ use rollcall_proto::v1;
 use serde::Serialize;
 
 use self::checks::{check_fit, check_members};
-use self::start::{Planned, start_or_join};
+use self::start::{Planned, later_target, start_or_join};
 use crate::app::App;
 use crate::args::Format;
 use crate::commands::group;
@@ -106,6 +106,11 @@ async fn deploy(
         let verb = if group.is_none() { "create the group with" } else { "the rollout also covers the new members" };
         let nodes = if view.new_nodes.is_empty() { "that match later".to_owned() } else { view.new_nodes.join(", ") };
         roll.consent.show(&format!("{name}: {verb} {nodes}"), app)?;
+    }
+    if let Some(group) = &group
+        && let Some(later) = later_target(group, &offer, app).await?
+    {
+        app.output.note(&format!("warning: this goes back to a build that was uploaded before {later}"));
     }
     view.roll.changed = true;
     let downgrades = planned.as_ref().is_some_and(|planned| planned.plan.item.downgrades());

@@ -8,7 +8,7 @@ use crate::commands::group;
 use crate::failure::{Failure, Outcome};
 use crate::guided::{RollView, say};
 use crate::store::{LocalRelease, Uploaded, list_stored};
-use crate::view::{At, PlanView};
+use crate::view::{At, GroupView, PlanView};
 
 /// BOUND: how often a start is tried while other deploys change the group.
 const MAX_STARTS: usize = 5;
@@ -63,6 +63,19 @@ impl Planned {
             None => say(&format!("{} {runs} {}{except}", args.group, self.target), app),
         }
     }
+}
+
+/// The group's target, if that was uploaded after `offer`. Versions such as commit hashes don't show which build is older.
+pub(super) async fn later_target(group: &GroupView, offer: &Uploaded, app: &App) -> Result<Option<String>, Failure> {
+    let target = group.target.as_ref().and_then(|target| target.parse::<ReleaseIdent>().ok());
+    let Some(target) = target.filter(|_| !offer.is_new) else { return Ok(None) };
+    let stored = list_stored(app, Some(target.package())).await?;
+    let uploaded_at = |release: &ReleaseIdent| {
+        let found = stored.iter().find(|stored| stored.ident == release.bare().to_string())?;
+        Some(found.uploaded_at.as_ref()?.cluster_time_ms)
+    };
+    let is_later = uploaded_at(&offer.ident).is_some_and(|own| Some(own) < uploaded_at(&target));
+    Ok(is_later.then(|| target.bare().to_string()))
 }
 
 /// The group's target and its digest, if that is this build.
