@@ -159,33 +159,19 @@ while (my $client = $listener->accept) {
 END
 }
 
-# shop_unit PROGRAM
-shop_unit() {
-    printf '[Service]\nUser=shop\nExecStart=%s\n' "$1" >"$SITE/m4/etc/systemd/system/shop.service"
-    on m4 systemctl daemon-reload
-}
-
-SHOP_RELEASE=/var/lib/rollcall-node/svc/shop.default/release
-
-add_shop_unit() {
-    build_shop 1
-    on m4 useradd --system shop
-    shop_unit $SHOP_RELEASE/server
-}
-
 # The unit runs each new build and goes back, only its user can read the key, and a unit that ignores the link is refused.
 expect_shop() {
-    local ask=(curl -fsS --noproxy '*' http://10.0.0.4:8081/)
+    local release=/var/lib/rollcall-node/svc/shop.default/release ask=(curl -fsS --noproxy '*' http://10.0.0.4:8081/)
     expect 'secret 1' "${ask[@]}"
-    expect '*Permission denied*' on m4 runuser -u nobody -- cat $SHOP_RELEASE/key
-    fails on m4 runuser -u shop -- test -w $SHOP_RELEASE/key
+    expect '*Permission denied*' on m4 runuser -u nobody -- cat $release/key
+    fails on m4 runuser -u shop -- test -w $release/key
     build_shop 2
     rollcall deploy shop ./shop --yes >/dev/null
     expect 'secret 2' "${ask[@]}"
     rollcall rollout undo shop --watch &>/dev/null
     expect 'secret 1' "${ask[@]}"
-    shop_unit '/bin/sleep infinity'
-    expect "*m4: shop.service does not use $SHOP_RELEASE*" rollcall deploy shop ./shop --yes
+    on m4 sh -ec 'sed -i "s|^ExecStart=.*|ExecStart=/bin/sleep infinity|" /etc/systemd/system/shop.service; systemctl daemon-reload'
+    expect "*m4: shop.service does not use $release*" rollcall deploy shop ./shop --yes
 }
 
 expect_app() {

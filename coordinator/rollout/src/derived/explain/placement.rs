@@ -3,13 +3,14 @@
 use rollcall_ident::GroupName;
 
 use super::advice::release;
+use super::advice_on;
 use super::disruption::recovery_advice;
 use super::member::{away_advice, health_advice, start_advice};
 use super::{Chain, MAX_STEPS, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::policy::in_words;
-use crate::model::state::{Group, Node, Rollout, State};
+use crate::model::state::{Group, Node, PauseCause, Rollout, State};
 use crate::rules::candidate::Candidate;
 use crate::rules::lanes::obstacle;
 
@@ -74,9 +75,13 @@ impl Chain<'_> {
         let is_updating = |nodes: &NameList| {
             nodes.named().iter().all(|name| state.node_named(name).is_some_and(|it| state.step_of(it.id).is_some()))
         };
+        let lasts = |on: &WaitingOn| match on {
+            WaitingOn::SetBudgetExhausted { nodes, .. } | WaitingOn::SetsUnknown { nodes, .. } => !is_updating(nodes),
+            _ => matches!(on, WaitingOn::OutMajority { .. }),
+        };
         let is_stuck = |step: &Candidate<'_>| match obstacle(step) {
-            Some((_, WaitingOn::SetBudgetExhausted { nodes, .. })) => !is_updating(&nodes),
-            Some((_, on)) => matches!(on, WaitingOn::OutMajority { .. }),
+            Some((_, WaitingOn::MachineNeeded { on, .. })) => lasts(&on),
+            Some((_, on)) => lasts(&on),
             None => false,
         };
         // The rollout's own link already names what that step waits on.
@@ -88,8 +93,17 @@ impl Chain<'_> {
             .filter(|(_, node)| Some(**node) != shown)
             .filter_map(|(_, node)| Candidate::new(state, rollout, *node));
         let undrainable = last.filter(|step| step.can_be_drained().is_err());
-        for step in stuck.chain(undrainable).take(MAX_STEPS).filter(|_| rollout.status.is_moving()) {
-            self.step(rollout, step.step, depth);
+        for step in stuck.chain(undrainable).take(MAX_STEPS) {
+            if rollout.status.is_moving() {
+                self.step(rollout, step.step, depth);
+            } else if rollout.pause_causes.contains(&PauseCause::ProgressDeadline)
+                && let Some((_, on)) = obstacle(&step)
+            {
+                let text = format!("after the pause, its step waits on {on}");
+                let advice = advice_on(state, &on, rollout);
+                self.link(depth, format!("node {}", step.node.name), on.name(), text, step.step.phase_since, advice);
+                self.causes(&on, rollout, depth + 1);
+            }
         }
     }
 
