@@ -121,7 +121,7 @@ pub(super) fn delete_brought(folder: &Path) -> io::Result<bool> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, SystemTime};
+    use std::time::Duration;
 
     use super::*;
 
@@ -175,7 +175,7 @@ mod tests {
         let release = stored_release();
         write(release.path(), "upload", "");
         let upload = fs::File::open(release.path().join("upload")).unwrap();
-        upload.set_modified(SystemTime::now() + Duration::from_secs(1)).unwrap();
+        upload.set_modified(upload.metadata().unwrap().modified().unwrap() + Duration::from_secs(1)).unwrap();
         assert!(delete_brought(release.path()).unwrap());
         assert_eq!(files_in(release.path()), ["upload"]);
     }
