@@ -118,6 +118,7 @@ fn download_needs_a_role_for_one_of_the_packages_groups() {
     assert_refused(&download_as("other", "--role operator,publisher --groups db.*"), &["group_not_allowed"]);
     done(&download_as("ci", "--role publisher --groups app.*"));
     assert!(!cluster.doctor().contains("downloads_open"));
+    assert_eq!(cluster.json("package limits --downloads groups")["downloads"], "groups");
 
     assert_eq!(cluster.json("package limits --downloads viewers")["downloads"], "viewers");
     done(&download_as("reader", "--role viewer"));

@@ -112,8 +112,12 @@ impl Transition<'_> {
     }
 
     /// Notes that a service has become the primary, if its `drain` may have ended before that.
-    pub(super) fn note_promotion(&mut self, id: NodeId, group: &GroupName) {
-        let is_draining = |open: &Disruption| open.stage == Stage::Drain && open.scope.contains(group);
+    ///
+    /// The first check of a new process does not count for a step's own service. Its agent judges such a restart.
+    pub(super) fn note_promotion(&mut self, id: NodeId, group: &GroupName, is_first_check: bool) {
+        let is_draining = |open: &Disruption| {
+            open.stage == Stage::Drain && open.scope.contains(group) && !(is_first_check && open.updates(group))
+        };
         if self.state.has(Feature::PromotedAfterDrain) && self.state.disruptions.get(&id).is_some_and(is_draining) {
             self.disruption_mut(id).promoted.insert(group.clone());
         }

@@ -63,6 +63,7 @@ impl Transition<'_> {
             (Some(_), health) => health,
         };
         let is_hello = facts.is_none();
+        let is_first_check = service.instance != status.instance || service.health == Health::Unknown;
         let is_one_way = facts.is_some_and(|facts| facts.is_one_way);
         let mut facts = match facts {
             Some(facts) if health == Health::Healthy => facts.clone(),
@@ -92,7 +93,7 @@ impl Transition<'_> {
         if was_primary != status.primary {
             self.emit(Event::RoleChanged { node: id, name, group: group.clone(), primary: status.primary });
             if status.primary {
-                self.note_promotion(id, group);
+                self.note_promotion(id, group, is_first_check);
             }
         }
         self.on_service_changed(id, group);

@@ -52,12 +52,9 @@ impl Transition<'_> {
     }
 
     fn restrict_downloads(&mut self, is_restricted: bool) {
-        if std::mem::replace(&mut self.state.store.restricts_downloads, is_restricted) != is_restricted {
-            self.emit(Event::Store(match is_restricted {
-                true => StoreEvent::DownloadsRestricted,
-                false => StoreEvent::DownloadsOpened,
-            }));
-        }
+        self.state.store.restricts_downloads = is_restricted;
+        let event = if is_restricted { StoreEvent::DownloadsRestricted } else { StoreEvent::DownloadsOpened };
+        self.emit(Event::Store(event));
     }
 
     /// A cluster that reaches the level before its first upload and its first rollout is new. Nobody relies on its downloads.
