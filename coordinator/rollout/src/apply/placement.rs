@@ -32,9 +32,14 @@ impl Transition<'_> {
         let step = rollout.filter(|it| has_lanes(group, it)).and_then(|rollout| rollout.steps.get(&id));
         let rank = step.and_then(|step| step.rank.clone());
         let rollout = rollout.filter(|it| before != now || rank.is_some() || it.lanes.lane_of(id).is_some());
+        // An unhealthy primary waits for the unhealthy replicas that are queued. The layout counts only healthy ones.
+        let has_moved = rollout.is_some_and(|it| it.lanes.places.get(&id).map(|(_, rank)| rank) != rank.as_ref());
+        let moves_unhealthy = has_moved && group.disrupted.contains_key(&id) && self.state.has(Feature::OrderedHealth);
         let rollout = rollout.map(|rollout| rollout.id);
         if let Some(rollout) = rollout {
-            self.lanes_to_sort(rollout).put(id, rank.map(|rank| (Lane::Unchecked, rank)));
+            let lanes = self.lanes_to_sort(rollout);
+            lanes.put(id, rank.map(|rank| (Lane::Unchecked, rank)));
+            now.iter().filter(|_| moves_unhealthy).for_each(|placed| lanes.wake(None, placed.sets.as_ref()));
         }
         if before == now {
             return;
