@@ -85,8 +85,9 @@ impl Chooser {
             revocations.filter_map(|(answer, advice)| Some(command(answer, advice, Verb::Revoke(node_of(advice)?))));
         // Each killed service pauses its rollout again, so it renews the tries.
         let links = answers.iter().flat_map(|answer| &answer.chain);
-        let killed_count = links.filter(|link| link.reason == "service_killed").count();
-        let key = |deed: &Deed| format!("{deed:?} {killed_count}");
+        let kills = links.filter(|link| link.reason == "service_killed");
+        let kills: Vec<_> = kills.map(|link| (&link.subject, &link.text)).collect();
+        let key = |deed: &Deed| format!("{deed:?} {kills:?}");
         let is_untried = |deed: &Deed| self.tries.get(&key(deed)).is_none_or(|count| *count < MAX_TRIES);
         let chosen = going_on.chain(leaving).chain(revoking).find(is_untried);
         match &chosen {
