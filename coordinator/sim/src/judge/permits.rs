@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Fence, GroupName, NodeId, Revision};
-use rollcall_rollout::{Health, Node, Scope, Stage, State};
+use rollcall_ident::{Fence, GroupName, NodeId, Revision, RolloutId};
+use rollcall_rollout::{Health, Node, Scope, Stage, State, Work};
 
 /// A member's last report, from the best to the worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,12 +56,20 @@ pub(super) struct Permits {
     latest: Option<State>,
     /// The turns of each node that were seen to involve the group.
     involved_under: BTreeMap<NodeId, BTreeSet<Fence>>,
+    /// The group's rollouts that gave a step to a node while it was out.
+    stepped_while_out: BTreeSet<(NodeId, RolloutId)>,
     permits: BTreeMap<(Fence, Stage), (Scope, Permit)>,
 }
 
 impl Permits {
     pub fn new(group: Option<GroupName>) -> Self {
-        Self { group, latest: None, involved_under: BTreeMap::new(), permits: BTreeMap::new() }
+        Self {
+            group,
+            latest: None,
+            involved_under: BTreeMap::new(),
+            stepped_while_out: BTreeSet::new(),
+            permits: BTreeMap::new(),
+        }
     }
 
     /// The decision that let the turn with this fence enter `stage`.
@@ -77,6 +85,12 @@ impl Permits {
         for (node, open) in state.disruptions().iter() {
             if self.group.as_ref().is_none_or(|group| open.covers(group)) {
                 self.involved_under.entry(*node).or_default().insert(open.fence);
+            }
+            if let Work::Step(group, rollout) = &open.work
+                && self.group.as_ref() == Some(group)
+                && state.nodes()[node].out.is_some()
+            {
+                self.stepped_while_out.insert((*node, *rollout));
             }
         }
         let Some(before) = self.latest.replace(state.clone()) else { return true };
@@ -129,9 +143,14 @@ impl Permits {
         };
         // `node out` promises a majority only once the node's last turn has ended.
         let is_in_turn = states.iter().any(|state| state.disruptions().contains_key(&id));
+        // A member that the active rollout has updated counts as usual, so nobody has promised a majority beside it.
+        let mut active = states.iter().filter_map(|state| state.active_rollout(group));
+        let counts_again = active.any(|rollout| self.stepped_while_out.contains(&(id, rollout.id)));
         let absence = match (&earlier.out, &node.out) {
             (None, None) => Absence::Counts,
-            (Some(old), Some(new)) if old == new && !new.waives_majority && !is_in_turn => Absence::KeepsMajority,
+            (Some(old), Some(new)) if old == new && !new.waives_majority && !is_in_turn && !counts_again => {
+                Absence::KeepsMajority
+            }
             _ => Absence::Waived,
         };
         let is_voter = before.facts.voters.is_some() && service.facts.voters.is_some();

@@ -33,6 +33,8 @@ pub(super) struct PlacementTrail {
     behind: BTreeSet<String>,
     /// The target of each member's last step, if that has succeeded and the member still runs it.
     updated_to: BTreeMap<String, ReleaseIdent>,
+    /// The rollout that has stopped each member since it was taken out. That rollout may retry and undo its step.
+    stopped_while_out: BTreeMap<String, RolloutId>,
     /// The revision of the latest state in which a member has made a new statement.
     moved_at: u64,
     forecast: Option<Forecast>,
@@ -53,6 +55,7 @@ impl PlacementTrail {
             proved: BTreeSet::new(),
             behind: BTreeSet::new(),
             updated_to: BTreeMap::new(),
+            stopped_while_out: BTreeMap::new(),
             moved_at: 0,
             forecast: None,
             waits_for: "",
@@ -105,8 +108,9 @@ impl PlacementTrail {
             Event::TokenGranted { rollout, name, .. } => {
                 let (node, logged) = (name.as_str(), rollouts.get(rollout)?);
                 self.count_grant(revision, node, *rollout, members);
+                let is_own_update = self.stopped_while_out.get(node) == Some(rollout);
                 self.check_grant(node, *rollout, logged, members)
-                    .or_else(|| self.check_out(revision, node, members))
+                    .or_else(|| self.check_out(revision, node, members).filter(|_| !is_own_update))
                     .or_else(|| self.check_primary(revision, node, (*rollout, logged), members))
             }
             Event::StepEntered { rollout, name, phase: Phase::Draining | Phase::Stopping, .. } => {
@@ -133,6 +137,12 @@ impl PlacementTrail {
             Event::NodeTakenOut { name, until, .. } => {
                 self.counted.push("nodes taken out");
                 self.out.insert(name.to_string(), *until);
+                self.stopped_while_out.remove(name.as_str());
+            }
+            Event::StepEntered { rollout, name, phase: Phase::Stopping, .. }
+                if self.out.contains_key(name.as_str()) =>
+            {
+                self.stopped_while_out.insert(name.to_string(), *rollout);
             }
             Event::NodeBroughtIn { name, .. } => {
                 let until = self.out.remove(name.as_str()).flatten();
