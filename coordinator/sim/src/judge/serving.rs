@@ -50,6 +50,8 @@ pub struct Serving {
 struct Member {
     condition: Condition,
     position: Position,
+    /// Its process has answered clients at some time. No group misses a member that was never provisioned.
+    has_worked: bool,
     /// An operator has revoked its grants up to this one.
     revoked: Fence,
     /// The latest grant under which its `undrain` failed. It may need a repair of that turn although its check passes.
@@ -77,6 +79,7 @@ impl Serving {
     pub fn observed(&mut self, node: &str, condition: Condition) {
         let member = self.member(node);
         member.condition = condition;
+        member.has_worked |= condition.works;
         if condition.passes {
             member.position.passes();
         }
@@ -175,7 +178,8 @@ impl Serving {
         let missing = |(name, member): (&'a String, &'a Member)| {
             let Condition { works, taken_under, .. } = member.condition;
             let position = &member.position;
-            if taken_under.is_some_and(|fence| member.revoked < fence && fence.0 <= permit.knew_up_to.0) {
+            let is_needed = member.has_worked || self.group.is_none();
+            if is_needed && taken_under.is_some_and(|fence| member.revoked < fence && fence.0 <= permit.knew_up_to.0) {
                 return Some(Missing { name, position, absence: Absence::Counts });
             }
             let known = permit.members.get(name).filter(|known| known.report > own)?;

@@ -103,8 +103,11 @@ impl Chooser {
     /// The deed, if the advice lets the work go on.
     fn going_on(&self, answer: &Answer, advice: &v1::Advice) -> Option<Deed> {
         let is_of_dependent = self.has_dependents && group_of(answer, advice) == 1;
+        // No release reaches a broken member that is out. Only such a member's majority can be waived.
+        let mut offers = answer.chain.iter().flat_map(|link| &link.advice);
+        let is_out = offers.any(|other| other.action == "waive_majority" && other.node == advice.node);
         let verb = match advice.action.as_str() {
-            "repair" if is_of_dependent || (self.repairs_by_hand && !answer.is_last) => {
+            "repair" if is_of_dependent || is_out || (self.repairs_by_hand && !answer.is_last) => {
                 return Some(Deed::Repair { group: group_of(answer, advice), node: node_of(advice)? });
             }
             "resume" => Verb::Resume,
