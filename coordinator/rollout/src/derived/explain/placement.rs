@@ -39,6 +39,11 @@ pub(super) fn budget_advice(state: &State, group: &Group, on: &WaitingOn) -> Adv
         let out = node.out.as_ref().filter(|out| !out.waives_majority)?;
         Some(Advice::run(Action::WaiveMajority { node: node.name.clone(), until: out.until }))
     });
+    // A stopped service starts only in a step, and a node that is out gets none.
+    let is_left_stopped = |node: &&&Node| node.out.is_some() && node.session().is_some() && node.is_down(&group.name);
+    let bring_in = users.iter().find(is_left_stopped).filter(|_| group.active_rollout.is_some());
+    let advice = advice.or(bring_in
+        .map(|node| Advice::run(Action::In { node: node.name.clone() }).when("to let the rollout start its service,")));
     // A majority also counts the members that are out.
     let is_out = |action: &Action| matches!(action, Action::Out { .. });
     match on {
