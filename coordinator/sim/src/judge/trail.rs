@@ -287,6 +287,7 @@ impl Trail {
                 let step = logged.steps.entry(name).or_default();
                 if !step.is_disturbed {
                     step.had_target = release == logged.target;
+                    step.had_no_release = release.is_none() && logged.target.is_some();
                 }
                 step.enter(*phase, entry.now_ms());
             }

@@ -133,13 +133,25 @@ pub(super) struct LoggedStep {
     pub is_disturbed: bool,
     /// Whether the member had the target before that, so that it has no release to return to.
     pub had_target: bool,
+    /// The member was not provisioned before, so a rollback has nothing to return it to.
+    pub had_no_release: bool,
 }
 
 impl Default for LoggedStep {
     fn default() -> Self {
         let fence = Fence::default();
         let (left, is_rollback, is_disturbed, had_target) = (None, false, false, false);
-        Self { phase: Phase::Queued, left, since_ms: 0, fence, forward: fence, is_rollback, is_disturbed, had_target }
+        Self {
+            phase: Phase::Queued,
+            left,
+            since_ms: 0,
+            fence,
+            forward: fence,
+            is_rollback,
+            is_disturbed,
+            had_target,
+            had_no_release: false,
+        }
     }
 }
 
@@ -152,7 +164,7 @@ impl LoggedStep {
 
     /// Whether the rollout stopped the service and then neither rolled it back nor skipped it.
     pub fn is_left_behind(&self) -> bool {
-        let is_back = (self.is_rollback || self.had_target) && self.phase == Phase::Succeeded;
+        let is_back = (self.is_rollback || self.had_target || self.had_no_release) && self.phase == Phase::Succeeded;
         self.is_disturbed && !is_back && self.phase != Phase::Skipped
     }
 
