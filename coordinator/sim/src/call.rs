@@ -184,8 +184,8 @@ impl Caller {
                 self.sent[place].1 = again.clone();
                 true
             }
-            // A peer looks a node's name up before it proposes, so this refusal never reached the log.
-            (Outcome::Refused(reason), _) if reason == "unknown_node" => {
+            // A peer checks a node's name and the feature level before it proposes, so these never reached the log.
+            (Outcome::Refused(reason), _) if ["unknown_node", "invalid_argument"].contains(&reason.as_str()) => {
                 self.sent[place].1 = again.clone();
                 true
             }
