@@ -14,7 +14,7 @@ use rustix::process::Signal;
 use serde::{Deserialize, Deserializer};
 
 use crate::contents::MANIFEST;
-use crate::{FileError, UnpackError};
+use crate::{FileError, PackagePin, UnpackError};
 
 /// The value of an unlimited `stop_timeout`. The stop waits for the exit, or for an operator.
 pub const NO_STOP_TIMEOUT: Millis = Millis(u64::MAX);
@@ -58,6 +58,9 @@ pub struct Manifest {
     pub reboots: bool,
     /// Whether a majority of the group's members must stay up. The coordinator enforces it.
     pub needs_majority: Option<bool>,
+    /// The system packages that the agent installs before the `install` hook. Agents before 0.4 refuse this key.
+    #[serde(default)]
+    pub packages: Vec<PackagePin>,
     /// Service bindings. The agent does not interpret them.
     #[serde(default)]
     pub binds: toml::Table,

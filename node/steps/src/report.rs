@@ -110,6 +110,8 @@ pub struct ServiceFacts {
     pub is_one_way: bool,
     /// Why its `drain` hook could only wait, or empty.
     pub cannot_drain: String,
+    /// The machine's units that still use files which a package has replaced.
+    pub stale_units: Vec<String>,
 }
 
 impl ServiceFacts {
@@ -171,6 +173,32 @@ impl StepMilestone {
     }
 }
 
+/// What the installation of a release's system packages does to the machine. Empty if it changes none.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PackagePlan {
+    /// The changes, those of the release's own packages first.
+    pub changes: Vec<PackageChange>,
+    /// The running units, beside the service's own, that the changed packages ship or that stop with one of those.
+    pub restarted_units: Vec<String>,
+    /// The node's other groups that the step must drain.
+    pub affected_groups: Vec<GroupName>,
+    /// Those of them whose own packages change their version.
+    pub moved_groups: Vec<GroupName>,
+    /// The other running units that use files of the changed packages.
+    pub stale_units: Vec<String>,
+}
+
+/// One package of a [`PackagePlan`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PackageChange {
+    /// Its name.
+    pub name: String,
+    /// The installed version, unless the package is new.
+    pub from: Option<String>,
+    /// The new version, unless the package is removed.
+    pub to: Option<String>,
+}
+
 /// The result of fetching a release.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PrefetchOutcome {
@@ -196,6 +224,8 @@ pub struct PrefetchOutcome {
     pub no_way_back: String,
     /// The rollout was not approved yet, so no hook has checked the release.
     pub is_before_approval: bool,
+    /// What installing its system packages would do.
+    pub plan: PackagePlan,
 }
 
 /// The progress of a download.

@@ -9,4 +9,4 @@ mod reports;
 
 pub use machine::machine_orders;
 pub use orders::{OrderError, group_orders};
-pub use reports::{report, service_status};
+pub use reports::{package_plan, report, service_status};

@@ -1,12 +1,15 @@
 //! Converts the agent's reports for sending.
 
-use rollcall_ident::SetNames;
+use rollcall_ident::{GroupName, SetNames};
 use rollcall_proto::v1;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_steps::{
-    DownloadReport, Health, Instance, Milestone, Phase, PrefetchOutcome, Report, ServiceFacts, ServiceStatus,
-    StepMilestone,
+    DownloadReport, Health, Instance, Milestone, PackagePlan, Phase, PrefetchOutcome, Report, ServiceFacts,
+    ServiceStatus, StepMilestone,
 };
+
+/// BOUND: the packages and the units that the message for a plan names.
+const MAX_PLAN_ITEMS: usize = 50;
 
 /// The message for a report. The reply refers to it by `number`.
 #[must_use]
@@ -59,6 +62,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         sets,
         is_one_way,
         cannot_drain,
+        stale_units,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -73,6 +77,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         sets,
         one_way: is_one_way,
         cannot_drain,
+        stale_units,
     }
 }
 
@@ -106,7 +111,30 @@ fn prefetch_report(outcome: PrefetchOutcome) -> v1::PrefetchReport {
         contents: text(outcome.contents),
         no_way_back: outcome.no_way_back,
         before_approval: outcome.is_before_approval,
+        plan: package_plan(outcome.plan),
     }
+}
+
+/// Converts a plan, unless it changes nothing.
+#[must_use]
+pub fn package_plan(plan: PackagePlan) -> Option<v1::PackagePlan> {
+    let names = |groups: &[GroupName]| groups.iter().map(ToString::to_string).collect();
+    let first_units = |units: Vec<String>| units.into_iter().take(MAX_PLAN_ITEMS).collect();
+    let more_changes = u32::try_from(plan.changes.len().saturating_sub(MAX_PLAN_ITEMS)).unwrap_or(u32::MAX);
+    let changes = plan.changes.into_iter().take(MAX_PLAN_ITEMS).map(|change| v1::PackageChange {
+        name: change.name,
+        from: text(change.from),
+        to: text(change.to),
+    });
+    let plan = v1::PackagePlan {
+        changes: changes.collect(),
+        more_changes,
+        restarted_units: first_units(plan.restarted_units),
+        affected_groups: names(&plan.affected_groups),
+        moved_groups: names(&plan.moved_groups),
+        stale_units: first_units(plan.stale_units),
+    };
+    (!plan.changes.is_empty()).then_some(plan)
 }
 
 fn step_report(step: StepMilestone) -> v1::StepReport {

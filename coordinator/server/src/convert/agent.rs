@@ -257,6 +257,7 @@ fn group_orders(orders: &GroupOrders) -> v1::GroupOrders {
     let config = prefetch.as_ref().and_then(|prefetch| prefetch.config.clone());
     let report_to = prefetch.as_ref().and_then(|prefetch| prefetch.report_to);
     v1::GroupOrders {
+        check_request: 0,
         prefetch_rollout_id: report_to.map(|(rollout, _)| rollout.to_string()).unwrap_or_default(),
         progress_interval_ms: report_to.map_or(0, |(_, interval)| interval.0),
         prefetch_awaits_approval: prefetch.as_ref().is_some_and(|prefetch| prefetch.awaits_approval),

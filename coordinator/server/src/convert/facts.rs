@@ -29,6 +29,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         sets,
         one_way,
         cannot_drain,
+        stale_units: _,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -81,6 +82,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         sets,
         one_way: facts.is_one_way,
         cannot_drain: facts.cannot_drain.clone(),
+        stale_units: Vec::new(),
     })
 }
 

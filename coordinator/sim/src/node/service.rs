@@ -382,6 +382,7 @@ async fn prefetch(service: Rc<Service>) {
             sleep(Duration::from_millis(takes_ms)).await;
             service.model.borrow_mut().prefetched = Some(release.clone());
             let outcome = PrefetchOutcome {
+                plan: rollcall_steps::PackagePlan::default(),
                 group: service.group.clone(),
                 release: release.clone(),
                 failure: String::new(),

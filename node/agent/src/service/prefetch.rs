@@ -214,5 +214,6 @@ fn report(
         contents: fetched.and_then(|fetched| fetched.contents),
         no_way_back: no_way_back.unwrap_or_default(),
         is_before_approval: waiter.is_some_and(|waiter| waiter.awaits_approval),
+        plan: rollcall_steps::PackagePlan::default(),
     });
 }
