@@ -131,7 +131,7 @@ async fn second_agent_on_a_folder_names_the_lock_holder() {
 #[tokio::test]
 async fn stop_waits_for_the_children_of_a_script() {
     let child =
-        "echo $$ > child; trap 'sleep 0.5; echo end graceful >> $WITNESS; exit 0' TERM; while :; do sleep 0.05; done";
+        "trap 'sleep 0.5; echo end graceful >> $WITNESS; exit 0' TERM; echo $$ > child; while :; do sleep 0.05; done";
     let run = format!("sh -c '{}' & wait", child.replace('\'', "'\\''"));
     let machine = Machine::with(&[Package::new(1).hook("run", &run), Package::new(2)]);
     let coordinator = Coordinator::start().await;

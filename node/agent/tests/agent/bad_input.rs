@@ -173,8 +173,8 @@ async fn a_service_that_exits_at_once_is_a_crash_loop() {
 
 #[tokio::test]
 async fn process_that_ignores_the_stop_signal_is_killed_and_reported() {
-    let run = "trap '' TERM; while :; do sleep 0.05; done";
-    let old = Package::new(1).hook("run", run).manifest("[service]\nstop_timeout = \"300ms\"\n");
+    let stubborn = Package::new(1).service("trap '' TERM", "while :; do sleep 0.05; done");
+    let old = stubborn.manifest("[service]\nstop_timeout = \"300ms\"\n");
     let machine = Machine::with(&[old, Package::new(2)]);
     let coordinator = Coordinator::start().await;
     let _agent = machine.start(&coordinator);

@@ -9,7 +9,7 @@ use crate::support::{Agent, Coordinator, Machine, Package, Said, eventually, ide
 /// A release whose service records its configuration.
 fn package() -> Package {
     Package::new(1)
-        .hook("run", "echo \"mode $ROLLCALL_CONFIG_MODE: $(cat $ROLLCALL_CONFIG)\" >> $WITNESS; exec sleep 1000")
+        .service("echo \"mode $ROLLCALL_CONFIG_MODE: $(cat $ROLLCALL_CONFIG)\" >> $WITNESS", "exec sleep 1000")
 }
 
 fn configured(config: &str) -> String {

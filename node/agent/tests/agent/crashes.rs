@@ -148,6 +148,7 @@ async fn service_killed_with_the_agent_is_restarted_and_verified_again() {
     let (machine, coordinator, agent) = machine(Package::new(1), Package::new(2)).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);
     coordinator.until_event("started", 2).await;
+    machine.until_started("run", 2, 1).await;
     let old = machine.recorded_pid().unwrap();
     agent.kill();
     machine.kill_everything();
@@ -278,6 +279,7 @@ async fn a_power_cut_while_verifying_starts_the_new_release() {
     coordinator.run_step(1, None, 10).await;
     coordinator.order_step_up_to(2, Some(1), 20, Go::Replace);
     coordinator.until_event("started", 2).await;
+    machine.until_started("run", 2, 1).await;
     machine.cut_power(agent);
     let _agent = machine.start(&coordinator);
     machine.until_started("run", 2, 2).await;

@@ -104,9 +104,11 @@ async fn post_stop_does_not_run_again_for_a_service_that_was_left_down() {
 /// The process exits while the agent is down, and the release has no `pre-stop` to leave a journal record.
 #[tokio::test]
 async fn post_stop_runs_though_the_agent_died_before_the_process() {
-    let run = "trap 'echo told >> $WITNESS; while [ ! -e $GATES/end ]; do sleep 0.02; done; exit 0' TERM; \
-               while :; do sleep 0.05; done";
-    let old = Package::new(1).without("pre-stop").hook("run", run).manifest("[service]\nstop_timeout = \"1h\"\n");
+    let trap = "trap 'echo told >> $WITNESS; while [ ! -e $GATES/end ]; do sleep 0.02; done; exit 0' TERM";
+    let old = Package::new(1)
+        .without("pre-stop")
+        .service(trap, "while :; do sleep 0.05; done")
+        .manifest("[service]\nstop_timeout = \"1h\"\n");
     let (machine, coordinator, agent) = running(&[old, Package::new(2)]).await;
     let pid = machine.recorded_pid().unwrap();
     coordinator.order_step(2, Some(1), 20, Go::Prepare);

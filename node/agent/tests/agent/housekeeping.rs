@@ -81,9 +81,11 @@ fn refusal(output: &Output) -> String {
 
 #[tokio::test]
 async fn a_service_that_left_the_config_is_named_and_can_be_retired() {
-    let service = "trap 'echo interrupted > $ROLLCALL_DATA_DIR/end; exit' INT; while :; do sleep 0.02; done";
-    let package =
-        Package::new(1).hook("run", service).hook("uninstall", "").manifest("[service]\nstop_signal = \"INT\"\n");
+    let trap = "trap 'echo interrupted > $ROLLCALL_DATA_DIR/end; exit' INT";
+    let package = Package::new(1)
+        .service(trap, "while :; do sleep 0.02; done")
+        .hook("uninstall", "")
+        .manifest("[service]\nstop_signal = \"INT\"\n");
     let machine = Machine::with(&[package]);
     let coordinator = Coordinator::start().await;
     let agent = machine.start(&coordinator);

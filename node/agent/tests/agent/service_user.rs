@@ -124,7 +124,7 @@ async fn release_may_be_reachable_only_through_a_supplementary_group() {
 fn machine_for_nobody() -> Machine {
     let uses = "set -e; cat $ROLLCALL_CONFIG; ls . $ROLLCALL_PKG_PATH; : >> $ROLLCALL_STATUS_FILE; \
                 touch $ROLLCALL_DATA_DIR/file";
-    let package = Package::new(2).hook("run", &format!("{uses}; exec sleep 1000")).hook("health-check", uses);
+    let package = Package::new(2).service(uses, "exec sleep 1000").hook("health-check", uses);
     let machine = Machine::with(&[Package::new(1), package.manifest("[service]\nuser = \"nobody\"\n")]);
     fs::set_permissions(machine.path(), Permissions::from_mode(0o755)).unwrap();
     fs::set_permissions(machine.path().join("witness"), Permissions::from_mode(0o666)).unwrap();

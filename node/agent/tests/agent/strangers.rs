@@ -101,10 +101,9 @@ async fn a_flipped_bit_in_the_record_does_not_change_what_runs() {
 /// The old process exits slowly and keeps answering health checks. The step waits for its exit.
 #[tokio::test]
 async fn slowly_exiting_old_process_does_not_verify_the_step() {
-    let slow = "trap 'sleep 3; rm -f $ROLLCALL_DATA_DIR/port; exit 0' TERM; touch $ROLLCALL_DATA_DIR/port; \
-                while :; do sleep 0.05; done";
+    let slow = "trap 'sleep 3; rm -f $ROLLCALL_DATA_DIR/port; exit 0' TERM; touch $ROLLCALL_DATA_DIR/port";
     let answers = "[ -e $ROLLCALL_DATA_DIR/port ]";
-    let old = Package::new(1).hook("run", slow).hook("health-check", answers);
+    let old = Package::new(1).service(slow, "while :; do sleep 0.05; done").hook("health-check", answers);
     let old = old.manifest("[service]\nstop_timeout = \"30s\"\n");
     let new =
         Package::new(2).hook("run", "touch $ROLLCALL_DATA_DIR/port; exec sleep 1000").hook("health-check", answers);
@@ -140,8 +139,8 @@ fn position(said: &Said, is_it: impl Fn(&Event) -> bool) -> usize {
 
 #[tokio::test]
 async fn old_process_that_never_exits_is_killed_and_reported() {
-    let stubborn = "trap '' TERM; while :; do sleep 0.05; done";
-    let old = Package::new(1).hook("run", stubborn).manifest("[service]\nstop_timeout = \"300ms\"\n");
+    let stubborn = Package::new(1).service("trap '' TERM", "while :; do sleep 0.05; done");
+    let old = stubborn.manifest("[service]\nstop_timeout = \"300ms\"\n");
     let (machine, coordinator, _agent) = running(Machine::with(&[old, Package::new(2)])).await;
     let pid = machine.recorded_pid().unwrap();
     let said = coordinator.run_step(2, Some(1), 20).await;

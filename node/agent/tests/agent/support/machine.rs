@@ -1,6 +1,7 @@
 //! A machine: a depot, a data folder, an agent that can be killed.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus};
 
@@ -30,6 +31,8 @@ impl Machine {
             fs::create_dir(dir.path().join(name)).unwrap();
         }
         File::create(dir.path().join("witness")).unwrap();
+        // Each service adds its pid after its set-up, whichever user it runs as.
+        File::create(dir.path().join("ready")).unwrap().set_permissions(Permissions::from_mode(0o666)).unwrap();
         Self { dir, extra: String::new(), setup: Vec::new() }
     }
 
@@ -171,6 +174,7 @@ impl Machine {
             .arg("--config")
             .arg(&config)
             .env("WITNESS", self.dir.path().join("witness"))
+            .env("READY", self.dir.path().join("ready"))
             .env("GATES", self.dir.path().join("gates"))
             .env("ROLLCALL_LOG", "rollcall_node=debug")
             .stderr(log);

@@ -1,8 +1,15 @@
 //! Test releases whose hooks record when they begin and end.
+//!
+//! The service is healthy only after its `run` hook has finished its set-up. A test may thus rely on the set-up once a
+//! step has finished or the service is healthy. At any other time it must wait, as with `Machine::until_started`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+
+/// The start of every health check. It waits instead of failing, so that a slow start adds no report.
+const AWAIT_SET_UP: &str =
+    r#"until grep -qx "$ROLLCALL_PID" $READY; do [ -e "/proc/$ROLLCALL_PID/status" ] || exit 2; sleep 0.01; done"#;
 
 /// The ident of version `n` of the test's service.
 pub fn ident(version: u32) -> String {
@@ -27,18 +34,36 @@ impl Package {
         package.hook("run", "exec sleep 1000").hook("health-check", "exit 0")
     }
 
-    /// Replaces the body of a hook.
-    pub fn hook(mut self, name: &str, body: &str) -> Self {
-        self.hooks.retain(|(other, _)| other != name);
-        let said = format!("{name} $ROLLCALL_PHASE $ROLLCALL_ATTEMPT $ROLLCALL_FENCE {}", self.version);
-        let quiet = name == "health-check" || name == "suitability";
-        let script = match (name, quiet) {
-            (_, true) => format!("#!/bin/sh\n{body}\n"),
-            ("run", _) => format!("#!/bin/sh\necho \"begin {said}\" >> $WITNESS\n{body}\n"),
-            _ => format!("#!/bin/sh\necho \"begin {said}\" >> $WITNESS\n{body}\necho \"end {said}\" >> $WITNESS\n"),
+    /// Replaces the body of a hook. For a `run` hook with a set-up, see [`Self::service`].
+    pub fn hook(self, name: &str, body: &str) -> Self {
+        let lines = match name {
+            "run" => return self.service("", body),
+            "health-check" => format!("{AWAIT_SET_UP}\n{body}"),
+            "suitability" => body.to_owned(),
+            _ => format!("{}\n{body}\n{}", self.record("begin", name), self.record("end", name)),
         };
-        self.hooks.push((name.to_owned(), script));
-        self
+        self.script(name, &lines)
+    }
+
+    /// Replaces the `run` hook. The service becomes healthy between `set_up` and `main`, so a `trap` or a write that
+    /// the test relies on belongs in `set_up`.
+    pub fn service(self, set_up: &str, main: &str) -> Self {
+        let lines = format!("{}\n{set_up}\necho $$ >> $READY\n{main}", self.record("begin", "run"));
+        self.script("run", &lines)
+    }
+
+    /// The command that records the `begin` or `end` of a hook.
+    fn record(&self, event: &str, hook: &str) -> String {
+        format!(
+            "echo \"{event} {hook} $ROLLCALL_PHASE $ROLLCALL_ATTEMPT $ROLLCALL_FENCE {}\" >> $WITNESS",
+            self.version
+        )
+    }
+
+    fn script(self, name: &str, lines: &str) -> Self {
+        let mut package = self.without(name);
+        package.hooks.push((name.to_owned(), format!("#!/bin/sh\n{lines}\n")));
+        package
     }
 
     /// Makes the hook wait until the test opens its gate.
