@@ -20,15 +20,9 @@ fn with_build(script: &str) -> TracedCluster {
     let mut cluster = TracedCluster::secure();
     cluster.add_node(&[]);
     cluster.group("app", "");
-    build(&cluster, 1, script);
-    cluster.cli(&format!("package init {} --name acme/app", cluster.path("build").display()));
+    cluster.build(1, script);
+    cluster.init_build("app");
     cluster
-}
-
-fn build(cluster: &TracedCluster, version: u32, script: &str) {
-    let trace = cluster.path("trace");
-    let server = format!("#!/bin/sh\n{script}\necho server {version} >> {}\nexec sleep 1000\n", trace.display());
-    write(&cluster.path("build/server"), &server, 0o755);
 }
 
 fn write(path: &Path, text: &str, mode: u32) {
@@ -66,12 +60,12 @@ fn build_without_its_program_is_refused_before_the_upload() {
 #[test]
 fn files_that_the_program_wrote_beside_itself_are_named_and_kept() {
     let mut cluster = deployed("mkdir uploads; echo photo > uploads/first");
-    build(&cluster, 2, "");
+    cluster.build(2, "");
     let second = deploy(&cluster, "");
     done(&second);
     assert_mentions(&stderr(&second), &["node-1: the service has written uploads into", "$ROLLCALL_DATA_DIR"]);
 
-    build(&cluster, 3, "");
+    cluster.build(3, "");
     done(&deploy(&cluster, ""));
     let only_uploads = |cluster: &TracedCluster| {
         let kept = folders_in(cluster, ".kept/acme/app");
@@ -130,7 +124,7 @@ fn simultaneous_deploys_of_one_build_succeed_with_one_restart() {
     let cluster = with_build("");
     let folder = cluster.path("build");
     for version in 1..=3 {
-        build(&cluster, version, "");
+        cluster.build(version, "");
         let jobs = [(); 3].map(|()| {
             let mut command = cluster.command();
             command.args(["deploy", "app", folder.to_str().unwrap(), "--nodes", "node-1", "--yes"]);
@@ -157,9 +151,9 @@ fn build_that_two_uploads_stored_twice_is_not_rolled_out_again() {
 #[test]
 fn repeated_older_job_says_that_it_goes_back() {
     let cluster = deployed("");
-    build(&cluster, 2, "");
+    cluster.build(2, "");
     assert!(!done(&deploy(&cluster, "")).contains("downgrade"));
-    build(&cluster, 1, "");
+    cluster.build(1, "");
     let repeated = deploy(&cluster, "");
     assert_mentions(&done(&repeated), &["downgrade"]);
     assert_mentions(&stderr(&repeated), &["downgrades node-1", "goes back to a build that was uploaded before"]);
@@ -170,7 +164,7 @@ fn refused_builds_leave_the_node() {
     let cluster = deployed("");
     write(&cluster.path("build/hooks/preflight"), "#!/bin/sh\necho no licence; exit 1\n", 0o755);
     for version in 2..=4 {
-        build(&cluster, version, "");
+        cluster.build(version, "");
         assert_mentions(&fails(&deploy(&cluster, ""), 1), &["no licence"]);
         assert_eq!(releases_on_node(&cluster).len(), 2, "the running release, and the last refused one");
     }

@@ -9,7 +9,8 @@ use crate::traced_cluster::{TracedCluster, assert_mentions};
 #[test]
 fn restart_replaces_each_process_in_turn_without_the_depot() {
     let run = "echo pid $$ >> $SHARED/trace; exec sleep 1000";
-    let hooks = [("run", run), ("install", ""), ("init", "! rm $SHARED/fail-once")];
+    let check = "grep -qx \"pid $ROLLCALL_PID\" $SHARED/trace || exit 2";
+    let hooks = [("run", run), ("health-check", check), ("install", ""), ("init", "! rm $SHARED/fail-once")];
     let mut cluster = TracedCluster::running(2, "failure_action = 'rollback'", "", &hooks);
     fs::remove_dir_all(cluster.path("depot")).unwrap();
     cluster.cli("rollout restart web.default");

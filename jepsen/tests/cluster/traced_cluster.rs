@@ -1,6 +1,9 @@
 //! One peer, a depot, and nodes whose hooks append to a shared trace.
 //!
 //! Service `web` has the group `web.default` and the package `acme/web`. Nodes are numbered from 1.
+//!
+//! A service is healthy only after its `run` hook has traced its start. A test that relies on the hook's body needs a
+//! health check that looks for its effect.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,6 +20,12 @@ use crate::support::{Peers, done, eventually};
 
 /// A hook body that reboots the node's simulated machine and never returns.
 pub const REBOOT: &str = "touch $SHARED/$ROLLCALL_NODE/reboot; exec sleep 1000";
+
+/// Tells the health check that this process has finished its set-up.
+const END_SET_UP: &str = "echo $$ >> $SHARED/ready";
+
+/// The start of every health check. It waits instead of failing, so that a slow start adds no report.
+const AWAIT_SET_UP: &str = r#"until grep -qx "$ROLLCALL_PID" $SHARED/ready; do [ -e "/proc/$ROLLCALL_PID/status" ] || exit 2; sleep 0.01; done"#;
 
 pub struct TracedCluster {
     agents: Vec<Agent>,
@@ -80,8 +89,10 @@ impl TracedCluster {
         let cluster = Self { agents: Vec::new(), peers, is_secure };
         // Hooks may run as another user.
         set_mode(cluster.peers.path(), 0o755);
-        cluster.touch("trace");
-        set_mode(&cluster.path("trace"), 0o666);
+        for file in ["trace", "ready"] {
+            cluster.touch(file);
+            set_mode(&cluster.path(file), 0o666);
+        }
         cluster
     }
 
@@ -128,12 +139,34 @@ impl TracedCluster {
         let defaults = ["health-check", "drain", "pre-stop", "init", "undrain"].map(|hook| (hook, ""));
         for (hook, body) in defaults.iter().chain(&[("run", "exec sleep 1000")]).chain(hooks) {
             let trace = format!("echo $ROLLCALL_NODE {service} {hook} {version} $ROLLCALL_REASON >> $SHARED/trace");
-            let script = format!("SHARED={}\n{trace}\n{body}", self.peers.path().display());
-            write_script(&staging.join("hooks").join(hook), &script);
+            let lines = match *hook {
+                "run" => format!("{trace}\n{END_SET_UP}\n{body}"),
+                "health-check" => format!("{AWAIT_SET_UP}\n{trace}\n{body}"),
+                _ => format!("{trace}\n{body}"),
+            };
+            self.write_shared_script(&staging.join("hooks").join(hook), &lines);
         }
         let folder = self.path("depot").join(ident);
         fs::create_dir_all(folder.parent().unwrap()).unwrap();
         fs::rename(staging, folder).unwrap();
+    }
+
+    /// Writes the program `build/server`. It runs `set_up`, traces `server VERSION`, and sleeps.
+    pub fn build(&self, version: u32, set_up: &str) {
+        fs::create_dir_all(self.path("build")).unwrap();
+        let lines = format!("{set_up}\necho server {version} >> $SHARED/trace\n{END_SET_UP}\nexec sleep 1000");
+        self.write_shared_script(&self.path("build/server"), &lines);
+    }
+
+    /// Makes the folder `build` a release of the service's package.
+    pub fn init_build(&self, service: &str) {
+        self.cli(&format!("package init {} --name acme/{service}", self.path("build").display()));
+        self.write_shared_script(&self.path("build/hooks/health-check"), AWAIT_SET_UP);
+    }
+
+    /// Writes a script that knows `$SHARED`.
+    fn write_shared_script(&self, path: &Path, lines: &str) {
+        write_script(path, &format!("SHARED={}\n{lines}", self.peers.path().display()));
     }
 
     /// Starts the next node and waits until it has joined.

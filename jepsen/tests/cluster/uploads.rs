@@ -1,9 +1,9 @@
 //! Releases that the CLI uploads and that agents fetch from the peers.
 
 use std::cell::Cell;
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File};
 use std::io::{self, Read as _};
-use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
@@ -64,22 +64,15 @@ fn own_program_is_uploaded_once_rolled_out_downloaded_and_removed() {
     cluster.group("web", "");
     add_node(&mut cluster, "10MiB/s");
     let (build, copy) = (cluster.path("build"), cluster.path("copy"));
-    let write_server = |version: u32| {
-        let script =
-            format!("#!/bin/sh\necho server {version} >> {}\nexec sleep 1000\n", cluster.path("trace").display());
-        fs::write(build.join("server"), script).unwrap();
-        fs::set_permissions(build.join("server"), Permissions::from_mode(0o755)).unwrap();
-    };
-    fs::create_dir(&build).unwrap();
-    write_server(1);
-    cluster.cli(&format!("package init {} --name acme/web", build.display()));
+    cluster.build(1, "");
+    cluster.init_build("web");
     assert_eq!(cluster.json(&format!("package upload {} --dry-run", build.display()))["created"], true);
     assert!(cluster.items("package list --stored").is_empty());
 
     let (first, again) = (upload(&cluster, &build), upload(&cluster, &build));
     assert_eq!((&first["created"], &again["created"]), (&true.into(), &false.into()));
     assert_eq!((&again["ident"], &again["digest"]), (&first["ident"], &first["digest"]));
-    write_server(2);
+    cluster.build(2, "");
     let second = upload(&cluster, &build);
     let (first, second) = (first["ident"].as_str().unwrap(), second["ident"].as_str().unwrap());
     assert!(second > first, "{second} is not after {first}");

@@ -69,7 +69,7 @@ supervise_sleeper() {
     make_release sleeper 1
     hook run 'env >"$ROLLCALL_DATA_DIR/run.env"; exec sleep 86400'
     hook install 'env >"$ROLLCALL_DATA_DIR/install.env"'
-    hook health-check true
+    hook health-check 'grep -qx sleep /proc/$ROLLCALL_PID/comm || exit 2'
     printf '[[service]]\ngroup = "sleeper.default"\nsource = "dir:/mnt/depot"\n' >>"$SITE/$1/etc/rollcall/node.toml"
     on "$1" systemctl restart rollcall-node
     group_file sleeper | on "$1" rollcall group apply -f -

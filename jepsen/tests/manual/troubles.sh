@@ -21,6 +21,7 @@ roll_to_waiting_hooks() {
     busy=$(./make-release 1.3.0)
     echo '[ $ROLLCALL_NODE = node-3 ] || { echo waiting for the backup; exit 75; }' >depot/$busy/hooks/ready-to-update
     echo '[ $ROLLCALL_NODE != node-3 ] || trap "" TERM; exec sleep infinity' >depot/$busy/hooks/run
+    echo 'grep -qx sleep /proc/$ROLLCALL_PID/comm || exit 2' >>depot/$busy/hooks/health-check
     chmod +x depot/$busy/hooks/*
     rollcall rollout start hello.default --to $busy; rollout_is succeeded; start_release 1.4.0
 }

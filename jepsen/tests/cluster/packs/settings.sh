@@ -164,7 +164,7 @@ check_own_release() {
     mkdir -p "$folder/hooks"
     echo "ident = \"$(ident 9)\"" >"$folder/rollcall.toml"
     printf '#!/bin/sh\necho "$$ $ROLLCALL_CONFIG_PORT" >>%s\nexec sleep 1000\n' "$SITE/starts" | install /dev/stdin "$folder/hooks/run"
-    printf '#!/bin/sh\n' | install /dev/stdin "$folder/hooks/health-check"
+    printf '#!/bin/sh\ngrep -q "^$ROLLCALL_PID " %s || exit 2\n' "$SITE/starts" | install /dev/stdin "$folder/hooks/health-check"
     echo 'port = "number"' >"$folder/rollcall-types.toml"
     exits 1 "rollcall-types.toml:1: port: the types are" rollcall-node check "$folder"
     echo 'port = "port"' >"$folder/rollcall-types.toml"
