@@ -124,10 +124,12 @@ fn healthy_deadline_names_a_disk_that_was_full() {
     cluster.group("web", "min_healthy_time = '19900ms'\nhealthy_deadline = '20s'");
     cluster.add_machine(&["web"], &format!("mount --bind {} data", disk.place().display()));
     // The first process ends, and the agent must journal the second.
-    let run = "[ -e $SHARED/full ] && exec sleep 1000; until [ -e $SHARED/full ]; do sleep 0.05; done";
+    let run = "[ -e $SHARED/full ] && exec sleep 1000; echo awaits the disk >> $SHARED/trace; \
+               until [ -e $SHARED/full ]; do sleep 0.05; done";
     cluster.release("web", 1, "", &[("run", run), ("health-check", "test -e $SHARED/freed")]);
     let id = cluster.start("web", 1);
     cluster.until("the step verifies", |cluster| steps(&cluster.status(&id), "phase") == ["verifying"]);
+    cluster.until_traced("awaits the disk");
     disk.ailment().set(Some(Illness::FullDisk));
     cluster.touch("full");
     cluster.until_explained(&id, "is full");
