@@ -29,7 +29,7 @@ pub fn offer(ident: &str, bytes: &[u8]) -> v1::ReleaseOffer {
         digest,
         size_bytes: bytes.len() as u64,
         format: "tar.zst".to_owned(),
-        any_timestamp: false,
+        ..v1::ReleaseOffer::default()
     }
 }
 

@@ -144,6 +144,10 @@ features! {
         UnreadableSetsBesideOut,
         /// Only those who work on a package's groups may download its releases, if the cluster is new or an admin says so.
         RestrictedDownloads,
+        /// A stored release has settings that every viewer may read.
+        PublicSettings,
+        /// `rollout undo` returns to the adopted release also if the first rollout was stopped before its first step.
+        UndoAfterEarlyStop,
     }
 }
 

@@ -77,7 +77,9 @@ impl TryFrom<BTreeMap<String, ValueType>> for ConfigTypes {
     }
 }
 
-fn variable_for(key: &str) -> String {
+/// The variable in which hooks get a key of the configuration.
+#[must_use]
+pub fn variable_for(key: &str) -> String {
     let key: String =
         key.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' }).collect();
     format!("ROLLCALL_CONFIG_{key}")

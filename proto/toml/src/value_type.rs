@@ -61,6 +61,18 @@ impl ValueType {
             scalar => self.kind.normalize(&scalar.to_string()),
         }
     }
+
+    /// The value that a file stores for `text`, or `None` if that has another type.
+    #[must_use]
+    pub fn value_of(self, text: &str) -> Option<toml::Value> {
+        let text = self.text_of(&text.into())?;
+        let typed = match self.kind {
+            Kind::Boolean => text.parse().ok().map(toml::Value::Boolean),
+            Kind::Integer | Kind::Port => text.parse().ok().map(toml::Value::Integer),
+            _ => None,
+        };
+        Some(typed.unwrap_or(toml::Value::String(text)))
+    }
 }
 
 impl Kind {

@@ -47,6 +47,7 @@ pub async fn upload(
         format: draft.format().name().to_owned(),
         contents: draft.contents().to_string(),
         any_timestamp: !draft.has_timestamp(),
+        ..v1::ReleaseOffer::default()
     };
     let mut archive = None;
     let mut refusal = None;

@@ -172,7 +172,7 @@ impl GroupService for Service {
     }
 
     async fn get(&self, _: Request<GetGroupRequest>) -> Result<Response<GetGroupResponse>, Status> {
-        self.answer(|_| GetGroupResponse { revision: REVISION, group: Some(samples::group()) })
+        self.answer(|_| GetGroupResponse { revision: REVISION, group: Some(samples::group()), ..Default::default() })
     }
 
     async fn list(&self, _: Request<ListGroupsRequest>) -> Result<Response<ListGroupsResponse>, Status> {

@@ -1,7 +1,7 @@
 //! Records and removes stored releases.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Feature, GroupName, PackageName, ReleaseIdent, Revision, RolloutId};
 
@@ -31,7 +31,11 @@ impl Transition<'_> {
         }
         self.expect_unchanged_since(self.state.store.modified_revision)?;
         match command {
-            StoreCommand::Record { release, archive } => self.record_release(release.bare(), *archive),
+            StoreCommand::Record { release, archive } => self.record_release(release.bare(), *archive, BTreeMap::new()),
+            StoreCommand::RecordWithSettings { release, archive, settings } => {
+                self.expect_feature(Feature::PublicSettings)?;
+                self.record_release(release.bare(), *archive, settings.clone())
+            }
             StoreCommand::Remove { release } => self.remove_release(release.bare()),
             StoreCommand::RestrictDownloads { is_restricted } => {
                 self.expect_feature(Feature::RestrictedDownloads)?;
@@ -63,7 +67,12 @@ impl Transition<'_> {
         self.state.store.restricts_downloads = is_new;
     }
 
-    fn record_release(&mut self, release: ReleaseIdent, archive: Archive) -> Result<(), StoreRejection> {
+    fn record_release(
+        &mut self,
+        release: ReleaseIdent,
+        archive: Archive,
+        settings: BTreeMap<String, String>,
+    ) -> Result<(), StoreRejection> {
         let (store, file) = (&self.state.store, archive.file);
         match store.get(&release).map(|stored| stored.archive) {
             Some(stored) if stored.file == file || stored.contents == archive.contents => {
@@ -82,7 +91,8 @@ impl Transition<'_> {
             return Err(StoreRejection::ReleaseTooLarge { size, limit: Size(max_release_bytes) });
         }
         let (uploader, groups) = (self.actor.clone(), self.limit.clone());
-        let stored = StoredRelease { archive, uploader, uploaded_at: self.now, revision: self.revision, groups };
+        let stored =
+            StoredRelease { archive, uploader, uploaded_at: self.now, revision: self.revision, groups, settings };
         self.state.store.removed.remove(&release);
         self.state.store.releases.insert(release.clone(), stored);
         self.emit(Event::Store(StoreEvent::ReleaseStored { release: release.clone(), file }));

@@ -1,10 +1,15 @@
 //! Stored releases and the store's limits.
 
+use std::collections::BTreeMap;
+
 use rollcall_ident::{Digest, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_rollout::{Archive, StoreLimits, StoredFile, StoredRelease};
 
 use super::{FieldError, moment, optional, required};
+
+/// BOUND: the names and values of a release's settings, which enter the state.
+const MAX_SETTINGS_BYTES: usize = 4096;
 
 /// A release that a client wants to store.
 pub struct Offer {
@@ -13,22 +18,27 @@ pub struct Offer {
     pub archive: Archive,
     pub has_digest: bool,
     pub is_any_timestamp: bool,
+    pub settings: BTreeMap<String, String>,
 }
 
 /// Parses an offer.
 pub fn parse_offer(offer: Option<v1::ReleaseOffer>) -> Result<Offer, FieldError> {
-    let v1::ReleaseOffer { ident, digest, size_bytes, format, contents, any_timestamp } =
+    let v1::ReleaseOffer { ident, digest, size_bytes, format, contents, any_timestamp, settings } =
         offer.ok_or_else(|| FieldError::new("offer", "is missing"))?;
     let (release, digest) = (required::<ReleaseIdent>("ident", &ident)?.bare(), optional::<Digest>("digest", &digest)?);
     if size_bytes == 0 && digest.is_some() {
         return Err(FieldError::new("size_bytes", "an archive is never empty"));
     }
+    if settings.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > MAX_SETTINGS_BYTES {
+        return Err(FieldError::new("settings", format!("must have at most {MAX_SETTINGS_BYTES} bytes")));
+    }
+    let settings = settings.into_iter().collect();
     let archive = Archive {
         file: StoredFile { digest: digest.unwrap_or(Digest([0; 32])), size_bytes },
         format: format.parse().map_err(|_| FieldError::new("format", "must be tar.zst or tar.gz"))?,
         contents: required("contents", &contents)?,
     };
-    Ok(Offer { release, archive, has_digest: digest.is_some(), is_any_timestamp: any_timestamp })
+    Ok(Offer { release, archive, has_digest: digest.is_some(), is_any_timestamp: any_timestamp, settings })
 }
 
 /// Converts a record, without what needs it.
@@ -43,6 +53,7 @@ pub fn stored_release(release: &ReleaseIdent, stored: &StoredRelease) -> v1::Sto
         uploader: stored.uploader.0.clone(),
         uploaded_at: Some(moment(stored.uploaded_at)),
         needed_by: Vec::new(),
+        settings: stored.settings.clone().into_iter().collect(),
     }
 }
 

@@ -69,7 +69,9 @@ impl GroupService for Groups {
         let name = convert::required("name", &name)?;
         let view = self.0.read(&caller, options).await?;
         let group = find(&view.state, &name)?;
-        Ok(Response::new(v1::GetGroupResponse { revision: view.revision.0, group: Some(group) }))
+        let trusted = view.state.groups().get(&name).into_iter().flat_map(|own| view.state.groups_trusted_by(own));
+        let trusted_groups = trusted.map(|other| other.to_string()).collect();
+        Ok(Response::new(v1::GetGroupResponse { revision: view.revision.0, group: Some(group), trusted_groups }))
     }
 
     async fn list(&self, request: Request<v1::ListGroupsRequest>) -> Result<Response<v1::ListGroupsResponse>, Status> {

@@ -102,7 +102,7 @@ async fn recorded_file(
     options: Option<v1::WriteOptions>,
 ) -> Result<Option<StoredFile>, Status> {
     api.expect_feature(Feature::ReleaseStore, "the release store")?;
-    match Api::dry_run(caller, view, options, command(offer)).await {
+    match Api::dry_run(caller, view, options, command(api, offer)?).await {
         Ok(_) => Ok(None),
         Err(refusal) if refusal.code() == Code::AlreadyExists => {
             Ok(view.state.store().get(&offer.release).map(|stored| stored.archive.file))
@@ -111,8 +111,14 @@ async fn recorded_file(
     }
 }
 
-fn command(offer: &Offer) -> Command {
-    Command::Store(Box::new(StoreCommand::Record { release: offer.release.clone(), archive: offer.archive }))
+fn command(api: &Api, offer: &Offer) -> Result<Command, Status> {
+    let release = offer.release.clone();
+    let command = if !offer.settings.is_empty() && Feature::PublicSettings.is_in(api.feature_level()?) {
+        StoreCommand::RecordWithSettings { release, archive: offer.archive, settings: offer.settings.clone() }
+    } else {
+        StoreCommand::Record { release, archive: offer.archive }
+    };
+    Ok(Command::Store(Box::new(command)))
 }
 
 async fn transfer(
@@ -160,7 +166,7 @@ async fn record(
     let options = options.map(|options| v1::WriteOptions { request_id: String::new(), ..options });
     let mut unknown = None;
     loop {
-        match api.write(&caller, options.clone(), command(offer)).await {
+        match api.write(&caller, options.clone(), command(api, offer)?).await {
             Ok(written) => return Ok((written.view, true)),
             Err(error) if error.code() == Code::AlreadyExists => {
                 return Ok((api.read(&caller, None).await?, unknown.is_some()));

@@ -253,7 +253,10 @@ impl State {
     pub(crate) fn earlier_target(&self, group: &Group) -> Option<&ReleaseIdent> {
         let updates = || self.rollouts.values().filter(|it| it.group == group.name && !it.kind.is_restart());
         let reached = updates().rev().filter(|it| it.status == RolloutStatus::Succeeded).map(|it| &it.target);
-        let first = updates().find(|it| it.previous.is_none() && it.begun && self.has(Feature::UndoToAdopted));
+        // A stopped rollout leaves its target, so no later one is the first.
+        let was_stopped = |it: &Rollout| it.status == RolloutStatus::Stopped && self.has(Feature::UndoAfterEarlyStop);
+        let is_first = |it: &&Rollout| it.previous.is_none() && (it.begun || was_stopped(it));
+        let first = updates().find(is_first).filter(|_| self.has(Feature::UndoToAdopted));
         let adopted = first
             .filter(|it| it.unchanged.is_empty())
             .into_iter()

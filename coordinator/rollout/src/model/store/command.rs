@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use std::collections::BTreeMap;
+
 use bincode::{Decode, Encode};
 use rollcall_ident::ReleaseIdent;
 
@@ -35,6 +37,15 @@ pub enum StoreCommand {
     RestrictDownloads {
         /// Only those who work on a package's groups, and not every viewer.
         is_restricted: bool,
+    },
+    /// Like `Record`, with settings that every viewer may read. Since feature level 7.
+    RecordWithSettings {
+        /// The release.
+        release: ReleaseIdent,
+        /// Its archive.
+        archive: Archive,
+        /// Each setting's name and value.
+        settings: BTreeMap<String, String>,
     },
 }
 

@@ -9,6 +9,7 @@ mod command;
 mod need;
 mod rejection;
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use bincode::{Decode, Encode, record};
@@ -57,11 +58,13 @@ pub struct StoredRelease {
     pub revision: Revision,
     /// The uploader's limit. Only these groups may run it.
     pub(crate) groups: Patterns,
+    /// The settings that its uploader has declared as public. Since feature level 7.
+    pub settings: BTreeMap<String, String>,
 }
 
 record! { StoredRelease {
     required: [archive, uploader, uploaded_at, revision],
-    optional: [1 groups],
+    optional: [1 groups, 2 settings],
 }}
 
 /// The packed form of a release.

@@ -60,6 +60,17 @@ impl State {
         self.groups_running(release).filter(has_say).any(|group| limit.allow(group.name.as_str()))
     }
 
+    /// The other groups of the same package whose failures count for `group`.
+    #[must_use]
+    pub fn groups_trusted_by(&self, group: &Group) -> Vec<GroupName> {
+        let is_trusted = |other: &&Group| {
+            let release = self.latest_rollout(&other.name).map(|latest| &latest.target);
+            release.is_some_and(|release| self.groups_that_trust(&other.name, release).allow(group.name.as_str()))
+        };
+        let others = self.groups.values().filter(|other| other.package == group.package && other.name != group.name);
+        others.filter(is_trusted).map(|other| other.name.clone()).collect()
+    }
+
     /// The groups for which a failure of `release` in `group` counts.
     ///
     /// An operator can make any rollout of their group fail. The failure therefore counts only for the groups that all its

@@ -30,7 +30,9 @@ impl Rules<'_> {
     pub(super) fn may_change_store(&self, command: &StoreCommand) -> Verdict {
         refuse_unless(self.identity != Identity::Claimed, || AccessRejection::CredentialRequired)?;
         match command {
-            StoreCommand::Record { release, .. } => self.may_publish(release).and_then(|()| self.may_supply(release)),
+            StoreCommand::Record { release, .. } | StoreCommand::RecordWithSettings { release, .. } => {
+                self.may_publish(release).and_then(|()| self.may_supply(release))
+            }
             StoreCommand::Remove { release } => self.may_publish(release),
             StoreCommand::SetLimits { .. } | StoreCommand::RestrictDownloads { .. } => {
                 self.identity.require(Role::Admin)

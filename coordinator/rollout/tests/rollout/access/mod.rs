@@ -39,6 +39,7 @@ scenarios!(
     digests,
     store,
     store_needs,
+    trust,
     publishers,
     two_persons,
     assigning,

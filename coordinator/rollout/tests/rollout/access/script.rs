@@ -195,6 +195,10 @@ impl Scenario {
                 orders.map(|it| format!("{} digest {}", it.release.version(), digest(it.digest))).collect()
             }
             ("stored", _) => state.store().releases().keys().map(|it| it.version().to_owned()).collect(),
+            ("settings", version) => state.store().releases()[&release(version)].settings.values().cloned().collect(),
+            ("trusted", _) => {
+                state.groups_trusted_by(&state.groups()[&world.group]).iter().map(ToString::to_string).collect()
+            }
             ("needs", version) => {
                 let needs = state.needs_for(release(version).package()).remove(&release(version));
                 needs.iter().flatten().map(ToString::to_string).collect()
@@ -268,9 +272,13 @@ fn store_command(words: &[&str]) -> Option<StoreCommand> {
             let bytes = option("digest").unwrap_or(version);
             let file = StoredFile { digest: digest(bytes), size_bytes: number("size").unwrap_or(100) };
             let contents = digest(option("contents").unwrap_or(bytes));
-            StoreCommand::Record {
-                release: release(version),
-                archive: Archive { file, format: ArchiveFormat::TarZst, contents },
+            let archive = Archive { file, format: ArchiveFormat::TarZst, contents };
+            match option("port") {
+                Some(port) => {
+                    let settings = [("port".to_owned(), port.to_owned())].into();
+                    StoreCommand::RecordWithSettings { release: release(version), archive, settings }
+                }
+                None => StoreCommand::Record { release: release(version), archive },
             }
         }
         ["downloads", who] => StoreCommand::RestrictDownloads { is_restricted: who == "groups" },
