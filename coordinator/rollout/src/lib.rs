@@ -42,8 +42,8 @@ pub use derived::orders::{
     sessions_opened,
 };
 pub use derived::plan::{
-    PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, plan, plan_ahead, preview, preview_upgrade,
-    time_left,
+    PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, package_notes, plan, plan_ahead, preview,
+    preview_upgrade, time_left,
 };
 pub use derived::status::{LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, redundancy_without};
 pub use model::access::{
@@ -77,7 +77,7 @@ pub use model::state::{
     RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts, Session, SkipCause, Source, State, Step,
     StepFailure, StepTimings, Tally, Token, Turn, Way,
 };
-pub use model::state::{PackageManager, PackageVersion, Upgrade};
+pub use model::state::{PackageChange, PackageManager, PackagePlan, PackageVersion, Upgrade};
 pub use model::store::{
     Archive, ArchiveFormat, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredFile,
     StoredRelease,

@@ -23,6 +23,8 @@ pub struct GroupOrders {
     /// Every service in the scope was checked after the last drain, so the step may ask for commit point B.
     /// [`crate::Sequence`] sets it.
     pub is_checked: bool,
+    /// The request for a good sample after another service's step has changed system packages, or 0 if there is none.
+    pub check_request: u64,
 }
 
 /// The rollout that waits for a prefetch.
@@ -52,13 +54,15 @@ impl GroupOrders {
     /// Whether the cluster verifies the service outside its own step.
     #[must_use]
     pub fn verify_passive(&self) -> bool {
-        self.passive.is_some_and(|order| order.stage >= Stage::Verify)
+        self.check_request != 0 || self.passive.is_some_and(|order| order.stage >= Stage::Verify)
     }
 
     /// The coordinator's request for a good sample, or 0 if there is none.
     #[must_use]
     pub fn soak_request(&self) -> u64 {
-        self.passive.map(|order| order.soak_request).or(self.step.as_ref().map(|step| step.soak_request)).unwrap_or(0)
+        let of_step = self.step.as_ref().map(|step| step.soak_request);
+        // Requests are revisions, so an answer to the later one answers both.
+        self.passive.map(|order| order.soak_request).or(of_step).unwrap_or(0).max(self.check_request)
     }
 }
 

@@ -51,6 +51,7 @@ pub fn group_orders(wire: &v1::GroupOrders) -> Result<(GroupName, GroupOrders), 
         are_current: false,
         passive: None,
         is_checked: false,
+        check_request: wire.check_request,
     };
     Ok((wire.group.parse()?, orders))
 }
@@ -157,6 +158,15 @@ mod tests {
             (Direction::Proceed(Go::Drain), Fence(7), None)
         );
         assert_eq!(orders.health, HealthRules::default());
+    }
+
+    #[test]
+    fn a_check_request_is_sampled_like_a_soak() {
+        let asked = |check_request| {
+            let (_, orders) = group_orders(&v1::GroupOrders { check_request, step: None, ..wire() }).unwrap();
+            (orders.soak_request(), orders.verify_passive())
+        };
+        assert_eq!([asked(0), asked(9)], [(0, false), (9, true)]);
     }
 
     #[test]

@@ -148,6 +148,11 @@ features! {
         PublicSettings,
         /// `rollout undo` returns to the adopted release also if the first rollout was stopped before its first step.
         UndoAfterEarlyStop,
+        /// Agents report what a release's system packages would change. A step takes the groups that this affects into its
+        /// scope, and needs the approval of those that it moves to another version.
+        PackagePlans,
+        /// A step that has changed system packages succeeds only after the machine's other services have passed a check.
+        NeighbourChecks,
     }
 }
 

@@ -5,7 +5,7 @@ use rollcall_ident::escape_controls;
 use crate::output::{Page, Tone, View, key_values, millis};
 use crate::table::waves::{waves_table, waves_text};
 use crate::table::{minute_utc, some_of};
-use crate::view::{At, PlanView, WindowFitView};
+use crate::view::{At, PlanNoteView, PlanView, WindowFitView};
 
 impl At<PlanView> {
     /// The plan without advice on how to start it.
@@ -19,27 +19,27 @@ impl At<PlanView> {
         } else {
             Default::default()
         };
-        let head = key_values(
-            page,
-            [
-                ("group", plan.group.clone()),
-                ("target", plan.target.clone()),
-                ("unchanged", some_of(page, &plan.unchanged_nodes, " ")),
-                ("updates", waves),
-                ("downgrade", notes_text(plan, "downgrade")),
-                ("kept", notes_text(plan, "kept")),
-                ("takes", takes),
-                ("window", window),
-                ("blocked by", some_of(page, &blockers, "\n")),
-                ("out", notes_text(plan, "out")),
-                ("sets", notes_text(plan, "sets_unknown")),
-                ("drift", notes_text(plan, "drift")),
-                ("also stops", notes_text(plan, "dependents")),
-                ("no way back", notes_text(plan, "no_way_back")),
-                ("not checked", notes_text(plan, "not_checked")),
-                ("revision", self.revision.to_string()),
-            ],
-        );
+        let before = [
+            ("group", plan.group.clone()),
+            ("target", plan.target.clone()),
+            ("unchanged", some_of(page, &plan.unchanged_nodes, " ")),
+            ("updates", waves),
+            ("downgrade", notes_text(&plan.notes, "downgrade")),
+            ("kept", notes_text(&plan.notes, "kept")),
+            ("takes", takes),
+            ("window", window),
+            ("blocked by", some_of(page, &blockers, "\n")),
+            ("out", notes_text(&plan.notes, "out")),
+            ("sets", notes_text(&plan.notes, "sets_unknown")),
+            ("drift", notes_text(&plan.notes, "drift")),
+            ("also stops", notes_text(&plan.notes, "dependents")),
+        ];
+        let after = [
+            ("no way back", notes_text(&plan.notes, "no_way_back")),
+            ("not checked", notes_text(&plan.notes, "not_checked")),
+            ("revision", self.revision.to_string()),
+        ];
+        let head = key_values(page, before.into_iter().chain(package_rows(&plan.notes)).chain(after));
         let rounds = if plan.changes {
             waves_table(page, &plan.rounds)
         } else {
@@ -64,8 +64,19 @@ impl View for At<PlanView> {
     }
 }
 
-fn notes_text(plan: &PlanView, kind: &str) -> String {
-    let lines = plan.notes.iter().filter(|note| note.kind == kind).map(|note| {
+/// What the members' package plans change and restart.
+pub(super) fn package_rows(notes: &[PlanNoteView]) -> [(&'static str, String); 5] {
+    [
+        ("packages", notes_text(notes, "packages")),
+        ("also restarts", notes_text(notes, "restarted_units")),
+        ("also drains", notes_text(notes, "affected_groups")),
+        ("also moves", notes_text(notes, "moved_groups")),
+        ("on old files", notes_text(notes, "stale_units")),
+    ]
+}
+
+fn notes_text(notes: &[PlanNoteView], kind: &str) -> String {
+    let lines = notes.iter().filter(|note| note.kind == kind).map(|note| {
         let more = if note.more_nodes == 0 { String::new() } else { format!(" and {} more", note.more_nodes) };
         format!("{}{more}: {}", note.nodes.join(", "), escape_controls(&note.text))
     });

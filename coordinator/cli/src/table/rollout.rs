@@ -3,6 +3,7 @@
 use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, View, cell, key_values, millis, table};
+use crate::table::plan::package_rows;
 use crate::table::step::steps_table;
 use crate::table::{NONE, attribution, minute_utc, short_minute, short_time};
 use crate::view::{At, History, List, RolloutView, short_release};
@@ -62,31 +63,29 @@ impl View for At<RolloutView> {
         let rollout = &self.item;
         let by = [rollout.source.as_deref(), rollout.started_by.as_deref()];
         let by: Vec<_> = by.into_iter().flatten().collect();
-        let head = key_values(
-            page,
-            [
-                ("rollout", format!("{} ({})", rollout.rollout_id, rollout.kind)),
-                ("group", rollout.group.clone()),
-                ("target", rollout.target.clone()),
-                ("status", status_line(rollout)),
-                ("paused", paused_by_line(rollout).unwrap_or_default()),
-                ("ended", ended_line(rollout)),
-                (
-                    if rollout.is_going_back() { "aborted by" } else { "ended by" },
-                    rollout.ended_by.clone().unwrap_or_default(),
-                ),
-                ("rollback", escape_controls(&going_back_line(rollout)).into_owned()),
-                ("waiting on", waiting_line(rollout)),
-                ("to go on", rollout.next_command().unwrap_or_default()),
-                ("started", format!("{} UTC by {}", short_time(rollout.started_at.as_deref()), by.join(", "))),
-                ("reason", rollout.reason.clone().unwrap_or_default()),
-                ("approved", rollout.approved_by.as_ref().map(|by| format!("by {by}")).unwrap_or_default()),
-                ("scheduled", scheduled_line(rollout)),
-                ("one way", one_way_line(rollout)),
-                ("unchanged", rollout.unchanged_nodes.join(" ")),
-                ("revision", self.revision.to_string()),
-            ],
-        );
+        let rows = [
+            ("rollout", format!("{} ({})", rollout.rollout_id, rollout.kind)),
+            ("group", rollout.group.clone()),
+            ("target", rollout.target.clone()),
+            ("status", status_line(rollout)),
+            ("paused", paused_by_line(rollout).unwrap_or_default()),
+            ("ended", ended_line(rollout)),
+            (
+                if rollout.is_going_back() { "aborted by" } else { "ended by" },
+                rollout.ended_by.clone().unwrap_or_default(),
+            ),
+            ("rollback", escape_controls(&going_back_line(rollout)).into_owned()),
+            ("waiting on", waiting_line(rollout)),
+            ("to go on", rollout.next_command().unwrap_or_default()),
+            ("started", format!("{} UTC by {}", short_time(rollout.started_at.as_deref()), by.join(", "))),
+            ("reason", rollout.reason.clone().unwrap_or_default()),
+            ("approved", rollout.approved_by.as_ref().map(|by| format!("by {by}")).unwrap_or_default()),
+            ("scheduled", scheduled_line(rollout)),
+            ("one way", one_way_line(rollout)),
+            ("unchanged", rollout.unchanged_nodes.join(" ")),
+        ];
+        let revision = ("revision", self.revision.to_string());
+        let head = key_values(page, rows.into_iter().chain(package_rows(&rollout.notes)).chain([revision]));
         if rollout.steps.is_empty() {
             return head;
         }

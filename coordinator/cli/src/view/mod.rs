@@ -52,7 +52,7 @@ pub use group::{GroupDetailView, GroupView, MemberView, PolicyView};
 pub use node::{HealthOverrideView, HoldView, NodeView};
 pub use out::{OutMemberView, OutView, RedundancyView, TakenOutView};
 pub use package::ReleaseView;
-pub use plan::{PlanView, PlannedRoundView, WindowFitView};
+pub use plan::{PlanNoteView, PlanView, PlannedRoundView, WindowFitView};
 pub use quarantine::QuarantineView;
 pub use receiver::ReceiverView;
 pub use rollout::{History, RolloutView};

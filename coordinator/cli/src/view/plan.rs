@@ -29,9 +29,10 @@ pub struct PlanView {
 }
 
 /// A remark on some members.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct PlanNoteView {
-    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
+    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`. From package
+    /// plans: `packages`, `restarted_units`, `affected_groups`, `moved_groups` or `stale_units`.
     pub kind: String,
     /// The first few.
     pub nodes: Vec<String>,

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::List;
 use super::common::{WaitingOnView, cluster_ms, empty_as_none, time, wall};
+use super::plan::PlanNoteView;
 use super::step::StepView;
 
 /// A rollout and its steps.
@@ -53,6 +54,10 @@ pub struct RolloutView {
     /// Who denied, stopped or aborted it.
     pub ended_by: Option<String>,
     pub ended_why: Option<String>,
+    /// What the package plans of its open steps change and restart.
+    pub notes: Vec<PlanNoteView>,
+    /// The other groups whose packages it changes, and whose approval it waits for.
+    pub awaited_approvals: Vec<String>,
 }
 
 /// The rollouts of one group.
@@ -98,6 +103,8 @@ impl From<v1::Rollout> for RolloutView {
             paused_at_cluster_ms: cluster_ms(rollout.paused_at.as_ref()),
             ended_by: empty_as_none(rollout.ended_by),
             ended_why: empty_as_none(rollout.ended_why),
+            notes: rollout.notes.into_iter().map(PlanNoteView::from).collect(),
+            awaited_approvals: rollout.awaited_approvals,
         }
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Drawn {
     let parts = vec![
         ("head", head(input, &group, content)),
         ("failures", failures(&content.failures)),
+        ("packages", packages(group.rollout.as_ref().map_or(&[], |rollout| &rollout.notes))),
         ("members", members(input, &group, content)),
         ("steps", steps(input, &group, &content.timeline)),
         ("people", people(&group, content)),
@@ -58,6 +59,38 @@ fn head(input: &Input<'_>, group: &v1::GroupSummary, content: &v1::RolloutView) 
 
 fn failures(steps: &[v1::Step]) -> Markup {
     html! { @if !steps.is_empty() { h2 { "Failures" } @for step in steps { (failure(step)) } } }
+}
+
+/// What the members' package plans change and restart.
+fn packages(notes: &[v1::PlanNote]) -> Markup {
+    let what = |kind: &str| match kind {
+        "packages" => "installs".to_owned(),
+        "restarted_units" => "also restarts".to_owned(),
+        "affected_groups" => "also drains".to_owned(),
+        "moved_groups" => "also moves".to_owned(),
+        "stale_units" => "leaves on old files".to_owned(),
+        other => spaced(other),
+    };
+    html! {
+        @if !notes.is_empty() {
+            h2 { "System packages" }
+            table {
+                thead { tr { th { "Members" } th { "Effect" } th { "What" } } }
+                tbody {
+                    @for note in notes {
+                        tr {
+                            td {
+                                @for node in &note.nodes { (node_link(node)) " " }
+                                @if note.more_nodes > 0 { "and " (note.more_nodes) " more" }
+                            }
+                            td { (what(&note.kind)) }
+                            td.main { (plain(&note.text)) }
+                        }
+                    }
+                }
+            }
+        }
+    }
 }
 
 fn members(input: &Input<'_>, group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {

@@ -127,7 +127,7 @@ impl Transition<'_> {
     }
 
     fn new_status_of(&self, earlier: Option<&Rollout>, rollout: &Rollout) -> Option<(NoticeKind, RolloutFacts)> {
-        let is_new = earlier.is_none_or(|earlier| earlier.status != rollout.status);
+        let is_new = earlier.is_none_or(|it| it.status != rollout.status) || has_news_for_approvers(earlier, rollout);
         match rollout.status {
             RolloutStatus::Paused => {
                 let is_new_cause = |cause: &&PauseCause| {
@@ -198,7 +198,20 @@ impl Transition<'_> {
 }
 
 fn notice(kind: NoticeKind, rollout: &Rollout, facts: RolloutFacts) -> Notice {
-    Notice { kind, groups: vec![rollout.group.clone()], topic: Topic::Rollout(Box::new(facts)) }
+    let approvers = rollout.awaited_groups.iter().filter(|_| kind == NoticeKind::NeedsApproval);
+    let groups = std::iter::once(&rollout.group).chain(approvers).cloned().collect();
+    Notice { kind, groups, topic: Topic::Rollout(Box::new(facts)) }
+}
+
+/// Whether the members' package plans have arrived since the last message, or it is the turn of other groups to approve.
+fn has_news_for_approvers(earlier: Option<&Rollout>, rollout: &Rollout) -> bool {
+    let Some(earlier) = earlier.filter(|_| rollout.status == RolloutStatus::AwaitingApproval) else { return false };
+    let has_more_groups = !rollout.awaited_groups.is_subset(&earlier.awaited_groups);
+    if rollout.awaits_own_approval() {
+        rollout.plans.is_complete() && (has_more_groups || !earlier.plans.is_complete())
+    } else {
+        has_more_groups || earlier.awaits_own_approval()
+    }
 }
 
 fn awaits_next(rollout: &Rollout) -> bool {

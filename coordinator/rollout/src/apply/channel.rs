@@ -110,7 +110,7 @@ impl Transition<'_> {
 
     /// Applies the policy's `on_demote`.
     fn apply_on_demote(&mut self, id: RolloutId, why: Reason) {
-        let has_begun = self.state.rollouts.get(&id).is_some_and(|it| it.status != RolloutStatus::AwaitingApproval);
+        let has_begun = self.state.rollouts.get(&id).is_some_and(|it| !it.awaits_own_approval());
         match self.policy_of(id).on_demote {
             OnDemote::Rollback if has_begun => {
                 if self.begin_rollback(id, why.clone()).is_err() {

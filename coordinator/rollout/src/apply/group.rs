@@ -74,6 +74,7 @@ impl Transition<'_> {
         }
         self.touch(&patch.name);
         self.touch_all_members(&patch.name);
+        self.touch_movers_of(&patch.name);
         self.update_openness(&patch.name);
         self.follow_channel(&patch.name, &[]);
         if is_new_config {
@@ -173,6 +174,7 @@ impl Transition<'_> {
         self.state.access.groups.remove(name);
         self.note_deleted(Deletable::Group(name.clone()));
         self.forget_rollouts(name, 0);
+        self.touch_movers_of(name);
         self.emit(Event::GroupDeleted { group: name.clone() });
         Ok(Reply::Done)
     }

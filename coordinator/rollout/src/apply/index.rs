@@ -117,6 +117,7 @@ impl Transition<'_> {
     /// Updates the step index after a change to one step or its node.
     pub(super) fn index_step(&mut self, id: RolloutId, node: NodeId) {
         self.index_copy(id, node);
+        self.index_plan(id, node);
         self.place_step(id, node);
         for set in StepSet::ALL {
             let Some(rollout @ Rollout { step_index: Some(index), .. }) = self.state.rollouts.get(&id) else { return };

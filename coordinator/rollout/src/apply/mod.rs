@@ -17,6 +17,7 @@
 
 mod access;
 mod announce;
+mod approval;
 mod assignment;
 mod batch;
 mod channel;
@@ -31,6 +32,7 @@ mod let_go;
 mod lock;
 mod machine;
 mod member;
+mod neighbours;
 mod offers;
 mod operator;
 mod out;

@@ -8,6 +8,7 @@ use crate::model::history::Event;
 use crate::model::log::{DownloadReport, PrefetchReport};
 use crate::model::state::{FetchFacts, PauseCause, Prefetch, Service};
 use crate::rules::fetched::copy_of;
+use crate::rules::package_plans::indexed_plan;
 
 impl Transition<'_> {
     fn member_service(&self, node: NodeId, group: &GroupName) -> Result<&Service, Rejection> {
@@ -56,6 +57,9 @@ impl Transition<'_> {
             let service = self.service_mut(id, &report.group);
             (service.prefetch, service.fetched) = (None, FetchFacts { rollout, download, ..FetchFacts::default() });
             self.touch(&report.group);
+            if self.state.has(Feature::PackagePlans) {
+                self.touch_step(&report.group, id);
+            }
         }
         Ok(())
     }
@@ -81,6 +85,15 @@ impl Transition<'_> {
         let copy = if self.is_in_flight(id, node) { (None, false) } else { copy_of(self.state, rollout, node) };
         if copy != rollout.copies.of(node) {
             self.rollout_mut(id).copies.put(node, copy);
+        }
+    }
+
+    /// Does the same for its index of package plans.
+    pub(super) fn index_plan(&mut self, id: RolloutId, node: NodeId) {
+        let Some(rollout) = self.state.rollouts.get(&id) else { return };
+        let plan = indexed_plan(self.state, rollout, node);
+        if plan != rollout.plans.of(node) {
+            self.rollout_mut(id).plans.put(node, plan);
         }
     }
 

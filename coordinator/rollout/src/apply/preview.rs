@@ -9,7 +9,8 @@ use super::Transition;
 use crate::model::answer::WaitingOn;
 use crate::model::log::Actor;
 use crate::model::state::{
-    DeadlineKey, Group, Health, PauseCause, PeerStanding, Phase, Prefetch, Presence, RolloutStatus, Session, State,
+    DeadlineKey, FetchFacts, Group, Health, PauseCause, PeerStanding, Phase, Prefetch, Presence, Rollout, Session,
+    State,
 };
 use crate::rules::quorum;
 use crate::rules::waiting::bad_members;
@@ -26,17 +27,24 @@ impl State {
 }
 
 impl Transition<'_> {
-    /// Assumes that every node has fetched its release.
+    /// Assumes that every node has fetched its release, and that the last known plans still hold.
     pub(crate) fn assume_fetched(&mut self, id: RolloutId) {
         let Some(rollout) = self.state.rollouts.get(&id).cloned() else { return };
         for step in rollout.steps.values() {
             let release = rollout.target_of(step).clone();
             let Some(node) = self.state.nodes.get_mut(&step.node) else { continue };
             let Some(service) = node.services.get_mut(&rollout.group) else { continue };
+            let plan = service.plan_for(&release).cloned();
             service.prefetch = Some(Prefetch { release, outcome: Ok(()), rollback: true });
-            service.fetched = Default::default();
+            service.fetched = FetchFacts { rollout: Some(id), plan, ..FetchFacts::default() };
             self.touch_member(&rollout.group, step.node);
         }
+    }
+
+    /// Assumes that the other groups have approved what they approved in the `active` rollout.
+    pub(crate) fn assume_approved_like(&mut self, id: RolloutId, active: &Rollout) {
+        self.rollout_mut(id).approved_groups.clone_from(&active.approved_groups);
+        self.touch(&active.group);
     }
 
     /// Assumes that a step in flight has succeeded.
@@ -73,10 +81,12 @@ impl Transition<'_> {
                     group.closed = None;
                 }
             }
-            WaitingOn::Approval | WaitingOn::Promotion { .. } | WaitingOn::Paused { .. } => {
+            WaitingOn::Approval => rollout.note_approval(std::slice::from_ref(&group)),
+            WaitingOn::ApprovalFor { groups } => rollout.note_approval(groups),
+            WaitingOn::Promotion { .. } | WaitingOn::Paused { .. } => {
                 rollout.pause_causes.clear();
                 rollout.batch.awaits_promotion = false;
-                rollout.status = RolloutStatus::Running;
+                rollout.status = rollout.unpaused();
                 nodes.extend(bad_members(self.state, id).keys());
             }
             WaitingOn::MajorityNeeded { nodes: missing, .. } if missing.named().is_empty() => {

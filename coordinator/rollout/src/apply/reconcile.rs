@@ -24,6 +24,7 @@ impl Transition<'_> {
                 self.reconcile_step(id, &group, node);
                 self.skip_if_kept(id, node);
             }
+            self.await_approvals(id);
             self.apply_offline_policy(id, &group);
             self.skip_members_that_are_out(id);
             self.sort_lanes(&group);

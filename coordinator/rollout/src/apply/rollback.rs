@@ -100,6 +100,7 @@ impl Transition<'_> {
         };
         let reason = reason.to_owned();
         let step = self.step(id, node);
+        let is_verified = step.is_soaked && step.awaited_neighbour().is_none();
         match step.phase {
             Phase::Stopping | Phase::Installing | Phase::Rebooting => {
                 self.turn(id, node, Turn::Fail { reason, detail })
@@ -107,7 +108,7 @@ impl Transition<'_> {
             // INVARIANT I-07: a node that is away keeps its token. The step ends when the node returns.
             Phase::Verifying if !self.is_connected(node) => {}
             // An agent that was told to finish must first report that its last hook has ended.
-            Phase::Verifying if !step.is_soaked && (!step.is_finishing || step.timings.is_some()) => {
+            Phase::Verifying if !is_verified && (!step.is_finishing || step.timings.is_some()) => {
                 self.fail_step_for(id, node, &reason, detail);
             }
             _ => {}
@@ -169,7 +170,7 @@ impl Transition<'_> {
             && rollout.going_back.is_none()
             && !self.exceeds_failure_ratio(rollout);
         let is_out = self.state.groups[&rollout.group].discounted.contains_key(&node);
-        if is_noted || is_tolerated || is_out || status == RolloutStatus::AwaitingApproval {
+        if is_noted || is_tolerated || is_out || rollout.awaits_own_approval() {
             return;
         }
         let group = rollout.group.clone();

@@ -112,7 +112,10 @@ impl Transition<'_> {
                 (previous, was_settled) = (active.previous.clone(), active.was_settled);
             }
         }
-        self.note_starters(name, target);
+        // A catch-up may need another group's approval, which those who chose its target must not give.
+        if kind != RolloutKind::CatchUp || !self.state.has(Feature::PackagePlans) {
+            self.note_starters(name, target);
+        }
         if let Some(active) = self.state.active_rollout(name) {
             let names = active.not_rebooted(self.state);
             let left = (!names.is_empty() && self.state.has(Feature::Disruptions))
@@ -155,7 +158,7 @@ impl Transition<'_> {
     /// Gives the group the limit of a rollout that may begin, for later catch-ups, and records its target.
     pub(super) fn accept_target(&mut self, id: RolloutId) {
         let rollout = &self.state.rollouts[&id];
-        if rollout.status == RolloutStatus::AwaitingApproval || rollout.kind.is_restart() {
+        if rollout.awaits_own_approval() || rollout.kind.is_restart() {
             return;
         }
         if let Some(group) = self.state.groups.get_mut(&rollout.group) {
@@ -218,6 +221,9 @@ impl Transition<'_> {
             was_settled: group.settled,
             left_out_before: Vec::new(),
             approved_by: None,
+            awaited_groups: Default::default(),
+            approved_groups: Default::default(),
+            has_own_consent: false,
             status,
             going_back: None,
             pause_causes: [].into(),
@@ -231,6 +237,7 @@ impl Transition<'_> {
             tally: Tally::default(),
             unfetched: Map::default(),
             copies: Copies::default(),
+            plans: Default::default(),
             accepts_no_way_back: false,
             step_index: self.state.has(Feature::StepIndexes).then(StepIndex::default),
             batch,
@@ -328,6 +335,7 @@ impl Transition<'_> {
         rollout.modified_revision = revision;
         let name = rollout.group.clone();
         (rollout.step_index, rollout.copies, rollout.lanes) = Default::default();
+        (rollout.plans, rollout.awaited_groups) = Default::default();
         if status == RolloutStatus::Succeeded {
             self.state.pin_digest(id);
         }

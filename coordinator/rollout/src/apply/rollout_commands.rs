@@ -22,7 +22,10 @@ fn already_done(verb: &RolloutVerb, rollout: &Rollout) -> Option<Cause> {
     use RolloutStatus::{AwaitingPromotion, Denied, RolledBack, RollingBack, Running, Stopped};
     let (id, status, is_active) = (rollout.id, rollout.status, rollout.is_active());
     let (is_so, cause) = match verb {
-        RolloutVerb::Approve => (is_active && rollout.approved_by.is_some(), Cause::Approved { rollout: id }),
+        RolloutVerb::Approve => {
+            let is_approved = rollout.approved_by.is_some() && rollout.awaited_groups.is_empty();
+            (is_active && is_approved, Cause::Approved { rollout: id })
+        }
         RolloutVerb::Deny => (status == Denied, Cause::RolloutIs { rollout: id, status }),
         RolloutVerb::Resume { until: None } => {
             (matches!(status, Running | AwaitingPromotion | RollingBack), Cause::NotPaused { rollout: id })
@@ -48,12 +51,12 @@ fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), Reason> {
     let id = rollout.id;
     let is_allowed = match verb {
         RolloutVerb::Approve | RolloutVerb::Deny => rollout.status == AwaitingApproval,
-        RolloutVerb::Pause { .. } => rollout.status != AwaitingApproval,
+        RolloutVerb::Pause { .. } => !rollout.awaits_own_approval(),
         RolloutVerb::Resume { .. } => rollout.status == Paused,
         RolloutVerb::Promote { full } => rollout.status == AwaitingPromotion || (*full && rollout.status == Running),
         RolloutVerb::Next => matches!(rollout.status, Running | AwaitingPromotion | RollingBack),
         RolloutVerb::Retry { .. } | RolloutVerb::Skip { .. } | RolloutVerb::RetryPast { .. } => {
-            rollout.status != AwaitingApproval
+            !rollout.awaits_own_approval()
         }
         RolloutVerb::Stop | RolloutVerb::Abort => true,
     };
@@ -61,7 +64,9 @@ fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), Reason> {
         return Ok(());
     }
     Err(match (verb, rollout.status) {
-        (RolloutVerb::Approve | RolloutVerb::Deny, _) => Cause::NoApprovalNeeded { rollout: id }.into(),
+        (RolloutVerb::Approve | RolloutVerb::Deny, _) if rollout.awaited_groups.is_empty() => {
+            Cause::NoApprovalNeeded { rollout: id }.into()
+        }
         (_, AwaitingApproval) => Cause::ApproveFirst { rollout: id }.into(),
         (RolloutVerb::Promote { full: false }, Running) => Cause::NoBatchWaits.into(),
         (_, Paused) => Cause::ResumeFirst { rollout: id }.into(),
@@ -86,7 +91,7 @@ impl Transition<'_> {
 
     pub(super) fn steer(&mut self, id: RolloutId, verb: &RolloutVerb) -> Result<Reply, Rejection> {
         self.check_steering(id, verb)?;
-        let status = self.state.rollouts[&id].status;
+        let awaits_own_approval = self.state.rollouts[&id].awaits_own_approval();
         if self.state.has(Feature::Decisions) {
             let (by, reason) = (self.actor.clone(), self.reason.map(str::to_owned));
             let decision = EndRequest { verb: verb.clone(), by, at: self.now, reason };
@@ -100,7 +105,7 @@ impl Transition<'_> {
         }
         match verb {
             RolloutVerb::Approve => self.approve(id)?,
-            RolloutVerb::Deny => self.end_rollout(id, RolloutStatus::Denied, self.with_reason(Cause::Denied)),
+            RolloutVerb::Deny => self.deny(id, self.with_reason(Cause::Denied)),
             RolloutVerb::Pause { until } => self.pause_by_operator(id, *until)?,
             RolloutVerb::Resume { until } => self.resume(id, *until)?,
             RolloutVerb::Promote { full } => self.promote_batch(id, *full),
@@ -109,7 +114,7 @@ impl Transition<'_> {
             RolloutVerb::Skip { node } => self.skip_by_operator(id, *node)?,
             RolloutVerb::RetryPast { node, skips_hooks, kills } => self.retry_past(id, *node, *skips_hooks, *kills)?,
             RolloutVerb::Stop => self.end_rollout(id, RolloutStatus::Stopped, self.with_reason(Cause::Stopped)),
-            RolloutVerb::Abort if status == RolloutStatus::AwaitingApproval => {
+            RolloutVerb::Abort if awaits_own_approval => {
                 self.end_rollout(id, RolloutStatus::Denied, self.with_reason(Cause::Aborted));
             }
             RolloutVerb::Abort if self.is_restart(id) => {
@@ -136,27 +141,6 @@ impl Transition<'_> {
     fn not_in_this_state(&self, id: RolloutId, verb: &RolloutVerb, instead: Reason) -> Rejection {
         let status = self.state.rollouts.get(&id).map_or(RolloutStatus::Stopped, |rollout| rollout.status);
         Rejection::NotInThisState { rollout: id, status, verb: verb.name().to_owned(), instead }
-    }
-
-    pub(super) fn check_approver(&self, id: RolloutId) -> Result<(), Rejection> {
-        self.expect_second_person(id)?;
-        if self.state.rollouts.get(&id).is_some_and(|rollout| rollout.started_by == *self.actor) {
-            return Err(Rejection::ApprovalBySamePerson { rollout: id, actor: self.actor.0.clone() });
-        }
-        Ok(())
-    }
-
-    fn approve(&mut self, id: RolloutId) -> Result<(), Rejection> {
-        self.check_approver(id)?;
-        let (now, actor) = (self.now, self.actor.clone());
-        let Some(rollout) = self.state.rollouts.get_mut(&id) else { return Err(Rejection::UnknownRollout(id)) };
-        rollout.approved_by = Some(actor);
-        rollout.status = rollout.unpaused();
-        rollout.progress_at = now;
-        let group = rollout.group.clone();
-        self.accept_target(id);
-        self.emit(Event::RolloutApproved { rollout: id, group });
-        Ok(())
     }
 
     fn pause_by_operator(&mut self, id: RolloutId, until: Option<WallTime>) -> Result<(), Rejection> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{GroupName, Millis, NodeId, NodeName, RolloutId};
+use rollcall_ident::{Feature, GroupName, Millis, NodeId, NodeName, RolloutId};
 
 use super::Transition;
 use crate::legacy;
@@ -10,8 +10,10 @@ use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::disruption::{Stage, Work};
 use crate::model::history::Event;
 use crate::model::log::Stamp;
-use crate::model::policy::Policy;
-use crate::model::state::{DeadlineKey, Instance, PauseCause, Phase, Rollout, Step, StepFailure, Turn, Way};
+use crate::model::policy::{FailureAction, Policy};
+use crate::model::state::{
+    DeadlineKey, Instance, NEIGHBOUR_UNHEALTHY, PauseCause, Phase, Rollout, Step, StepFailure, Turn, Way,
+};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::gate::{self, Point};
@@ -192,10 +194,14 @@ impl Transition<'_> {
         let max_attempts = self.policy_of(id).max_attempts;
         let is_obsolete = self.is_obsolete(id, node);
         let is_revoked = failure.reason == REVOKED;
+        // Another attempt would find the packages installed, and the next member would break its neighbour too.
+        let broke_neighbour = failure.reason == NEIGHBOUR_UNHEALTHY && self.state.has(Feature::NeighbourChecks);
+        let would_continue = self.policy_of(id).failure_action == FailureAction::Continue
+            && self.state.rollouts[&id].going_back.is_none();
         let why = Cause::StepFailed { node: self.state.name_of(node), failure: failure.reason.clone() }.into();
         let step = self.step_mut(id, node);
         step.failures += 1;
-        let may_try_again = step.failures < max_attempts && !is_obsolete && !is_revoked;
+        let may_try_again = step.failures < max_attempts && !is_obsolete && !is_revoked && !broke_neighbour;
         step.turn = None;
         step.failure = Some(failure.clone());
         let ((group, name), is_active) = (self.names_of(id, node), self.state.rollouts[&id].is_active());
@@ -207,7 +213,7 @@ impl Transition<'_> {
         }
         if may_try_again {
             self.enter(id, node, Phase::Queued);
-        } else if is_revoked {
+        } else if is_revoked || (broke_neighbour && would_continue) {
             self.add_pause_cause(id, PauseCause::StepFailed);
         } else {
             self.apply_failure_action(id, PauseCause::StepFailed, why);
@@ -218,7 +224,7 @@ impl Transition<'_> {
     pub(super) fn pass_commit_point(&mut self, id: RolloutId, node: NodeId, next: Phase) {
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
         let Some(candidate) = Candidate::new(self.state, rollout, node) else { return };
-        // The scope may have changed since the grant, by a reboot or a new dependent. Its new services were not asked.
+        // The scope may have changed since the grant, by a reboot, a dependent or a plan. Its new services were not asked.
         let has_scope = candidate.node.services.len() == 1
             || legacy::stored_scope(&candidate) == self.state.disruptions[&node].scope;
         if !has_scope || !gate::may_commit(self.state, candidate.node, Some(&candidate)) {
@@ -226,6 +232,7 @@ impl Transition<'_> {
         }
         self.enter(id, node, next);
         if next == Phase::Stopping {
+            self.commit_to_plan(id, node);
             self.grant_announced_reboot(id, node);
             self.note_replaced(id, node);
         }

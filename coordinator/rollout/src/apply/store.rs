@@ -9,7 +9,7 @@ use super::Transition;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::log::Actor;
-use crate::model::state::{Rollout, RolloutStatus, State};
+use crate::model::state::{Rollout, State};
 use crate::model::store::{
     Archive, MAX_RELEASES, Need, Size, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredRelease,
 };
@@ -111,9 +111,7 @@ impl Transition<'_> {
 
     /// An approval covers the archive that was stored at the time. A later upload must not supply another.
     fn expect_no_approval_bypassed(&self, release: &ReleaseIdent) -> Result<(), StoreRejection> {
-        let is_waiting = |group: &GroupName| {
-            self.state.active_update(group).is_some_and(|it| it.status == RolloutStatus::AwaitingApproval)
-        };
+        let is_waiting = |group: &GroupName| self.state.active_update(group).is_some_and(|it| it.awaits_own_approval());
         let is_approved = |need: &&Need| !matches!(need, Need::Target(group) if is_waiting(group));
         let needs = self.state.needs_for(release.package()).remove(release).unwrap_or_default();
         let mut groups = needs.iter().filter(is_approved).filter_map(Need::group);

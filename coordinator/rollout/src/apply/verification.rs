@@ -9,7 +9,6 @@ use crate::model::history::Event;
 use crate::model::log::CheckedStatus;
 use crate::model::policy::Policy;
 use crate::model::state::{DeadlineKey, LockPhase, Node, Phase, ServiceFacts};
-use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::soak::Observation;
 
@@ -37,6 +36,7 @@ impl Transition<'_> {
             service.confirmed = report.confirmed.unwrap_or_default();
             self.verify(node);
         }
+        self.note_neighbour_check(node, group, report.confirmed.unwrap_or_default());
         self.yield_if_undrainable(node);
         Ok(())
     }
@@ -118,10 +118,7 @@ impl Transition<'_> {
         let is_locked = open.work == Work::Command && open.works_on(group);
         let can_check = own_step.map_or(node.runs_sequences || is_locked, |it| it.step.confirms_health);
         let had_passed = affected.soak.has_passed();
-        if affected.instance != service.instance && !is_planted(Planted::SoakGoesOn) {
-            (affected.instance, affected.soak) = (service.instance.clone(), affected.soak.restarted());
-        }
-        affected.soak = affected.soak.after(&Observation {
+        let seen = Observation {
             is_good: node.session().is_some()
                 && node.health_of(service).is_good(policy.on_warning)
                 && own_step.is_none_or(runs_the_target)
@@ -132,7 +129,8 @@ impl Transition<'_> {
             min_healthy_time: policy.min_healthy_time,
             now: self.now,
             revision: self.revision,
-        });
+        };
+        affected.observe(service.instance.as_ref(), &seen);
         // The soak and the `undrain` each get a `healthy_deadline`. INVARIANT I-07: none runs while the node is away.
         let undrains = open.stage == Stage::Undrain && own_step.is_none() && !affected.is_back(node);
         let is_awaited = open.works_on(group) && node.session().is_some() && (!affected.soak.has_passed() || undrains);
@@ -143,6 +141,8 @@ impl Transition<'_> {
 
     fn conclude_step(&mut self, id: RolloutId, node: NodeId, group: GroupName) {
         self.show_soak(id, node, &group);
+        let is_back = self.is_scope_back(id, node);
+        self.check_neighbours(id, node, is_back);
         let (open, member, step) = (&self.state.disruptions[&node], &self.state.nodes[&node], self.step(id, node));
         let (rollout, name) = (id, member.name.clone());
         let problem_of = |of: &GroupName| match open.services[of].soak {
@@ -155,7 +155,6 @@ impl Transition<'_> {
         let late = due.filter(|(at, _)| *at <= self.clock()).map(|(_, late)| late);
         let due = due.map(|(at, _)| at);
         let unverified = open.in_scope().find(|(_, service)| !service.soak.has_passed()).map(|(of, _)| of);
-        let is_back = step.timings.is_some() && open.in_scope().all(|(_, service)| service.is_back(member));
         match (unverified, step.is_soaked, late) {
             (None, false, _) => {
                 if member.is_soak_unconfirmed == step.confirms_health
@@ -178,9 +177,9 @@ impl Transition<'_> {
                 }
                 self.verify(node);
             }
-            _ if is_back => {
-                self.enter(id, node, Phase::Succeeded);
-                self.apply_kill_action(id, node);
+            _ if is_back => self.conclude_neighbours(id, node),
+            (.., Some(late)) if self.has_broken_neighbour(id, node, late) => {
+                self.fail_for_neighbour(id, node, &late.clone());
             }
             (.., Some(late)) => {
                 let is_healthy = *late == group && !member.is_broken(&group, self.policy_of(id).on_warning);
@@ -194,6 +193,12 @@ impl Transition<'_> {
             }
             _ => self.state.deadlines.put(DeadlineKey::HealthyDeadline(id, node), due),
         }
+    }
+
+    /// Whether every service that the step waits for is verified and undrained.
+    fn is_scope_back(&self, id: RolloutId, node: NodeId) -> bool {
+        let mut services = self.state.disruptions[&node].in_scope();
+        self.step(id, node).timings.is_some() && services.all(|(_, service)| service.is_back(&self.state.nodes[&node]))
     }
 
     /// Copies the process and the start of its soak into the step, which outlives the record.

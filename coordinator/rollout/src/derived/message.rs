@@ -4,6 +4,7 @@ use rollcall_ident::NodeName;
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{adoption_advice, advice_on, recovery_advice};
+use crate::derived::plan::package_notes;
 use crate::derived::status::lock_waits_for;
 use crate::model::notify::{Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
@@ -35,7 +36,11 @@ impl Notice {
     #[must_use]
     pub fn message(&self, state: &State) -> Message {
         let (cause, advice, subject) = match &self.topic {
-            Topic::Rollout(facts) => (self.cause_in(facts), self.advice_on(facts, state), facts.id.to_string()),
+            Topic::Rollout(facts) => (
+                self.cause_in(facts) + &self.plans_of(facts, state),
+                self.advice_on(facts, state),
+                facts.id.to_string(),
+            ),
             Topic::Adoption { by } => {
                 let advice = self.groups.first().map(adoption_advice);
                 (format!("{} has proposed it", by.0), advice.into(), self.group_names())
@@ -78,6 +83,15 @@ impl Notice {
             }
             (_, None) => format!("it waits on {waiting}"),
         }
+    }
+
+    /// What an approver must know about the rollout's system packages. Like the advice, it fits `state`.
+    fn plans_of(&self, facts: &RolloutFacts, state: &State) -> String {
+        let is_for_approvers =
+            self.kind == NoticeKind::NeedsApproval && facts.status == RolloutStatus::AwaitingApproval;
+        let rollout = state.rollouts.get(&facts.id).filter(|_| is_for_approvers);
+        let notes = rollout.map(|rollout| package_notes(state, rollout)).unwrap_or_default();
+        notes.iter().map(|note| format!("; on {} it {} {}", note.nodes, note.verb(), note.text)).collect()
     }
 
     fn advice_on(&self, facts: &RolloutFacts, state: &State) -> AdviceList {

@@ -264,7 +264,7 @@ released! {
     }
     lacks [
         left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
-        watched_groups
+        watched_groups, plans, awaited_groups, approved_groups, has_own_consent
     ]
 }
 
@@ -293,5 +293,5 @@ released! {
         timings: Option<StepTimings>,
         rank: Option<Rank>,
     }
-    lacks [skips_hooks, hook_says, kill_asked, was_killed, replaced, confirms_health, legacy_soak, reboot]
+    lacks [skips_hooks, hook_says, kill_asked, was_killed, replaced, confirms_health, legacy_soak, reboot, neighbours]
 }

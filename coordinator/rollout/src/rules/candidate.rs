@@ -1,10 +1,14 @@
 //! A step together with the records that the rules read for it.
 
+use std::sync::Arc;
+
 use rollcall_ident::{Feature, GroupName, NodeId, NodeName};
 
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::placement::domain_of;
-use crate::model::state::{Group, Node, Prefetch, Rollout, RolloutKind, Service, State, Step, Urgency, Way};
+use crate::model::state::{
+    Group, Node, PackagePlan, Prefetch, Rollout, RolloutKind, Service, State, Step, Urgency, Way,
+};
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// A step with everything that the gates read.
@@ -94,20 +98,50 @@ impl<'a> Candidate<'a> {
         if self.reboots() && !is_planted(Planted::RebootUnasked) { Scope::Machine } else { self.scope_without_reboot() }
     }
 
-    /// Its own service, and those that systemd stops with it.
+    /// Its own service, those that systemd stops with it, and those that its packages affect.
     pub fn scope_without_reboot(&self) -> Scope {
         let dependents = self.service.facts.dependent_groups.iter().filter(|_| !is_planted(Planted::DependentsUnasked));
-        Scope::Services(std::iter::once(&self.group.name).chain(dependents).cloned().collect())
+        let mut groups: Vec<GroupName> = std::iter::once(&self.group.name).chain(dependents).cloned().collect();
+        for group in self.affected_groups() {
+            if !groups.contains(group) {
+                groups.push(group.clone());
+            }
+        }
+        Scope::Services(groups)
     }
 
     /// Whether the step may take down more than its own service.
     pub fn has_wide_scope(&self) -> bool {
-        self.reboots() || !self.service.facts.dependent_groups.is_empty()
+        self.reboots() || !self.service.facts.dependent_groups.is_empty() || !self.affected_groups().is_empty()
     }
 
     /// Whether the step takes down the node's service of another `group`.
     pub fn takes_down(&self, group: &GroupName) -> bool {
-        *group != self.group.name && (self.reboots() || self.service.facts.dependent_groups.contains(group))
+        let is_named = || self.service.facts.dependent_groups.contains(group) || self.affected_groups().contains(group);
+        *group != self.group.name && (self.reboots() || is_named())
+    }
+
+    fn affected_groups(&self) -> &'a [GroupName] {
+        self.plan().map_or(&[], |plan| &plan.affected_groups)
+    }
+
+    /// What the step does to the machine's packages. From commit point B on, the agent's reports don't change it.
+    pub fn plan(&self) -> Option<&'a Arc<PackagePlan>> {
+        if self.step.phase.is_past_b() {
+            return self.state.disruptions.get(&self.node.id)?.plan.as_ref();
+        }
+        self.reported_plan()
+    }
+
+    /// The plan that the node has last reported for this step.
+    pub fn reported_plan(&self) -> Option<&'a Arc<PackagePlan>> {
+        self.service.fetched.plan.as_ref().filter(|_| self.has_result() && self.state.has(Feature::PackagePlans))
+    }
+
+    /// Whether the node has reported a result of fetching the step's release for this rollout, also before an approval.
+    pub fn has_result(&self) -> bool {
+        self.service.fetched.rollout == Some(self.rollout.id)
+            && self.service.prefetch.as_ref().is_some_and(|it| it.release == *self.rollout.target_of(self.step))
     }
 
     /// Whether the step would take down another group's primary.

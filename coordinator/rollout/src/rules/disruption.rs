@@ -1,10 +1,10 @@
 //! How far each service of a disruption may go, and what the disruption waits for.
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, NodeId, Revision};
 
 use crate::model::answer::{Cause, Reason};
 use crate::model::disruption::{Disruption, Soak, Stage};
-use crate::model::state::Node;
+use crate::model::state::{Node, State};
 
 impl Disruption {
     /// The stage of a passive service, or `None` if the record asks nothing of it.
@@ -42,6 +42,14 @@ impl Disruption {
             Soak::NotNeeded | Soak::Complete => hook_of(group, Stage::Undrain, &service.undrain_says),
             Soak::FirstCheck(_) | Soak::Running(_) | Soak::LastCheck(_) => Cause::Soaks { group: group.clone() }.into(),
         }
+    }
+}
+
+impl State {
+    /// The open request of the node's step for a health check of its neighbour in `group`.
+    pub(crate) fn neighbour_request(&self, node: NodeId, group: &GroupName) -> Option<Revision> {
+        let (_, rollout) = self.step_of(node).filter(|(own, _)| *own != group)?;
+        self.rollouts.get(&rollout)?.steps.get(&node)?.neighbours.get(group)?.soak.request()
     }
 }
 

@@ -16,7 +16,7 @@ use crate::rules::lanes::obstacle;
 use crate::rules::node_gates::{can_be_drained, has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
 use crate::rules::primary_last::primaries_go_last;
 use crate::rules::turn_queue::{Prospect, Waiter};
-use crate::rules::{downgrade, fetched, quorum};
+use crate::rules::{downgrade, fetched, package_plans, quorum};
 
 /// Where a disruption asks for admission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,10 +132,12 @@ fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), Waiting
         }
         fetched::allows(candidate)?;
         all_reboots_are_within_limit(candidate)?;
+        package_plans::all_are_within_limit(candidate.state, candidate.rollout)?;
         batch_admits(candidate)?;
         is_within_parallel(candidate)?;
         first_goes_alone(candidate)?;
     }
+    package_plans::moves_are_approved(candidate)?;
     primaries_go_last(candidate)
 }
 
@@ -148,7 +150,10 @@ pub(crate) fn rollout_moves(state: &State, rollout: &Rollout) -> Result<(), Wait
             Err(WaitingOn::Quarantined { release: rollout.target.clone() })
         }
         RolloutStatus::Running | RolloutStatus::RollingBack => Ok(()),
-        RolloutStatus::AwaitingApproval => Err(WaitingOn::Approval),
+        RolloutStatus::AwaitingApproval if rollout.awaits_own_approval() => Err(WaitingOn::Approval),
+        RolloutStatus::AwaitingApproval => {
+            Err(WaitingOn::ApprovalFor { groups: rollout.awaited_groups.iter().cloned().collect() })
+        }
         RolloutStatus::AwaitingPromotion => Err(WaitingOn::Promotion { batch: rollout.batch.number }),
         RolloutStatus::Paused => Err(WaitingOn::Paused { causes: rollout.pause_causes.iter().copied().collect() }),
         RolloutStatus::Succeeded

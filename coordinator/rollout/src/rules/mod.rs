@@ -25,6 +25,7 @@ pub(crate) mod members;
 pub(crate) mod node_gates;
 pub(crate) mod order;
 pub(crate) mod package_order;
+pub(crate) mod package_plans;
 pub(crate) mod primary_last;
 pub(crate) mod quorum;
 pub(crate) mod soak;

@@ -2,8 +2,9 @@
 
 use rollcall_ident::{Millis, Revision};
 
-use crate::model::disruption::Soak;
+use crate::model::disruption::{Affected, Soak};
 use crate::model::log::Stamp;
+use crate::model::state::Instance;
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// What a soak depends on.
@@ -16,6 +17,17 @@ pub(crate) struct Observation {
     pub min_healthy_time: Millis,
     pub now: Stamp,
     pub revision: Revision,
+}
+
+impl Affected {
+    /// Advances the soak. Another process than before restarts it.
+    pub fn observe(&mut self, instance: Option<&Instance>, seen: &Observation) {
+        if self.instance.as_ref() != instance && !is_planted(Planted::SoakGoesOn) {
+            self.instance = instance.cloned();
+            self.soak = self.soak.restarted();
+        }
+        self.soak = self.soak.after(seen);
+    }
 }
 
 impl Soak {

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{NodeId, RolloutId};
 
-use crate::model::answer::WaitingOn;
+use crate::model::answer::{Cause, Reason, WaitingOn};
 use crate::model::map::Map;
 use crate::model::state::{Node, PauseCause, Phase, Rollout, State, StepSet};
 use crate::rules::candidate::Candidate;
@@ -49,12 +49,18 @@ pub(crate) fn step_waiting_on(candidate: &Candidate<'_>) -> WaitingOn {
         Phase::Verifying if step.healthy_since.is_none() && !step.is_soaked => {
             WaitingOn::HealthNotGood { node, detail: candidate.service.health_detail.clone() }
         }
-        phase => match other_service() {
+        phase => match other_service().or_else(|| awaited_neighbour(candidate)) {
             Some(on) => WaitingOn::OtherService { node, on },
             None if phase == Phase::Verifying && !step.is_soaked => WaitingOn::Soak { node },
             None => WaitingOn::StepRuns { node, phase },
         },
     }
+}
+
+fn awaited_neighbour(candidate: &Candidate<'_>) -> Option<Reason> {
+    let (group, _) = candidate.step.awaited_neighbour()?;
+    let detail = candidate.node.services.get(group).map(|service| service.health_detail.causes());
+    Some(Cause::NeighbourChecked { group: group.clone() }.because(detail.unwrap_or_default()))
 }
 
 /// Members that were updated by a rollout, and aren't healthy any more.

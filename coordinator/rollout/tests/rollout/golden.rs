@@ -251,7 +251,7 @@ fn status(world: &World) -> String {
     out
 }
 
-fn explained(world: &World, subject: &Subject) -> String {
+pub fn explained(world: &World, subject: &Subject) -> String {
     let mut out = String::new();
     for link in explain(&world.state, subject).unwrap() {
         let indent = "  ".repeat(link.depth as usize);
@@ -260,7 +260,7 @@ fn explained(world: &World, subject: &Subject) -> String {
     out
 }
 
-fn previewed(world: &World, version: &str) -> String {
+pub fn previewed(world: &World, version: &str) -> String {
     match preview(&world.state, &world.group, &release(version)) {
         Err(refusal) => format!("refused: {}: {refusal}\n", refusal.name()),
         Ok(preview) => {

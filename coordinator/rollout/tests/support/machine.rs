@@ -48,6 +48,8 @@ pub struct Service {
     pub is_sick: bool,
     /// The same for a warning.
     pub is_degraded: bool,
+    /// Its checks fail too rarely to change its health, and answer no request.
+    pub is_flaky: bool,
     /// A command has broken it, and only a command repairs it.
     pub is_damaged: bool,
     /// The hook that does not succeed when it is called.
@@ -75,6 +77,7 @@ impl Service {
             is_drained: false,
             is_sick: false,
             is_degraded: false,
+            is_flaky: false,
             is_damaged: false,
             bad_hook: None,
             passed: None,

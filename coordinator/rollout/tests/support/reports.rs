@@ -1,9 +1,11 @@
 //! The machines' reports on their services and on fetched releases.
 
+use std::sync::Arc;
+
 use rollcall_ident::{Digest, GroupName};
 use rollcall_rollout::{
-    CheckedStatus, Command, FetchFacts, FetchedReport, NodeReport, PrefetchReport, Rejection, Reply, Report,
-    ServiceFacts, ServiceStatus,
+    CheckedStatus, Command, FetchFacts, FetchedReport, NodeReport, PackageChange, PackagePlan, PrefetchReport,
+    Rejection, Reply, Report, ServiceFacts, ServiceStatus,
 };
 
 use super::World;
@@ -61,6 +63,25 @@ impl World {
         }
         self.report_prefetch(name);
         true
+    }
+
+    /// Sets the machine's package plan, and reports it if a prefetch is ordered. The words are `nothing`, or any of
+    /// `affects=GROUP`, `moves=GROUP`, `stale=UNIT` and `from=VERSION`.
+    pub fn plan_packages(&mut self, name: &str, words: &[&str]) {
+        let values = |key: &'static str| words.iter().filter_map(move |word| word.strip_prefix(key));
+        let moved_groups: Vec<GroupName> = values("moves=").map(|group| group.parse().unwrap()).collect();
+        let affected = values("affects=").map(|group| group.parse().unwrap());
+        let from = values("from=").next().unwrap_or("1.0").to_owned();
+        let plan = PackagePlan {
+            changes: vec![PackageChange { name: "libssl3".to_owned(), from: Some(from), to: Some("2.0".to_owned()) }],
+            more_change_count: 0,
+            restarted_units: values("affects=").map(|group| format!("{group}.service")).collect(),
+            affected_groups: affected.chain(moved_groups.clone()).collect(),
+            moved_groups,
+            stale_units: values("stale=").map(str::to_owned).collect(),
+        };
+        self.service(name).fetches.plan = (words != ["nothing"]).then(|| Arc::new(plan));
+        self.report_prefetch(name);
     }
 
     /// Reports the result of the ordered prefetch, if there is one.

@@ -106,6 +106,9 @@ pub fn node_report(
                     if !Feature::UndrainableMembers.is_in(feature_level) {
                         facts.cannot_drain.clear();
                     }
+                    if !Feature::PackagePlans.is_in(feature_level) {
+                        facts.stale_units.clear();
+                    }
                     Report::Described(checked, Box::new(service_facts(facts)?))
                 }
                 None => Report::Checked(checked),
@@ -252,12 +255,13 @@ pub fn orders(orders: &Orders) -> v1::Orders {
 }
 
 fn group_orders(orders: &GroupOrders) -> v1::GroupOrders {
-    let GroupOrders { group, package, prefetch, step, on_warning, success_threshold, failure_threshold } = orders;
+    let GroupOrders { group, package, prefetch, step, check_request, on_warning, success_threshold, failure_threshold } =
+        orders;
     let digest = prefetch.as_ref().and_then(|prefetch| prefetch.digest);
     let config = prefetch.as_ref().and_then(|prefetch| prefetch.config.clone());
     let report_to = prefetch.as_ref().and_then(|prefetch| prefetch.report_to);
     v1::GroupOrders {
-        check_request: 0,
+        check_request: check_request.unwrap_or_default().0,
         prefetch_rollout_id: report_to.map(|(rollout, _)| rollout.to_string()).unwrap_or_default(),
         progress_interval_ms: report_to.map_or(0, |(_, interval)| interval.0),
         prefetch_awaits_approval: prefetch.as_ref().is_some_and(|prefetch| prefetch.awaits_approval),

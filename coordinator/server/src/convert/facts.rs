@@ -1,9 +1,13 @@
 //! What agents find out about their services and about the releases that they fetch.
 
-use rollcall_ident::{Digest, Feature, SetNames};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use rollcall_ident::{Digest, Feature, GroupName, SetNames};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Cause, DownloadReport, FetchFacts, FetchedReport, PrefetchReport, Report, Service, ServiceFacts, SetReport,
+    Cause, DownloadReport, FetchFacts, FetchedReport, PackageChange, PackagePlan, PrefetchReport, Report, Service,
+    ServiceFacts, SetReport,
 };
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_SERVICES, at_most, short};
@@ -12,6 +16,9 @@ use super::{FieldError, optional, required};
 
 /// BOUND: the names of dependent units that the state keeps for display.
 const MAX_DEPENDENTS: usize = 16;
+
+/// BOUND: the packages and the units that the state keeps of one plan, and the stale units of one service.
+const MAX_PLAN_ITEMS: usize = 50;
 
 /// BOUND: the sets of one member in an answer, so that a page of members stays small.
 const MAX_SETS_SHOWN: usize = 8;
@@ -29,7 +36,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         sets,
         one_way,
         cannot_drain,
-        stale_units: _,
+        stale_units,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -47,6 +54,38 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         sets: sets.map_or(SetReport::Missing, set_report),
         is_one_way: one_way,
         cannot_drain: clipped(cannot_drain, MAX_DETAIL_BYTES, Keep::Begin),
+        stale_units: first_units(stale_units),
+    })
+}
+
+fn first_units(units: Vec<String>) -> Vec<String> {
+    units.into_iter().take(MAX_PLAN_ITEMS).map(|unit| clipped(unit, MAX_NAME_BYTES, Keep::Begin)).collect()
+}
+
+/// Parses a plan. What is only shown is cut, but no group is left out, because the groups decide the scope of a step.
+fn package_plan(plan: v1::PackagePlan) -> Result<PackagePlan, FieldError> {
+    let v1::PackagePlan { changes, more_changes, restarted_units, affected_groups, moved_groups, stale_units } = plan;
+    let groups = |field, names: &[String]| -> Result<BTreeSet<GroupName>, FieldError> {
+        at_most(field, names.len(), MAX_SERVICES)?;
+        names.iter().map(|name| required(field, name)).collect()
+    };
+    let affected = groups("affected_groups", &affected_groups)?;
+    let moved = groups("moved_groups", &moved_groups)?;
+    let short = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
+    let version = |text: String| Some(short(text)).filter(|version| !version.is_empty());
+    let cut_count = u32::try_from(changes.len().saturating_sub(MAX_PLAN_ITEMS)).unwrap_or(u32::MAX);
+    let changes = changes.into_iter().take(MAX_PLAN_ITEMS).map(|change| PackageChange {
+        name: short(change.name),
+        from: version(change.from),
+        to: version(change.to),
+    });
+    Ok(PackagePlan {
+        changes: changes.collect(),
+        more_change_count: more_changes.saturating_add(cut_count),
+        restarted_units: first_units(restarted_units),
+        affected_groups: affected.union(&moved).cloned().collect(),
+        moved_groups: moved.into_iter().collect(),
+        stale_units: first_units(stale_units),
     })
 }
 
@@ -82,7 +121,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         sets,
         one_way: facts.is_one_way,
         cannot_drain: facts.cannot_drain.clone(),
-        stale_units: Vec::new(),
+        stale_units: facts.stale_units.clone(),
     })
 }
 
@@ -96,11 +135,13 @@ pub(super) fn prefetch_report(report: v1::PrefetchReport, feature_level: u32) ->
     };
     let (group, release) = (required("group", &group)?, required("release", &release)?);
     let prefetch = PrefetchReport { group, release, outcome, rollback: !no_rollback };
+    let plan = report.plan.filter(|_| Feature::PackagePlans.is_in(feature_level));
     let facts = FetchFacts {
         rollout: optional("rollout_id", &report.rollout_id)?,
         contents: optional("contents", &report.contents)?,
         no_way_back: clipped(report.no_way_back, MAX_DETAIL_BYTES, Keep::Begin),
         is_before_approval: report.before_approval,
+        plan: plan.map(package_plan).transpose()?.map(Arc::new),
         ..FetchFacts::default()
     };
     Ok(if facts.rollout.is_some() && Feature::Facts.is_in(feature_level) {
@@ -122,4 +163,39 @@ pub(super) fn download_report(report: v1::DownloadReport) -> Result<Report, Fiel
     };
     let (group, rollout) = (required("group", &group)?, required("rollout_id", &rollout_id)?);
     Ok(Report::Downloading(Box::new(DownloadReport { group, rollout, progress: progress.into() })))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plan_at(feature_level: u32, plan: v1::PackagePlan) -> Option<Arc<PackagePlan>> {
+        let report = v1::PrefetchReport {
+            group: "redis.default".to_owned(),
+            release: "acme/redis/2/20260101000000".to_owned(),
+            digest: "ab".repeat(32),
+            rollout_id: "r7".to_owned(),
+            plan: Some(plan),
+            ..Default::default()
+        };
+        let Ok(Report::Fetched(fetched)) = prefetch_report(report, feature_level) else { panic!("it is valid") };
+        fetched.facts.plan
+    }
+
+    #[test]
+    fn a_plan_is_cut_and_keeps_all_its_groups() {
+        let change = v1::PackageChange { name: "x".repeat(10_000), from: String::new(), to: "2".to_owned() };
+        let sent = v1::PackagePlan {
+            changes: vec![change; 60],
+            more_changes: 5,
+            affected_groups: vec!["web.main".to_owned()],
+            moved_groups: vec!["redis.second".to_owned()],
+            ..Default::default()
+        };
+        assert_eq!(plan_at(6, sent.clone()), None);
+        let plan = plan_at(7, sent).unwrap();
+        assert_eq!((plan.changes.len(), plan.more_change_count), (50, 15));
+        assert!(plan.changes[0].name.len() <= MAX_NAME_BYTES && plan.changes[0].from.is_none());
+        assert_eq!(Vec::from_iter(plan.affected_groups.iter().map(GroupName::as_str)), ["redis.second", "web.main"]);
+    }
 }

@@ -30,7 +30,7 @@ pub fn preview(
     }
 }
 
-fn note(note: PlanNote) -> v1::PlanNote {
+pub(super) fn note(note: PlanNote) -> v1::PlanNote {
     let nodes = note.nodes.named().iter().map(ToString::to_string).collect();
     v1::PlanNote { kind: note.kind.to_owned(), nodes, more_nodes: note.nodes.more(), text: note.text }
 }

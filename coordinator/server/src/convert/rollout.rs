@@ -3,10 +3,12 @@
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    AlarmKey, Phase, Rollout, RolloutStatus, Source, State, Step, StepFailure, StepTimings, Waiting, WaitingOn, turns,
+    AlarmKey, Phase, Rollout, RolloutStatus, Source, State, Step, StepFailure, StepTimings, Waiting, WaitingOn,
+    package_notes, turns,
 };
 
 use super::node::phase;
+use super::preview::note;
 use super::{member, moment, timestamp};
 
 /// Converts a rollout, with its steps in update order. `now` is used for soak progress.
@@ -15,8 +17,13 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
     v1::Rollout {
         steps: turns(state, rollout).into_iter().map(|(each, on)| step(state, rollout, each, on, now)).collect(),
         unchanged_nodes: rollout.unchanged.keys().filter_map(name).collect(),
-        ..rollout_head(state, rollout)
+        ..rollout_with_notes(state, rollout)
     }
+}
+
+/// Like [`rollout_head`], with what the members' package plans say. That reads every step.
+pub fn rollout_with_notes(state: &State, rollout: &Rollout) -> v1::Rollout {
+    v1::Rollout { notes: package_notes(state, rollout).into_iter().map(note).collect(), ..rollout_head(state, rollout) }
 }
 
 /// Converts a rollout without the lists that grow with its group.
@@ -56,6 +63,8 @@ pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
         paused_at: pause.map(|pause| moment(pause.at)),
         ended_why: rollout.ended.as_ref().map(|ended| ended.why.to_string()).unwrap_or_default(),
         ended_by: rollout.end_request.as_ref().map(|request| request.by.0.clone()).unwrap_or_default(),
+        notes: Vec::new(),
+        awaited_approvals: rollout.awaited_groups.iter().map(ToString::to_string).collect(),
     }
 }
 

@@ -42,7 +42,7 @@ impl Offers {
 
     /// The actions on a rollout, the most likely first.
     pub fn of_rollout(&self, state: &State, rollout: &Rollout) -> Vec<v1::Action> {
-        let awaits_approval = rollout.status == RolloutStatus::AwaitingApproval;
+        let awaits_approval = rollout.awaits_own_approval();
         let verbs = [
             Some(RolloutVerb::Approve),
             Some(RolloutVerb::Deny),

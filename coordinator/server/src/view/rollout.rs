@@ -38,6 +38,7 @@ impl Context<'_> {
             summary.chain = convert::explanations(chain.into_iter().take(MAX_LINKS).collect());
             summary.needs.clear();
         }
+        summary.rollout = rollout.map(|rollout| convert::rollout_with_notes(state, rollout));
         summary.actions = rollout.map(|rollout| self.offers.of_rollout(state, rollout)).unwrap_or_default();
         Ok(v1::RolloutView {
             group: Some(summary),

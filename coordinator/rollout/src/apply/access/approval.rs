@@ -11,7 +11,7 @@ use rollcall_ident::{ChannelName, GroupName, ReleaseIdent, RolloutId};
 use crate::apply::Transition;
 use crate::model::access::{AccessEvent, AccessRejection, GroupAccess};
 use crate::model::answer::Rejection;
-use crate::model::state::{Group, Rollout, RolloutStatus, State};
+use crate::model::state::{Group, Rollout, State};
 use crate::rules::access::{is_same_person, refuse_unless};
 
 impl State {
@@ -84,9 +84,7 @@ impl Transition<'_> {
         let name = &changed.name;
         let was_required = self.state.groups.get(name).is_some_and(|group| group.policy.approval_required);
         if self.has_ca() && was_required && !changed.policy.approval_required {
-            if let Some(waiting) =
-                self.state.active_rollout(name).filter(|it| it.status == RolloutStatus::AwaitingApproval)
-            {
+            if let Some(waiting) = self.state.active_rollout(name).filter(|it| it.awaits_own_approval()) {
                 return Err(AccessRejection::ApprovalPending(waiting.id).into());
             }
             self.emit_access(AccessEvent::ApprovalSwitchedOff { group: name.clone() });

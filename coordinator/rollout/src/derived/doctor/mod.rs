@@ -62,7 +62,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 56] = [
+const CHECKS: [(&str, Check); 57] = [
     ("state_unsound", state_unsound),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
@@ -102,6 +102,7 @@ const CHECKS: [(&str, Check); 56] = [
     ("agent_lacks_guarantees", disruptions::agent_lacks_guarantees),
     ("service_left_behind", nodes::service_left_behind),
     ("service_remark", nodes::service_remark),
+    ("stale_units", nodes::stale_units),
     ("hosts_no_peer", peers::hosts_no_peer),
     ("hosts_peer_unconfirmed", peers::hosts_peer_unconfirmed),
     ("peers_share_a_machine", peers::peers_share_a_machine),

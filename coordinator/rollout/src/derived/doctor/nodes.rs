@@ -1,6 +1,6 @@
 //! Checks of nodes and their agents.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Context, Findings, Severity, because, few, of_node};
 use crate::derived::advice::Advice;
@@ -88,5 +88,17 @@ pub(super) fn service_remark(context: &Context<'_>, found: &mut Findings) {
                 found.add(Severity::Warning, of_node(node), text, "correct it on the machine".to_owned());
             }
         }
+    }
+}
+
+/// Each service of a node reports the units of the whole machine, so they are merged.
+pub(super) fn stale_units(context: &Context<'_>, found: &mut Findings) {
+    for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
+        let units = node.services.values().flat_map(|service| &service.facts.stale_units);
+        let Some(units) = few(units.map(String::as_str).collect::<BTreeSet<_>>()) else { continue };
+        let text = format!("these units still use files that a package has replaced: {units}");
+        let advice = "restart them, so that they use the new files: the service of a group with \
+                      `rollcall rollout restart GROUP`, and any other with `systemctl restart UNIT` on the machine";
+        found.add(Severity::Warning, of_node(node), text, advice.to_owned());
     }
 }

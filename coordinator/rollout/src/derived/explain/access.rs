@@ -14,12 +14,14 @@ const MAX_APPROVERS: usize = 5;
 pub(super) fn approval_advice(state: &State, rollout: &Rollout) -> AdviceList {
     let starters = Vec::from_iter(state.starters_of(rollout));
     let approve = Advice::run(Action::Approve { rollout: rollout.id });
-    let who = format!(" as someone other than {}", starters.join(", "));
+    let group = rollout.awaited_approvals().next().unwrap_or(&rollout.group);
+    let role = if *group == rollout.group { "someone".to_owned() } else { format!("an approver of {group}") };
+    let who = format!(" as {role} other than {}", starters.join(", "));
     if state.access().mode != SecurityMode::Secure {
         return approve.remark(who).into();
     }
     let approvers = state.access().users.iter().filter(|(name, user)| {
-        let has_right = user.grant.has(Role::Approver) && user.grant.groups.allow(rollout.group.as_str());
+        let has_right = user.grant.has(Role::Approver) && user.grant.groups.allow(group.as_str());
         let has_started = starters.iter().any(|starter| is_same_person(starter, name.as_str()));
         has_right && !has_started && !user.is_suspended && !user.keys.is_empty()
     });

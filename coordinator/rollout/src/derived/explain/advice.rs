@@ -12,7 +12,7 @@ use super::pause::pause_advice;
 use super::placement::budget_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{WaitingOn, failure_of};
-use crate::model::state::{Group, PauseCause, Phase, Rollout, State};
+use crate::model::state::{Group, PauseCause, Phase, Rollout, State, Step};
 
 pub(super) const AVOID_KILLS: &str = "to avoid the next kill, raise stop_timeout in the release's rollcall.toml or the \
                                       unit's TimeoutStopSec=, or find the cause in the service's log";
@@ -32,6 +32,24 @@ pub(super) fn abort(rollout: &Rollout) -> Option<Advice> {
 pub(super) fn resume(rollout: &Rollout) -> Advice {
     let resume = Advice::run(Action::Resume { rollout: rollout.id });
     if rollout.pause_causes.contains(&PauseCause::NoWayBack) { resume.giving_up(Guarantee::WayBack) } else { resume }
+}
+
+/// A retry checks the neighbours of a `failed` step again, so those that it has broken need a repair first.
+pub(super) fn retry_advice<'a>(
+    state: &State,
+    rollout: &Rollout,
+    failed: impl IntoIterator<Item = &'a Step>,
+) -> AdviceList {
+    let repair_of = |step: &Step| {
+        let node = state.nodes.get(&step.node)?;
+        let mut neighbours = step.neighbours.keys().filter_map(|name| state.groups.get(name));
+        let broken = neighbours.find(|group| node.is_broken(&group.name, group.policy.on_warning))?;
+        let action = Action::Repair { node: node.name.clone(), group: broken.name.clone() };
+        Some(Advice::new(format!("repair {} on {}", broken.name, node.name), action))
+    };
+    let repair = failed.into_iter().find_map(repair_of);
+    let retry = Advice::run(Action::Retry { rollout: rollout.id }).when(if repair.is_some() { "then" } else { "" });
+    AdviceList::from(repair).or(retry)
 }
 
 pub(crate) fn good_release(rollout: &Rollout) -> Advice {
@@ -112,6 +130,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
     match on {
         WaitingOn::Paused { .. } => pause_advice(state, rollout),
         WaitingOn::Approval => approval_advice(state, rollout),
+        WaitingOn::ApprovalFor { .. } => approval_advice(state, rollout).or(stop(rollout).when(GIVE_UP)),
         WaitingOn::Promotion { .. } => {
             Advice::run(Action::Promote { rollout: id }).or(abort(rollout)).or(stop(rollout))
         }
@@ -182,7 +201,8 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::StepFailed { node, .. } => {
             let step = state.node_named(node).and_then(|node| rollout.steps.get(&node.id));
             let skip_hook = step.and_then(|step| skip_failed_hook(state, rollout, step));
-            Advice::run(Action::Retry { rollout: id }).or(good_release(rollout)).or(skip_hook)
+            let retry = retry_advice(state, rollout, step);
+            retry.or(good_release(rollout)).or(skip_hook)
         }
         WaitingOn::NodeLocked { node } => {
             let open = state.node_named(node).and_then(|node| Some((node, state.disruptions.get(&node.id)?)));

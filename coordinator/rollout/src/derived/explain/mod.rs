@@ -33,8 +33,8 @@ use crate::model::log::Stamp;
 use crate::model::policy::in_words;
 use crate::model::state::{Group, Node, Phase, Presence, Rollout, State, Step, last_line_of};
 use crate::rules::candidate::Candidate;
-use crate::rules::fetched;
 use crate::rules::waiting::{step_waiting_on, waiting_on};
+use crate::rules::{fetched, package_plans};
 
 /// BOUND: steps or members listed for each kind of cause.
 const MAX_STEPS: usize = 8;
@@ -220,7 +220,7 @@ impl Chain<'_> {
                 self.link(depth + 1, subject, "going_back", text, back.at, by);
             }
             self.paused_by(rollout, depth + 1);
-            if on == WaitingOn::Approval {
+            if matches!(on, WaitingOn::Approval | WaitingOn::ApprovalFor { .. }) {
                 self.blockers_after_approval(rollout, depth + 1);
             }
             self.no_way_back(rollout, depth + 1);
@@ -255,7 +255,8 @@ impl Chain<'_> {
 
     /// Adds what the members have found that an approval would not remove.
     fn blockers_after_approval(&mut self, rollout: &Rollout, depth: u32) {
-        for on in fetched::known_blockers(self.state, &self.state.groups[&rollout.group], &rollout.target) {
+        let of_fetches = fetched::known_blockers(self.state, &self.state.groups[&rollout.group], &rollout.target);
+        for on in of_fetches.into_iter().chain(package_plans::all_are_within_limit(self.state, rollout).err()) {
             let text = format!("after the approval, it waits on {on}");
             let by = advice_on(self.state, &on, rollout);
             self.link(depth, format!("rollout {}", rollout.id), on.name(), text, rollout.progress_at, by);

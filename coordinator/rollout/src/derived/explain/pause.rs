@@ -2,7 +2,7 @@
 
 use rollcall_ident::NodeId;
 
-use super::advice::{AVOID_KILLS, GIVE_UP, abort, good_release, remedies, resume, stop};
+use super::advice::{AVOID_KILLS, GIVE_UP, abort, good_release, remedies, resume, retry_advice, stop};
 use super::hooks::skip_failed_hook;
 use super::member::{away_advice, clear_health, repair};
 use super::{Chain, with_detail};
@@ -100,9 +100,9 @@ fn cause_advice(state: &State, rollout: &Rollout, cause: PauseCause) -> AdviceLi
         PauseCause::StepFailed | PauseCause::FailureRatio | PauseCause::RollbackFailed
             if !rollout.failed.is_empty() =>
         {
-            let mut failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node));
-            let skip_hook = failed.find_map(|step| skip_failed_hook(state, rollout, step));
-            Advice::run(Action::Retry { rollout: rollout.id }).or(skip_hook)
+            let failed = || rollout.failed.keys().filter_map(|node| rollout.steps.get(node));
+            let skip_hook = failed().find_map(|step| skip_failed_hook(state, rollout, step));
+            retry_advice(state, rollout, failed()).or(skip_hook)
         }
         PauseCause::RollbackFailed => repair_member.into(),
         PauseCause::MemberUnhealthy | PauseCause::FailureRatio => {

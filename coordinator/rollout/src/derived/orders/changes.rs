@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 
-use crate::model::state::{Group, Node, Rollout, RolloutStatus, State};
+use crate::model::state::{Group, Node, Rollout, State};
 use crate::rules::lock_queue::first_in_queues;
 
 /// The nodes whose orders may differ between `before` and `after`. The cost is proportional to the change.
@@ -68,10 +68,9 @@ fn group_orders_are_equal(was: &Group, is: &Group) -> bool {
 
 /// Whether the fields of a rollout that go into orders are unchanged.
 fn rollout_orders_are_equal(was: &Rollout, is: &Rollout) -> bool {
-    let awaits_approval = |rollout: &Rollout| rollout.status == RolloutStatus::AwaitingApproval;
     was.target == is.target
         && was.digest == is.digest
         && was.kind == is.kind
         && was.group == is.group
-        && awaits_approval(was) == awaits_approval(is)
+        && was.awaits_own_approval() == is.awaits_own_approval()
 }

@@ -13,7 +13,7 @@ use rollcall_ident::{
 use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
 use crate::model::policy::WarningPolicy;
-use crate::model::state::{Phase, RebootAnswer, Rollout, RolloutKind, RolloutStatus, State, Step, Turn, Way};
+use crate::model::state::{Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
 pub use changes::{orders_changed, sessions_opened};
 
 /// All that a node should be doing now.
@@ -53,6 +53,8 @@ pub struct GroupOrders {
     pub prefetch: Option<PrefetchOrder>,
     /// The step that it holds the token for.
     pub step: Option<StepOrder>,
+    /// Requests a health check after another service's step has changed system packages.
+    pub check_request: Option<Revision>,
     /// Whether WARNING counts as healthy.
     pub on_warning: WarningPolicy,
     /// Good samples in a row to become healthy.
@@ -174,7 +176,7 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         .and_then(|rollout| Some(step_order(state, rollout, rollout.steps.get(&node)?, policy.max_reboots)));
     let prefetch = state.active_update(name).and_then(|rollout| {
         let step = rollout.steps.get(&node).filter(|step| !step.phase.is_settled())?;
-        let awaits_approval = rollout.status == RolloutStatus::AwaitingApproval;
+        let awaits_approval = rollout.awaits_own_approval();
         // INVARIANT I-36: no hook runs with an unapproved release or configuration. An older agent would run `preflight`.
         if awaits_approval && !state.nodes[&node].runs_sequences {
             return None;
@@ -190,6 +192,7 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         package: group.map(|group| group.package.clone()),
         prefetch,
         step,
+        check_request: state.neighbour_request(node, name),
         on_warning: policy.on_warning,
         success_threshold: policy.success_threshold,
         failure_threshold: policy.failure_threshold,

@@ -3,6 +3,7 @@
 
 mod ahead;
 mod notes;
+mod packages;
 mod preview;
 
 use std::collections::BTreeSet;
@@ -12,6 +13,7 @@ use rollcall_ident::PeerId;
 pub use ahead::plan_ahead;
 pub use notes::PlanNote;
 pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};
+pub use packages::package_notes;
 pub use preview::{PlannedRound, PlannedStep, Preview, WindowFit, preview, preview_upgrade, time_left};
 
 use crate::model::answer::WaitingOn;

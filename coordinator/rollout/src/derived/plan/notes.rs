@@ -11,7 +11,8 @@ use crate::model::state::{Group, Node, Rollout, Service, State};
 /// One remark, and the members that it is true of.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanNote {
-    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`.
+    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`. From package
+    /// plans: `moved_groups`, `affected_groups`, `restarted_units`, `packages` or `stale_units`.
     pub kind: &'static str,
     /// The members.
     pub nodes: NameList,

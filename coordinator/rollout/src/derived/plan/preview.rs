@@ -8,11 +8,12 @@ use rollcall_ident::{GroupName, Millis, NodeId, NodeName, ReleaseIdent, Revision
 
 use super::next_grant;
 use super::notes::{PlanNote, not_checked, notes, on_downgrades};
+use super::packages::on_known_plans;
 use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::log::{Actor, Command, LogEntry, Proposal, RolloutVerb};
 use crate::model::placement::domain_of;
 use crate::model::policy::{Closed, covering, openness};
-use crate::model::state::{Group, Rollout, RolloutKind, RolloutStatus, State, Upgrade, member_count};
+use crate::model::state::{Group, Rollout, RolloutKind, State, Upgrade, member_count};
 use crate::rules::candidate::Candidate;
 use crate::rules::fetched::known_blockers;
 use crate::rules::gate::{Point, rollout_moves};
@@ -115,7 +116,8 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
         takes: None,
         window: None,
     };
-    if active.unwrap_or(started).status == RolloutStatus::AwaitingApproval {
+    preview.notes.extend(on_known_plans(real, &real.groups[group], &started.target));
+    if active.unwrap_or(started).awaits_own_approval() {
         preview.notes.extend(not_checked(real, &real.groups[group], &started.target));
     }
     // The simulated rollout has no limit.
@@ -123,6 +125,9 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
     preview.blockers.extend(waits_on.filter(|on| matches!(on, WaitingOn::RightsMissing { .. })).cloned());
     let mut simulation = Simulation { id: started.id, state, group: group.clone(), in_flight: VecDeque::new() };
     simulation.state.assume(|transition| transition.assume_fetched(simulation.id));
+    if let Some(active) = active {
+        simulation.state.assume(|transition| transition.assume_approved_like(simulation.id, active));
+    }
     let (mut awaits_promotion, mut listed, mut round) = (false, BTreeSet::new(), 0);
     // BOUND: each iteration completes a step or removes a blocker, so three per member are enough.
     for _ in 0..=3 * simulation.member_count() {

@@ -12,12 +12,13 @@ mod cost;
 mod soak;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, Fence, GroupName, Revision, RolloutId};
 
 use crate::model::log::Stamp;
-use crate::model::state::{Instance, Node, Token};
+use crate::model::state::{Instance, Node, PackagePlan, Token};
 use crate::model::testing::planted::{Planted, is_planted};
 
 pub(crate) use cost::Cost;
@@ -50,6 +51,8 @@ pub struct Disruption {
     pub awaits_reboot: bool,
     /// The services that have become primaries during the stage `Drain`. Since feature level 7.
     pub(crate) promoted: BTreeSet<GroupName>,
+    /// The plan with which its step has passed commit point B. Since feature level 7.
+    pub(crate) plan: Option<Arc<PackagePlan>>,
 }
 
 /// What a disruption is for.
@@ -169,6 +172,7 @@ impl Disruption {
             timed_out: BTreeSet::new(),
             awaits_reboot: false,
             promoted: BTreeSet::new(),
+            plan: None,
         }
     }
 

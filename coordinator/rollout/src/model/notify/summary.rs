@@ -23,7 +23,9 @@ impl Notice {
         };
         let to = if facts.kind.is_restart() { String::new() } else { format!(" to {}", facts.target) };
         let kind = facts.kind.to_string().replace('_', "-");
-        format!("{kind} {} of {}{to} {what}", facts.id, self.group_names())
+        // The further groups are those whose approval it needs.
+        let group = self.groups.first().map(ToString::to_string).unwrap_or_default();
+        format!("{kind} {} of {group}{to} {what}", facts.id)
     }
 
     pub(crate) fn group_names(&self) -> String {

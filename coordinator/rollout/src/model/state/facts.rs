@@ -1,8 +1,11 @@
 //! What agents find out about a service and about a fetched release, beside health and success.
 
+use std::sync::Arc;
+
 use bincode::{Decode, Encode};
 use rollcall_ident::{Digest, GroupName, NodeId, RolloutId};
 
+use super::PackagePlan;
 use crate::model::answer::Reason;
 use crate::model::map::Map;
 use crate::model::placement::SetReport;
@@ -30,6 +33,8 @@ pub struct ServiceFacts {
     pub is_one_way: bool,
     /// Why its `drain` hook could only wait, or empty. Since feature level 7.
     pub cannot_drain: String,
+    /// The machine's units that still use files which a package has replaced. Since feature level 7.
+    pub stale_units: Vec<String>,
 }
 
 impl ServiceFacts {
@@ -71,6 +76,8 @@ pub struct FetchFacts {
     pub download: Reason,
     /// The rollout was not approved yet, so the agent ran only its own checks.
     pub is_before_approval: bool,
+    /// What installing its system packages would do, if it would change any. Since feature level 7.
+    pub plan: Option<Arc<PackagePlan>>,
 }
 
 /// What the nodes of a rollout's queued steps have fetched.

@@ -9,6 +9,7 @@ mod group;
 mod lock;
 mod node;
 mod outcomes;
+mod package_plan;
 mod peer;
 mod phase;
 mod quarantine;
@@ -34,6 +35,8 @@ pub use lock::{Lock, LockChange, LockClaim, LockPhase, LockProgress};
 pub(crate) use node::is_old_agent;
 pub use node::{Health, HealthOverride, Hold, Instance, Node, Out, Prefetch, Presence, Service, Session};
 pub(crate) use outcomes::Outcomes;
+pub(crate) use package_plan::{Effect, IndexedPlan, PlanIndex};
+pub use package_plan::{PackageChange, PackagePlan};
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
 pub use quarantine::Quarantine;
@@ -45,8 +48,7 @@ pub use releases::{PackageManager, PackageVersion, Upgrade};
 pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
 };
-pub(crate) use step::Replaced;
-pub(crate) use step::last_line_of;
+pub(crate) use step::{NEIGHBOUR_UNHEALTHY, Replaced, last_line_of};
 pub use step::{RebootAnswer, SkipCause, Step, StepFailure, StepTimings, Token, Turn, Way};
 pub(crate) use step_set::{StepIndex, StepSet};
 pub use tally::Tally;

@@ -1,13 +1,14 @@
 //! Nodes, which are machines that run the agent, and the status of their services.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
     BootId, Fence, GroupName, NodeId, NodeName, PeerId, ReleaseIdent, Revision, SessionEpoch, SetNames, WallTime,
 };
 
-use super::{FetchFacts, ServiceFacts};
+use super::{FetchFacts, PackagePlan, ServiceFacts};
 use crate::model::answer::Reason;
 use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
@@ -263,6 +264,11 @@ pub struct Prefetch {
 }
 
 impl Service {
+    /// The last known plan for installing `release`, whichever rollout has ordered it.
+    pub(crate) fn plan_for(&self, release: &ReleaseIdent) -> Option<&Arc<PackagePlan>> {
+        self.fetched.plan.as_ref().filter(|_| self.prefetch.as_ref().is_some_and(|it| it.release == *release))
+    }
+
     /// A service that has never run.
     pub(crate) fn unprovisioned(at: Stamp) -> Self {
         Self {

@@ -4,7 +4,8 @@ use bincode::record;
 
 use super::releases::{KnownRelease, ReleaseHistory, Upgrade};
 use super::{
-    ChannelRelease, FetchFacts, Group, GroupPatch, Lock, Node, Quarantine, Rollout, Service, ServiceFacts, State, Step,
+    ChannelRelease, FetchFacts, Group, GroupPatch, Lock, Node, PackagePlan, Quarantine, Rollout, Service, ServiceFacts,
+    State, Step,
 };
 use crate::model::assignment::{Assignment, AssignmentPatch};
 use crate::model::disruption::{Affected, Disruption, ServiceProgress};
@@ -98,13 +99,18 @@ record! { ServiceFacts {
     required: [],
     optional: [
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
-        9 is_one_way, 10 cannot_drain,
+        9 is_one_way, 10 cannot_drain, 11 stale_units,
     ],
 }}
 
 record! { FetchFacts {
     required: [],
-    optional: [1 rollout, 2 contents, 3 no_way_back, 4 download, 5 is_before_approval],
+    optional: [1 rollout, 2 contents, 3 no_way_back, 4 download, 5 is_before_approval, 6 plan],
+}}
+
+record! { PackagePlan {
+    required: [changes],
+    optional: [1 more_change_count, 2 restarted_units, 3 affected_groups, 4 moved_groups, 5 stale_units],
 }}
 
 record! { Rollout {
@@ -113,7 +119,8 @@ record! { Rollout {
         1 digest, 2 reason, 3 previous, 4 was_settled, 5 left_out_before, 6 approved_by, 7 going_back,
         8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
         16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
-        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups,
+        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
+        31 awaited_groups, 32 approved_groups, 33 has_own_consent,
     ],
 }}
 
@@ -123,13 +130,13 @@ record! { Step {
         1 attempt, 2 failures, 3 fence, 4 from, 5 origin, 6 is_disturbed, 7 batch, 8 skipped, 9 turn,
         10 skips_hooks, 11 hook_says, 12 kill_asked, 13 was_killed, 14 replaced, 15 instance, 16 healthy_since,
         17 confirms_health, 18 legacy_soak, 20 is_soaked, 21 is_finishing, 22 reboot,
-        23 reboots, 24 failure, 25 history, 26 timings, 27 rank,
+        23 reboots, 24 failure, 25 history, 26 timings, 27 rank, 28 neighbours,
     ],
 }}
 
 record! { Disruption {
     required: [work, scope, fence, granted_at, first_fence],
-    optional: [1 stage, 2 services, 3 awaited, 4 is_stage_done, 5 timed_out, 6 awaits_reboot, 7 promoted],
+    optional: [1 stage, 2 services, 3 awaited, 4 is_stage_done, 5 timed_out, 6 awaits_reboot, 7 promoted, 8 plan],
 }}
 
 record! { Affected {

@@ -7,7 +7,7 @@ use rollcall_ident::{
     ChannelName, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, natural_key,
 };
 
-use super::{Copies, Instance, Phase, Rank, Service, State, Step, StepIndex, Tally, Way};
+use super::{Copies, Instance, Phase, PlanIndex, Rank, Service, State, Step, StepIndex, Tally, Way};
 use crate::model::access::Patterns;
 use crate::model::answer::{Reason, Waiting};
 use crate::model::log::{Actor, RolloutVerb, Stamp};
@@ -46,6 +46,12 @@ pub struct Rollout {
     pub left_out_before: Vec<NodeId>,
     /// Who approved it.
     pub approved_by: Option<Actor>,
+    /// The other groups whose packages its queued steps would change, and whose approval it lacks.
+    pub awaited_groups: BTreeSet<GroupName>,
+    /// The other groups for which it was approved.
+    pub(crate) approved_groups: BTreeSet<GroupName>,
+    /// Its own group has approved it or needs no approval. Set only once it has had `awaited_groups`.
+    pub(crate) has_own_consent: bool,
     /// The status.
     pub status: RolloutStatus,
     /// Set once a rollback has begun.
@@ -72,6 +78,8 @@ pub struct Rollout {
     pub unfetched: Map<NodeId, ()>,
     /// What the nodes of its queued steps have fetched, while it is active.
     pub(crate) copies: Copies,
+    /// The package plans of its queued steps, while it is active.
+    pub(crate) plans: PlanIndex,
     /// An operator has resumed it although a member could not be rolled back.
     pub(crate) accepts_no_way_back: bool,
     /// Further sets of its steps, while it is active.
@@ -131,6 +139,17 @@ impl Rollout {
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.status.is_active()
+    }
+
+    /// Whether it waits for the approval of its own group. Until then, no hook of its release runs.
+    #[must_use]
+    pub fn awaits_own_approval(&self) -> bool {
+        self.status == RolloutStatus::AwaitingApproval && !self.has_own_consent
+    }
+
+    /// The groups whose approval it waits for, its own first.
+    pub(crate) fn awaited_approvals(&self) -> impl Iterator<Item = &GroupName> {
+        self.awaits_own_approval().then_some(&self.group).into_iter().chain(&self.awaited_groups)
     }
 
     /// Whether its release allows a rollback, or no member has taken it yet.
@@ -194,6 +213,8 @@ impl Rollout {
     pub fn unpaused(&self) -> RolloutStatus {
         if self.going_back.is_some() {
             RolloutStatus::RollingBack
+        } else if !self.awaited_groups.is_empty() {
+            RolloutStatus::AwaitingApproval
         } else if self.batch.awaits_promotion {
             RolloutStatus::AwaitingPromotion
         } else {

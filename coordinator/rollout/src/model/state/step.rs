@@ -1,12 +1,18 @@
 //! Steps and tokens.
 
+use std::collections::BTreeMap;
+
 use bincode::{Decode, Encode};
 use rollcall_ident::{BootId, Fence, GroupName, NodeId, ReleaseIdent, RolloutId};
 
 use super::{Instance, Phase, Rank};
 use crate::legacy;
 use crate::model::answer::Reason;
+use crate::model::disruption::Affected;
 use crate::model::log::Stamp;
+
+/// The failure reason of a step whose system packages have broken another service on its machine.
+pub(crate) const NEIGHBOUR_UNHEALTHY: &str = "neighbour_unhealthy";
 
 /// One node's part of a rollout.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,6 +65,9 @@ pub struct Step {
     /// The soak has completed once in this attempt, so the agent was told to finish. Later restarts of the process show
     /// only in status reports.
     pub is_finishing: bool,
+    /// The machine's other services that were healthy before an attempt changed system packages, with their checks after
+    /// the `undrain`. A later attempt checks them too. Since feature level 7.
+    pub(crate) neighbours: BTreeMap<GroupName, Affected>,
     /// The decision on the attempt's request to reboot.
     pub reboot: Option<RebootAnswer>,
     /// How often the machine came back with another boot id in this attempt.
@@ -101,6 +110,7 @@ impl Step {
             legacy_soak: legacy::StepSoak::default(),
             is_soaked: false,
             is_finishing: false,
+            neighbours: BTreeMap::new(),
             reboot: None,
             reboots: 0,
             failure: None,
@@ -121,6 +131,12 @@ impl Step {
         (self.instance, self.timings) = (None, None);
         (self.confirms_health, self.is_soaked, self.is_finishing) = (false, false, false);
         (self.healthy_since, self.legacy_soak) = Default::default();
+        self.neighbours.values_mut().for_each(|check| *check = Affected::default());
+    }
+
+    /// The neighbour whose check has begun and has not passed. Of several, the one whose time ends first.
+    pub(crate) fn awaited_neighbour(&self) -> Option<(&GroupName, &Affected)> {
+        self.neighbours.iter().filter(|(_, check)| !check.soak.has_passed()).min_by_key(|(_, check)| check.due)
     }
 }
 

@@ -244,7 +244,10 @@ impl Rules<'_> {
         let is_decision = matches!(verb, RolloutVerb::Approve | RolloutVerb::Deny);
         self.identity.require(if is_decision { Role::Approver } else { Role::Operator })?;
         let Some(rollout) = self.state.rollouts.get(&rollout) else { return Ok(()) };
-        self.covers(Some(&rollout.group))?;
+        // A decision needs the right for one of the groups whose approval is awaited.
+        let awaited = || rollout.awaited_approvals().filter(|_| is_decision);
+        let covered = awaited().find(|group| self.covers(Some(group)).is_ok());
+        self.covers(covered.or(awaited().next()).or(Some(&rollout.group)))?;
         match verb {
             // This also skips the hooks of the other services in a step's scope.
             RolloutVerb::RetryPast { node, skips_hooks: true, .. } if self.state.has(Feature::Disruptions) => {

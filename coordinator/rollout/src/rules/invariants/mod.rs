@@ -2,6 +2,7 @@
 //! for `doctor`.
 
 mod access;
+mod package_plans;
 mod placement;
 mod receivers;
 mod store;
@@ -12,6 +13,7 @@ use std::fmt;
 use rollcall_ident::{Feature, RolloutId};
 
 use access::check_access;
+use package_plans::check_plans;
 use placement::{check_lanes, check_layout};
 use receivers::check_receivers;
 use store::check_store;
@@ -172,6 +174,7 @@ fn check_rollouts(state: &State, found: &mut Findings) {
         check_rollout_indexes(state, rollout, found);
         check_step_index(state, rollout, found);
         check_lanes(state, rollout, found);
+        check_plans(state, rollout, found);
     }
 }
 

@@ -36,6 +36,7 @@ scenarios!(
     peer_claims,
     shared_packages,
     shared_reboots,
+    package_plans,
     digests,
     store,
     store_needs,

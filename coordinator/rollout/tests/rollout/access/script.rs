@@ -13,7 +13,7 @@ use rollcall_rollout::{
 use rollcall_rollout::{Archive, ArchiveFormat, StoreCommand, StoredFile, Upgrade};
 
 use crate::script;
-use crate::support::{MIDNIGHT, World, release};
+use crate::support::{MIDNIGHT, World, agent, release};
 
 /// A secure cluster with the admin `ada`.
 pub const SECURE: &str = "local init\nlocal invite for-ada user ada admin\nrollcall enrol ada for-ada user";
@@ -88,6 +88,11 @@ impl Scenario {
                 let (group, release) = (world.group.clone(), world.orders(name).unwrap().prefetch.unwrap().release);
                 let fetched = PrefetchReport { group, release, outcome: Ok(digest("1")), rollback: true };
                 return world.report(name, Report::FetchedToReboot(fetched));
+            }
+            ["plans", name, ref plan @ ..] => {
+                world.machine(name).agent.get_or_insert_default();
+                agent::report_change(world, name);
+                world.plan_packages(name, plan);
             }
             ["run"] => world.run(true),
             ["plan"] => drop(world.plan()),

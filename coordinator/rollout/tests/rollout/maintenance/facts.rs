@@ -29,6 +29,7 @@ impl Fleet {
             "sets" => facts.sets = SetReport::Named(SetNames::from_list(&value).unwrap()),
             "unreadable" => facts.sets = SetReport::Unreadable(value),
             "cannot_drain" => facts.cannot_drain = value,
+            "stale" => facts.stale_units = value.split_whitespace().map(str::to_owned).collect(),
             "drift" => facts.drift = value,
             "sole_primary_of" => facts.sole_primary_of = value,
             "voters" => facts.voters = value.parse().ok(),

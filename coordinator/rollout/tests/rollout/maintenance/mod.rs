@@ -4,6 +4,7 @@ mod facts;
 mod fleet;
 mod level_change;
 pub mod notify;
+mod packages;
 mod properties;
 mod restore;
 mod waves;
@@ -64,7 +65,7 @@ pub fn logs() -> Vec<Log> {
     let sequences =
         [run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS), run(UPGRADE, SKIPPED_HOOKS)].concat();
     let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE), run(UNLIMITED, UNDRAINABLE)].concat();
-    [older, sequences, level_change::logs(), budgets, run(SUBSCRIBED, NOTIFY), turns].concat()
+    [older, sequences, level_change::logs(), budgets, run(SUBSCRIBED, NOTIFY), turns, packages::logs()].concat()
 }
 
 #[test]

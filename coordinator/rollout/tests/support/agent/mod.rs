@@ -6,7 +6,7 @@ mod step;
 mod turn;
 
 use rollcall_ident::{Fence, GroupName, SessionEpoch};
-use rollcall_rollout::{Health, MachineOrders, Rejection, Report, SequenceReport, orders_for};
+use rollcall_rollout::{GroupOrders, Health, MachineOrders, Rejection, Report, SequenceReport, orders_for};
 
 pub use self::hooks::Setback;
 pub use self::step::fail_step;
@@ -178,13 +178,15 @@ fn true_health(world: &World, name: &str, of: &GroupName, service: &Service) -> 
 /// Answers the open requests for a health check.
 fn answer_requests(world: &mut World, name: &str) -> bool {
     let Some(orders) = orders_for(&world.state, world.machines[name].id) else { return false };
-    let own = orders.groups.into_iter().filter_map(|orders| Some((orders.group, orders.step?.confirm?)));
+    let request = |orders: &GroupOrders| orders.check_request.or(orders.step.as_ref().and_then(|step| step.confirm));
+    let own = orders.groups.into_iter().filter_map(|orders| request(&orders).map(|asked| (orders.group, asked)));
     let passive = orders.machine.and_then(|machine| machine.sequence).unwrap_or_default().services;
     let mut has_answered = false;
     for (group, asked) in own.chain(passive.into_iter().filter_map(|order| Some((order.group, order.confirm?)))) {
         has_answered |= world.within(&group, |world| {
+            let on_warning = world.orders(name).unwrap().on_warning;
             let service = world.service(name);
-            let is_due = service.health == Health::Healthy && service.confirmed != asked;
+            let is_due = service.health.is_good(on_warning) && !service.is_flaky && service.confirmed != asked;
             service.confirmed = if is_due { asked } else { service.confirmed };
             is_due && world.report_status(name).is_ok()
         });

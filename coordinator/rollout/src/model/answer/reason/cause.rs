@@ -213,6 +213,11 @@ causes! {
 
     // Downgrades
     116 MembersKept { nodes: NameList } => "kept on another release: {nodes}";
+
+    // System packages
+    117 NeighbourChecked { group: GroupName } => "{group} to pass a health check after the change of packages";
+    118 NeighbourBroken { group: GroupName } => "{group} was healthy before this step changed packages";
+    119 CheckMissing => "no health check has passed since then";
 }
 
 fn except(skipped: u64) -> String {

@@ -321,6 +321,12 @@ pub enum WaitingOn {
         /// What its health check says.
         why: String,
     },
+    /// A second person must approve the rollout for other groups whose packages it changes. Since feature level 7.
+    #[strum(serialize = "approval")]
+    ApprovalFor {
+        /// Those groups.
+        groups: Vec<GroupName>,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -408,6 +414,7 @@ impl WaitingOn {
             Self::Paused { .. }
             | Self::Ended
             | Self::Approval
+            | Self::ApprovalFor { .. }
             | Self::Promotion { .. }
             | Self::Next
             | Self::Delay

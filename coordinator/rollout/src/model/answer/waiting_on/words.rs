@@ -16,6 +16,10 @@ impl fmt::Display for WaitingOn {
             }
             Self::Ended => f.write_str("nothing: it has ended"),
             Self::Approval => f.write_str("the approval of a second person"),
+            Self::ApprovalFor { groups } => {
+                let groups: Vec<&str> = groups.iter().map(|group| group.as_str()).collect();
+                write!(f, "the approval of a second person for {}, whose packages it changes", groups.join(", "))
+            }
             Self::Promotion { batch } => write!(f, "the promotion of batch {batch}"),
             Self::Next => f.write_str("`rollout next`: mode is manual"),
             Self::Delay => f.write_str("the delay after a batch"),

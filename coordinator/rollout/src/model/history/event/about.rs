@@ -22,6 +22,8 @@ impl Event {
             | Self::RolloutNotStarted { group, .. }
             | Self::StartRefused { group, .. }
             | Self::RolloutApproved { group, .. }
+            | Self::MoveAwaitsApproval { group, .. }
+            | Self::MoveApproved { group, .. }
             | Self::RollbackBegun { group, .. }
             | Self::BatchDone { group, .. }
             | Self::BatchPromoted { group, .. }
@@ -101,6 +103,8 @@ impl Event {
             | Self::RolloutResumed { rollout, .. }
             | Self::RolloutEnded { rollout, .. }
             | Self::RolloutApproved { rollout, .. }
+            | Self::MoveAwaitsApproval { rollout, .. }
+            | Self::MoveApproved { rollout, .. }
             | Self::RollbackBegun { rollout, .. }
             | Self::BatchDone { rollout, .. }
             | Self::BatchPromoted { rollout, .. }

@@ -427,6 +427,17 @@ pub enum Event {
         node: NodeId,
         name: NodeName,
     },
+    /// A queued step would change the packages of the group `moved`, which must approve that.
+    MoveAwaitsApproval {
+        rollout: RolloutId,
+        group: GroupName,
+        moved: GroupName,
+    },
+    MoveApproved {
+        rollout: RolloutId,
+        group: GroupName,
+        moved: GroupName,
+    },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {

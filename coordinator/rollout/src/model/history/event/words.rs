@@ -67,6 +67,10 @@ impl fmt::Display for Event {
             Self::PeerHostConfirmed { name, peer, .. } => write!(f, "{name} is confirmed as the host of peer {peer}"),
             Self::StartRefused { target, refusal, .. } => write!(f, "no rollout to {target}: {refusal}"),
             Self::RolloutApproved { rollout, .. } => write!(f, "{rollout} approved"),
+            Self::MoveAwaitsApproval { rollout, moved, .. } => {
+                write!(f, "{rollout} would change the packages of {moved}, and needs an approval for it")
+            }
+            Self::MoveApproved { rollout, moved, .. } => write!(f, "{rollout} approved for {moved}"),
             Self::RollbackBegun { rollout, why, .. } => write!(f, "{rollout} rolls back: {why}"),
             Self::BatchDone { rollout, batch, awaits_promotion: true, .. } => {
                 write!(f, "{rollout} batch {batch} done; the next one awaits its promotion")

@@ -1,0 +1,123 @@
+//! The checks of a step's *neighbours*: the other services on its machine, which its system packages may break.
+//!
+//! Commit point B records those that are healthy. After the `undrain`, each must pass a soak without a
+//! `min_healthy_time`. They use no budget meanwhile, because nothing takes them down.
+
+use std::sync::Arc;
+
+use rollcall_ident::{Feature, GroupName, Millis, NodeId, Revision, RolloutId};
+
+use super::Transition;
+use crate::model::answer::{Cause, Reason};
+use crate::model::disruption::{Affected, Soak};
+use crate::model::policy::Policy;
+use crate::model::state::{DeadlineKey, NEIGHBOUR_UNHEALTHY, Node, Phase};
+use crate::rules::candidate::Candidate;
+use crate::rules::soak::Observation;
+
+impl Transition<'_> {
+    /// Records the step's plan and its healthy neighbours at commit point B.
+    pub(super) fn commit_to_plan(&mut self, id: RolloutId, node: NodeId) {
+        let Some(step) = Candidate::new(self.state, &self.state.rollouts[&id], node) else { return };
+        let Some(plan) = step.reported_plan().cloned() else { return };
+        let others = step.node.services.keys().filter(|group| **group != step.group.name);
+        let healthy: Vec<GroupName> = others.filter(|group| self.is_healthy(step.node, group)).cloned().collect();
+        self.disruption_mut(node).plan = Some(plan);
+        if self.state.has(Feature::NeighbourChecks) {
+            self.step_mut(id, node).neighbours.extend(healthy.into_iter().map(|group| (group, Affected::default())));
+        }
+    }
+
+    /// Stores a neighbour's answer to its request for a health check.
+    pub(super) fn note_neighbour_check(&mut self, node: NodeId, group: &GroupName, confirmed: Revision) {
+        if self.state.neighbour_request(node, group).is_some()
+            && let Some((_, id)) = self.state.step_of(node)
+            && let Some(check) = self.step_mut(id, node).neighbours.get_mut(group)
+        {
+            check.confirmed = confirmed;
+            self.verify(node);
+        }
+    }
+
+    /// Advances the checks while all services in the scope are back, and resets them otherwise.
+    pub(super) fn check_neighbours(&mut self, id: RolloutId, node: NodeId, is_back: bool) {
+        let (open, member) = (&self.state.disruptions[&node], &self.state.nodes[&node]);
+        let mut neighbours = self.step(id, node).neighbours.clone();
+        neighbours.retain(|group, _| member.services.get(group).is_some_and(|service| service.release.is_some()));
+        for (group, check) in &mut neighbours {
+            let has_soaked = open.in_scope().any(|(soaked, _)| soaked == group);
+            if is_back && !has_soaked {
+                self.advance_check(member, group, check);
+            } else {
+                *check = Affected::default();
+            }
+        }
+        if neighbours != self.step(id, node).neighbours {
+            self.step_mut(id, node).neighbours = neighbours;
+            self.touch(&self.state.rollouts[&id].group.clone());
+        }
+    }
+
+    fn advance_check(&self, node: &Node, group: &GroupName, check: &mut Affected) {
+        if check.soak == Soak::NotNeeded {
+            check.soak = Soak::NotBegun;
+        }
+        let seen = Observation {
+            is_good: self.is_healthy(node, group),
+            is_new_process: false,
+            // An operator's override replaces the checks.
+            confirmed: (node.runs_sequences && node.health_override.is_none()).then_some(check.confirmed),
+            min_healthy_time: Millis(0),
+            now: self.now,
+            revision: self.revision,
+        };
+        check.observe(node.services[group].instance.as_ref(), &seen);
+        let due = check.due.unwrap_or(self.clock() + self.policy_of_group(group).healthy_deadline);
+        check.due = (!check.soak.has_passed()).then_some(due);
+    }
+
+    /// Ends a step whose scope is back, once its neighbours have passed or one of them is late.
+    ///
+    /// INVARIANT I-53: a step that has changed packages succeeds only after each neighbour has passed a fresh check.
+    pub(super) fn conclude_neighbours(&mut self, id: RolloutId, node: NodeId) {
+        match self.step(id, node).awaited_neighbour().map(|(group, check)| (group.clone(), check.due)) {
+            None => {
+                self.step_mut(id, node).neighbours.clear();
+                self.enter(id, node, Phase::Succeeded);
+                self.apply_kill_action(id, node);
+            }
+            Some(_) if self.is_obsolete(id, node) => self.end_obsolete_step(id, node),
+            Some((group, Some(due))) if due <= self.clock() => self.fail_for_neighbour(id, node, &group),
+            Some((_, due)) => self.state.deadlines.put(DeadlineKey::HealthyDeadline(id, node), due),
+        }
+    }
+
+    /// Whether the step's own service has passed its soak, and that of `group` has become unhealthy with its packages.
+    pub(super) fn has_broken_neighbour(&self, id: RolloutId, node: NodeId, group: &GroupName) -> bool {
+        let own = &self.state.disruptions[&node].services[&self.state.rollouts[&id].group];
+        self.step(id, node).neighbours.contains_key(group)
+            && own.soak.has_passed()
+            && !self.is_healthy(&self.state.nodes[&node], group)
+    }
+
+    pub(super) fn fail_for_neighbour(&mut self, id: RolloutId, node: NodeId, group: &GroupName) {
+        let member = &self.state.nodes[&node];
+        let service = &member.services[group];
+        let problem: Reason = if self.is_healthy(member, group) {
+            Cause::CheckMissing.into()
+        } else {
+            Cause::Health { health: member.health_of(service) }.because(service.health_detail.causes())
+        };
+        let detail = Cause::NeighbourBroken { group: group.clone() }.because(problem.causes());
+        self.fail_step_for(id, node, NEIGHBOUR_UNHEALTHY, detail);
+    }
+
+    /// Whether the node's service of `group` is healthy by that group's `on_warning`.
+    fn is_healthy(&self, node: &Node, group: &GroupName) -> bool {
+        node.health_of(&node.services[group]).is_good(self.policy_of_group(group).on_warning)
+    }
+
+    fn policy_of_group(&self, name: &GroupName) -> Arc<Policy> {
+        self.state.groups.get(name).map(|group| Arc::clone(&group.policy)).unwrap_or_default()
+    }
+}
