@@ -37,6 +37,7 @@ const ARROWS: [(&str, &[&str]); 21] = [
             "rollcall-codec",
             "rollcall-daemon",
             "rollcall-ident",
+            "rollcall-packages",
             "rollcall-proto",
             "rollcall-release",
             "rollcall-steps",
@@ -47,6 +48,7 @@ const ARROWS: [(&str, &[&str]); 21] = [
     ),
     ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
     ("rollcall-release", &["rollcall-ident", "rollcall-steps", "rollcall-toml"]),
+    ("rollcall-packages", &[]),
     ("rollcall-page", &["rollcall-ident", "rollcall-proto"]),
     (
         "rollcall-cli",

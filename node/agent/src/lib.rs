@@ -30,3 +30,4 @@ pub mod service;
 pub mod session;
 mod step;
 pub mod systemd;
+pub mod transaction;

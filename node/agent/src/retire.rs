@@ -113,6 +113,7 @@ fn service_context(
         process: Default::default(),
         preflight_turn: Arc::default(),
         fresh_checks: Default::default(),
+        packages: Default::default(),
         health_check_interval: rollcall_ident::Millis::from_secs(30),
         layout: service,
     })

@@ -214,6 +214,12 @@ impl ServiceLayout {
         self.root.join("drained")
     }
 
+    /// The plan and the journal of its system packages.
+    #[must_use]
+    pub fn transactions(&self) -> PathBuf {
+        self.root.join("package-transactions")
+    }
+
     /// Removes the agent's files, the journal last. Keeps the service's own files unless `delete_data` is set. Returns
     /// the paths that remain.
     ///
@@ -247,6 +253,7 @@ impl ServiceLayout {
 fn is_agent_file(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let files = [
+        "package-transactions",
         "journal",
         "journal.damaged",
         "journal.torn",

@@ -138,6 +138,7 @@ impl HookEnvironment {
         if let Some(unit) = &self.unit {
             command
                 .env("ROLLCALL_UNIT", unit.as_str())
+                .env("ROLLCALL_PLATFORM", rollcall_packages::platform())
                 .env("ROLLCALL_UNIT_COMMAND", self.unit_command.words.join("\n"))
                 .env("ROLLCALL_UNIT_DIR", &self.unit_command.folder);
         }

@@ -50,6 +50,17 @@ pub struct HookRun {
     pub log: PathBuf,
     /// Identifies the run's processes after an agent restart.
     pub token: RunToken,
+    /// Present if `path` is a program that does some work first, and then becomes the hook.
+    pub worker: Option<Worker>,
+}
+
+/// What such a program gets beside the hook's environment.
+#[derive(Debug)]
+pub struct Worker {
+    /// Its arguments.
+    pub arguments: Vec<String>,
+    /// Its standard input.
+    pub input: Option<std::fs::File>,
 }
 
 impl HookRun {
@@ -83,6 +94,10 @@ impl HookRun {
         let pipes = Pipes::new(out, err).map_err(|error| error.to_string())?;
         let mut command = hook_command(&self.path);
         command.current_dir(&self.folder).stdin(Stdio::null()).stdout(out_end).stderr(err_end);
+        if let Some(Worker { arguments, input }) = &self.worker {
+            let input = input.as_ref().and_then(|input| input.try_clone().ok());
+            command.args(arguments).stdin(input.map_or_else(Stdio::null, Stdio::from));
+        }
         self.environment.apply(&mut command).map_err(|error| error.to_string())?;
         if self.environment.unit.is_some() {
             command.envs(UNATTENDED);
@@ -190,6 +205,7 @@ mod tests {
             user: Ok(None),
             log: dir.join("hook.log"),
             token: RunToken(*uuid::Uuid::new_v4().as_bytes()),
+            worker: None,
         }
     }
 

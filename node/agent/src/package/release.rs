@@ -64,8 +64,13 @@ impl Release {
     /// The path of a hook, if the release has it.
     #[must_use]
     pub fn hook(&self, hook: Hook) -> Option<PathBuf> {
-        let path = self.path.join("hooks").join(hook.name());
-        path.exists().then_some(path)
+        Some(self.hook_path(hook)).filter(|path| path.exists())
+    }
+
+    /// Where the hook is, or would be.
+    #[must_use]
+    pub fn hook_path(&self, hook: Hook) -> PathBuf {
+        self.path.join("hooks").join(hook.name())
     }
 
     /// The ident from the manifest, without a configuration.

@@ -20,6 +20,7 @@ use crate::package::{Downloader, FetchError, PackageStore, Release, Source};
 use crate::process::Account;
 use crate::session::Outbox;
 use crate::systemd::{UnitName, UnitState};
+use crate::transaction::PackageState;
 
 /// What all services of a node share.
 #[derive(Debug)]
@@ -164,6 +165,8 @@ pub struct ServiceContext {
     pub preflight_turn: Arc<tokio::sync::Mutex<()>>,
     /// The requests for a health check ahead of the schedule.
     pub fresh_checks: FreshChecks,
+    /// What is known about its system packages.
+    pub packages: PackageState,
 }
 
 impl ServiceContext {
@@ -217,16 +220,30 @@ impl ServiceContext {
         step: Option<StepFacts>,
         token: RunToken,
     ) -> Option<HookRun> {
-        Some(HookRun {
+        release.hook(hook).map(|_| self.bare_hook_run(release, hook, reason, step, token))
+    }
+
+    /// Like [`Self::hook_run`], whether the release has the hook or not.
+    #[must_use]
+    pub fn bare_hook_run(
+        &self,
+        release: &Release,
+        hook: Hook,
+        reason: HookReason,
+        step: Option<StepFacts>,
+        token: RunToken,
+    ) -> HookRun {
+        HookRun {
             hook,
-            path: release.hook(hook)?,
+            path: release.hook_path(hook),
             folder: self.layout.root().to_owned(),
             environment: self.environment(release, reason, step),
             timeout: release.manifest.timeout(hook),
             user: self.user_for(release, hook),
             log: self.layout.log(hook.name()),
             token,
-        })
+            worker: None,
+        }
     }
 
     /// The user that runs `hook`. Hooks that prepare the machine run as the agent's user (`None`), the rest as the

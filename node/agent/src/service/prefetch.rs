@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use rollcall_ident::{Digest, ReleaseIdent};
+use rollcall_ident::{Digest, ReleaseIdent, RolloutId};
 use rollcall_steps::{GroupOrders, PrefetchFor, PrefetchOutcome, Target};
 use tokio::sync::watch;
 
 use super::ServiceContext;
 use super::adoption::{check_placeholder_target, is_placeholder};
 use super::download_reports::DownloadReports;
-use super::preflight::EarlyChecks;
+use super::preflight::{EarlyChecks, Readiness};
 use crate::driver::Backoff;
 use crate::package::{DownloadProgress, FetchError, Manifest};
 use crate::step::remove_abandoned;
@@ -67,6 +67,11 @@ async fn fetch_with_progress(
         }
         let release = context.load(&target.release)?;
         release.check_config()?;
+        if context.unit.is_none() && !release.manifest.packages.is_empty() {
+            let problem = "installing system packages needs driver = \"systemd\"; with \"supervise\", the release brings \
+                           its programs, or a pack's bin_dir names them";
+            return Err(FetchError::Preflight(problem.to_owned()));
+        }
         let Manifest { rollback, reboots, .. } = release.manifest;
         Ok(Fetched { digest, contents: context.store.contents_digest(&target.release).ok(), rollback, reboots })
     };
@@ -164,15 +169,13 @@ async fn fetch_with_retries(
             last_failure = None;
         }
         let fetched = match fetched {
-            Ok(fetched) => {
-                checks.run(context, &target.release, awaits_approval).await.map(|no_way_back| (fetched, no_way_back))
-            }
+            Ok(fetched) => checks.run(context, &target.release, waiter).await.map(|readiness| (fetched, readiness)),
             Err(error) => Err(error),
         };
         let failure = fetched.as_ref().err().map(|error| (error.name(), error.to_string()));
         // Report a repeated failure only once.
         if failure.is_none() || failure != last_failure {
-            report(context, target, waiter, &fetched);
+            report_readiness(context, &target.release, waiter.map(|waiter| waiter.rollout), awaits_approval, &fetched);
         }
         if fetched.is_ok() {
             let current = checks.journal.lock().unwrap_or_else(PoisonError::into_inner).state().current.clone();
@@ -184,36 +187,41 @@ async fn fetch_with_retries(
     }
 }
 
-fn report(
+/// Tells the cluster whether the node is ready for a step to `release`.
+pub fn report_readiness(
     context: &ServiceContext,
-    target: &Target,
-    waiter: Option<PrefetchFor>,
-    fetched: &Result<(Fetched, String), FetchError>,
+    release: &ReleaseIdent,
+    rollout: Option<RolloutId>,
+    is_before_approval: bool,
+    fetched: &Result<(Fetched, Readiness), FetchError>,
 ) {
     let (failure, detail) = match fetched {
         Ok((Fetched { digest, .. }, _)) => {
-            tracing::info!(group = %context.group, release = %target.release, %digest, "fetched and verified");
+            tracing::info!(group = %context.group, %release, %digest, "fetched and verified");
             (String::new(), String::new())
         }
         Err(error) => {
-            tracing::error!(group = %context.group, release = %target.release, %error, "the release is not ready");
+            tracing::error!(group = %context.group, %release, %error, "the release is not ready");
             (error.name().to_owned(), error.to_string())
         }
     };
-    let (fetched, no_way_back) = fetched.as_ref().ok().cloned().unzip();
+    let (fetched, readiness) = fetched.as_ref().ok().cloned().unzip();
+    let Readiness { no_way_back, plan } = readiness.unwrap_or_default();
+    let reported = (ServiceContext::occasion(rollout, release), plan.clone());
+    *context.packages.reported.lock().unwrap_or_else(PoisonError::into_inner) = Some(reported);
     context.node.outbox.push_prefetch(PrefetchOutcome {
         group: context.group.clone(),
-        release: target.release.clone(),
+        release: release.clone(),
         failure,
         detail,
         digest: fetched.map(|fetched| fetched.digest),
         // The value does not matter after a failed fetch, because the release will not run.
         rollback: fetched.is_none_or(|fetched| fetched.rollback),
         reboots: fetched.is_some_and(|fetched| fetched.reboots),
-        rollout: waiter.map(|waiter| waiter.rollout),
+        rollout,
         contents: fetched.and_then(|fetched| fetched.contents),
-        no_way_back: no_way_back.unwrap_or_default(),
-        is_before_approval: waiter.is_some_and(|waiter| waiter.awaits_approval),
-        plan: rollcall_steps::PackagePlan::default(),
+        no_way_back,
+        is_before_approval,
+        plan,
     });
 }

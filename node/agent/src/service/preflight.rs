@@ -4,7 +4,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rollcall_ident::ReleaseIdent;
-use rollcall_steps::{Hook, ServiceStatus};
+use rollcall_packages::{Plan, Wish};
+use rollcall_steps::{Hook, PackagePlan, PrefetchFor, ServiceStatus};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -15,19 +16,37 @@ use crate::disk::Journal;
 use crate::driver::{UnitRecord, prepare_unit};
 use crate::hooks::{Exit, HookEnd, HookReason, StepFacts};
 use crate::package::{FetchError, Release};
+use crate::transaction::{Question, Task, ask};
 
 /// BOUND: the wait for the first sample with borrowed hooks. The prefetch is repeated after it.
 const SAMPLE_LIMIT: Duration = Duration::from_secs(60);
 
-/// Runs the `preflight` hook, if there is one. Dropping the future kills the hook. The run is not journalled, because the
-/// hook must be repeatable.
+/// BOUND: the time for a plan without a download, which may refresh the package lists.
+const PLAN_LIMIT: Duration = Duration::from_secs(300);
+
+/// What the checks of a release have found.
+#[derive(Debug, Clone, Default)]
+pub struct Readiness {
+    /// Why the node could not go back after the update, or empty.
+    pub no_way_back: String,
+    /// What the release's system packages do to the machine.
+    pub plan: PackagePlan,
+}
+
+/// Downloads the packages of `wish`, and runs the `preflight` hook. Returns `None` if there is neither. Dropping the future
+/// kills both. The run is not journalled, because it must be repeatable.
 pub async fn run_preflight(
     context: &Arc<ServiceContext>,
     release: &Release,
     reason: HookReason,
     step: Option<StepFacts>,
+    wish: Option<Wish>,
 ) -> Option<HookEnd> {
-    let run = context.hook_run(release, Hook::Preflight, reason, step, new_token());
+    let run = context.bare_hook_run(release, Hook::Preflight, reason, step, new_token());
+    let run = match wish.map(Task::Prepare).or_else(|| ServiceContext::resolve_task(release)) {
+        Some(task) => Some(context.with_task(run, task, None)),
+        None => release.hook(Hook::Preflight).map(|_| run),
+    };
     let run = run.filter(|_| !is_placeholder(&release.ident))?;
     let turn = Arc::clone(&context.preflight_turn).lock_owned().await;
     let cancel = CancellationToken::new();
@@ -51,28 +70,31 @@ pub(super) struct EarlyChecks {
 }
 
 impl EarlyChecks {
-    /// Returns why the node could not go back after the update, or an empty text if it could. Before the approval,
-    /// only the agent's own checks run.
+    /// Before the approval, only the agent's own checks run, and it downloads no package.
     pub(super) async fn run(
         &self,
         context: &Arc<ServiceContext>,
         target: &ReleaseIdent,
-        awaits_approval: bool,
-    ) -> Result<String, FetchError> {
+        waiter: Option<PrefetchFor>,
+    ) -> Result<Readiness, FetchError> {
+        let rollout = waiter.map(|waiter| waiter.rollout);
         let state = self.journal.lock().unwrap_or_else(PoisonError::into_inner).state().clone();
         // A step runs these checks itself, and its `install` may be using the package manager now.
         if state.open_step().is_some_and(|step| !step.opened.reason.is_passive()) {
-            return Ok(String::new());
+            return readiness(context, context.prepared_plan(rollout, target), None).await;
         }
         if let Some(unit) = &context.unit {
             prepare_unit(unit).await.map_err(FetchError::Unit)?;
         }
         let release = context.load(target)?;
-        if awaits_approval {
-            return Ok(String::new());
+        let wish = context.wish_of(&release, rollout);
+        if waiter.is_some_and(|waiter| waiter.awaits_approval) {
+            let Some(wish) = wish else { return Ok(Readiness::default()) };
+            let plan = ask(Question::Plan(context.package_folders(), wish), PLAN_LIMIT).await;
+            return readiness(context, Some(plan.map_err(FetchError::Preflight)?), None).await;
         }
         context.share_private_files(&release).await;
-        let end = run_preflight(context, &release, HookReason::Start, None).await;
+        let end = run_preflight(context, &release, HookReason::Start, None, wish).await;
         if let Some(end) = end.as_ref().filter(|end| end.exit != Exit::Code(0)) {
             return Err(FetchError::Preflight(end.summary(Hook::Preflight)));
         }
@@ -92,6 +114,19 @@ impl EarlyChecks {
             let sampled = tokio::time::timeout(SAMPLE_LIMIT, context.fresh_checks.take_with_new_hooks()).await;
             sampled.map_err(|_| FetchError::Unit("the first health check has not ended yet".to_owned()))?;
         }
-        Ok(end.as_ref().and_then(|end| end.output.status("no_way_back")).unwrap_or_default().to_owned())
+        readiness(context, context.prepared_plan(rollout, target), end.as_ref()).await
     }
+}
+
+async fn readiness(
+    context: &ServiceContext,
+    plan: Option<Plan>,
+    hook: Option<&HookEnd>,
+) -> Result<Readiness, FetchError> {
+    let plan = plan.unwrap_or_default();
+    let of_hook = hook.and_then(|end| end.output.status("no_way_back"));
+    Ok(Readiness {
+        no_way_back: plan.no_way_back.as_deref().or(of_hook).unwrap_or_default().to_owned(),
+        plan: context.effects_of(&plan).await.map_err(FetchError::Unit)?,
+    })
 }

@@ -253,6 +253,7 @@ impl Roster {
             process: Default::default(),
             preflight_turn: Arc::default(),
             fresh_checks: Default::default(),
+            packages: Default::default(),
             health_check_interval: config.health_check_interval,
         }))
     }

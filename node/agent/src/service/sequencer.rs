@@ -54,6 +54,12 @@ impl Sequencer {
         self.change(|sequence| sequence.members.iter_mut().find(|member| member.group == *group).map_or((), change));
     }
 
+    /// The node's services other than that of `group`.
+    #[must_use]
+    pub fn members_beside(&self, group: &GroupName) -> Vec<Member> {
+        self.sequence.borrow().members.iter().filter(|member| member.group != *group).cloned().collect()
+    }
+
     /// Whether the node is outside any disruption now.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {

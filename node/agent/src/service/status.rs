@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use super::ServiceContext;
 use super::health::HealthView;
 use crate::driver::{Dependents, ProcessView};
+use crate::transaction::StaleView;
 
 /// Begins the detail of a service whose `undrain` has not succeeded.
 pub const STILL_DRAINED: &str = "it is still drained";
@@ -45,6 +46,7 @@ pub(super) struct Inputs {
     pub health: watch::Receiver<HealthView>,
     pub process: watch::Receiver<ProcessView>,
     pub prefetched: watch::Receiver<Option<ReleaseIdent>>,
+    pub stale: watch::Receiver<StaleView>,
     /// What the target of the node's unfinished step says about its vote.
     pub target_voters: watch::Receiver<Option<u32>>,
     /// The last output line of a hook that asked to be retried.
@@ -67,8 +69,9 @@ impl Inputs {
         // The last sample may be of the release that a step has just replaced.
         let sampled = health.instance.as_ref().map(|instance| &instance.release);
         let is_one_way = health.facts.is_one_way && sampled == release.as_ref();
+        let facts = ServiceFacts { dependents, dependent_groups, voters, is_one_way, ..health.facts };
         ServiceStatus {
-            facts: ServiceFacts { dependents, dependent_groups, voters, is_one_way, ..health.facts },
+            facts: self.stale.borrow_and_update().added_to(facts, health.instance.as_ref()),
             group: group.clone(),
             health: (release.is_some() || health.instance.is_some()).then_some(health.health),
             release,
@@ -89,6 +92,7 @@ impl Inputs {
             changed = self.health.changed() => changed,
             changed = self.process.changed() => changed,
             changed = self.prefetched.changed() => changed,
+            changed = self.stale.changed() => changed,
             changed = self.target_voters.changed() => changed,
             changed = self.hook_says.changed() => changed,
             changed = self.still_drained.changed() => changed,

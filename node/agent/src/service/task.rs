@@ -23,6 +23,7 @@ use crate::driver::{Supervisor, find_running};
 use crate::hooks::HookReason;
 use crate::lock::drain_of_older_agent;
 use crate::step::{Engine, EngineChannels};
+use crate::transaction::watch_stale_units;
 
 /// How long a hello waits for a health sample of each service. A health check may take 10 s.
 const FIRST_SAMPLE_LIMIT: Duration = Duration::from_secs(12);
@@ -135,6 +136,7 @@ impl Service {
             health: health_seen.clone(),
             process: supervisor.view(),
             prefetched: prefetched_seen,
+            stale: context.packages.stale.subscribe(),
             target_voters: target_voters_seen,
             hook_says: hook_says_seen,
             still_drained: still_drained_seen,
@@ -146,6 +148,7 @@ impl Service {
         part("status", Box::pin(publish_status(Arc::clone(&context), inputs, status)));
         part("facts", Box::pin(repeat_facts(Arc::clone(&context), status_seen.clone())));
         part("fresh check", Box::pin(check_before_commit_point_b(Arc::clone(&context))));
+        part("look for replaced files", Box::pin(watch_stale_units(Arc::clone(&context))));
         let checks = EarlyChecks { journal: Arc::clone(&journal), status: status_seen.clone(), target_voters };
         let prefetch = run_prefetch(Arc::clone(&context), orders_seen.clone(), checks, prefetched);
         part("prefetch", Box::pin(prefetch));

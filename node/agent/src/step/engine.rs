@@ -44,6 +44,8 @@ pub struct Engine {
     pub(super) exits_before: u64,
     /// The count of restarts by others before this step drained or started the unit.
     pub(super) foreign_starts_before: u64,
+    /// The package manager's lock, from just before the stop until the installation has ended.
+    pub(super) package_lock: Option<std::fs::File>,
 }
 
 /// The channels between the engine and the service's other tasks.
@@ -96,6 +98,7 @@ impl Engine {
             turned_back: None,
             exits_before,
             foreign_starts_before: 0,
+            package_lock: None,
         }
     }
 

@@ -8,6 +8,7 @@ use rollcall_steps::{
 };
 
 use super::engine::{Engine, lock, until_abandoned};
+use super::install::installs;
 use crate::disk::JournalError;
 use crate::driver::Backoff;
 use crate::hooks::{Exit, HOOK_TOKEN, HookEnd, HookReason, StepFacts};
@@ -82,7 +83,13 @@ impl Engine {
         let token = marked.unwrap_or_else(new_token);
         let reason = HookReason::Step(step.opened.reason);
         let facts = Some(StepFacts::of(&step, phase));
-        let Some(run) = self.context.hook_run(release, hook, reason, facts, token) else { return Ok(None) };
+        let run = self.context.bare_hook_run(release, hook, reason, facts, token);
+        let task = if hook == Hook::Install { self.install_task(release).await } else { None };
+        let run = match task {
+            Some(task) => self.context.with_task(run, task, self.package_lock.as_ref()),
+            None if release.hook(hook).is_some() => run,
+            None => return Ok(None),
+        };
         if marked.is_none() {
             self.append(&[Event::HookStarted { hook, token }]).await?;
         }
@@ -108,7 +115,8 @@ impl Engine {
         let mut polling = std::pin::pin!(async {
             loop {
                 let facts = Some(StepFacts::of(&step, Phase::Preparing));
-                match run_preflight(&context, target, HookReason::Step(step.opened.reason), facts).await {
+                let wish = context.wish_of(target, Some(step.opened.rollout)).filter(|_| installs(&step));
+                match run_preflight(&context, target, HookReason::Step(step.opened.reason), facts, wish).await {
                     None => return Polled::Ready { hook_ran: false },
                     Some(end) if end.exit == Exit::Code(0) => return Polled::Ready { hook_ran: true },
                     Some(end) if end.exit == Exit::Code(NOT_YET) => {

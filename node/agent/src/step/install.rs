@@ -34,7 +34,7 @@ impl Engine {
         }
         self.begin(Phase::Installing).await?;
         let step = self.step();
-        if self.is_installed(&step.opened.to) {
+        if self.is_installed(&step.opened.to) && self.package_plan().is_none_or(|plan| plan.changes.is_empty()) {
             return self.done(Phase::Installing, false).await;
         }
         let release = match self.target().await {
@@ -62,7 +62,15 @@ impl Engine {
                 self.fail(Phase::Installing, failure(FailureReason::MaxReboots, detail)).await
             }
             Installed::WantsReboot => self.append(&[Event::RebootAsked { boot_id: self.context.node.boot_id }]).await,
-            Installed::Failed(failure) => self.fail(Phase::Installing, failure).await,
+            Installed::Failed(mut failure) => {
+                if let Some(outcome) = self.take_packages_back().await {
+                    if failure.output.is_empty() {
+                        failure.output = self.context.package_folders().end_of_log();
+                    }
+                    failure.detail = format!("{}; {outcome}", failure.detail);
+                }
+                self.fail(Phase::Installing, failure).await
+            }
             Installed::Interrupted => Ok(()),
         }
     }

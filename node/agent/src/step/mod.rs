@@ -7,6 +7,7 @@ mod end;
 mod engine;
 mod hooks;
 mod install;
+mod packages;
 mod prepare;
 mod reboot;
 mod restart;

@@ -16,9 +16,10 @@ impl Engine {
             return self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await;
         }
         let target = self.ordered_target(opened);
-        if let Err(error) = fetch(&self.context, &target).await {
-            return self.fail(Phase::Preparing, failure(FailureReason::PackageUnavailable, error)).await;
-        }
+        let fetched = match fetch(&self.context, &target).await {
+            Ok(fetched) => fetched,
+            Err(error) => return self.fail(Phase::Preparing, failure(FailureReason::PackageUnavailable, error)).await,
+        };
         if let Some(failure) = self.prepare_own_unit().await {
             return self.fail(Phase::Preparing, failure).await;
         }
@@ -30,6 +31,9 @@ impl Engine {
             Polled::Ready { .. } | Polled::Forced => {}
             Polled::Failed(failure) => return self.fail(Phase::Preparing, failure).await,
             Polled::Interrupted => return Ok(()),
+        }
+        if let Err(failure) = self.report_changed_plan(fetched).await {
+            return self.fail(Phase::Preparing, failure).await;
         }
         self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await
     }

@@ -104,7 +104,7 @@ impl Engine {
             {
                 return self.record_instance(instance).await;
             }
-            if let Some(drift) = self.drift().filter(|_| installs(step)) {
+            if let Some(drift) = self.drift().filter(|_| installs(step) && !self.restores_other_versions()) {
                 return self.fail(Phase::Verifying, failure(FailureReason::WrongVersion, drift)).await;
             }
             let facts = Facts { boot_id: self.context.node.boot_id };

@@ -19,6 +19,9 @@ impl Engine {
     /// Stops the service. After a crash, skips the parts that are already done.
     pub(super) async fn stop(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Stopping).await?;
+        if let Some(failure) = self.secure_package_plan().await {
+            return self.fail(Phase::Stopping, failure).await;
+        }
         if let Some(failure) = self.obstacle_to_stop().await {
             return self.fail(Phase::Stopping, failure).await;
         }

@@ -60,7 +60,8 @@ impl Engine {
     }
 
     /// Undoes [`Self::begin_installation`]. `installed` is the release whose `install` has succeeded, if any.
-    pub(super) fn end_installation(&self, installed: Option<&ReleaseIdent>) {
+    pub(super) fn end_installation(&mut self, installed: Option<&ReleaseIdent>) {
+        self.package_lock = None;
         if self.context.unit.is_none() {
             return;
         }
@@ -76,13 +77,20 @@ impl Engine {
     /// unit would start the wrong version. There is one attempt, and the unit starts whatever its outcome.
     pub(super) async fn restore_packages(&mut self) {
         let Some(step) = self.open_step().filter(|step| self.is_unit_blocked() && !step.switched) else { return };
+        self.take_packages_back().await;
+        self.package_lock = None;
         let Some(current) = self.current_release().filter(|current| !is_placeholder(&current.ident)) else { return };
         let Some(last) = self.installation().and_then(|last| last.release()) else { return };
         // The token follows from the step, so that the next agent finds the hook after a crash.
         let seed = format!("{}/{:?}", self.context.node.node_id, step.opened.key());
         let token = rollcall_steps::RunToken(std::array::from_fn(|i| blake3::hash(seed.as_bytes()).as_bytes()[i]));
         let (reason, facts) = (HookReason::Step(Reason::Rollback), StepFacts::of(&step, Phase::Installing).reversed());
-        let Some(run) = self.context.hook_run(&current, Hook::Install, reason, Some(facts), token) else { return };
+        let run = self.context.bare_hook_run(&current, Hook::Install, reason, Some(facts), token);
+        let run = match self.reinstall_task(&current).await {
+            Some(task) => self.context.with_task(run, task, None),
+            None if current.hook(Hook::Install).is_some() => run,
+            None => return,
+        };
         if last == current.ident.bare() {
             return wait_for_survivor(token, run.timeout, &run.log, std::future::pending()).await;
         }

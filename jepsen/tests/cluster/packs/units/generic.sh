@@ -3,9 +3,12 @@
 # shellcheck disable=SC2034,SC2154,SC2317 # on-machines shares variables, and lib.sh calls functions by name.
 # shellcheck disable=SC2016 # dpkg-query and the machine's shell expand these.
 
-query_on_m1() {
-    on m1 sh -c "$(<"$REPOSITORY/node/agent/src/inventory/query.sh")" query "$@" | tr '\t\n' ' ,'
-}
+query_on_m1() (
+    . "$TESTS/worker.sh"
+    [ -e rollcall-node ] || cp "$(command -v rollcall-node)" .
+    WORKER=(on m1 /mnt/rollcall-node package-worker)
+    query "$@"
+)
 
 # publish_next_version PACKAGE…: publishes copies of packages from one source. Sets $old and $new to the two versions.
 publish_next_version() {
@@ -120,9 +123,9 @@ test_generic_and_query_with_dnf() {
     on m1 dnf -q versionlock delete $name
 
     printf 1 >"$SITE/m1/var/cache/dnf/metadata_lock.pid"
-    printf '#!/bin/sh\nrm /var/cache/dnf/metadata_lock.pid\n' | install /dev/stdin "$SITE/m1/usr/local/bin/sleep"
+    printf '#!/bin/sh\n/usr/bin/dnf "$@"; code=$?\nrm -f /var/cache/dnf/metadata_lock.pid\nexit $code\n' | install /dev/stdin "$SITE/m1/usr/local/bin/dnf"
     prints "offered 10-1" dnf_query --refresh
-    rm "$SITE/m1/usr/local/bin/sleep"
+    rm "$SITE/m1/usr/local/bin/dnf"
 
     for version in 10 1; do
         pack $version package=$name version=$version-1 "validate_command=rpm -q --qf '%{VERSION} ' $name >>/mnt/validated"

@@ -53,6 +53,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         process: Default::default(),
         preflight_turn: Arc::default(),
         fresh_checks: Default::default(),
+        packages: Default::default(),
         health_check_interval: Millis::from_secs(1),
     })
 }

@@ -1,0 +1,92 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2086 # The machines expand the quoted text, and lists of machines are split into words.
+# Builds small packages for apt or dnf, as $MANAGER says. A package begins with `package`, and ends with `ship`.
+
+# package NAME VERSION [DEPENDENCY…]: each dependency is needed in at least this version.
+package() {
+    name=$1 version=$2 dependencies=("${@:3}") after_install='' before_removal='' obsoletes=''
+    files=$SITE/package-files
+    rm -rf "$files" && mkdir "$files"
+}
+
+# with_file PATH [MODE]: takes the content from its input.
+with_file() {
+    install -D -m "${2:-644}" /dev/stdin "$files$1"
+}
+
+# with_daemon [UNIT]: its process writes the version with which it started to /run/UNIT.version.
+with_daemon() {
+    printf '#!/bin/sh\necho %s >"/run/$1.version"\nexec sleep infinity\n' "$version" | with_file "/usr/sbin/$name" 755
+    printf '[Service]\nExecStart=/usr/sbin/%s %%N\n[Install]\nWantedBy=multi-user.target\n' "$name" |
+        with_file "/usr/lib/systemd/system/${1:-$name}.service"
+    after_install="systemctl daemon-reload; systemctl try-restart '$name.service' '$name@*.service' 2>/dev/null || true"
+}
+
+# The version as the package manager writes it.
+full_version() {
+    if [ "$MANAGER" = apt ]; then echo "$1"; else echo "$1-1"; fi
+}
+
+ship() {
+    "ship_for_$MANAGER"
+}
+
+ship_for_apt() {
+    local needs=("${dependencies[@]/%/ (>= $version)}")
+    printf '%s\n' "Package: $name" "Version: $version" "Architecture: all" "Maintainer: Test <root@localhost>" "Description: test" \
+        "Depends: $(IFS=,; echo "${needs[*]}")" | grep -v ': $' | with_file /DEBIAN/control
+    printf '#!/bin/sh -e\n[ "$1" = configure ] || exit 0\n%s\n' "$after_install" | with_file /DEBIAN/postinst 755
+    printf '#!/bin/sh -e\n%s\n' "$before_removal" | with_file /DEBIAN/prerm 755
+    dpkg-deb -Znone --build "$files" "$SITE/apt/${name}_${version}_all.deb" >/dev/null
+}
+
+# rpm runs the old version's scripts last, so `before_removal` is the new version's first script.
+ship_for_dnf() {
+    printf '%s\n' "Name: $name" "Version: $version" "Release: 1" "Summary: test" "License: none" "BuildArch: noarch" "AutoReqProv: no" \
+        "Provides: /bin/sh" ${obsoletes:+"Obsoletes: $obsoletes"} "$(for needed in "${dependencies[@]}"; do echo "Requires: $needed >= $version"; done)" \
+        %description %install "cp -a $files/. %{buildroot}" %pre "[ \$1 = 1 ] || { ${before_removal:-:}; }" %post "set -e" "$after_install" \
+        %files "$(find "$files" -type f -printf '/%P\n')" >"$SITE/package.spec"
+    rpmbuild --quiet -bb --define "_topdir $SITE/rpmbuild" --define "_rpmdir $SITE/shared/rpms" --define "__os_install_post %{nil}" \
+        --define "_binaries_in_noarch_packages_terminate_build 0" --define "_build_id_links none" "$SITE/package.spec" 2>/dev/null
+}
+
+# Makes the shipped packages visible to the next refresh.
+index_packages() {
+    if [ "$MANAGER" = apt ]; then
+        env -C "$SITE/apt" dpkg-scanpackages --multiversion . >"$SITE/apt/Packages" 2>/dev/null
+    else
+        on m1 createrepo_c --quiet /mnt/rpms
+    fi
+}
+
+# install_shipped "MACHINE…" PACKAGE…
+install_shipped() {
+    index_packages
+    if [ "$MANAGER" = apt ]; then install_from_debian "$@"; else on_each "$1" dnf -qy --refresh install "${@:2}" >/dev/null; fi
+}
+
+# use_dnf "MACHINE…": the machines then have Debian's dnf in place of apt.
+use_dnf() {
+    local machine
+    install_from_debian "$1" dnf rpm createrepo-c
+    for machine in $1; do
+        rm "$SITE/$machine/usr/bin/apt-get"
+        echo 1 | install -D -m 644 /dev/stdin "$SITE/$machine/etc/dnf/vars/releasever"
+        printf '[test]\nname=test\nbaseurl=file:///mnt/rpms\ngpgcheck=0\n' | install -D -m 644 /dev/stdin "$SITE/$machine/etc/yum.repos.d/test.repo"
+    done
+}
+
+# expect_package MACHINE NAME VERSION: it is completely installed, in this version alone.
+expect_package() {
+    if [ "$MANAGER" = apt ]; then
+        expect "ii $3" on "$1" dpkg-query -Wf '${db:Status-Abbrev}${Version}' "$2"
+        expect "" on "$1" dpkg --audit
+    else
+        expect "$3" on "$1" rpm -q --qf '%{VERSION}' "$2"
+    fi
+}
+
+# expect_running MACHINE UNIT VERSION
+expect_running() {
+    eventually expect "active $3" on "$1" sh -c "echo \$(systemctl is-active $2) \$(cat /run/$2.version)"
+}

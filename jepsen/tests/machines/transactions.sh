@@ -1,0 +1,239 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2034,SC2086,SC2154 # test-packages.sh reads and sets these variables, and machines expand the quoted text.
+# What an upgrade does to the rest of a machine. The cases share one cluster, and each has its own packages. It needs pages.sh.
+# shellcheck source=/dev/null
+. adoption.sh
+. test-packages.sh
+
+# run_cases MANAGER "MACHINE…" CASE…: $ONLY selects some of the cases.
+run_cases() {
+    local case
+    MANAGER=$1 MEMBERS=$2
+    boot_with_packages $MEMBERS
+    on_each "$MEMBERS" sh -c 'apt-get install -qy ./*.deb >/dev/null'
+    on m1 rollcall-coordinator init >"$SITE/invitations"
+    grep rollcall-user- "$SITE/invitations" | on m1 bash -e
+    on_each "$MEMBERS" bash -ec "$(grep rollcall-node- "$SITE/invitations")"
+    [ "$MANAGER" = apt ] || use_dnf "$MEMBERS"
+    expect_nodes "$(wc -w <<<"$MEMBERS")"
+    for case in ${ONLY:-${@:3}}; do
+        echo "== $case, after $SECONDS s"
+        "$case"
+    done
+}
+
+# adopt_unit GROUP "MACHINE…" PACKAGE UNIT [OPTION…]: its drain and undrain leave their names and the running version.
+adopt_unit() {
+    local note="\$(cat /run/$4.version) >>/mnt/$1.\$(hostname)"
+    on_each "$2" systemctl --quiet enable --now "$4"
+    answers 0 healthy adopt "$1" --nodes "${2// /,}" --package "$3" --unit "$4" --yes --check true \
+        --drain "echo drain $note; while [ -e /mnt/hold ]; do sleep 0.1; done" --undrain "echo undrain $note" "${@:5}"
+    hurry "$1"
+}
+
+# expect_hooks GROUP MACHINE TEXT
+expect_hooks() {
+    expect "$3" sh -c "cat $SITE/shared/$1.$2 2>/dev/null | paste -sd ' '"
+}
+
+# daemon NAME VERSION [SCRIPT] [DEPENDENCY…]: the script runs at the end of its installation.
+daemon() {
+    package "$1" "$2" "${@:4}" && with_daemon
+    after_install+="; ${3:-:}"
+    ship
+    index_packages
+}
+
+# start_alone NAME [OPTION…]: version 1 runs on m1, as a group of the same name.
+start_alone() {
+    daemon "$1" 1
+    install_shipped m1 "$1"
+    adopt_unit "$1" m1 "$1" "$1" "${@:2}"
+}
+
+finishes() {
+    answers 0 succeeded rollout status "$1" --watch
+}
+
+# The neighbour's script stops it before the installation, and starts it afterwards.
+unit_of_no_group_runs_afterwards() {
+    local version
+    for version in 1 2; do
+        package loner $version && with_daemon
+        before_removal='systemctl stop loner' after_install='systemctl daemon-reload; systemctl start loner'
+        [ "$MANAGER" != apt ] || after_install='systemctl -q enable loner; systemctl daemon-reload; deb-systemd-invoke restart loner.service'
+        ship
+        # The other unit runs a program from this package, and nothing restarts it.
+        package tools $version && with_file /usr/lib/tools/sleep 755 </usr/bin/sleep && ship
+        daemon first $version 'setsid sleep 3000 &' loner tools
+        [ $version = 2 ] || { install_shipped m1 first && adopt_unit first m1 first first; }
+    done
+    on m1 systemd-run --quiet --unit user /usr/lib/tools/sleep infinity
+    answers 0 "loner*tools*loner.service*user.service" upgrade first --dry-run
+    expect_package m1 loner 1
+    answers 0 succeeded upgrade first --yes
+    expect_running m1 first 2
+    expect_running m1 loner 2
+    eventually expect "*user.service*" rollcall doctor
+    answers 0 "user.service" upgrade first --yes
+    on m1 systemctl stop user
+    eventually fails expect "*user.service*" rollcall doctor
+}
+
+frozen_group_keeps_its_process_and_is_drained() {
+    local before freeze
+    daemon frozen 1
+    daemon bystander 1
+    daemon second 1 : frozen
+    install_shipped m1 second bystander
+    for name in frozen bystander second; do adopt_unit $name m1 $name $name; done
+    daemon frozen 2 'systemctl restart frozen'
+    # No plan can foresee these.
+    daemon second 2 'systemctl restart bystander; /bin/systemctl stop bystander' frozen
+    before=$(process_of frozen m1; process_of bystander m1)
+    freeze=$(rollcall freeze create --group frozen.default --until 1h --reason test -o json | jq -r .freeze_id)
+    answers 0 "frozen.default" upgrade second --yes --no-watch
+    eventually expect "*frozen.default*freeze*" eval "rollcall explain second.default | tr -s ' \n' ' '"
+    expect "$before" eval 'process_of frozen m1; process_of bystander m1'
+    expect_package m1 frozen 1
+    rollcall freeze lift "$freeze"
+    finishes second
+    expect_running m1 frozen 2
+    expect_hooks frozen m1 "drain 1 undrain 2"
+    expect_hooks bystander m1 ""
+    expect "${before#*$'\n'}" process_of bystander m1
+}
+
+instances_of_one_package_move_together() {
+    local old
+    old=$(full_version 1)
+    package shared 1 && with_daemon shared@ && ship
+    install_shipped m1 shared
+    adopt_unit left m1 shared shared@left
+    adopt_unit right m1 shared shared@right
+    package shared 2 && with_daemon shared@ && ship && index_packages
+    answers 0 "right.default*succeeded" upgrade left --yes
+    expect_running m1 shared@right 2
+    expect_hooks right m1 "drain 1 undrain 2"
+    eventually expect "*but the release has $old*" rollcall group get right.default -o json
+    answers 1 "left.default has it at*rollcall upgrade right.default left.default --to $old" upgrade right --to "$old" --yes
+    expect_package m1 shared 2
+    answers 0 succeeded upgrade right --yes
+    answers 0 succeeded upgrade left right --to "$old" --yes
+    expect_running m1 shared@left 1
+    expect_running m1 shared@right 1
+}
+
+broken_neighbour_stops_the_rollout() {
+    local version machine
+    for version in 1 2; do
+        package libapi $version && echo $version | with_file /usr/lib/api && ship
+        daemon third $version : libapi
+        [ $version = 2 ] || { daemon client 1 : libapi && install_shipped "$MEMBERS" third client; }
+    done
+    adopt_unit third "$MEMBERS" third third
+    adopt_unit client "$MEMBERS" client client --check 'grep -x 1 /usr/lib/api'
+    printf '[group]\nname = "client.default"\n[policy]\nhealthy_deadline = "3s"\n' | rollcall group apply -f -
+    answers 1 "client.default" upgrade third --yes
+    expect_package m1 libapi 2
+    expect_package "${MEMBERS##* }" libapi "$(wc -w <<<"$MEMBERS" | tr 12 21)"
+    rollcall rollout abort third
+    eventually expect "*rolled?back*" rollcall rollout status third
+    for machine in $MEMBERS; do
+        expect_package "$machine" libapi 1
+        expect_running "$machine" third 1
+    done
+}
+
+failed_dependency_is_taken_back() {
+    local version
+    for version in 1 2 3; do
+        package libfails $version && after_install="[ $version != 2 ]" && ship
+        daemon fourth $version : libfails
+        case $version in
+            1) install_shipped m1 fourth && adopt_unit fourth m1 fourth fourth ;;
+            2)
+                answers 1 "previous packages are restored" upgrade fourth --yes
+                expect_package m1 libfails 1
+                expect_running m1 fourth 1
+                rollcall rollout abort fourth
+                eventually expect "*rolled?back*" rollcall rollout status fourth
+                expect_package m1 libfails 1
+                ;;
+        esac
+    done
+    answers 0 succeeded upgrade fourth --yes
+    expect_package m1 libfails 3
+}
+
+# Another installation begins while the service drains. It upgrades a dependency, so the plan shrinks.
+service_runs_while_another_program_has_the_lock() {
+    local before
+    package libearly 1 && ship
+    daemon fifth 1 : libearly
+    install_shipped m1 fifth
+    adopt_unit fifth m1 fifth fifth
+    package libearly 2 && after_install='touch /mnt/locked; while [ -e /mnt/locked ]; do sleep 0.1; done' && ship
+    daemon fifth 2 : libearly
+    before=$(process_of fifth m1)
+    touch "$SITE/shared/hold"
+    answers 0 libearly upgrade fifth --yes --no-watch
+    eventually expect_hooks fifth m1 "drain 1"
+    install_shipped m1 "$(if [ "$MANAGER" = apt ]; then echo libearly; else echo libearly-2; fi)" &
+    eventually test -e "$SITE/shared/locked"
+    rm "$SITE/shared/hold"
+    eventually expect "*$MANAGER is locked by process*" eval "rollcall explain fifth.default | tr -s ' \n' ' '"
+    expect "$before" process_of fifth m1
+    expect_running m1 fifth 1
+    rm "$SITE/shared/locked"
+    wait $!
+    finishes fifth
+    expect_running m1 fifth 2
+}
+
+installation_survives_the_agent_and_a_power_cut() {
+    local waits='echo begin >>/mnt/script; while [ -e /mnt/hold-script ]; do sleep 0.1; done; echo end >>/mnt/script'
+    start_alone sixth
+    daemon sixth 2 "$waits"
+    touch "$SITE/shared/hold-script"
+    answers 0 "" upgrade sixth --yes --no-watch
+    eventually expect begin cat "$SITE/shared/script"
+    on m1 systemctl kill --kill-whom=main --signal=KILL rollcall-node
+    eventually expect "*outlived the agent*" on m1 journalctl -u rollcall-node
+    rm "$SITE/shared/hold-script"
+    finishes sixth
+    expect $'begin\nend' cat "$SITE/shared/script"
+
+    daemon sixth 3 "$waits"
+    rm "$SITE/shared/script" && touch "$SITE/shared/hold-script"
+    answers 0 "" upgrade sixth --yes --no-watch
+    eventually expect begin cat "$SITE/shared/script"
+    cut_power m1
+    rm "$SITE/shared/hold-script"
+    boot m1
+    eventually finishes sixth
+    expect_package m1 sixth 3
+    expect_running m1 sixth 3
+
+    daemon sixth 4 'sleep 3000'
+    answers 1 "did not end within 5s*previous packages are restored" upgrade sixth --set install_timeout=5s --yes
+    expect_package m1 sixth 3
+    expect_running m1 sixth 3
+}
+
+successor_replaces_an_obsolete_package() {
+    start_alone former
+    package successor 2 && name=former && with_daemon && name=successor obsoletes=former && ship && index_packages
+    answers 0 "successor*succeeded" upgrade former --yes
+    expect_package m1 successor 2
+    fails on m1 rpm -q former
+    rollcall rollout undo former
+    finishes former
+    expect_package m1 former 1
+    expect_running m1 former 1
+    fails on m1 rpm -q successor
+}
+
+ALL_CASES="unit_of_no_group_runs_afterwards frozen_group_keeps_its_process_and_is_drained instances_of_one_package_move_together
+    broken_neighbour_stops_the_rollout failed_dependency_is_taken_back service_runs_while_another_program_has_the_lock
+    installation_survives_the_agent_and_a_power_cut"

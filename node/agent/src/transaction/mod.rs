@@ -1,0 +1,18 @@
+//! Installs the system packages of a release, with `rollcall-packages`.
+//!
+//! The work runs in a *worker*: this program under another first argument. For `preflight` and `install` the worker is the
+//! hook's process, and replaces itself with the hook when it is done. It thus has the hook's journal record, time limit
+//! and log, and outlives the agent as a hook does.
+
+mod effects;
+mod job;
+mod pins;
+mod service;
+mod stale;
+mod worker;
+
+pub use job::{Question, Task};
+pub use pins::wanted_by_wire;
+pub use service::PackageState;
+pub use stale::{StaleView, watch_stale_units};
+pub use worker::{ask, run_worker_if_called};

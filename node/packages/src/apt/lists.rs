@@ -1,0 +1,149 @@
+//! apt's package lists: refreshing them, and the versions in them.
+
+use std::collections::BTreeMap;
+
+use super::FRESH_STATUS;
+use super::parse::{self, Listed, Source};
+use crate::error::{Error, Result};
+use crate::manager::Offer;
+use crate::tool::{read, run, tool};
+
+/// The priority of an ordinary source. Backports and versions that are pinned down have less.
+const USUAL_PRIORITY: i32 = 500;
+
+const SOURCE_FORMAT: &str = "$(SITE)\t$(RELEASE)\t$(ORIGIN)\t$(DESCRIPTION)";
+
+pub(super) fn refresh() -> Result<Vec<String>> {
+    // Without this option, apt exits with 0 when a source refuses connections.
+    let ended = run(&mut tool("apt-get", ["-q", "-oAPT::Update::Error-Mode=any", "update"]))?;
+    if ended.is_ok() {
+        return Ok(Vec::new());
+    }
+    if ended.says("Could not get lock") {
+        return Err(Error::Busy(format!("apt is locked: {}", ended.quote(&["Could not get lock"]))));
+    }
+    let problems = parse::refresh_problems(&ended.text);
+    let has_answer = ended.text.lines().any(|line| line.starts_with("Hit:") || line.starts_with("Get:"));
+    if has_answer && !problems.is_empty() {
+        return Ok(problems);
+    }
+    Err(Error::Failed(problems.last().cloned().unwrap_or_else(|| ended.quote(&[]))))
+}
+
+pub(super) fn offers(names: &[String], problems: &[String], architecture: &str) -> Result<BTreeMap<String, Offer>> {
+    if names.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let policy = read(tool("apt-cache", [FRESH_STATUS, "policy", "--"]).args(names))
+        .map_err(|_| Error::Failed("apt can't read its package lists: run apt-get update".to_owned()))?;
+    let mut packages = parse::policy(&policy);
+    // apt takes an unknown name with a dot or a plus for a regular expression.
+    packages.retain(|name, _| names.contains(name));
+    let has_phased = packages.values().flat_map(|package| &package.versions).any(|version| version.is_phased);
+    // Only an upgrade asks whether this machine is in the phase.
+    let upgrades = if has_phased {
+        let simulation = run(&mut tool("apt-get", ["--simulate", "--ignore-hold", "dist-upgrade"]))?;
+        parse::simulation(&simulation.text, architecture)
+    } else {
+        Vec::new()
+    };
+    let sources = if problems.is_empty() { Vec::new() } else { sources()? };
+    let offer = |(name, package): (String, Listed)| {
+        let upgrade = upgrades.iter().find(|change| change.name == name).and_then(|change| change.to.as_deref());
+        let source_problem = problem_for(&package, &sources, problems).cloned();
+        (name, Offer { source_problem, ..sort_versions(&package, upgrade) })
+    };
+    Ok(packages.into_iter().map(offer).collect())
+}
+
+fn sources() -> Result<Vec<Source>> {
+    let table = read(&mut tool("apt-get", ["indextargets", "--format", SOURCE_FORMAT, "Created-By: Packages"]))?;
+    Ok(parse::sources(&table))
+}
+
+/// `upgrade` is the version that apt's own upgrade would install.
+fn sort_versions(package: &Listed, upgrade: Option<&str>) -> Offer {
+    let mut offer = Offer::default();
+    let mut least_priority = None;
+    let mut is_newer = true;
+    for listed in &package.versions {
+        is_newer &= !listed.is_installed;
+        if Some(&listed.version) == package.candidate.as_ref() {
+            least_priority = Some(listed.priority.min(USUAL_PRIORITY));
+        }
+        let version = listed.version.clone();
+        if listed.sources.is_empty() {
+            continue;
+        } else if is_newer && listed.is_phased && upgrade != Some(&version) && offer.phased.is_none() {
+            offer.phased = Some(version);
+        } else if is_newer && least_priority.is_some_and(|least| listed.priority >= least) {
+            offer.offered.push(version);
+        } else {
+            offer.available.push(version);
+        }
+    }
+    offer
+}
+
+/// The problem of a source that may have a newer version of the package: one that has the package, or has the same origin
+/// as one that has it, as Debian's security archive does. If no source has the package, any may be its own.
+fn problem_for<'a>(package: &Listed, sources: &[Source], problems: &'a [String]) -> Option<&'a String> {
+    let has_package =
+        |source: &&Source| package.versions.iter().any(|version| version.sources.contains(&source.description));
+    let own: Vec<&Source> = sources.iter().filter(has_package).collect();
+    let is_related = |source: &&Source| {
+        own.iter()
+            .any(|own| own.description == source.description || (own.origin.is_some() && own.origin == source.origin))
+    };
+    let concerns = |problem: &&String| sources.iter().filter(is_related).any(|source| source.is_named_in(problem));
+    problems.iter().find(|problem| own.is_empty() || concerns(problem))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const POLICY: &str = "\
+server:
+  Installed: 1.0
+  Candidate: 1.2
+  Version table:
+     2.0 100
+        100 http://mirror/debian bookworm-backports/main amd64 Packages
+     1.2 500 (phased 10%)
+        500 http://mirror/debian bookworm-updates/main amd64 Packages
+     1.1 500
+        500 http://mirror/debian bookworm/main amd64 Packages
+ *** 1.0 100
+        100 /var/lib/dpkg/status
+";
+
+    #[test]
+    fn a_phased_version_is_offered_only_in_its_phase() {
+        let package = &parse::policy(POLICY)["server"];
+        let waiting = sort_versions(package, None);
+        assert_eq!((waiting.offered, waiting.phased), (vec!["1.1".to_owned()], Some("1.2".to_owned())));
+        assert_eq!(waiting.available, ["2.0"]);
+        assert_eq!(sort_versions(package, Some("1.2")).offered, ["1.2", "1.1"]);
+    }
+
+    #[test]
+    fn only_a_source_of_the_package_or_of_its_origin_is_a_problem() {
+        let sources = parse::sources(
+            "http://mirror/debian\tbookworm\tDebian\thttp://mirror/debian bookworm/main amd64 Packages\n\
+             http://mirror/security\tbookworm-security\tDebian\thttp://mirror/security bookworm-security/main amd64 Packages\n\
+             http://mirror/debian-extra\t./\t$(ORIGIN)\thttp://mirror/debian-extra ./ Packages\n",
+        );
+        let package = &parse::policy(POLICY)["server"];
+        for (problem, is_related) in [
+            ("Release file for http://mirror/debian/dists/bookworm/InRelease is expired", true),
+            ("Failed to fetch http://mirror/security/dists/bookworm-security/InRelease  Connection refused", true),
+            ("The repository 'http://mirror/debian bookworm Release' no longer has a Release file.", true),
+            ("The repository 'http://mirror/debian bookworm-old Release' does not have a Release file.", false),
+            ("Failed to fetch http://mirror/debian-extra/./InRelease  Connection refused", false),
+        ] {
+            assert_eq!(problem_for(package, &sources, &[problem.to_owned()]).is_some(), is_related, "{problem}");
+        }
+        assert!(problem_for(&Listed::default(), &sources, &["any".to_owned()]).is_some());
+    }
+}

@@ -1,0 +1,320 @@
+//! apt and dpkg.
+
+mod lists;
+mod lock;
+mod marks;
+mod parse;
+mod rebuild;
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::SystemTime;
+
+use crate::error::{Error, Result};
+use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
+use crate::plan::{Change, Pin, Request, listed};
+use crate::shelf::Shelf;
+use crate::tool::{Ended, read, run, run_logged, tool};
+
+/// With these options apt knows only the installed packages and the files on its command line. It also starts faster.
+const WITHOUT_SOURCES: [&str; 4] = [
+    "-oDir::Etc::SourceList=/dev/null",
+    "-oDir::Etc::SourceParts=/dev/null",
+    "-oDir::Cache::pkgcache=",
+    "-oDir::Cache::srcpkgcache=",
+];
+
+/// Makes apt read dpkg's database. Its cache misses a change that keeps the file's size within one second.
+const FRESH_STATUS: &str = "-oDir::Cache::pkgcache=";
+
+const INSTALLED_FORMAT: &str =
+    "${db:Status-Status} ${db:Status-Want} ${Package} ${Architecture} ${Version} ${source:Package}\n";
+
+/// apt, with its configuration.
+pub(crate) struct Apt {
+    cache: PathBuf,
+    archives: PathBuf,
+    /// dpkg's database.
+    admin: PathBuf,
+    architecture: String,
+    /// The `PATH` of the packages' scripts.
+    script_path: String,
+}
+
+impl Apt {
+    pub fn new() -> Result<Self> {
+        let keys =
+            ["Dir::Cache/d", "Dir::Cache::Archives/d", "Dir::State::status/f", "APT::Architecture", "DPkg::Path"];
+        let names = ["cache", "archives", "status", "architecture", "path"];
+        let text = read(tool("apt-config", ["shell"]).args(names.into_iter().zip(keys).flat_map(<[_; 2]>::from)))?;
+        let assignments = shlex::split(&text).unwrap_or_default();
+        let value = |name: &str| {
+            assignments.iter().find_map(|it| it.strip_prefix(name)?.strip_prefix('=')).unwrap_or_default().to_owned()
+        };
+        let script_path = Some(value("path")).filter(|path| !path.is_empty());
+        Ok(Self {
+            cache: value("cache").into(),
+            archives: value("archives").into(),
+            admin: PathBuf::from(value("status")).with_file_name(""),
+            architecture: value("architecture"),
+            script_path: script_path.unwrap_or_else(|| crate::tool::SYSTEM_PATH.to_owned()),
+        })
+    }
+
+    /// `apt-get install` for this request. apt changes a held package only if the request names it.
+    fn install_command(&self, request: &Request, shelf: &Shelf) -> Command {
+        let mut command = tool("apt-get", ["-q", "-y", "--allow-downgrades", "--allow-change-held-packages"]);
+        command.args([
+            "--no-install-recommends",
+            "--no-auto-remove",
+            "-oAPT::Ignore-Hold=false",
+            FRESH_STATUS,
+            "install",
+        ]);
+        for pin in &request.install {
+            command.arg(shelf.find(&self.file_names(pin)).unwrap_or_else(|| pin.to_string().into()));
+        }
+        command.args(request.remove.iter().map(|name| format!("{name}-")));
+        command
+    }
+
+    fn simulate(&self, request: &Request, shelf: &Shelf, option: Option<&str>) -> Result<Ended> {
+        run(self.install_command(request, shelf).arg("--simulate").args(option))
+    }
+
+    fn explain_refusal(
+        &self,
+        request: &Request,
+        installed: &Installed,
+        shelf: &Shelf,
+        refusal: &Ended,
+    ) -> Result<Error> {
+        let ignoring_holds = self.simulate(request, shelf, Some("-oAPT::Ignore-Hold=true"))?;
+        let changes = parse::simulation(&ignoring_holds.text, &self.architecture);
+        Ok(held_in_the_way(&changes, request, installed).unwrap_or_else(|| {
+            let cause = refusal.quote(&["E: ", "Depends:", "Breaks:", "Conflicts:"]);
+            Error::Failed(format!("apt can't install {}: {cause}", listed(&request.install)))
+        }))
+    }
+
+    /// Downloads into the shelf's scratch folder, and keeps what has arrived.
+    fn fetch(&self, pins: &[Pin], shelf: &Shelf) -> Result<Ended> {
+        let scratch = shelf.scratch()?;
+        let ended =
+            run(tool("apt-get", ["-q", "download"]).args(pins.iter().map(Pin::to_string)).current_dir(&scratch))?;
+        for name in pins.iter().flat_map(|pin| self.file_names(pin)).filter(|_| ended.is_ok()) {
+            if scratch.join(&name).is_file() {
+                shelf.keep(&scratch.join(&name), &name)?;
+            }
+        }
+        shelf.scratch()?;
+        Ok(ended)
+    }
+
+    fn is_interrupted(&self) -> bool {
+        let entries = fs::read_dir(self.admin.join("updates")).into_iter().flatten().flatten();
+        entries.into_iter().any(|entry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit))
+    }
+
+    /// Makes dpkg write the journal of an interrupted run into its database, which apt reads. It runs no script.
+    fn settle_journal(&self) -> Result<()> {
+        if self.is_interrupted() { read(&mut locked(tool("dpkg", ["--set-selections"]))).map(drop) } else { Ok(()) }
+    }
+}
+
+/// Tells dpkg that its caller holds the lock.
+fn locked(mut command: Command) -> Command {
+    command.env("DPKG_FRONTEND_LOCKED", "true");
+    command
+}
+
+/// `NAME_VERSION`, as in apt's file names.
+fn file_stem(pin: &Pin) -> String {
+    format!("{}_{}", pin.name.split(':').next().unwrap_or_default(), pin.version.replace(':', "%3a"))
+}
+
+fn held_in_the_way(changes: &[Change], request: &Request, installed: &Installed) -> Option<Error> {
+    let is_held = |name: &&String| !request.names(name) && installed.0.get(*name).is_some_and(|it| it.is_held);
+    let held = listed(changes.iter().map(|change| &change.name).filter(is_held));
+    let advice =
+        format!("apt must also change a held package: run apt-mark unhold {held}, or pin it in extra_packages");
+    (!held.is_empty()).then_some(Error::Failed(advice))
+}
+
+impl Manager for Apt {
+    fn name(&self) -> &'static str {
+        "apt"
+    }
+
+    fn shelves(&self) -> PathBuf {
+        self.cache.join("rollcall")
+    }
+
+    fn lock(&self, held: Option<File>) -> Result<Lock> {
+        lock::take(&self.admin.join("lock-frontend"), held).map(|file| Lock { file: Some(file) })
+    }
+
+    fn unlock(&self, lock: Lock) {
+        lock.file.iter().for_each(lock::release);
+    }
+
+    fn refresh(&self) -> Result<Vec<String>> {
+        lists::refresh()
+    }
+
+    fn installed(&self) -> Result<Installed> {
+        Ok(parse::installed(&read(&mut tool("dpkg-query", ["-W", "-f", INSTALLED_FORMAT]))?, &self.architecture))
+    }
+
+    fn offers(&self, names: &[String], problems: &[String]) -> Result<BTreeMap<String, Offer>> {
+        lists::offers(names, problems, &self.architecture)
+    }
+
+    fn files_of(&self, names: &[String]) -> Result<Vec<String>> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let qualified = names.iter().map(|name| self.qualified(name));
+        let text = read(tool("dpkg-query", ["--listfiles", "--"]).args(qualified))?;
+        Ok(text.lines().filter(|line| line.starts_with('/')).map(str::to_owned).collect())
+    }
+
+    fn owner_of(&self, file: &str) -> Option<String> {
+        let short = crate::processes::without_usr(file);
+        [format!("/usr{short}"), short.to_owned()].into_iter().find_map(|file| {
+            let owners = read(&mut tool("dpkg-query", ["--search", "--", &file])).ok()?;
+            let line = owners.lines().find(|line| !line.starts_with("diversion"))?;
+            Some(parse::short_name(line.split([',', ' ']).next()?.trim_end_matches(':'), &self.architecture).to_owned())
+        })
+    }
+
+    fn installed_at(&self, name: &str) -> Option<SystemTime> {
+        self.admin.join(format!("info/{}.list", self.qualified(name))).metadata().ok()?.modified().ok()
+    }
+
+    fn is_lower(&self, left: &str, right: &str) -> bool {
+        read(&mut tool("dpkg", ["--compare-versions", left, "lt", right])).is_ok()
+    }
+
+    fn normal_version(&self, _: &str, version: &str, _: &Installed) -> String {
+        version.strip_prefix("0:").unwrap_or(version).to_owned()
+    }
+
+    fn file_names(&self, pin: &Pin) -> Vec<String> {
+        let architecture = pin.name.split_once(':').map_or(self.architecture.as_str(), |(_, foreign)| foreign);
+        [architecture, "all"].map(|architecture| format!("{}_{architecture}.deb", file_stem(pin))).into()
+    }
+
+    fn check_whole(&self, installed: &Installed, own: &[String], _: &Lock) -> Result<()> {
+        let (ours, others): (Vec<&String>, Vec<&String>) =
+            installed.0.iter().filter(|(_, it)| !it.is_complete).map(|(name, _)| name).partition(|it| own.contains(it));
+        if self.is_interrupted() && (ours.is_empty() || !others.is_empty()) {
+            return Err(Error::Failed("dpkg was interrupted: run dpkg --configure -a".to_owned()));
+        }
+        if !others.is_empty() {
+            let names = listed(others);
+            return Err(Error::Failed(format!(
+                "dpkg has not finished installing {names}: run apt-get --fix-broken install"
+            )));
+        }
+        self.settle_journal()?;
+        marks::restore(self)
+    }
+
+    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Vec<Change> {
+        let record = shelf.find(&[format!("{}.with", file_stem(pin))]).and_then(|file| fs::read_to_string(file).ok());
+        let change = |line: &str| {
+            let (name, to) =
+                line.split_once('=').map_or((line.trim_end_matches('-'), None), |(name, to)| (name, Some(to)));
+            Change { name: name.to_owned(), from: None, to: to.map(str::to_owned) }
+        };
+        record.unwrap_or_default().split_whitespace().map(change).collect()
+    }
+
+    fn solve(&self, request: &Request, installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>> {
+        // apt would install a kept file again if it differs from the installed package of the same version.
+        let (present, install): (Vec<Pin>, Vec<Pin>) =
+            request.install.iter().cloned().partition(|it| installed.has(it));
+        let pending = Request { install, remove: request.remove.clone() };
+        let mut command = self.install_command(&pending, shelf);
+        let ended = run(command.args(present.iter().map(Pin::to_string)).arg("--simulate"))?;
+        // The simulation also complains about states between dpkg's steps, which do not change the result.
+        if !ended.is_ok() && !ended.says("E: Conf Broken") {
+            return Err(self.explain_refusal(request, installed, shelf, &ended)?);
+        }
+        let mut changes = parse::simulation(&ended.text, &self.architecture);
+        changes.retain(|change| !installed.is_done(change));
+        let removed =
+            listed(changes.iter().filter(|it| it.to.is_none() && !request.names(&it.name)).map(|it| &it.name));
+        if !removed.is_empty() {
+            return Err(Error::Failed(format!(
+                "apt asks whether to remove {removed}: remove it, or pin it in extra_packages"
+            )));
+        }
+        held_in_the_way(&changes, request, installed).map_or(Ok(changes), Err)
+    }
+
+    fn download(&self, pins: &[Pin], _: &Request, shelf: &Shelf) -> Result<()> {
+        let ended = self.fetch(pins, shelf)?;
+        let names = listed(pins.iter().map(|pin| &pin.name));
+        if ended.is_ok() {
+            Ok(())
+        } else if ended.says("authenticated") {
+            Err(Error::Failed(format!("apt asks whether to trust {names}: add the repository's key")))
+        } else {
+            Err(Error::Failed(format!("apt is offline or can't download {}: {}", listed(pins), ended.quote(&["E: "]))))
+        }
+    }
+
+    fn keep_installed(&self, pin: &Pin, installed: &Installed, shelf: &Shelf) -> Result<()> {
+        let names = self.file_names(pin);
+        if let Some(name) = names.iter().find(|name| self.is_intact(&self.archives.join(name))) {
+            return shelf.keep(&self.archives.join(name), name).map(drop);
+        }
+        self.fetch(std::slice::from_ref(pin), shelf)?;
+        if shelf.find(&names).is_some() {
+            return Ok(());
+        }
+        rebuild::rebuild(pin, &installed.0[&pin.name], shelf)
+            .map_err(|cause| Error::Failed(format!("apt can't download {pin}, and it can't be rebuilt: {cause}")))
+    }
+
+    fn is_intact(&self, file: &Path) -> bool {
+        let mut command = tool("dpkg-deb", ["--fsys-tarfile"]);
+        file.is_file() && read(command.arg(file).stdout(std::process::Stdio::null())).is_ok()
+    }
+
+    fn install(&self, changes: &[Change], pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()> {
+        self.settle_journal()?;
+        let installed = self.installed()?;
+        let request = Request::default().with(changes.iter().filter(|change| !installed.is_done(change)));
+        marks::save(self, &request, pins, &installed)?;
+        let mut command = locked(self.install_command(&request, shelf));
+        command.args(WITHOUT_SOURCES).args(["-oDebug::NoLocking=true", "-oDpkg::Use-Pty=0"]);
+        command.args([
+            "-oDpkg::Options::=--force-confdef,confold,downgrade",
+            "-oDpkg::Options::=--force-remove-reinstreq",
+        ]);
+        command.arg(format!("-oDPkg::Path={}:{}", scripts.first_in_path.display(), self.script_path));
+        command.args(request.remove.is_empty().then_some("--no-remove"));
+        command.envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
+        let ended = run_logged(&mut command, scripts.log)?;
+        let restored = self.settle_journal().and_then(|()| marks::restore(self));
+        if ended.is_ok() {
+            return restored;
+        }
+        let cause = ended.quote(&["E: ", "subprocess", "dpkg: error:"]);
+        let what = if cause.contains("script") { "a package script failed or asked a question: " } else { "" };
+        Err(Error::Failed(format!("apt can't install {}: {what}{cause}", listed(&request.install))))
+    }
+}
+
+impl Apt {
+    /// The name under which dpkg knows a package that is installed for several architectures.
+    fn qualified(&self, name: &str) -> String {
+        let native = format!("{name}:{}", self.architecture);
+        if self.admin.join(format!("info/{native}.list")).exists() { native } else { name.to_owned() }
+    }
+}

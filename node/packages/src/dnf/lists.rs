@@ -1,0 +1,110 @@
+//! dnf's package lists: refreshing them, and the versions in them.
+
+use std::collections::BTreeMap;
+
+use super::parse::{self, Build};
+use super::{dnf, run_dnf};
+use crate::error::{Error, Result};
+use crate::manager::Offer;
+use crate::tool::{read, run, tool};
+
+/// The exit code of `check-update` if it has found upgrades.
+const HAS_UPDATES: i32 = 100;
+
+/// Prints the rank of each word `EPOCH:VERSION-RELEASE` in `$VERSIONS`: the number of lower ones, by rpm's own order.
+const RANKS: &str = r#"%{lua:
+local function is_lower(a, b)
+    for part = 1, 3 do
+        local order = rpm.vercmp(a[part], b[part])
+        if order ~= 0 then return order < 0 end
+    end
+    return false
+end
+local all = {}
+for epoch, version, release in os.getenv("VERSIONS"):gmatch("(%d+):([^-%s]+)-(%S+)") do
+    all[#all + 1] = { epoch, version, release }
+end
+for _, build in ipairs(all) do
+    local rank = 0
+    for _, other in ipairs(all) do
+        if is_lower(other, build) then rank = rank + 1 end
+    end
+    print(rank .. " ")
+end
+}"#;
+
+/// For each version `EPOCH:VERSION-RELEASE`, how many of the others are lower.
+pub(super) fn ranks(versions: &[String]) -> Result<Vec<usize>> {
+    let printed = read(tool("rpm", ["--eval", RANKS]).env("VERSIONS", versions.join(" ")))?;
+    let ranks: Vec<usize> = printed.split_whitespace().filter_map(|rank| rank.parse().ok()).collect();
+    if ranks.len() == versions.len() { Ok(ranks) } else { Err(Error::Failed("rpm can't compare versions".to_owned())) }
+}
+
+pub(super) fn refresh() -> Result<Vec<String>> {
+    let ended = run_dnf(&mut dnf(["makecache", "--refresh"]))?;
+    if !ended.is_ok() {
+        return Err(Error::Failed(ended.quote(&[])));
+    }
+    let failures = ended.text.lines().filter(|line| line.contains("Failed to download metadata"));
+    Ok(failures.map(|line| line.trim_start_matches("Error: ").to_owned()).collect())
+}
+
+pub(super) fn offers(names: &[String], problems: &[String], native: &str) -> Result<BTreeMap<String, Offer>> {
+    if names.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let query = |selection: Option<&str>, repository: &str| {
+        let format = format!("found %{{name}} %{{arch}} %{{epoch}}:%{{version}}-%{{release}} %{{{repository}}}\n");
+        let ended = run_dnf(dnf(["-q", "--cacheonly", "repoquery", "--qf", &format]).args(selection).args(names))?;
+        let unreadable = || Error::Failed(format!("dnf can't read its package lists: {}", ended.quote(&[])));
+        ended.is_ok().then(|| parse::builds(&ended.text, native)).ok_or_else(unreadable)
+    };
+    let found = query(None, "repoid")?;
+    let installed = if problems.is_empty() {
+        let format = "found %{NAME} %{ARCH} %{EPOCHNUM}:%{VERSION}-%{RELEASE} -\n";
+        parse::builds(&run(tool("rpm", ["-q", "--qf", format, "--"]).args(names))?.text, native)
+    } else {
+        query(Some("--installed"), "from_repo")?
+    };
+    // Unlike repoquery, this obeys versionlock and the repositories' priorities. With names, it lists no successors.
+    let ended = run_dnf(&mut dnf(["-q", "--cacheonly", "check-update"]))?;
+    if !ended.is_ok() && ended.code != Some(HAS_UPDATES) {
+        return Err(Error::Failed(format!("dnf can't list upgrades: {}", ended.quote(&[]))));
+    }
+    let mut updates = parse::updates(&ended.text, native);
+    let mut offers = BTreeMap::new();
+    for name in names {
+        let [found, installed, candidates] = [&found, &installed, &updates.candidates]
+            .map(|builds| builds.iter().filter(|build| build.pin.name == *name).collect::<Vec<_>>());
+        if found.is_empty() && installed.is_empty() {
+            continue;
+        }
+        let is_own = |problem: &&String| {
+            found.iter().chain(&installed).any(|it| problem.contains(&format!("'{}'", it.repository)))
+        };
+        let offer = Offer {
+            source_problem: problems.iter().find(|problem| found.is_empty() || is_own(problem)).cloned(),
+            successor: updates.successors.remove(name).filter(|successor| successor.name != *name),
+            ..sort_versions(&found, &installed, &candidates)?
+        };
+        offers.insert(name.clone(), offer);
+    }
+    Ok(offers)
+}
+
+fn sort_versions(found: &[&Build], installed: &[&Build], candidates: &[&Build]) -> Result<Offer> {
+    let all = [found, installed, candidates].concat();
+    let ranks = ranks(&all.iter().map(|build| format!("{}:{}", build.epoch, build.pin.version)).collect::<Vec<_>>())?;
+    let (found_ranks, other_ranks) = ranks.split_at(found.len());
+    let (installed_ranks, candidate_ranks) = other_ranks.split_at(installed.len());
+    let by_rank: BTreeMap<usize, &&Build> = found_ranks.iter().copied().zip(found).collect();
+    let mut offer = Offer::default();
+    for (rank, build) in by_rank.iter().rev() {
+        let is_offered = Some(rank) > installed_ranks.iter().max() && Some(rank) <= candidate_ranks.iter().max();
+        if is_offered { &mut offer.offered } else { &mut offer.available }.push(build.pin.version.clone());
+    }
+    for build in installed.iter().chain(found).filter(|build| build.epoch > 0) {
+        offer.epochs.entry(build.pin.version.clone()).or_insert(build.epoch);
+    }
+    Ok(offer)
+}

@@ -1,0 +1,331 @@
+//! dnf and rpm. An installed rpm can't be rebuilt, so the way back needs it in a repository or a cache.
+
+mod lists;
+mod parse;
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, SystemTime};
+
+use crate::error::{Error, Result};
+use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
+use crate::plan::{Change, Pin, Request, listed};
+use crate::shelf::Shelf;
+use crate::tool::{Ended, SYSTEM_PATH, read, run, run_logged, tool};
+
+/// The files in which dnf 4 names the process that uses it.
+const LOCK_FILES: [&str; 3] =
+    ["/var/lib/dnf/rpmdb_lock.pid", "/var/cache/dnf/metadata_lock.pid", "/var/cache/dnf/download_lock.pid"];
+
+const CACHES: [&str; 2] = ["/var/cache/dnf", "/var/cache/libdnf5"];
+const FILE_NAME_FORMAT: &str = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm";
+
+/// The architectures that a machine can have beside its own.
+const FOREIGN_ARCHITECTURES: [&str; 4] = ["i686", "i386", "s390", "ppc"];
+
+pub(crate) struct Dnf {
+    architecture: String,
+}
+
+/// A dnf command that waits for no lock, and goes on without a source that is down.
+fn dnf<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> Command {
+    let mut command =
+        tool("dnf", ["--setopt=color=never", "--setopt=exit_on_lock=True", "--setopt=install_weak_deps=False"]);
+    command.arg("--setopt=*.skip_if_unavailable=True").args(arguments);
+    command
+}
+
+fn run_dnf(command: &mut Command) -> Result<Ended> {
+    let ended = run(command)?;
+    if !ended.is_ok() && ended.says("already locked") {
+        return Err(Error::Busy(format!("dnf is locked: {}", ended.quote(&["already locked"]))));
+    }
+    Ok(ended)
+}
+
+/// The name and any foreign architecture.
+fn split_name(name: &str) -> (&str, Option<&str>) {
+    let foreign = name.rsplit_once('.').filter(|(_, suffix)| FOREIGN_ARCHITECTURES.contains(suffix));
+    foreign.map_or((name, None), |(name, architecture)| (name, Some(architecture)))
+}
+
+/// The pin as dnf and rpm take it.
+fn specification(pin: &Pin) -> String {
+    match split_name(&pin.name) {
+        (name, Some(architecture)) => format!("{name}-{}.{architecture}", pin.version),
+        (name, None) => format!("{name}-{}", pin.version),
+    }
+}
+
+fn refusal(request: &Request, ended: &Ended) -> Error {
+    let wanted = listed(&request.install);
+    Error::Failed(if ["Failed to download", "Error downloading", "Curl error"].iter().any(|it| ended.says(it)) {
+        format!("dnf is offline or can't download {wanted}: {}", ended.quote(&["Error", "Failed"]))
+    } else if ended.says("exclude filtering") || ended.says("by versionlock") {
+        format!(
+            "dnf's versionlock or exclude forbids {wanted}: remove it; {}",
+            ended.quote(&["filtered", "versionlock"])
+        )
+    } else {
+        format!("dnf can't install {wanted}: {}", ended.quote(&["Error", "Problem", " - "]))
+    })
+}
+
+impl Dnf {
+    pub fn new() -> Result<Self> {
+        Ok(Self { architecture: read(&mut tool("rpm", ["--eval", "%{_arch}"]))?.trim().to_owned() })
+    }
+
+    /// `dnf install`, which also downgrades. The repositories stay enabled, because modular packages need their metadata.
+    fn install_command(&self, request: &Request, shelf: &Shelf) -> Command {
+        let mut command = dnf(["install"]);
+        // The way back from a successor installs the obsolete package in its place.
+        command.args(["--allowerasing", "--setopt=obsoletes=False"].into_iter().filter(|_| !request.remove.is_empty()));
+        for pin in &request.install {
+            command.arg(shelf.find(&self.file_names(pin)).unwrap_or_else(|| specification(pin).into()));
+        }
+        command
+    }
+
+    /// Runs a command with `--downloadonly`, and keeps what has arrived.
+    fn fetch(&self, mut command: Command, shelf: &Shelf) -> Result<Ended> {
+        let scratch = shelf.scratch()?;
+        let ended = run_dnf(command.args(["-y", "--downloadonly", "--destdir"]).arg(&scratch))?;
+        for entry in fs::read_dir(&scratch).into_iter().flatten().flatten().filter(|_| ended.is_ok()) {
+            if let Ok(name) = read(tool("rpm", ["-qp", "--nosignature", "--qf", FILE_NAME_FORMAT]).arg(entry.path())) {
+                shelf.keep(&entry.path(), &name)?;
+            }
+        }
+        shelf.scratch()?;
+        Ok(ended)
+    }
+
+    /// dnf ignores its version locks for a file. Without the plugin, the command fails.
+    fn check_version_locks(&self, changes: &[Change]) -> Result<()> {
+        let locks = run_dnf(&mut dnf(["-q", "--cacheonly", "--disablerepo=*", "versionlock", "list"]))?;
+        let is_locked = |pin: &Pin| {
+            // A lock reads NAME-EPOCH:VERSION-RELEASE.*
+            let versions =
+                locks.text.lines().filter_map(|line| line.strip_prefix(&pin.name)?.strip_prefix('-')?.split_once(':'));
+            let mut versions = versions.filter(|(epoch, _)| epoch.parse::<u32>().is_ok()).peekable();
+            versions.peek().is_some() && !versions.any(|(_, version)| version.trim_end_matches(".*") == pin.version)
+        };
+        let locked = listed(changes.iter().filter_map(Change::new_pin).filter(is_locked).map(|pin| pin.name));
+        if locked.is_empty() {
+            return Ok(());
+        }
+        Err(Error::Failed(format!("dnf's versionlock holds another version: run dnf versionlock delete {locked}")))
+    }
+
+    /// Whether only packages among `changes` need these.
+    fn can_remove(names: &[&String], changes: &[Change]) -> Result<bool> {
+        let test = run(tool("rpm", ["--erase", "--test", "--"]).args(names))?;
+        let mut users = test.text.lines().filter_map(|line| line.split("is needed by (installed) ").nth(1));
+        // rpm writes NAME-[EPOCH:]VERSION-RELEASE.ARCHITECTURE.
+        Ok(users.all(|user| changes.iter().any(|it| user.rsplitn(3, '-').nth(2) == Some(split_name(&it.name).0))))
+    }
+}
+
+impl Manager for Dnf {
+    fn name(&self) -> &'static str {
+        "dnf"
+    }
+
+    fn shelves(&self) -> PathBuf {
+        "/var/cache/rollcall-rpms".into()
+    }
+
+    fn lock(&self, _: Option<File>) -> Result<Lock> {
+        let holder = LOCK_FILES.iter().find_map(|file| {
+            let pid: u32 = fs::read_to_string(file).ok()?.trim().parse().ok()?;
+            Some(format!("process {pid} ({})", fs::read_to_string(format!("/proc/{pid}/comm")).ok()?.trim()))
+        });
+        holder.map_or(Ok(Lock::default()), |holder| Err(Error::Busy(format!("dnf is locked by {holder}"))))
+    }
+
+    fn unlock(&self, _: Lock) {}
+
+    fn refresh(&self) -> Result<Vec<String>> {
+        lists::refresh()
+    }
+
+    fn installed(&self) -> Result<Installed> {
+        let format = "%{NAME} %{ARCH} %{VERSION}-%{RELEASE} %{SOURCERPM}/%{VERSION}\n";
+        let table = read(&mut tool("rpm", ["-qa", "--nodigest", "--nosignature", "--qf", format]))?;
+        Ok(parse::installed(&table, &self.architecture))
+    }
+
+    fn offers(&self, names: &[String], problems: &[String]) -> Result<BTreeMap<String, Offer>> {
+        lists::offers(names, problems, &self.architecture)
+    }
+
+    fn files_of(&self, names: &[String]) -> Result<Vec<String>> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let text = read(tool("rpm", ["-q", "--list", "--"]).args(names))?;
+        Ok(text.lines().filter(|line| line.starts_with('/')).map(str::to_owned).collect())
+    }
+
+    fn owner_of(&self, file: &str) -> Option<String> {
+        read(&mut tool("rpm", ["-qf", "--qf", "%{NAME}\n", "--", file])).ok()?.lines().next().map(str::to_owned)
+    }
+
+    fn installed_at(&self, name: &str) -> Option<SystemTime> {
+        let seconds = read(&mut tool("rpm", ["-q", "--qf", "%{INSTALLTIME}\n", "--", name])).ok()?;
+        Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds.lines().next()?.parse().ok()?))
+    }
+
+    fn is_lower(&self, left: &str, right: &str) -> bool {
+        lists::ranks(&[format!("0:{left}"), format!("0:{right}")]).is_ok_and(|ranks| ranks[0] < ranks[1])
+    }
+
+    /// A version may have an epoch, or lack its release.
+    fn normal_version(&self, name: &str, version: &str, installed: &Installed) -> String {
+        let version = version.split_once(':').map_or(version, |(_, rest)| rest);
+        if version.contains('-') {
+            return version.to_owned();
+        }
+        let offer = self.offers(&[name.to_owned()], &[]).unwrap_or_default().remove(name).unwrap_or_default();
+        let mut known = installed.version_of(name).into_iter().chain(offer.versions());
+        known.find(|full| full.split('-').next() == Some(version)).map_or(version, String::as_str).to_owned()
+    }
+
+    fn file_names(&self, pin: &Pin) -> Vec<String> {
+        let (name, foreign) = split_name(&pin.name);
+        [foreign.unwrap_or(&self.architecture), "noarch"].map(|it| format!("{name}-{}.{it}.rpm", pin.version)).into()
+    }
+
+    /// rpm finishes no other package's installation.
+    fn check_whole(&self, _: &Installed, _: &[String], _: &Lock) -> Result<()> {
+        Ok(())
+    }
+
+    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Vec<Change> {
+        let names: Vec<String> = self.file_names(pin).iter().map(|name| name.replace(".rpm", ".with")).collect();
+        let record = shelf.find(&names).and_then(|file| fs::read_to_string(file).ok()).unwrap_or_default();
+        // Each line is NAME-VERSION-RELEASE.ARCHITECTURE.
+        let change = |line: &str| {
+            let (build, architecture) = line.rsplit_once('.')?;
+            let (name, version) = build.split_at(build.rmatch_indices('-').nth(1)?.0);
+            let name = parse::short_name(name, architecture, &self.architecture);
+            Some(Change { name, from: None, to: Some(version[1..].to_owned()) })
+        };
+        record.lines().filter_map(change).collect()
+    }
+
+    fn solve(&self, request: &Request, installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>> {
+        let mut table = parse::Transaction::default();
+        if !request.install.is_empty() {
+            let ended = run_dnf(self.install_command(request, shelf).args(["--cacheonly", "--assumeno"]))?;
+            if !ended.is_ok() && !ended.says("Operation aborted") {
+                return Err(refusal(request, &ended));
+            }
+            table = parse::transaction(&ended.text, &self.architecture);
+        }
+        let unasked = listed(table.removals.iter().filter(|name| !request.names(name)));
+        if !unasked.is_empty() {
+            return Err(Error::Failed(format!(
+                "dnf asks whether to remove {unasked}: remove it, or pin it in extra_packages"
+            )));
+        }
+        let change = |name: &String, to: Option<&String>| Change {
+            name: name.clone(),
+            from: installed.version_of(name).cloned(),
+            to: to.cloned(),
+        };
+        let mut changes: Vec<Change> = table.installs.iter().map(|pin| change(&pin.name, Some(&pin.version))).collect();
+        for name in table.replaced.iter().chain(&table.removals).chain(&request.remove) {
+            if !changes.iter().any(|known| known.name == *name) {
+                changes.push(change(name, None));
+            }
+        }
+        let removed: Vec<&String> = request.remove.iter().filter(|name| !table.removals.contains(name)).collect();
+        if !removed.is_empty() && !Self::can_remove(&removed, &changes)? {
+            return Err(Error::Failed(format!("another package needs {}", listed(removed))));
+        }
+        self.check_version_locks(&changes)?;
+        Ok(changes)
+    }
+
+    fn download(&self, _: &[Pin], request: &Request, shelf: &Shelf) -> Result<()> {
+        let ended = self.fetch(self.install_command(request, shelf), shelf)?;
+        if ended.is_ok() { Ok(()) } else { Err(refusal(request, &ended)) }
+    }
+
+    fn keep_installed(&self, pin: &Pin, _: &Installed, shelf: &Shelf) -> Result<()> {
+        let header =
+            |query: &str, of: &OsStr| read(tool("rpm", [query, "--nosignature", "--qf", "%{SHA256HEADER}"]).arg(of));
+        let own_header = header("-q", specification(pin).as_ref())?;
+        let repositories = CACHES.iter().flat_map(fs::read_dir).flatten().flatten();
+        for folder in repositories.map(|entry| entry.path().join("packages")) {
+            for name in self.file_names(pin) {
+                let file = folder.join(&name);
+                if self.is_intact(&file) && header("-qp", file.as_ref())? == own_header {
+                    return shelf.keep(&file, &name).map(drop);
+                }
+            }
+        }
+        self.fetch(dnf(["reinstall", "--setopt=obsoletes=False", &specification(pin)]), shelf)?;
+        let lost =
+            || Error::Failed(format!("no repository and no cache of dnf has the installed {}", specification(pin)));
+        shelf.find(&self.file_names(pin)).map(drop).ok_or_else(lost)
+    }
+
+    fn is_intact(&self, file: &Path) -> bool {
+        file.is_file() && read(tool("rpm", ["--checksig", "--nosignature", "--quiet"]).arg(file)).is_ok()
+    }
+
+    fn install(&self, changes: &[Change], pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()> {
+        let before = self.installed()?;
+        let request = Request::default().with(changes.iter().filter(|change| !before.is_done(change)));
+        // rpm takes its scripts' PATH from this macro, and reads the file from the home folder.
+        let macros = scripts.first_in_path.join(".rpmmacros");
+        // Debian's rpm has its database in the home folder.
+        let database = read(&mut tool("rpm", ["--eval", "%{_dbpath}"]))?;
+        let path =
+            format!("%_install_script_path {}:{SYSTEM_PATH}\n%_dbpath {database}", scripts.first_in_path.display());
+        let own = std::env::home_dir().and_then(|home| fs::read_to_string(home.join(".rpmmacros")).ok());
+        fs::write(&macros, own.unwrap_or_default() + "\n" + &path).map_err(Error::at(&macros))?;
+        let change = |mut command: Command| {
+            command
+                .env("HOME", scripts.first_in_path)
+                .envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
+            let ended = run_logged(&mut command, scripts.log)?;
+            // rpm counts a package as installed although its last script has failed.
+            if ended.is_ok() && !ended.says("Error in POSTIN scriptlet") {
+                return Ok(());
+            }
+            let cause = ended.quote(&["Error", "error:", "Problem", "scriptlet failed"]);
+            Err(Error::Failed(format!("dnf can't install {}: {cause}", listed(changes))))
+        };
+        let is_interrupted =
+            changes.iter().any(|it| before.0.get(&it.name).is_some_and(|package| !package.is_complete));
+        if is_interrupted {
+            // dnf takes either of two installed versions for the result. rpm replaces both.
+            let mut command = tool("rpm", ["--upgrade", "--oldpackage", "--replacepkgs", "--replacefiles"]);
+            command.args(changes.iter().filter_map(|it| shelf.find(&self.file_names(&it.new_pin()?))));
+            change(command)?;
+        } else if !request.install.is_empty() {
+            let mut command = self.install_command(&request, shelf);
+            command.args(["-y", "--cacheonly", "--setopt=clean_requirements_on_remove=False"]);
+            change(command)?;
+        }
+        let after = self.installed()?;
+        let left: Vec<&String> = request.remove.iter().filter(|name| after.0.contains_key(*name)).collect();
+        if !left.is_empty() {
+            change(tool("rpm", ["--erase", "--"].into_iter().chain(left.iter().map(|name| name.as_str()))))?;
+        }
+        // dnf takes each file on its command line as wanted by the user.
+        let is_dependency =
+            |name: &&String| !before.0.contains_key(*name) && !pins.iter().any(|pin| pin.name == **name);
+        let dependencies: Vec<&String> = request.install.iter().map(|pin| &pin.name).filter(is_dependency).collect();
+        if !dependencies.is_empty() {
+            run(dnf(["-qy", "--cacheonly", "--disablerepo=*", "mark", "remove"]).args(dependencies))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,35 @@
+//! Plans, downloads, installs and takes back system packages. apt or dnf does the solving, behind [`Manager`].
+//!
+//! Everything here blocks. The crate knows nothing of the cluster: the agent tells it the pins and the units to protect.
+//!
+//! # Invariants
+//! - A [`Plan`] is installed from its own downloaded files, and only on the machine state for which it was made.
+//! - An installation is journalled before it begins, so that it can be resumed or taken back after a power cut.
+//! - An installation never waits for a lock, and ends when the package manager exits.
+
+mod apt;
+mod dnf;
+mod error;
+mod history;
+mod manager;
+mod plan;
+mod planning;
+mod platform;
+mod processes;
+mod shelf;
+mod store;
+mod survey;
+mod systemd;
+mod tool;
+mod transaction;
+mod unit_guard;
+
+pub use error::Error;
+pub use history::Occasion;
+pub use manager::{Lock, Manager, Offer};
+pub use plan::{Change, Claim, Pin, Plan, Wanted, Wish};
+pub use platform::platform;
+pub use processes::StaleUnit;
+pub use survey::{FoundPackage, Staleness, Survey, SurveyRequest, find_stale, survey};
+pub use transaction::{Folders, Transactions};
+pub use unit_guard::{GuardedUnits, run_guarded_systemctl};

@@ -1,0 +1,178 @@
+//! The interface of apt and dnf.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use serde::{Deserialize, Serialize};
+
+use crate::apt::Apt;
+use crate::dnf::Dnf;
+use crate::error::{Error, Result};
+use crate::plan::{Change, Pin, Request};
+use crate::shelf::Shelf;
+use crate::tool::find_program;
+
+/// A package that has files on the machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Package {
+    pub version: String,
+    pub architecture: String,
+    /// Packages that were built together have the same source.
+    pub source: String,
+    /// False after a failed or interrupted installation.
+    pub is_complete: bool,
+    pub is_held: bool,
+}
+
+/// The machine's packages, by name.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Installed(pub BTreeMap<String, Package>);
+
+/// The versions of one package that the sources have.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Offer {
+    /// Those to which the manager's own rules allow an upgrade, newest first.
+    pub offered: Vec<String>,
+    /// The others, which may include the installed one.
+    pub available: Vec<String>,
+    /// With dnf: the epoch of each version, unless it is 0.
+    pub epochs: BTreeMap<String, u32>,
+    /// A newer version that a phased update does not offer to this machine yet.
+    pub phased: Option<String>,
+    /// The package that makes this one obsolete.
+    pub successor: Option<Pin>,
+    /// Why a source that may have a newer version could not be read.
+    pub source_problem: Option<String>,
+}
+
+/// The right to change the machine's packages.
+#[derive(Debug, Default)]
+pub struct Lock {
+    /// With apt: dpkg's locked file. The lock lasts while any process has this descriptor. dnf's lock can't be held for
+    /// another process.
+    pub file: Option<File>,
+}
+
+/// How the packages' scripts run.
+pub struct Scripts<'a> {
+    /// A folder that comes first in their `PATH`.
+    pub first_in_path: &'a Path,
+    /// A `systemctl` that they call by its full path does nothing.
+    pub is_systemd_offline: bool,
+    /// Gets the package manager's output.
+    pub log: &'a Path,
+}
+
+/// A package manager. Names and versions are as in [`Pin`].
+pub trait Manager {
+    /// `apt` or `dnf`.
+    fn name(&self) -> &'static str;
+
+    /// The folder that holds a folder of kept packages for each group.
+    fn shelves(&self) -> PathBuf;
+
+    /// Takes the lock without waiting. `held` is a descriptor that may have it already.
+    fn lock(&self, held: Option<File>) -> Result<Lock>;
+
+    /// Lets other programs in, although other processes still have the descriptor.
+    fn unlock(&self, lock: Lock);
+
+    /// Refreshes the package lists. Returns the message of each source that could not be read.
+    fn refresh(&self) -> Result<Vec<String>>;
+
+    /// Lists the installed packages.
+    fn installed(&self) -> Result<Installed>;
+
+    /// Lists the versions of packages. `problems` is the result of a refresh. Leaves out unknown names.
+    fn offers(&self, names: &[String], problems: &[String]) -> Result<BTreeMap<String, Offer>>;
+
+    /// The files of installed packages.
+    fn files_of(&self, names: &[String]) -> Result<Vec<String>>;
+
+    /// The installed package that has this file.
+    fn owner_of(&self, file: &str) -> Option<String>;
+
+    /// When the package's files were written.
+    fn installed_at(&self, name: &str) -> Option<SystemTime>;
+
+    /// Whether `left` is a lower version than `right`.
+    fn is_lower(&self, left: &str, right: &str) -> bool;
+
+    /// A version as somebody may have written it, in the form of [`Pin`].
+    fn normal_version(&self, name: &str, version: &str, installed: &Installed) -> String;
+
+    /// The names under which a shelf may have this package.
+    fn file_names(&self, pin: &Pin) -> Vec<String>;
+
+    /// Refuses a machine on which an installation would also finish other work. `own` are the packages that it may finish.
+    fn check_whole(&self, installed: &Installed, own: &[String], lock: &Lock) -> Result<()>;
+
+    /// What the hooks of version 0.3 have recorded as needed with this pin.
+    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Vec<Change>;
+
+    /// Asks the solver. It prefers kept files, and removes nothing that the request does not name or replace.
+    fn solve(&self, request: &Request, installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>>;
+
+    /// Puts these packages of a solved request on the shelf. The manager checks their signatures.
+    fn download(&self, pins: &[Pin], request: &Request, shelf: &Shelf) -> Result<()>;
+
+    /// Puts an installed package on the shelf.
+    fn keep_installed(&self, pin: &Pin, installed: &Installed, shelf: &Shelf) -> Result<()>;
+
+    /// Whether a kept file is whole.
+    fn is_intact(&self, file: &Path) -> bool;
+
+    /// Makes exactly these changes from the shelf, and keeps the packages' marks. It also finishes an interrupted run.
+    /// New packages other than `pins` count as dependencies.
+    fn install(&self, changes: &[Change], pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()>;
+}
+
+/// The machine's package manager.
+pub(crate) fn detect() -> Result<Box<dyn Manager>> {
+    if find_program("apt-get").is_some() {
+        Ok(Box::new(Apt::new()?))
+    } else if find_program("dnf").is_some() {
+        Ok(Box::new(Dnf::new()?))
+    } else {
+        Err(Error::Failed("this machine has neither apt nor dnf".to_owned()))
+    }
+}
+
+impl Installed {
+    pub fn version_of(&self, name: &str) -> Option<&String> {
+        self.0.get(name).map(|package| &package.version)
+    }
+
+    /// Whether the package is completely installed in this version.
+    pub fn has(&self, pin: &Pin) -> bool {
+        self.0.get(&pin.name).is_some_and(|package| package.is_complete && package.version == pin.version)
+    }
+
+    pub fn is_done(&self, change: &Change) -> bool {
+        change.new_pin().map_or_else(|| !self.0.contains_key(&change.name), |pin| self.has(&pin))
+    }
+
+    /// The other installed packages from the source of `name`, such as redis-tools.
+    pub fn siblings_of<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a String> {
+        let source = self.0.get(name).map(|package| &package.source);
+        let same_source = self.0.iter().filter(move |(_, package)| Some(&package.source) == source);
+        same_source.map(|(other, _)| other).filter(move |other| *other != name)
+    }
+
+    /// Changes with any package's version, state or hold.
+    pub fn fingerprint(&self) -> String {
+        let mut hasher = blake3::Hasher::new();
+        for (name, Package { version, is_complete, is_held, .. }) in &self.0 {
+            hasher.update(format!("{name} {version} {is_complete} {is_held}\n").as_bytes());
+        }
+        hasher.finalize().to_string()
+    }
+}
+
+impl Offer {
+    pub(crate) fn versions(&self) -> impl Iterator<Item = &String> {
+        self.offered.iter().chain(&self.phased).chain(&self.available)
+    }
+}

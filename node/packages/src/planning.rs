@@ -1,0 +1,190 @@
+//! Turns a wish into the changes that the solver finds for it.
+
+use std::collections::BTreeMap;
+
+use crate::error::{Error, Result};
+use crate::history::{Entry, History};
+use crate::manager::{Installed, Manager, Offer};
+use crate::plan::{Change, Claim, Pin, Request, Wanted, Wish};
+use crate::shelf::Shelf;
+
+/// What planning reads.
+pub(crate) struct Planner<'a> {
+    pub manager: &'a dyn Manager,
+    pub shelf: &'a Shelf,
+    pub installed: &'a Installed,
+    pub history: &'a History,
+    /// Those of the machine's other services, which may have replaced a shared package.
+    pub other_histories: &'a [History],
+}
+
+/// A request that the solver has accepted.
+#[derive(Default)]
+pub(crate) struct Solved {
+    pub request: Request,
+    pub changes: Vec<Change>,
+}
+
+impl Planner<'_> {
+    /// Chooses each package's name on this machine.
+    pub fn resolve(&self, packages: &[Wanted]) -> Result<Vec<Pin>> {
+        packages.iter().map(|wanted| self.resolve_one(wanted)).collect()
+    }
+
+    fn resolve_one(&self, wanted: &Wanted) -> Result<Pin> {
+        let pin = |name: &String| Pin::new(name, &self.manager.normal_version(name, &wanted.version, self.installed));
+        let (present, absent): (Vec<Pin>, Vec<Pin>) =
+            wanted.names.iter().map(pin).partition(|pin| self.installed.0.contains_key(&pin.name));
+        let candidates = if present.is_empty() { absent } else { present };
+        if let [only] = &candidates[..] {
+            return Ok(only.clone());
+        }
+        let offers = self.manager.offers(&wanted.names, &[])?;
+        let chosen = candidates.iter().find(|pin| self.is_obtainable(pin, &offers));
+        let known = || candidates.iter().find(|pin| offers.contains_key(&pin.name));
+        chosen.or_else(known).or(candidates.first()).cloned().ok_or(Error::Failed("a package has no name".to_owned()))
+    }
+
+    fn is_kept(&self, pin: &Pin) -> bool {
+        self.shelf.find(&self.manager.file_names(pin)).is_some()
+    }
+
+    fn is_obtainable(&self, pin: &Pin, offers: &BTreeMap<String, Offer>) -> bool {
+        let is_offered = offers.get(&pin.name).is_some_and(|offer| offer.versions().any(|it| *it == pin.version));
+        is_offered || self.installed.has(pin) || self.is_kept(pin)
+    }
+
+    /// The changes that take back an installation, for the packages that nobody has changed since.
+    pub fn undo(&self, entry: &Entry) -> Vec<Change> {
+        let is_untouched = |change: &&Change| {
+            let now = self.installed.version_of(&change.name);
+            now == change.to.as_ref() || !entry.is_complete
+        };
+        let reversed = entry
+            .changes
+            .iter()
+            .filter(is_untouched)
+            .map(|change| Change { from: self.installed.version_of(&change.name).cloned(), ..change.reversed() });
+        reversed.filter(|change| !self.installed.is_done(change)).collect()
+    }
+
+    /// Solves the rollback of an installation. A dependency stays only if the rollback is impossible otherwise.
+    pub fn solve_way_back(&self, entry: &Entry, pins: &[Pin]) -> Result<Solved> {
+        let undo = self.undo(entry);
+        let own = undo.iter().filter(|change| pins.iter().any(|pin| self.is_of_source(&change.name, pin)));
+        self.solve_with(&Request::default().with(own), &undo)
+    }
+
+    fn is_of_source(&self, name: &str, pin: &Pin) -> bool {
+        pin.name == name || self.installed.siblings_of(&pin.name).any(|sibling| sibling == name)
+    }
+
+    /// Solves the installation of the pins. `source_problems` is the result of a refresh, if there was one.
+    pub fn solve(&self, pins: &[Pin], claims: &[Claim], source_problems: &[String]) -> Result<Solved> {
+        if pins.iter().all(|pin| self.installed.has(pin)) && self.history.unfinished().is_none() {
+            return Ok(Solved::default());
+        }
+        let own = self.with_siblings(pins, source_problems)?;
+        let mut histories = std::iter::once(self.history).chain(self.other_histories);
+        let mut companions = match histories.find_map(|history| history.replacing(pins)) {
+            Some(entry) => self.undo(entry),
+            None => pins.iter().flat_map(|pin| self.manager.recorded_by_hooks(pin, self.shelf)).collect(),
+        };
+        companions.retain(|change| {
+            let is_held = self.installed.0.get(&change.name).is_some_and(|package| package.is_held);
+            !is_held && !self.installed.is_done(change) && !claims.iter().any(|claim| self.breaks(claim, change))
+        });
+        let mut solved = self.solve_with(&own, &companions)?;
+        // The solver finishes such a package without listing it.
+        for pin in own.install.iter().filter(|pin| !self.installed.has(pin)) {
+            if !solved.changes.iter().any(|change| change.name == pin.name) {
+                let from = self.installed.version_of(&pin.name).cloned();
+                solved.changes.push(Change { name: pin.name.clone(), from, to: Some(pin.version.clone()) });
+            }
+        }
+        solved.changes.sort_by_key(|change| (!pins.iter().any(|it| it.name == change.name), !own.names(&change.name)));
+        Ok(solved)
+    }
+
+    /// Tries `own` with all further changes, then without their removals, and then alone.
+    fn solve_with(&self, own: &Request, further: &[Change]) -> Result<Solved> {
+        let possible = || further.iter().filter(|change| change.new_pin().is_none_or(|pin| self.is_kept(&pin)));
+        let mut requests = vec![own.with(possible()), own.with(possible().filter(|it| it.to.is_some())), own.clone()];
+        requests.dedup();
+        let mut outcome = Ok(Solved::default());
+        for request in requests.into_iter().filter(|request| *request != Request::default()) {
+            match self.manager.solve(&request, self.installed, self.shelf) {
+                Err(Error::Failed(cause)) => outcome = Err(Error::Failed(cause)),
+                answer => return answer.map(|changes| Solved { request, changes }),
+            }
+        }
+        outcome
+    }
+
+    /// The pins, and the same version of each installed package from the same source.
+    fn with_siblings(&self, pins: &[Pin], source_problems: &[String]) -> Result<Request> {
+        let siblings = pins.iter().flat_map(|pin| {
+            self.installed.siblings_of(&pin.name).map(|name| Pin::new(name, &pin.version)).collect::<Vec<_>>()
+        });
+        let candidates: Vec<Pin> = pins.iter().cloned().chain(siblings).collect();
+        let names: Vec<String> = candidates.iter().map(|pin| pin.name.clone()).collect();
+        let offers = self.manager.offers(&names, source_problems)?;
+        if let Some(missing) = pins.iter().find(|pin| !self.is_obtainable(pin, &offers)) {
+            return Err(self.explain_missing(missing, offers.get(&missing.name), source_problems));
+        }
+        let mut request = Request::default();
+        for pin in candidates {
+            if !request.names(&pin.name) && self.is_obtainable(&pin, &offers) {
+                request.install.push(pin);
+            }
+        }
+        Ok(request)
+    }
+
+    fn explain_missing(&self, pin: &Pin, offer: Option<&Offer>, source_problems: &[String]) -> Error {
+        let manager = self.manager.name();
+        let versions: Vec<&str> = offer.iter().flat_map(|offer| offer.versions()).map(String::as_str).collect();
+        let offered = if versions.is_empty() { "none".to_owned() } else { versions.join(" ") };
+        Error::Failed(match source_problems.first() {
+            Some(problem) => {
+                format!("{manager} is offline or can't read a repository, and does not know {pin}: {problem}")
+            }
+            None => format!("{manager} has no version {} of {}; it offers: {offered}", pin.version, pin.name),
+        })
+    }
+
+    /// Whether the change takes another service's package below the version that it claims.
+    fn breaks(&self, claim: &Claim, change: &Change) -> bool {
+        let Some(from) = change.from.as_ref().filter(|_| claim.package.names.contains(&change.name)) else {
+            return false;
+        };
+        let floor = self.manager.normal_version(&change.name, &claim.package.version, self.installed);
+        let is_below = |to: &String| self.manager.is_lower(to, from) && self.manager.is_lower(to, &floor);
+        !claim.is_waived && change.to.as_ref().is_none_or(is_below)
+    }
+
+    /// Refuses changes that take another service back.
+    pub fn check_claims(&self, group: &str, wish: &Wish, changes: &[Change]) -> Result<()> {
+        let mut pairs = wish.claims.iter().flat_map(|claim| changes.iter().map(move |change| (claim, change)));
+        let Some((claim, change)) = pairs.find(|(claim, change)| self.breaks(claim, change)) else { return Ok(()) };
+        let (name, other, floor) = (&change.name, &claim.group, &claim.package.version);
+        Err(Error::Failed(match &change.to {
+            Some(to) => format!(
+                "this takes {name} back to {to}, but {other} has it at {floor}. To stay at {floor}, run `rollcall upgrade \
+                 {group}`. To take both groups back, run `rollcall upgrade {group} {other} --to {to}`"
+            ),
+            None => format!("this removes {name}, which belongs to {other}"),
+        }))
+    }
+}
+
+/// The groups whose claimed packages change their version.
+pub(crate) fn moved_groups(claims: &[Claim], changes: &[Change]) -> Vec<String> {
+    let moves = |claim: &&Claim| {
+        changes.iter().any(|change| change.from != change.to && claim.package.names.contains(&change.name))
+    };
+    let mut groups: Vec<String> = claims.iter().filter(moves).map(|claim| claim.group.clone()).collect();
+    groups.sort();
+    groups.dedup();
+    groups
+}

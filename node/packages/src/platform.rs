@@ -1,0 +1,50 @@
+//! Names the kind of machine. Machines of one kind are offered the same versions.
+
+use std::sync::OnceLock;
+
+/// The distribution, its release and the architecture, such as `debian-12/amd64`.
+#[must_use]
+pub fn platform() -> &'static str {
+    static PLATFORM: OnceLock<String> = OnceLock::new();
+    PLATFORM.get_or_init(|| {
+        let read = std::fs::read_to_string;
+        let os_release = read("/etc/os-release").or_else(|_| read("/usr/lib/os-release")).unwrap_or_default();
+        name(&os_release, std::env::consts::ARCH)
+    })
+}
+
+fn name(os_release: &str, architecture: &str) -> String {
+    let value = |key: &str| {
+        let value = os_release.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='))?;
+        Some(value.chars().filter(|it| it.is_ascii_alphanumeric() || "._-".contains(*it)).collect::<String>())
+    };
+    let id = value("ID").unwrap_or_else(|| "linux".to_owned());
+    let mut release = value("VERSION_ID").or_else(|| value("VERSION_CODENAME")).unwrap_or_default();
+    // The minor releases of these distributions share their repositories.
+    if id == "rhel" || value("ID_LIKE").is_some_and(|like| like.contains("rhel")) {
+        release.truncate(release.find('.').unwrap_or(release.len()));
+    }
+    let architecture = match architecture {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        other => other,
+    };
+    format!("{id}-{release}/{architecture}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_platform_is_a_release_with_its_own_repositories() {
+        for (os_release, expected) in [
+            ("VERSION_ID=\"12\"\nVERSION_CODENAME=bookworm\nID=debian\n", "debian-12/amd64"),
+            ("ID=debian\nVERSION_CODENAME=forky\n", "debian-forky/amd64"),
+            ("ID_LIKE=debian\nID=ubuntu\nVERSION_ID=\"24.04\"\n", "ubuntu-24.04/amd64"),
+            ("ID=\"rocky\"\nID_LIKE=\"rhel centos fedora\"\nVERSION_ID=\"9.4\"\n", "rocky-9/amd64"),
+        ] {
+            assert_eq!(name(os_release, "x86_64"), expected);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Finds the services that use a package's files, by the programs and libraries that their processes have mapped.
+//!
+//! It inspects no interpreter, so it misses scripts. It leaves out containers and user sessions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::time::{Duration, SystemTime};
+
+use serde::{Deserialize, Serialize};
+
+/// The folders in which packages have programs and libraries. Temporary and generated code lies elsewhere.
+const PACKAGE_FOLDERS: [&str; 5] = ["/usr/", "/lib", "/bin/", "/sbin/", "/opt/"];
+
+/// The path of a program that a sandbox had mounted, after its replacement.
+const DETACHED: &str = "/";
+
+/// A running service that uses a file which has been replaced.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StaleUnit {
+    /// Its name.
+    pub unit: String,
+    /// One of the processes that use such a file.
+    pub pid: u32,
+}
+
+/// A file with code that a process has mapped.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Mapped {
+    pub path: String,
+    pub is_replaced: bool,
+}
+
+/// Debian's packages name `/lib` or `/usr/lib`, which are the same folder.
+pub(crate) fn without_usr(path: &str) -> &str {
+    path.strip_prefix("/usr").unwrap_or(path)
+}
+
+impl Mapped {
+    pub fn is_detached(&self) -> bool {
+        self.path == DETACHED
+    }
+}
+
+/// The services that use one of these files.
+pub(crate) fn units_using(files: &[String]) -> Vec<String> {
+    let files: BTreeSet<&str> = files.iter().map(|file| without_usr(file)).collect();
+    if files.is_empty() {
+        return Vec::new();
+    }
+    units_with(|mapped| files.contains(without_usr(&mapped.path))).into_keys().collect()
+}
+
+pub(crate) fn stale_units() -> Vec<StaleUnit> {
+    units_with(|mapped| mapped.is_replaced).into_iter().map(|(unit, pid)| StaleUnit { unit, pid }).collect()
+}
+
+fn units_with(is_wanted: impl Fn(&Mapped) -> bool) -> BTreeMap<String, u32> {
+    let root_of = |process: &str| fs::metadata(format!("/proc/{process}/root")).map(|it| (it.dev(), it.ino())).ok();
+    let own_root = root_of("self");
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let mut units = BTreeMap::new();
+    for pid in entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok()) {
+        let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
+        if let Some(unit) = unit_of(&cgroups).filter(|unit| !units.contains_key(*unit))
+            && root_of(&pid.to_string()) == own_root
+            && mapped_by(pid).iter().any(&is_wanted)
+        {
+            units.insert(unit.to_owned(), pid);
+        }
+    }
+    units
+}
+
+fn unit_of(cgroups: &str) -> Option<&str> {
+    let mut paths = cgroups.lines().filter_map(|line| line.strip_prefix("0::").or(line.split(":name=systemd:").nth(1)));
+    paths.find_map(|path| {
+        let unit = path.split('/').skip(1).find(|part| !part.ends_with(".slice"))?;
+        let is_system = !path.starts_with("/user.slice") && !path.starts_with("/machine.slice");
+        (is_system && unit.ends_with(".service")).then_some(unit)
+    })
+}
+
+pub(crate) fn mapped_by(pid: u32) -> BTreeSet<Mapped> {
+    parse_maps(&String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/maps")).unwrap_or_default()))
+}
+
+fn parse_maps(maps: &str) -> BTreeSet<Mapped> {
+    let mapped = maps.lines().filter_map(|line| {
+        let is_code = line.split(' ').nth(1)?.contains('x');
+        let name = &line[line.find(" /")? + 1..];
+        let path = name.strip_suffix(" (deleted)").unwrap_or(name);
+        let is_of_package = path == DETACHED || PACKAGE_FOLDERS.iter().any(|folder| path.starts_with(folder));
+        // dpkg and rpm rename a file before they remove it.
+        let original = path.strip_suffix(".dpkg-new").or(path.split(';').next())?;
+        (is_code && is_of_package).then(|| Mapped { path: original.to_owned(), is_replaced: path != name })
+    });
+    mapped.collect()
+}
+
+/// When the process started, by today's wall clock.
+pub(crate) fn started_at(pid: u32) -> Option<SystemTime> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let ticks: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
+    let after_boot = Duration::from_millis(ticks * 1000 / rustix::param::clock_ticks_per_second());
+    let uptime: f64 = fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
+    SystemTime::now().checked_sub(Duration::from_secs_f64(uptime).saturating_sub(after_boot))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_code_from_packages_counts_as_replaced() {
+        let maps = "\
+55d0-55d1 r-xp 00001000 fe:00 12   / (deleted)
+7f00-7f01 r-xp 00001000 fe:00 13   /usr/lib/x86_64-linux-gnu/libssl.so.3 (deleted)
+7f02-7f03 r-xp 00001000 fe:00 14   /usr/lib/two words.so
+7f04-7f05 r--p 00000000 fe:00 15   /usr/lib/locale/locale-archive (deleted)
+7f06-7f07 r-xs 00000000 00:01 16   /memfd:jit (deleted)
+7f08-7f09 r-xp 00000000 fe:00 17   /tmp/ffi1x (deleted)
+7f0a-7f0b r-xp 00000000 00:00 0    [vdso]";
+        let mapped = parse_maps(maps).into_iter().map(|mapped| format!("{} {}", mapped.path, mapped.is_replaced));
+        assert_eq!(
+            mapped.collect::<Vec<_>>(),
+            ["/ true", "/usr/lib/two words.so false", "/usr/lib/x86_64-linux-gnu/libssl.so.3 true"]
+        );
+    }
+
+    #[test]
+    fn containers_and_sessions_belong_to_no_service() {
+        for (cgroups, expected) in [
+            ("0::/system.slice/system-db.slice/db@a.service/workers\n", Some("db@a.service")),
+            ("1:name=systemd:/system.slice/web.service\n0::/\n", Some("web.service")),
+            ("0::/system.slice/docker-1f.scope/system.slice/web.service\n", None),
+            ("0::/user.slice/user-0.slice/user@0.service/init.scope\n", None),
+            ("0::/machine.slice/systemd-nspawn@m1.service/payload\n", None),
+        ] {
+            assert_eq!(unit_of(cgroups), expected, "{cgroups}");
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! What a transaction asks systemd. Without a running systemd there are no units.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::error::{Error, Result};
+use crate::tool::{read, run, tool};
+
+/// A unit's properties, by name.
+pub(crate) type Properties = BTreeMap<String, String>;
+
+/// The services among these files of packages. A template becomes the pattern of its instances.
+pub(crate) fn units_in(files: &[String]) -> Vec<String> {
+    let names = files.iter().filter_map(|file| Some(file.split_once("/systemd/system/")?.1));
+    let services = names.filter(|name| name.ends_with(".service") && !name.contains('/'));
+    services.map(|name| name.replace("@.service", "@*.service")).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// The units with these names or patterns that are up or starting.
+pub(crate) fn running_among(patterns: &[String]) -> Vec<String> {
+    list_units(patterns, "--state=active,activating,reloading")
+}
+
+/// The units with these names or patterns that systemd has in memory.
+pub(crate) fn loaded_among(patterns: &[String]) -> Vec<String> {
+    list_units(patterns, "--all")
+}
+
+fn list_units(patterns: &[String], selection: &str) -> Vec<String> {
+    if patterns.is_empty() {
+        return Vec::new();
+    }
+    first_column(&["list-units", "--plain", selection], patterns)
+}
+
+/// The installed units with this name or pattern, without templates.
+pub(crate) fn unit_files(pattern: &str) -> Vec<String> {
+    let mut names = first_column(&["list-unit-files"], &[pattern.to_owned()]);
+    names.retain(|name| !name.ends_with("@.service"));
+    names
+}
+
+fn first_column(arguments: &[&str], patterns: &[String]) -> Vec<String> {
+    let table = read(tool("systemctl", arguments).args(["--no-legend", "--full", "--"]).args(patterns));
+    let rows = table.unwrap_or_default();
+    rows.lines().filter_map(|row| row.split_whitespace().next()).map(str::to_owned).collect()
+}
+
+/// These properties, separated by commas, of each unit.
+pub(crate) fn show(properties: &str, units: &[String]) -> Result<Vec<Properties>> {
+    if units.is_empty() {
+        return Ok(Vec::new());
+    }
+    let text = read(tool("systemctl", ["show", "--property", properties, "--"]).args(units))?;
+    let of_unit = |block: &str| {
+        block.lines().filter_map(|line| line.split_once('=')).map(|(key, value)| (key.into(), value.into())).collect()
+    };
+    Ok(text.split("\n\n").map(of_unit).filter(|unit: &Properties| !unit.is_empty()).collect())
+}
+
+pub(crate) fn stop(units: &[String]) -> Result<()> {
+    if units.is_empty() {
+        return Ok(());
+    }
+    let ended = run(tool("systemctl", ["stop", "--"]).args(units))?;
+    if ended.is_ok() {
+        Ok(())
+    } else {
+        Err(Error::Failed(format!("can't stop {}: {}", units.join(" "), ended.quote(&[]))))
+    }
+}
+
+/// Queues the starts. A unit that fails then shows in its own health check.
+pub(crate) fn start(units: &[String]) {
+    let _ = run(&mut tool("systemctl", ["daemon-reload"]));
+    let _ = run(tool("systemctl", ["reset-failed", "--"]).args(units));
+    // A socket does not start beside its service.
+    let (services, triggers): (Vec<&String>, Vec<&String>) = units.iter().partition(|unit| unit.ends_with(".service"));
+    let _ = run(tool("systemctl", ["start", "--no-block", "--"]).args(triggers).args(services));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_services_count_as_shipped() {
+        let files = [
+            "/lib/systemd/system/redis-server.service",
+            "/usr/lib/systemd/system/redis-server@.service",
+            "/lib/systemd/system/multi-user.target.wants/other.service",
+            "/lib/systemd/system/redis.socket",
+            "/usr/lib/systemd/user/own.service",
+        ];
+        assert_eq!(units_in(&files.map(str::to_owned)), ["redis-server.service", "redis-server@*.service"]);
+    }
+}

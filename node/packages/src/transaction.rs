@@ -1,0 +1,369 @@
+//! One service's transactions: plan, download, install and go back.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, Result, retry_while_busy};
+use crate::history::{History, Occasion};
+use crate::manager::{Installed, Lock, Manager, Scripts, detect};
+use crate::plan::{Change, Pin, Plan, Wanted, Wish, listed};
+use crate::planning::{Planner, Solved, moved_groups};
+use crate::processes::units_using;
+use crate::shelf::Shelf;
+use crate::store::{digest_of, load_json, store_json};
+use crate::systemd;
+use crate::unit_guard::GuardedUnits;
+
+const PLAN_FILE: &str = "plan.json";
+
+/// BOUND: the part of the log that is shown. It fits into a pipe that nobody reads.
+const LOG_END_BYTES: usize = 3000;
+
+/// BOUND: the wait for the lock after an interrupted installation. The service can't start on half of its files.
+const REPAIR_PATIENCE: Duration = Duration::from_secs(60);
+
+/// Where a service keeps the records of its transactions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Folders {
+    /// The service's group, which names its folder of kept packages.
+    pub group: String,
+    /// Its own records. Programs can run from there.
+    pub records: PathBuf,
+    /// Those of the machine's other services.
+    pub other_records: Vec<PathBuf>,
+}
+
+/// The transactions of one service.
+pub struct Transactions {
+    manager: Box<dyn Manager>,
+    shelf: Shelf,
+    folders: Folders,
+}
+
+impl Folders {
+    /// The plan that [`Transactions::prepare`] has stored.
+    #[must_use]
+    pub fn prepared_plan(&self) -> Option<Plan> {
+        load_json(&self.records.join(PLAN_FILE))
+    }
+
+    /// Whether an installation has replaced one of these versions, or the same rollout takes it back now.
+    #[must_use]
+    pub fn has_way_back_to(&self, packages: &[Wanted], occasion: &Occasion) -> bool {
+        let history = History::load(&self.records);
+        let pins = packages.iter().flat_map(|it| it.names.iter().map(|name| Pin::new(name, &it.version)));
+        history.left_by(occasion).is_some() || history.replacing(&pins.collect::<Vec<_>>()).is_some()
+    }
+
+    /// The output of the package manager in the last installation and its way back.
+    fn log(&self) -> PathBuf {
+        self.records.join("install.log")
+    }
+
+    /// The last lines of that output.
+    #[must_use]
+    pub fn end_of_log(&self) -> String {
+        let read = || -> std::io::Result<Vec<u8>> {
+            let (file, mut end) = (File::open(self.log())?, vec![0; LOG_END_BYTES]);
+            let count = file.read_at(&mut end, file.metadata()?.len().saturating_sub(LOG_END_BYTES as u64))?;
+            end.truncate(count);
+            Ok(end)
+        };
+        String::from_utf8_lossy(&read().unwrap_or_default()).lines().map(|line| format!("{line}\n")).collect()
+    }
+}
+
+impl Transactions {
+    /// Uses the machine's package manager.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn open(folders: Folders) -> Result<Self> {
+        let manager = detect()?;
+        Ok(Self { shelf: Shelf::new(&manager.shelves(), &folders.group), manager, folders })
+    }
+
+    /// The package manager.
+    #[must_use]
+    pub fn manager(&self) -> &dyn Manager {
+        self.manager.as_ref()
+    }
+
+    fn with_planner<T>(&self, work: impl FnOnce(&Planner<'_>) -> Result<T>) -> Result<T> {
+        let other_histories: Vec<History> = self.folders.other_records.iter().map(|it| History::load(it)).collect();
+        work(&Planner {
+            manager: self.manager(),
+            shelf: &self.shelf,
+            installed: &self.manager.installed()?,
+            history: &History::load(&self.folders.records),
+            other_histories: &other_histories,
+        })
+    }
+
+    /// Takes the lock for an installation or its way back. `held` is a descriptor that may have it already.
+    ///
+    /// # Errors
+    /// Another program has it.
+    pub fn lock(&self, held: Option<File>) -> Result<Lock> {
+        let is_interrupted = History::load(&self.folders.records).unfinished().is_some();
+        let patience = if is_interrupted { REPAIR_PATIENCE } else { Duration::ZERO };
+        retry_while_busy(patience, || self.manager.lock(held.as_ref().and_then(|held| held.try_clone().ok())))
+    }
+
+    /// A plan that only names the packages as this machine does.
+    ///
+    /// # Errors
+    /// The package manager can't be asked.
+    pub fn resolve(&self, packages: &[Wanted]) -> Result<Plan> {
+        self.with_planner(|planner| Ok(Plan { pins: planner.resolve(packages)?, ..Plan::default() }))
+    }
+
+    /// Plans without a download. It refreshes the package lists if the present ones give no plan.
+    ///
+    /// # Errors
+    /// Why the packages can't be installed, or not yet.
+    pub fn plan(&self, wish: &Wish) -> Result<Plan> {
+        self.with_fresh_lists_if_needed(|source_problems| {
+            self.with_planner(|planner| Ok(self.make_plan(planner, wish, source_problems)?.0))
+        })
+    }
+
+    /// Plans, downloads the new packages, keeps those that they replace, and stores the plan for [`Self::install`].
+    ///
+    /// # Errors
+    /// Why the packages can't be installed, or not yet.
+    pub fn prepare(&self, wish: &Wish) -> Result<Plan> {
+        let plan = self.with_fresh_lists_if_needed(|source_problems| {
+            self.with_planner(|planner| {
+                let (mut plan, solved) = self.make_plan(planner, wish, source_problems)?;
+                self.download(&mut plan, &solved, planner.installed)?;
+                Ok(plan)
+            })
+        })?;
+        // An installation by somebody else makes files look damaged.
+        if plan.no_way_back.is_some() && !self.manager.lock(None).and_then(|_lock| self.is_current(&plan))? {
+            return Err(Error::Busy("the installed packages have changed during the check".to_owned()));
+        }
+        store_json(&self.folders.records.join(PLAN_FILE), &plan)?;
+        Ok(plan)
+    }
+
+    fn with_fresh_lists_if_needed(&self, attempt: impl Fn(&[String]) -> Result<Plan>) -> Result<Plan> {
+        if let answer @ (Ok(_) | Err(Error::Busy(_))) = attempt(&[]) {
+            return answer;
+        }
+        self.shelf.remove_damaged(|file| self.manager.is_intact(file));
+        match self.manager.refresh() {
+            Ok(source_problems) => attempt(&source_problems),
+            Err(Error::Failed(problem)) => attempt(&[problem]),
+            Err(busy) => Err(busy),
+        }
+    }
+
+    fn make_plan(&self, planner: &Planner<'_>, wish: &Wish, source_problems: &[String]) -> Result<(Plan, Solved)> {
+        let pins = planner.resolve(&wish.packages)?;
+        let left = planner.history.left_by(&wish.occasion);
+        let unfinished = planner.history.unfinished();
+        if left.is_some() || unfinished.is_some() || !pins.iter().all(|pin| planner.installed.has(pin)) {
+            let mut own: Vec<String> = unfinished.iter().flat_map(|it| &it.changes).map(|it| it.name.clone()).collect();
+            for pin in &pins {
+                own.extend(planner.installed.siblings_of(&pin.name).chain([&pin.name]).cloned());
+            }
+            self.manager.check_whole(planner.installed, &own, &self.manager.lock(None)?)?;
+        }
+        let solved = match left {
+            Some(entry) => planner.solve_way_back(entry, &pins)?,
+            None => planner.solve(&pins, &wish.claims, source_problems)?,
+        };
+        if left.is_none() {
+            planner.check_claims(&self.folders.group, wish, &solved.changes)?;
+        }
+        let replaced: Vec<String> = solved.changes.iter().filter_map(Change::old_pin).map(|pin| pin.name).collect();
+        let files = self.manager.files_of(&replaced)?;
+        let ends_at = |pin: &Pin| match solved.changes.iter().find(|change| change.name == pin.name) {
+            Some(change) => change.to.as_ref() == Some(&pin.version),
+            None => planner.installed.has(pin),
+        };
+        let plan = Plan {
+            restores_other_versions: left.is_some() && !pins.iter().all(ends_at),
+            occasion: wish.occasion.clone(),
+            pins,
+            changes: solved.changes.clone(),
+            shipped_units: systemd::running_among(&systemd::units_in(&files)),
+            using_units: units_using(&files),
+            moved_groups: moved_groups(&wish.claims, &solved.changes),
+            fingerprint: planner.installed.fingerprint(),
+            ..Plan::default()
+        };
+        Ok((plan, solved))
+    }
+
+    fn download(&self, plan: &mut Plan, solved: &Solved, installed: &Installed) -> Result<()> {
+        let known = self.folders.prepared_plan().unwrap_or_default().downloads;
+        let is_known = |file: &Path| known.get(file).is_some_and(|digest| digest_of(file).as_ref() == Ok(digest));
+        // Another group may remove its copy.
+        let own_copy = |pin: &Pin| -> Result<Option<PathBuf>> {
+            let Some(file) = self.shelf.find(&self.manager.file_names(pin)) else { return Ok(None) };
+            if !is_known(&file) && !self.manager.is_intact(&file) {
+                return fs::remove_file(&file).map(|()| None).map_err(Error::at(&file));
+            }
+            self.shelf.keep(&file, &file.file_name().unwrap_or_default().to_string_lossy()).map(Some)
+        };
+        let new: Vec<Pin> = plan.changes.iter().filter_map(Change::new_pin).collect();
+        let mut missing = Vec::new();
+        for pin in &new {
+            missing.extend(own_copy(pin)?.is_none().then(|| pin.clone()));
+        }
+        if !missing.is_empty() {
+            self.manager.download(&missing, &solved.request, &self.shelf)?;
+        }
+        for pin in plan.changes.iter().filter(|change| change.from != change.to).filter_map(Change::old_pin) {
+            if own_copy(&pin)?.is_none() {
+                match self.manager.keep_installed(&pin, installed, &self.shelf) {
+                    Err(Error::Failed(cause)) => plan.no_way_back = plan.no_way_back.take().or(Some(cause)),
+                    kept => kept?,
+                }
+            }
+        }
+        let old = plan.changes.iter().filter_map(Change::old_pin);
+        for pin in new.iter().cloned().chain(old) {
+            match self.shelf.find(&self.manager.file_names(&pin)) {
+                Some(file) => drop(plan.downloads.insert(file.clone(), digest_of(&file)?)),
+                None if new.contains(&pin) => return Err(Error::Failed(format!("{pin} was not downloaded"))),
+                None => {}
+            }
+        }
+        plan.own_files = self.own_files(&plan.pins, installed);
+        Ok(())
+    }
+
+    fn own_files(&self, pins: &[Pin], installed: &Installed) -> Vec<PathBuf> {
+        let own = pins.iter().flat_map(|pin| {
+            [&pin.name].into_iter().chain(installed.siblings_of(&pin.name)).map(|name| Pin::new(name, &pin.version))
+        });
+        let files: BTreeSet<PathBuf> = own.filter_map(|pin| self.shelf.find(&self.manager.file_names(&pin))).collect();
+        files.into_iter().collect()
+    }
+
+    /// Whether the machine's packages and the downloaded files are still those of the plan.
+    ///
+    /// # Errors
+    /// The package manager can't be asked.
+    pub fn is_current(&self, plan: &Plan) -> Result<bool> {
+        let are_files_same = plan.downloads.iter().all(|(file, digest)| digest_of(file).as_ref() == Ok(digest));
+        Ok(are_files_same && self.manager.installed()?.fingerprint() == plan.fingerprint)
+    }
+
+    /// Installs a prepared plan, or finishes it after an interruption. After a failure, call [`Self::go_back`].
+    ///
+    /// # Errors
+    /// The cause. Nothing was changed if the plan is outdated.
+    pub fn install(&self, plan: &Plan, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
+        let installed = self.manager.installed()?;
+        let mut history = History::load(&self.folders.records);
+        let has_begun = history.entries.last().is_some_and(|entry| entry.occasion == plan.occasion);
+        if !has_begun && installed.fingerprint() != plan.fingerprint {
+            return Err(Error::Failed("the installed packages have changed since the plan was made".to_owned()));
+        }
+        if !has_begun {
+            let _ = fs::remove_file(self.folders.log());
+        }
+        history.begin(&plan.occasion, &plan.changes);
+        self.change(history, &plan.changes, &plan.pins, units)
+    }
+
+    /// Records a plan without changes, so that its rollback changes nothing either.
+    ///
+    /// # Errors
+    /// The history can't be written.
+    pub fn note_unchanged(&self, plan: &Plan) -> Result<()> {
+        let mut history = History::load(&self.folders.records);
+        history.begin(&plan.occasion, &[]);
+        self.change(history, &[], &[], &GuardedUnits::default())
+    }
+
+    /// Takes back all that was installed for `occasion`, without a repository. Call [`Self::start_owed_units`] afterwards.
+    ///
+    /// # Errors
+    /// The cause.
+    pub fn go_back(&self, occasion: &Occasion, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
+        let mut history = History::load(&self.folders.records);
+        let Some(entry) = history.entries.last().filter(|entry| entry.occasion == *occasion) else { return Ok(()) };
+        let undo = self.with_planner(|planner| Ok(planner.undo(entry)))?;
+        let is_possible = |change: &Change| {
+            change.new_pin().is_none_or(|pin| self.shelf.find(&self.manager.file_names(&pin)).is_some())
+        };
+        if let Some(lost) = undo.iter().find(|change| !is_possible(change)) {
+            return Err(Error::Failed(format!("this machine has no copy of {lost}")));
+        }
+        // The entry then names the old versions as its targets, so that a second call finishes the first.
+        let origins: Vec<Change> = entry.changes.iter().map(Change::reversed).collect();
+        let pins: Vec<Pin> = origins.iter().filter_map(Change::new_pin).collect();
+        history.begin(occasion, &origins);
+        self.change(history, &undo, &pins, units)
+    }
+
+    /// Runs the installation that `history` has begun.
+    fn change(&self, mut history: History, changes: &[Change], pins: &[Pin], units: &GuardedUnits) -> Result<()> {
+        let records = &self.folders.records;
+        // An interrupted run may have left only marks or triggers.
+        if !changes.is_empty() || History::load(records).unfinished().is_some() {
+            let running = systemd::running_among(&units.restarted);
+            history.stopped_units.extend(running.iter().cloned());
+            history.stopped_units.sort();
+            history.stopped_units.dedup();
+            // CRASH: from here on, the next call resumes or takes back, and starts the units.
+            history.store(records)?;
+            let outcome = systemd::stop(&running).and_then(|()| self.run_manager(changes, pins, units));
+            rustix::fs::sync();
+            outcome?;
+        }
+        history.complete();
+        history.store(records)?;
+        self.start_stopped_units(&mut history)?;
+        let planned = self.folders.prepared_plan().unwrap_or_default().changes;
+        let needed = history.pins().chain(planned.iter().filter_map(Change::new_pin));
+        // The hooks of version 0.3 keep their way back on the same shelf, without a history.
+        if !changes.is_empty() {
+            self.shelf.keep_only(&needed.flat_map(|pin| self.manager.file_names(&pin)).collect());
+        }
+        Ok(())
+    }
+
+    fn run_manager(&self, changes: &[Change], pins: &[Pin], units: &GuardedUnits) -> Result<()> {
+        let guard = units.install(&self.folders.records)?;
+        let scripts = Scripts {
+            first_in_path: guard.path(),
+            is_systemd_offline: !units.kept_running.is_empty(),
+            log: &self.folders.log(),
+        };
+        self.manager.install(changes, pins, &self.shelf, &scripts)?;
+        let installed = self.manager.installed()?;
+        let undone: Vec<&Change> = changes.iter().filter(|change| !installed.is_done(change)).collect();
+        if undone.is_empty() {
+            return Ok(());
+        }
+        Err(Error::Failed(format!("{} succeeded, but did not install {}", self.manager.name(), listed(undone))))
+    }
+
+    /// Starts the other services' units that an installation has left stopped.
+    ///
+    /// # Errors
+    /// The history can't be written.
+    pub fn start_owed_units(&self) -> Result<()> {
+        self.start_stopped_units(&mut History::load(&self.folders.records))
+    }
+
+    fn start_stopped_units(&self, history: &mut History) -> Result<()> {
+        if history.stopped_units.is_empty() {
+            return Ok(());
+        }
+        systemd::start(&std::mem::take(&mut history.stopped_units));
+        history.store(&self.folders.records)
+    }
+}
