@@ -4,7 +4,7 @@
 # unit tests of all crates are the suite `units`.
 
 # These only compute. The others mostly wait for timers, disks and other processes.
-COMPUTING_PROGRAMS=(simulation canaries model rollout steps)
+COMPUTING_PROGRAMS=(simulation canaries model rollout steps upgrades)
 # These have the longest tests, so they start first.
 SLOWEST_PROGRAMS=(manual cluster agent server)
 

@@ -111,7 +111,7 @@ fn start(cli: Cli, matches: &ArgMatches) -> Outcome {
 async fn dispatch(command: Command, app: &App) -> Outcome {
     match command {
         Command::Adopt(args) => commands::adopt::run(*args, app).await,
-        Command::Upgrade(args) => commands::upgrade::run(args, app).await,
+        Command::Upgrade(args) => commands::upgrade::run(*args, app).await,
         Command::Deploy(args) => commands::deploy::run(args, app).await,
         Command::Group(command) => commands::group::run(command, app).await,
         Command::Rollout(command) => commands::rollout::run(command, app).await,

@@ -127,7 +127,7 @@ pub enum LogFormat {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     Adopt(Box<commands::adopt::AdoptArgs>),
-    Upgrade(commands::upgrade::UpgradeArgs),
+    Upgrade(Box<commands::upgrade::UpgradeArgs>),
     Deploy(commands::deploy::DeployArgs),
     /// Declare service groups: the nodes that run one package under one policy
     #[command(subcommand)]

@@ -129,6 +129,8 @@ adopt_newer_member() {
     publish_sleeper 1:2.0-1
     install_from_debian m1 sleeper
     on m1 systemctl start sleeper
+    # The pack reads no key, so the group can't get this one later.
+    printf '[group]\nname = "sleeper.default"\npackage = "local/sleeper"\n[config]\nsetting = 0\n' | rollcall group apply -f -
     answers 0 healthy "${adopt[@]}" --nodes m1
     hurry sleeper
     publish_sleeper 1:2.0-2

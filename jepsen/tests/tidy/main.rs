@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 21] = [
+const ARROWS: [(&str, &[&str]); 23] = [
     ("rollcall-daemon", &["rollcall-ident"]),
     ("rollcall-tls", &["rollcall-proto"]),
     ("rollcall-toml", &[]),
@@ -49,10 +49,19 @@ const ARROWS: [(&str, &[&str]); 21] = [
     ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
     ("rollcall-release", &["rollcall-ident", "rollcall-steps", "rollcall-toml"]),
     ("rollcall-packages", &[]),
+    ("rollcall-upgrades", &["rollcall-ident"]),
     ("rollcall-page", &["rollcall-ident", "rollcall-proto"]),
     (
         "rollcall-cli",
-        &["rollcall-ident", "rollcall-page", "rollcall-proto", "rollcall-release", "rollcall-tls", "rollcall-toml"],
+        &[
+            "rollcall-ident",
+            "rollcall-page",
+            "rollcall-proto",
+            "rollcall-release",
+            "rollcall-tls",
+            "rollcall-toml",
+            "rollcall-upgrades",
+        ],
     ),
     ("rollcall-harness", &["rollcall-proto", "rollcall-tls"]),
     ("rollcall-jepsen", &["rollcall-harness", "rollcall-proto", "rollcall-tls"]),
@@ -101,7 +110,7 @@ const ARROWS: [(&str, &[&str]); 21] = [
 ];
 
 /// Crates without a clock, randomness or IO.
-const PURE: [&str; 4] = ["rollcall-codec", "rollcall-ident", "rollcall-rollout", "rollcall-steps"];
+const PURE: [&str; 5] = ["rollcall-codec", "rollcall-ident", "rollcall-rollout", "rollcall-steps", "rollcall-upgrades"];
 
 /// Crates that pure crates must not depend on, even indirectly. `jiff` is allowed for time zone arithmetic; the rollout
 /// crate's `clippy.toml` bans its access to the system clock and zones.

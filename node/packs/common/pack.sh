@@ -1,6 +1,6 @@
 # The start of every hook of every pack: the settings, exit helpers, and what to do when the server does not answer.
 #
-# `preflight` and `install` run as root. There they only use the package tool, and ask systemd about the unit. Whatever
+# `preflight` and `install` run as root. There they only ask about packages and about the unit. Whatever
 # uses a path or an address from the configuration, or a file or program of the service, belongs in a pack's inspect.sh.
 # shellcheck shell=sh
 
@@ -36,6 +36,15 @@ with_words() {
 }
 
 print_line() { printf '%s\n' "$*"; }
+
+# capture COMMAND…: runs it without input, and sets $output. Unlike `$(…)`, it ends when the command exits, although a
+# background process may keep the output open.
+capture() {
+    output=$({ ("$@") </dev/null; printf '\nrollcall-exit %s\n' $?; } | LC_ALL=C sed '/^rollcall-exit [0-9]*$/q')
+    set -- "${output##*rollcall-exit }"
+    output=$(print_line "${output%rollcall-exit *}")
+    return "$1"
+}
 
 # finish CODE MESSAGE: ends the hook. Rollcall shows the last line, so the message is one line.
 finish() {

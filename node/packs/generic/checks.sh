@@ -51,6 +51,7 @@ port_is_open() {
         [ "${address##*:}" != "$check_port" ] || { host=${address%:*} && break; }
     done
     case $host in 0.0.0.0) host=127.0.0.1 ;; ::) host=localhost ;; esac
+    host=${check_host:-$host}
     connect "$host" "$check_port" && return
     problem="port $check_port of $host: $reply"
     return 1

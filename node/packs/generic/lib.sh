@@ -11,12 +11,16 @@ pins() {
     echo "${version:+$package=$version} $extra_packages"
 }
 
+run_with_errors() { sh -c -- "$1" 2>&1; }
+
 # run_command SETTING: runs the command, if there is one. If that fails, it sets $problem and returns the exit code.
 run_command() {
     eval "set -- \"\$1\" \"\$$1\""
     [ -n "$2" ] || return 0
-    logged sh -c -- "$2" && return
+    capture run_with_errors "$2"
     set -- "$1" $?
+    [ -z "$output" ] || print_line "$output"
+    [ "$2" != 0 ] || return 0
     # The cause often stands above a last line such as "test failed".
     problem="$1 exited with $2${output:+: $(print_line "$output" | tail -n 3)}"
     return "$2"

@@ -12,6 +12,8 @@ extra_packages=''
 check_url=''
 # Healthy if this TCP port accepts a connection
 check_port=''
+# The host of check_port, if not the address where the service listens
+check_host=''
 # Healthy if this command exits with 0
 check_command=''
 # Checks the service's configuration, before the stop and after the installation

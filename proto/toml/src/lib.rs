@@ -13,7 +13,7 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 use toml::de::{DeTable, DeValue};
 
-pub use self::config_types::{ConfigTypeError, ConfigTypes};
+pub use self::config_types::{ConfigTypeError, ConfigTypes, variable_for};
 pub use self::value_type::ValueType;
 
 /// BOUND: the printed characters of a line.

@@ -8,8 +8,8 @@ use crate::app::App;
 use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::client::{groups, read_options};
 use crate::commands::group_apply::{self, ApplyArgs};
-use crate::commands::node_out;
 use crate::commands::pages::{OnePage, all_pages, in_natural_order};
+use crate::commands::{group_settings, node_out};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::group_file;
 use crate::view::{At, Changed, GroupDetailView, GroupView};
@@ -33,7 +33,7 @@ redis.toml:
   max_unavailable = 1
   min_healthy_time = \"30s\"")]
     Apply(ApplyArgs),
-    /// Show a group, its members, its policy and its windows
+    /// Show a group, its members, its settings, its policy and its windows
     #[command(after_help = "\
 Examples:
   rollcall group get redis.default -o json
@@ -81,10 +81,20 @@ pub async fn run(command: GroupCommand, app: &App) -> Outcome {
 
 /// Fetches one group.
 pub async fn fetch(name: &str, read: &ReadArgs, app: &App) -> Result<At<GroupView>, Failure> {
-    let request = v1::GetGroupRequest { name: name.to_string(), options: read_options(read) };
-    let response = app.client.call(request, async |channel, request| groups(channel).get(request).await).await?;
+    let response = request_group(name, read, app).await?;
     let group = response.group.ok_or_else(|| Failure::incomplete_answer("the group"))?;
     Ok(At { revision: response.revision, item: GroupView::from(group) })
+}
+
+/// Fetches the names of the other groups whose failures count for this one. Peers before version 0.4 name none.
+pub async fn fetch_trusted(name: &GroupName, app: &App) -> Result<Vec<GroupName>, Failure> {
+    let response = request_group(name.as_str(), &ReadArgs::default(), app).await?;
+    Ok(response.trusted_groups.iter().filter_map(|other| other.parse().ok()).collect())
+}
+
+async fn request_group(name: &str, read: &ReadArgs, app: &App) -> Result<v1::GetGroupResponse, Failure> {
+    let request = v1::GetGroupRequest { name: name.to_string(), options: read_options(read) };
+    app.client.call(request, async |channel, request| groups(channel).get(request).await).await
 }
 
 /// Fetches a group that may not exist.
@@ -100,7 +110,9 @@ async fn get(name: &GroupName, as_file: bool, read: &ReadArgs, app: &App) -> Out
     if as_file {
         app.output.verbatim(&group_file::to_file(&view.item))?
     } else {
-        let item = GroupDetailView { group: view.item, out_nodes: node_out::fetch_members(name, read, app).await? };
+        let out_nodes = node_out::fetch_members(name, read, app).await?;
+        let settings = group_settings::fetch(&view.item, read, app).await?;
+        let item = GroupDetailView { group: view.item, out_nodes, settings };
         app.output.show(&At { revision: view.revision, item })?
     }
     Ok(Exit::Done)

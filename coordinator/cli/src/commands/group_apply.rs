@@ -12,8 +12,8 @@ use serde::Serialize;
 use crate::app::App;
 use crate::args::{Format, WriteArgs};
 use crate::client::{access, groups};
-use crate::commands::group;
 use crate::commands::similar_channel::warn_of_similar;
+use crate::commands::{group, group_settings};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::group_file::{self, Change, changes};
 use crate::guided::assign;
@@ -64,6 +64,7 @@ pub async fn run(ApplyArgs { file, dry_run, replace, allow_operators, write }: A
     let (spec, members) = group_file::load(&file)?;
     let members = check_members(members, &write, app).await?;
     check_peer_knows_keys(&spec, replace, app).await?;
+    group_settings::check_config(&spec, app).await?;
     let windows = spec.windows.iter().flat_map(|list| &list.values);
     for warning in windows.filter_map(|window| time_zone_warning(&window.time_zone)) {
         app.output.note(&warning);

@@ -14,6 +14,7 @@ pub mod explain;
 pub mod freeze;
 pub mod group;
 mod group_apply;
+mod group_settings;
 pub mod local;
 pub mod man;
 pub mod node;

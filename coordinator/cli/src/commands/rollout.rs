@@ -8,6 +8,7 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{DigestArgs, ListArgs, ReadArgs, TargetArgs, WriteArgs};
 use crate::client::{read_options, rollouts};
+use crate::commands::group_settings;
 use crate::commands::pages::{OnePage, all_pages};
 use crate::commands::rollout_start::{EarlierRollout, RestartArgs, restart, start, undo};
 use crate::commands::rollout_status::{self, StatusArgs, WatchArgs};
@@ -195,6 +196,9 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
 
 async fn plan(target: &TargetArgs, read: &ReadArgs, app: &App) -> Outcome {
     let view = fetch_plan(&target.group, target.to.resolve(Some(&target.group), app).await?, None, read, app).await?;
+    if !read.stale {
+        group_settings::show_replaced(&target.group, &view.item.target, app).await?;
+    }
     app.output.show(&view)?;
     Ok(if view.item.changes { Exit::Changes } else { Exit::Done })
 }

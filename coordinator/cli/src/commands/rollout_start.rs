@@ -8,6 +8,7 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{DigestArgs, Format, TargetArgs, WriteArgs};
 use crate::client::rollouts;
+use crate::commands::group_settings;
 use crate::commands::rollout_status::WatchArgs;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::live;
@@ -38,6 +39,7 @@ pub async fn start(target: &TargetArgs, digest: DigestArgs, watch: &WatchArgs, w
         options: Some(write.into_wire()),
         upgrade: None,
     };
+    group_settings::show_replaced(&target.group, &request.target, app).await?;
     let response = app.client.call(request, async |channel, request| rollouts(channel).start(request).await).await?;
     show_or_watch(response, watch, app).await
 }

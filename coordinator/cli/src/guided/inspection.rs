@@ -1,11 +1,11 @@
 //! Asks the agents about their packages and units.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use rollcall_ident::natural_key;
 use rollcall_proto::v1;
+use rollcall_upgrades::NodeTexts;
 
 use crate::app::App;
 use crate::client::{assignments, refusal_of_stream};
@@ -16,9 +16,6 @@ const MAX_ATTEMPTS: usize = 3;
 
 /// BOUND: the wait for the next answer. A peer answers for a silent agent before that.
 const SILENCE_LIMIT: Duration = Duration::from_secs(330);
-
-/// BOUND: the nodes that a message names for one problem.
-const MAX_NAMED: usize = 10;
 
 /// One node's answer.
 #[derive(Debug, Clone)]
@@ -79,7 +76,7 @@ pub async fn inspect(request: v1::InspectRequest, app: &App) -> Result<Vec<Inspe
 
 /// Prints the warnings, each a node's name and a text.
 pub fn warn_of<'a>(warnings: impl Iterator<Item = (&'a str, String)>, app: &App) {
-    by_text(warnings).iter().for_each(|line| app.output.note(&format!("warning: {line}")));
+    NodeTexts::from_iter(warnings).lines().for_each(|line| app.output.note(&format!("warning: {line}")));
 }
 
 async fn collect(request: &v1::InspectRequest, progress: &ProgressBar, app: &App) -> Result<Vec<Inspected>, Failure> {
@@ -106,17 +103,6 @@ async fn collect(request: &v1::InspectRequest, progress: &ProgressBar, app: &App
 
 /// Fails with `heading` and the problems, each a node's name and a text, if there are any.
 pub fn refuse_problems<'a>(heading: &str, problems: impl Iterator<Item = (&'a str, String)>) -> Result<(), Failure> {
-    let lines = by_text(problems);
-    if lines.is_empty() { Ok(()) } else { Err(Failure::Failed(format!("{heading}\n  {}", lines.join("\n  ")))) }
-}
-
-/// One line for each text, after the nodes that have it.
-pub(super) fn by_text<'a>(texts: impl Iterator<Item = (&'a str, String)>) -> Vec<String> {
-    let mut nodes: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    texts.for_each(|(node, text)| nodes.entry(text).or_default().push(node));
-    let lines = nodes.into_iter().map(|(text, names)| match names.len().saturating_sub(MAX_NAMED) {
-        0 => format!("{}: {text}", names.join(", ")),
-        more => format!("{} and {more} more: {text}", names[..MAX_NAMED].join(", ")),
-    });
-    lines.collect()
+    let problems = NodeTexts::from_iter(problems);
+    if problems.is_empty() { Ok(()) } else { Err(Failure::Failed(format!("{heading}{problems}"))) }
 }

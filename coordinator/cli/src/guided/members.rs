@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use rollcall_ident::{GroupName, NodePattern, PackageName, ParseError};
 use rollcall_proto::v1;
+use rollcall_upgrades::NodeTexts;
 
-use super::inspection::{Inspected, by_text, inspect};
+use super::inspection::{Inspected, inspect};
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
 use crate::client::{RECONNECT_AFTER, assignments, events, groups};
@@ -167,7 +168,7 @@ pub async fn await_members(
     let causes =
         missing.iter().map(|node| (node.as_str(), cause_of(node).unwrap_or("its agent's log says why".to_owned())));
     let heading = format!("{name} assigns these nodes, but they are not ready; their agents keep trying");
-    Err(Failure::TimedOut(format!("{heading}\n  {}", by_text(causes).join("\n  "))))
+    Err(Failure::TimedOut(format!("{heading}{}", NodeTexts::from_iter(causes))))
 }
 
 /// Waits for an event of the group after `revision`, or until the stream breaks.

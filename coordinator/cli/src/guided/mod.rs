@@ -5,16 +5,20 @@
 
 mod consent;
 mod inspection;
+mod inventory;
 mod members;
 mod roll;
+mod settings;
 
 use crate::app::App;
 use crate::args::Format;
 use crate::failure::{Exit, Outcome};
 pub use consent::ConsentArgs;
 pub use inspection::{Inspected, inspect, package_version, refuse_problems, warn_of};
+pub use inventory::usable_form;
 pub use members::{SelectorArgs, assign, await_members, declare_group};
 pub use roll::{Roll, RollView};
+pub use settings::{SettingArgs, SettingChangeView, changes_text};
 
 /// Ends a command with a line for people. The other formats print the command's document instead.
 pub fn say(text: &str, app: &App) -> Outcome {

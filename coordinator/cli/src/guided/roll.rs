@@ -1,5 +1,7 @@
 //! Takes a group to a release: plan, start and watch.
 
+use std::time::Duration;
+
 use rollcall_ident::{GroupName, PackageName, ReleaseIdent};
 use rollcall_proto::v1;
 use serde::Serialize;
@@ -95,11 +97,22 @@ impl Roll {
         Ok(rollout.rollout_id)
     }
 
+    /// Whether the command waits for the end of its rollout.
+    pub fn is_watched(&self) -> bool {
+        !self.no_watch && !self.consent.dry_run
+    }
+
     /// Watches the rollout, if the options say so, and records its last state in `view`.
     pub async fn follow(&self, id: &str, view: &mut RollView, app: &App) -> Outcome {
+        self.follow_patiently(id, Duration::ZERO, view, app).await
+    }
+
+    /// Like [`Self::follow`], but a node that refuses the release ends the watch only after `patience`.
+    pub async fn follow_patiently(&self, id: &str, patience: Duration, view: &mut RollView, app: &App) -> Outcome {
         let subject: RolloutSubject = id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
-        let is_watched = !self.no_watch && !self.consent.dry_run;
-        let outcome = if is_watched { live::watch_within_command(&subject, app).await } else { Ok(Exit::Done) };
+        let is_watched = self.is_watched();
+        let outcome =
+            if is_watched { live::watch_within_command(&subject, patience, app).await } else { Ok(Exit::Done) };
         if app.output.format() != Format::Table {
             if let Ok(last) = rollout_status::fetch(&subject, &ReadArgs::default(), app).await {
                 (view.revision, view.rollout) = (last.revision, Some(last.item));

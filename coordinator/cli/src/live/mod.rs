@@ -11,6 +11,7 @@ mod position;
 use std::time::Duration;
 
 use rollcall_proto::v1;
+use tokio::time::Instant;
 use tokio_stream::StreamExt as _;
 use tonic::{Status, Streaming};
 
@@ -40,17 +41,25 @@ enum Screen<'a> {
 
 /// Watches a rollout until it ends. The exit code is 0 only on success.
 pub async fn watch(subject: &RolloutSubject, fail_on_pause: bool, app: &App) -> Outcome {
-    watch_on(Screen::open(&app.output), subject, fail_on_pause, app).await
+    watch_on(Screen::open(&app.output), subject, fail_on_pause, Duration::ZERO, app).await
 }
 
 /// Watches a rollout as the last part of a command, which fails if the rollout needs a person. Only tables show it.
-pub async fn watch_within_command(subject: &RolloutSubject, app: &App) -> Outcome {
+/// A failed prefetch counts only once the watch has lasted for `patience`.
+pub async fn watch_within_command(subject: &RolloutSubject, patience: Duration, app: &App) -> Outcome {
     let screen = if app.output.format() == Format::Table { Screen::open(&app.output) } else { Screen::Nothing };
-    watch_on(screen, subject, true, app).await
+    watch_on(screen, subject, true, patience, app).await
 }
 
-async fn watch_on<'a>(screen: Screen<'a>, subject: &RolloutSubject, fail_on_pause: bool, app: &'a App) -> Outcome {
-    let mut watch = Watch { app, fail_on_pause, subject: subject.clone(), screen, last: None };
+async fn watch_on<'a>(
+    screen: Screen<'a>,
+    subject: &RolloutSubject,
+    fail_on_pause: bool,
+    patience: Duration,
+    app: &'a App,
+) -> Outcome {
+    let patient_until = Instant::now() + patience;
+    let mut watch = Watch { app, fail_on_pause, patient_until, subject: subject.clone(), screen, last: None };
     let limit = app.config.watch_timeout;
     let outcome = tokio::select! {
         biased;
@@ -76,6 +85,7 @@ struct Watch<'a> {
     app: &'a App,
     subject: RolloutSubject,
     fail_on_pause: bool,
+    patient_until: Instant,
     screen: Screen<'a>,
     last: Option<RolloutView>,
 }
@@ -120,6 +130,7 @@ impl Watch<'_> {
                 message = stream.next() => message,
                 _ = ticks.tick() => {
                     self.screen.tick();
+                    self.check_blocker()?;
                     continue;
                 }
             };
@@ -135,19 +146,25 @@ impl Watch<'_> {
             if self.fail_on_pause && view.item.status == "paused" {
                 return Err(pause_failure(&view.item));
             }
-            if let Some(blocker) = view.item.blocker().filter(|_| self.fail_on_pause) {
-                let (id, cause) = (&view.item.rollout_id, blocker.text());
-                let retry = if blocker.reason == "prefetch_failed" {
-                    "\n  the nodes try again at least once a minute"
-                } else {
-                    ""
-                };
-                let text =
-                    format!("{id} is blocked by {cause}{retry}\n  `rollcall explain {id}` shows how to continue");
-                return Err(Failure::Failed(text));
-            }
             self.last = Some(view.item);
+            self.check_blocker()?;
         }
+    }
+
+    /// Fails if the last state needs a person.
+    fn check_blocker(&self) -> Result<(), Failure> {
+        let Some(rollout) = self.last.as_ref().filter(|_| self.fail_on_pause) else { return Ok(()) };
+        let Some(blocker) = rollout.blocker() else { return Ok(()) };
+        let retry = match blocker.reason.as_str() {
+            "prefetch_failed" if Instant::now() < self.patient_until => return Ok(()),
+            "prefetch_failed" => "\n  the nodes try again at least once a minute",
+            _ => "",
+        };
+        let id = &rollout.rollout_id;
+        let cause = blocker.text();
+        Err(Failure::Failed(format!(
+            "{id} is blocked by {cause}{retry}\n  `rollcall explain {id}` shows how to continue"
+        )))
     }
 
     fn timed_out(&self, limit: Duration) -> Failure {

@@ -8,6 +8,7 @@ use rollcall_proto::v1;
 use rollcall_release::{Archive, Draft, DraftError};
 
 use super::in_background;
+use crate::commands::pack::{Values, public_settings};
 use crate::failure::Failure;
 use crate::output::print_note;
 
@@ -19,6 +20,8 @@ const MAX_NAMED: usize = 5;
 pub struct LocalRelease {
     path: PathBuf,
     pub draft: Arc<Draft>,
+    /// What every viewer may know of a release from a pack.
+    pub public_settings: Values,
     /// The archive that a dry run has packed, for the upload that follows it.
     kept: Mutex<Option<(ReleaseIdent, Archive)>>,
 }
@@ -36,7 +39,12 @@ impl LocalRelease {
                 "warning: {path} holds {private}; everyone who can download the release can read that"
             ));
         }
-        Ok(Self { path: path.to_owned(), draft: Arc::new(draft), kept: Mutex::default() })
+        Ok(Self {
+            path: path.to_owned(),
+            draft: Arc::new(draft),
+            public_settings: public_settings(path),
+            kept: Mutex::default(),
+        })
     }
 
     /// The manifest's ident, with the current time if it lacks a timestamp.

@@ -47,7 +47,7 @@ pub async fn upload(
         format: draft.format().name().to_owned(),
         contents: draft.contents().to_string(),
         any_timestamp: !draft.has_timestamp(),
-        ..v1::ReleaseOffer::default()
+        settings: release.public_settings.clone().into_iter().collect(),
     };
     let mut archive = None;
     let mut refusal = None;

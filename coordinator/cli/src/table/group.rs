@@ -6,7 +6,7 @@ use crate::group_file::{to_config_table, to_members_lines, to_policy_lines, to_w
 use crate::output::{Cell, Page, Tone, View, cell, key_values, millis, table, table_with_optional};
 use crate::table::out::out_text;
 use crate::table::{NONE, or_none, short_time, some_of};
-use crate::view::{At, GroupDetailView, GroupView, List, MemberView, SetsView, short_release};
+use crate::view::{At, GroupDetailView, GroupView, List, MemberView, SetsView, SettingsView, short_release};
 
 impl View for List<GroupView> {
     fn to_table(&self, page: &Page) -> String {
@@ -35,7 +35,7 @@ impl View for List<GroupView> {
 
 impl View for At<GroupDetailView> {
     fn to_table(&self, page: &Page) -> String {
-        let GroupDetailView { group, out_nodes } = &self.item;
+        let GroupDetailView { group, out_nodes, settings } = &self.item;
         let out: Vec<_> = out_nodes.iter().map(|it| format!("{} {}", it.node_name, out_text(&it.out))).collect();
         let head = key_values(
             page,
@@ -44,6 +44,8 @@ impl View for At<GroupDetailView> {
                 ("package", group.package.clone().unwrap_or_default()),
                 ("channel", channel_text(group)),
                 ("target", or_none(group.target.as_deref()).to_owned()),
+                ("pack", settings.as_ref().map(|settings| settings.pack.clone()).unwrap_or_default()),
+                ("settings", settings.as_ref().map(settings_lines).unwrap_or_default()),
                 ("rollout", or_none(group.active_rollout_id.as_deref()).to_owned()),
                 ("waiting on", group.waiting_on.as_ref().map(|waiting| waiting.text()).unwrap_or_default()),
                 ("drift", drift_lines(group)),
@@ -62,6 +64,14 @@ impl View for At<GroupDetailView> {
         let declared: Vec<_> = policy.into_iter().chain(members).chain(windows).chain(config).collect();
         format!("{head}\n\n{}\n\n{}", members_table(page, &group.members), declared.join("\n"))
     }
+}
+
+fn settings_lines(settings: &SettingsView) -> String {
+    let lines = settings.values.iter().map(|(key, value)| match value {
+        Some(value) => format!("{key} = {}", escape_controls(value)),
+        None => format!("{key} (only for those who may download the release)"),
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn drift_cell(group: &GroupView) -> Cell {

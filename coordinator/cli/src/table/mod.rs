@@ -40,7 +40,7 @@ fn or_none(text: Option<&str>) -> &str {
 const MAX_LISTED: usize = 20;
 
 /// Joins the items. Only `-o wide` shows all of a long list.
-fn some_of(page: &Page, items: &[String], separator: &str) -> String {
+pub fn some_of(page: &Page, items: &[String], separator: &str) -> String {
     match items.len().saturating_sub(MAX_LISTED) {
         more if more > 0 && !page.is_wide => {
             format!("{}{separator}and {more} more", items[..MAX_LISTED].join(separator))

@@ -1,5 +1,7 @@
 //! Groups, their policies and members.
 
+use std::collections::BTreeMap;
+
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
 
@@ -42,6 +44,17 @@ pub struct GroupDetailView {
     #[serde(flatten)]
     pub group: GroupView,
     pub out_nodes: Vec<OutMemberView>,
+    /// `None` unless its release is stored and was made from a pack.
+    pub settings: Option<SettingsView>,
+}
+
+/// The settings of a release from a pack.
+#[derive(Debug, Serialize)]
+pub struct SettingsView {
+    pub release: String,
+    pub pack: String,
+    /// Those that are set. `None`: only those who may download the release see the value.
+    pub values: BTreeMap<String, Option<String>>,
 }
 
 macro_rules! policy_view {
@@ -145,6 +158,11 @@ impl From<v1::Group> for GroupView {
 }
 
 impl GroupView {
+    /// Whether `rollcall adopt` has given it members.
+    pub fn is_adopted(&self) -> bool {
+        self.assignment.as_ref().is_some_and(|assignment| !assignment.adopted.is_empty())
+    }
+
     /// Members that are known to be healthy.
     pub fn healthy_count(&self) -> usize {
         self.members.iter().filter(|member| member.health == "healthy").count()

@@ -48,7 +48,7 @@ pub use doctor::{DoctorView, FindingView};
 pub use event::EventView;
 pub use explain::{ExplainView, ExplanationView};
 pub use freeze::{FreezeCreatedView, FreezeView};
-pub use group::{GroupDetailView, GroupView, MemberView, PolicyView};
+pub use group::{GroupDetailView, GroupView, MemberView, PolicyView, SettingsView};
 pub use node::{HealthOverrideView, HoldView, NodeView};
 pub use out::{OutMemberView, OutView, RedundancyView, TakenOutView};
 pub use package::ReleaseView;

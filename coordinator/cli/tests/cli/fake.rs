@@ -1,5 +1,6 @@
 //! A fake cluster that answers from [`samples`](crate::samples), fails on demand and records requests.
 
+mod assignments;
 mod rollouts;
 pub mod store;
 
@@ -10,6 +11,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use rollcall_proto::v1::assignment_service_server::AssignmentServiceServer;
 use rollcall_proto::v1::channel_service_server::{ChannelService, ChannelServiceServer};
 use rollcall_proto::v1::cluster_service_server::{ClusterService, ClusterServiceServer};
 use rollcall_proto::v1::event_service_server::{EventService, EventServiceServer};
@@ -71,6 +73,12 @@ pub struct Script {
     /// Between two answers of a watch.
     pub pace: Duration,
     pub store: store::Store,
+    /// Replaces the sample group, under any name.
+    pub group: Option<Group>,
+    /// The answers of its members, and what they were asked.
+    pub inventories: Vec<Inventory>,
+    pub queries: Vec<InventoryQuery>,
+    pub feature_level: Option<u32>,
 }
 
 /// A running fake; ends when it is dropped.
@@ -96,6 +104,7 @@ impl Fake {
         let service = Service(Arc::clone(&script));
         let server = Server::builder()
             .add_service(GroupServiceServer::new(service.clone()))
+            .add_service(AssignmentServiceServer::new(service.clone()))
             .add_service(RolloutServiceServer::new(service.clone()))
             .add_service(NodeServiceServer::new(service.clone()))
             .add_service(TokenServiceServer::new(service.clone()))
@@ -171,8 +180,19 @@ impl GroupService for Service {
         self.0.lock().unwrap().preview.clone().map(Response::new).ok_or_else(|| Status::unimplemented(""))
     }
 
-    async fn get(&self, _: Request<GetGroupRequest>) -> Result<Response<GetGroupResponse>, Status> {
-        self.answer(|_| GetGroupResponse { revision: REVISION, group: Some(samples::group()), ..Default::default() })
+    async fn get(&self, request: Request<GetGroupRequest>) -> Result<Response<GetGroupResponse>, Status> {
+        self.answer(|script| {
+            let mut group = script.group.clone();
+            group
+                .iter_mut()
+                .flat_map(|group| &mut group.spec)
+                .for_each(|spec| spec.name = request.get_ref().name.clone());
+            GetGroupResponse {
+                revision: REVISION,
+                group: group.or_else(|| Some(samples::group())),
+                ..Default::default()
+            }
+        })
     }
 
     async fn list(&self, _: Request<ListGroupsRequest>) -> Result<Response<ListGroupsResponse>, Status> {
@@ -424,7 +444,7 @@ impl ClusterService for Service {
             cluster_id: "c1000000-0000-4000-8000-000000000001".to_owned(),
             revision: REVISION,
             now: samples::ago(0),
-            feature_level: 1,
+            feature_level: script.feature_level.unwrap_or(1),
             leader_peer_id: 1,
             answering_peer_id: 2,
             peers: samples::peers(),

@@ -16,6 +16,7 @@ mod samples;
 mod saving;
 mod tables;
 mod transfers;
+mod upgrading;
 mod usage;
 mod watching;
 mod writes;

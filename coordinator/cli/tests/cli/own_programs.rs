@@ -82,7 +82,10 @@ fn checks_tell_a_healthy_service_from_an_unhealthy_one() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = listener.local_addr().unwrap();
     let by_url = Build::with(&["--check", &format!("HTTP://{address}/health?a=1&b=2")]);
-    for (status, expected) in [("200 OK", 0), ("503 Service Unavailable", 2)] {
+    let by_bare_url = Build::with(&["--check", &format!("{address}/health?a=1&b=2")]);
+    for (by_url, status, expected) in
+        [(&by_url, "200 OK", 0), (&by_url, "503 Service Unavailable", 2), (&by_bare_url, "200 OK", 0)]
+    {
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 let (mut connection, _) = listener.accept().unwrap();
@@ -119,7 +122,6 @@ fn what_could_not_work_is_refused_and_leaves_nothing() {
         ("--run", "./server {{cfg.port}}", "nothing fills in"),
         ("--check", "65536", "not a port"),
         ("--check", "http://localhost:0/", "not a port"),
-        ("--check", "localhost:8080/health", "not a whole URL"),
         ("--check", "/health", "not a whole URL"),
         ("--check", "tcp://localhost:80", "not an http"),
         ("--check", "./healthy", "has no program"),

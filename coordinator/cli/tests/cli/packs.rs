@@ -3,9 +3,9 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{code, rollcall, stderr, stdout};
 
@@ -45,7 +45,8 @@ fn every_listed_pack_is_written_with_its_listed_defaults() {
             let default = format!("{key}={}", setting["default"].as_str().unwrap());
             let again = pack(depot.path(), name, ident.trim(), &[&default]);
             assert_eq!(code(&again), 0, "{name} has no type for {default}: {}", stderr(&again));
-            match manifest.get("service").and_then(|service| service.get(key)) {
+            let install_timeout = manifest["hooks"]["install"].get("timeout").filter(|_| key == "install_timeout");
+            match manifest.get("service").and_then(|service| service.get(key)).or(install_timeout) {
                 Some(value) => assert_eq!(setting["default"].as_str(), value.as_str()),
                 None => assert_eq!(setting["default"], value_of(&release, key)),
             }
@@ -84,6 +85,9 @@ fn bad_input_is_named_and_writes_nothing() {
         ("redis-cluster", IDENT, &["host=--s3cr3t"], "host name"),
         ("etcd", IDENT, &["version=$(s3cr3t)"], "a version"),
         ("generic", IDENT, &["check_port=http"], "port number"),
+        ("etcd", IDENT, &["install_timeout=long"], "duration"),
+        ("etcd", IDENT, &["extra_packages=etcd-client"], "NAME=VERSION"),
+        ("generic", IDENT, &["version=1"], "needs the setting package"),
     ] {
         let output = pack(depot.path(), name, ident, settings);
         let message = stderr(&output);
@@ -112,7 +116,8 @@ fn renewed_release_has_todays_hooks_and_keeps_what_its_author_chose() {
     pack(depot.path(), "redis-cluster", "acme/db/1.0/20260101000001", &[]);
     let old = depot.path().join(IDENT);
     let drain = fs::read_to_string(old.join("hooks/drain")).unwrap();
-    // The packs of version 0.2 have no revision and no `accept`.
+    // The packs of version 0.2 have no revision, no `accept` and no file of typed settings.
+    fs::remove_file(old.join("rollcall-pack.toml")).unwrap();
     let settings = fs::read_to_string(old.join("settings.sh")).unwrap().replace("\naccept=", "\n# accept=");
     fs::write(old.join("settings.sh"), (settings + "own=\"a\n#b\" # it's mine").replace('\n', "\r\n")).unwrap();
     fs::remove_file(old.join("common/revision")).unwrap();
@@ -147,6 +152,125 @@ fn renewal_names_an_old_value_of_the_wrong_type_and_takes_a_new_one() {
     let output = rollcall().current_dir(depot.path()).args(words).output().unwrap();
     let new = depot.path().join(stdout(&output).trim());
     assert_eq!(["data_dir", "port"].map(|key| value_of(&new, key)), ["/srv/db", "5"]);
+}
+
+fn toml_of(release: &Path, file: &str) -> Value {
+    toml::from_str(&fs::read_to_string(release.join(file)).unwrap()).unwrap()
+}
+
+#[test]
+fn manifest_pins_what_the_hooks_pin() {
+    let redis = json!(["redis-server", "valkey-server", "redis", "valkey"]);
+    let postgresql = json!(["postgresql-15", "postgresql15-server"]);
+    for (name, settings, packages) in [
+        ("etcd", &[][..], Value::Null),
+        ("redis-cluster", &["version=5:7.0-1"], json!([{"name": redis, "version": "5:7.0-1"}])),
+        (
+            "etcd",
+            &["version=3", "package=own", "extra_packages=client=4"],
+            json!([{"name": "own", "version": "3"}, {"name": "client", "version": "4"}]),
+        ),
+        (
+            "patroni",
+            &["version=3", "postgresql_version=1:15.2-1"],
+            json!([{"name": "patroni", "version": "3"}, {"name": postgresql, "version": "1:15.2-1"}]),
+        ),
+    ] {
+        let depot = tempfile::tempdir().unwrap();
+        pack(depot.path(), name, IDENT, settings);
+        assert_eq!(toml_of(&depot.path().join(IDENT), "rollcall.toml")["packages"], packages, "{settings:?}");
+    }
+}
+
+#[test]
+fn typed_settings_outlive_the_readme_and_decide_in_a_renewal() {
+    let depot = tempfile::tempdir().unwrap();
+    pack(depot.path(), "postgresql", IDENT, &["port=5", "check_process=false"]);
+    let old = depot.path().join(IDENT);
+    let stored = toml_of(&old, "rollcall-pack.toml");
+    assert_eq!([&stored["settings"]["port"], &stored["settings"]["check_process"]], [&json!(5), &json!(false)]);
+    fs::write(old.join("README.md"), "# Our database\n").unwrap();
+    let file = old.join("rollcall-pack.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("port = 5", "port = 6")).unwrap();
+    let new = depot.path().join(stdout(&renew(depot.path(), IDENT)).trim());
+    assert_eq!(["port", "check_process"].map(|key| value_of(&new, key)), ["6", "false"]);
+}
+
+#[test]
+fn hooks_refuse_an_edited_version_until_a_renewal_takes_it() {
+    let depot = tempfile::tempdir().unwrap();
+    pack(depot.path(), "generic", IDENT, &["package=web", "version=1", "extra_packages=mod=1"]);
+    let install = |release: &Path, packages: &str| {
+        let mut hook = Command::new(release.join("hooks/install"));
+        hook.env("ROLLCALL_PKG_PATH", release)
+            .env("ROLLCALL_DATA_DIR", depot.path())
+            .env("ROLLCALL_UNIT", "web.service");
+        let output = hook.env("ROLLCALL_PACKAGES", packages).output().unwrap();
+        (code(&output), stdout(&output))
+    };
+    let old = depot.path().join(IDENT);
+    assert_eq!(install(&old, "mod=1 web=1"), (0, String::new()));
+    let script = old.join("settings.sh");
+    fs::write(&script, fs::read_to_string(&script).unwrap().replace("version='1'", "version='2'")).unwrap();
+    let (exit, cause) = install(&old, "web=1 mod=1");
+    assert!(exit == 1 && cause.contains("pins web=2 mod=1, but the manifest pins web=1 mod=1"), "{cause}");
+    let new = depot.path().join(stdout(&renew(depot.path(), IDENT)).trim());
+    assert_eq!(toml_of(&new, "rollcall.toml")["packages"][0]["version"], "2");
+    assert_eq!(install(&new, "web=2 mod=1").0, 0);
+}
+
+#[test]
+fn renewal_drops_the_package_code_unless_an_added_file_uses_it() {
+    for (local, keeps_code) in
+        [("echo version=$version\n# install_packages\n", false), ("install_packages a=1\n", true)]
+    {
+        let depot = tempfile::tempdir().unwrap();
+        let words = ["pack", "etcd", IDENT, "--depot", ".", "--set", "version=3", "--old-agents"];
+        rollcall().current_dir(depot.path()).args(words).assert().success();
+        fs::write(depot.path().join(IDENT).join("local.sh"), local).unwrap();
+        let output = renew(depot.path(), IDENT);
+        let new = depot.path().join(stdout(&output).trim());
+        assert_eq!(new.join("common/apt.sh").exists(), keeps_code);
+        assert_eq!(toml_of(&new, "rollcall.toml")["packages"].is_null(), keeps_code);
+        assert_eq!(stderr(&output).contains("its local.sh chooses or installs packages"), keeps_code);
+        assert_eq!(fs::read_to_string(new.join("local.sh")).unwrap(), local);
+    }
+}
+
+#[test]
+fn renewal_changes_a_manifest_in_any_spelling() {
+    for tables in [
+        "",
+        "[hooks.install] # slow\nretries = 2\n",
+        "[hooks.install]\nretries = 2\n",
+        "hooks.install.timeout = '1m'\n",
+    ] {
+        let depot = tempfile::tempdir().unwrap();
+        pack(depot.path(), "generic", IDENT, &[]);
+        let manifest = format!("ident = '{IDENT}'\npackages = [{{ name = 'a', version = '1' }}]\n{tables}");
+        fs::write(depot.path().join(IDENT).join("rollcall.toml"), manifest).unwrap();
+        let words = ["pack", "--renew", IDENT, "--depot", ".", "--set", "install_timeout=2h"];
+        let output = rollcall().current_dir(depot.path()).args(words).output().unwrap();
+        let manifest = toml_of(&depot.path().join(stdout(&output).trim()), "rollcall.toml");
+        assert_eq!(manifest["hooks"]["install"]["timeout"], "2h", "{tables}");
+        assert_eq!(manifest["hooks"]["install"]["retries"] == 2, tables.contains("retries"));
+        assert!(manifest["packages"].is_null());
+    }
+}
+
+#[test]
+fn command_ends_when_it_exits_although_its_child_keeps_the_output_open() {
+    let depot = tempfile::tempdir().unwrap();
+    // The child ends when the test closes its input.
+    pack(depot.path(), "generic", IDENT, &["drain_command=cat <&3 & echo busy >&2; exit 75"]);
+    let release = depot.path().join(IDENT);
+    let mut hook = Command::new("timeout");
+    hook.args(["60", "sh", "-c", "exec hooks/drain 3<&0"]).current_dir(&release);
+    hook.env("ROLLCALL_PKG_PATH", &release).env("ROLLCALL_DATA_DIR", depot.path());
+    let mut hook = hook.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let _input = hook.stdin.take();
+    let output = hook.wait_with_output().unwrap();
+    assert_eq!((code(&output), stdout(&output)), (75, "busy\ndrain_command exited with 75: busy\n".to_owned()));
 }
 
 #[test]

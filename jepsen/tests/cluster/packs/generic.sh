@@ -40,6 +40,8 @@ checks_judge_the_service() {
     says 0 "port 8080 is open" 1 health-check
     use check_port=8081
     says 2 "port 8081 of localhost: Connection refused" 1 health-check
+    use check_port=8080 check_host=127.0.0.3
+    says 2 "port 8080 of 127.0.0.3: Connection refused" 1 health-check
 
     check_urls "PATH=$PATH"
     check_urls "$no_curl"

@@ -43,10 +43,10 @@ ident() {
     echo "acme/db/$1/20260101000000"
 }
 
-# pack RELEASE KEY=VALUE…
+# pack RELEASE KEY=VALUE…: most tests run hooks without an agent, so the hooks install the packages.
 pack() {
     local settings=("${@:2}")
-    rollcall pack "$PACK" "$(ident "$1")" --depot depot "${settings[@]/#/--set=}" >/dev/null
+    rollcall pack "$PACK" "$(ident "$1")" --depot depot --old-agents "${settings[@]/#/--set=}" >/dev/null
 }
 
 # A self-signed certificate for 127.0.0.1, which serves as CA, server and client certificate.

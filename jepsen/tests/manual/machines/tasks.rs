@@ -50,6 +50,12 @@ fn redis_nginx_and_own_program_take_few_commands_and_go_back_from_bad_releases()
     follow_deploy_page(&machines);
 }
 
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn upgrades_keep_settings_heed_failures_and_name_unreadable_sources() {
+    SystemdMachines::start().run(". adoption.sh; . upgrades.sh; upgrade_with_settings_and_history");
+}
+
 fn install_and_follow_redis_page(machines: &SystemdMachines) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (topology, ledger) = (Topology::new(addresses(6, 6379)), Ledger::default());

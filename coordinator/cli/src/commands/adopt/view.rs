@@ -1,7 +1,9 @@
 //! What `adopt` prints.
 
+use rollcall_upgrades::adopt::Effect;
 use serde::Serialize;
 
+use crate::guided::SettingChangeView;
 use crate::output::{Page, Tone, cell, table, wrap};
 use crate::view::GroupView;
 
@@ -17,6 +19,7 @@ pub struct AdoptView {
     /// No node takes the service up until another person approves.
     pub awaits_approval: bool,
     pub nodes: Vec<NodeView>,
+    pub setting_changes: Vec<SettingChangeView>,
 }
 
 /// One selected node. It has no unit if its own config declares the service.
@@ -36,9 +39,9 @@ pub struct NodeView {
     pub primary: bool,
     /// What else an operator should know.
     pub note: Option<String>,
-    /// Whether this command adopts it.
+    /// What the group's catch-up does to it.
     #[serde(skip)]
-    pub is_new: bool,
+    pub effect: Option<Effect>,
 }
 
 impl AdoptView {

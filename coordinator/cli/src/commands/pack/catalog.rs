@@ -1,16 +1,25 @@
 //! The packs in this program. Each folder of `node/packs` with a manifest is one.
 
+use std::collections::BTreeMap;
+
 use rollcall_toml::{ConfigTypes, ValueType};
 use serde::Deserialize;
 
 use super::setting::Setting;
+use super::settings::SETTINGS_FILE;
 
 /// Each file's path below `node/packs` and its text, sorted by path.
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/packs.rs"));
 
 pub const MANIFEST: &str = "rollcall.toml";
-pub const SETTINGS: &str = "settings.sh";
+pub const SCRIPT: &str = "settings.sh";
 pub const README: &str = "README.md";
+
+/// The pack for any package.
+pub const GENERIC: &str = "generic";
+
+/// The folder whose files replace and extend `common` in a release of the old form.
+const OLD_FORM: &str = "old-form";
 
 /// The types of the settings that belong to the release alone.
 const RELEASE_TYPES: &str = "common/release-types.toml";
@@ -29,9 +38,20 @@ pub struct AdoptionRules {
     pub packages: Vec<String>,
     /// Shell patterns.
     pub units: Vec<String>,
+    /// The settings that pin a package. The first pins the service's own.
+    pub pins: Vec<PinRule>,
+    pub policy: toml::Table,
+}
+
+/// How the settings pin one package.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PinRule {
+    pub version_setting: String,
     /// The setting that gets the package's name.
     pub package_setting: Option<String>,
-    pub policy: toml::Table,
+    /// Its names if that setting is empty. `MAJOR` stands for the first number of the version.
+    pub names: Vec<String>,
 }
 
 impl Pack {
@@ -46,12 +66,30 @@ impl Pack {
     }
 
     /// The pack's own files and the common ones, by their paths in a release.
-    pub fn files(self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        FILES.iter().filter_map(move |&(path, text)| match path.split_once('/')? {
-            ("common", _) => Some((path, text)),
+    pub fn files(self, is_old_form: bool) -> impl Iterator<Item = (String, &'static str)> {
+        let own = FILES.iter().filter_map(move |&(path, text)| match path.split_once('/')? {
+            ("common", _) => Some((path.to_owned(), text)),
             (_, "adopt.toml") => None,
-            (folder, own_path) => (folder == self.name).then_some((own_path, text)),
-        })
+            (folder, own_path) => (folder == self.name).then(|| (own_path.to_owned(), text)),
+        });
+        let old = FILES.iter().filter(move |_| is_old_form);
+        let old = old.filter_map(|&(path, text)| Some((format!("common{}", path.strip_prefix(OLD_FORM)?), text)));
+        own.chain(old).collect::<BTreeMap<_, _>>().into_iter()
+    }
+
+    /// Whether a release of either form gets a file with this path from the pack.
+    pub fn has_file(self, path: &str) -> bool {
+        path == SETTINGS_FILE || self.files(true).any(|(own, _)| own == path)
+    }
+
+    /// The setting with the name of the service's own package.
+    pub fn package_setting(self) -> Option<String> {
+        self.adoption_rules().pins.into_iter().next()?.package_setting
+    }
+
+    /// The keys of the service configuration that its hooks read.
+    pub fn config_keys(self) -> Vec<&'static str> {
+        self.settings().into_iter().filter(Setting::is_configurable).map(|setting| setting.key).collect()
     }
 
     pub fn adoption_rules(self) -> AdoptionRules {
@@ -65,7 +103,7 @@ impl Pack {
     }
 
     pub fn settings(self) -> Vec<Setting> {
-        [SETTINGS, MANIFEST].into_iter().flat_map(|file| Setting::all_in(file, self.text(file))).collect()
+        [SCRIPT, MANIFEST].into_iter().flat_map(|file| Setting::all_in(self.text(file))).collect()
     }
 
     pub fn type_of(self, setting: &Setting) -> ValueType {
@@ -75,6 +113,6 @@ impl Pack {
     }
 
     pub fn text(self, file: &str) -> &'static str {
-        self.files().find(|(path, _)| *path == file).expect("every pack has this file").1
+        self.files(false).find(|(path, _)| path == file).expect("every pack has this file").1
     }
 }

@@ -2,23 +2,34 @@
 
 mod catalog;
 mod draft;
+mod manifest;
+mod older_script;
+mod own_code;
+mod pinning;
+mod recipe;
 mod release;
 mod renewal;
 mod setting;
+mod settings;
+mod stored;
 mod view;
 
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 use rollcall_ident::ReleaseIdent;
+use rollcall_upgrades::{Form, OldFormCause};
 
-pub use self::catalog::Pack;
-pub use self::draft::{Draft, PackRelease, Pins, ident_version};
+pub use self::catalog::{GENERIC, Pack};
+pub use self::draft::Draft;
+pub use self::pinning::{EXTRA_PACKAGES, VERSION};
+pub use self::recipe::{PACK_KEY, Recipe, public_settings};
 use self::release::Release;
-pub use self::release::parse_assignments;
+pub use self::settings::{Values, parse_assignments};
+pub use self::stored::{PackRelease, Stored, bare_release};
 use self::view::{PackView, PacksView, WrittenView};
 use crate::app::App;
-use crate::failure::{Exit, Outcome};
+use crate::failure::{Exit, Failure, Outcome};
 
 /// Write a release for Redis Cluster, PostgreSQL, Patroni or etcd from ready-made hooks
 #[derive(Debug, Args)]
@@ -49,6 +60,10 @@ pub struct PackArgs {
     /// Change a setting; repeat it for more settings, or for more lines of `options`
     #[arg(long, value_name = "KEY=VALUE", requires = "release")]
     set: Vec<String>,
+
+    /// Let the hooks install the packages, as agents before 0.4 need it
+    #[arg(long, requires = "release")]
+    old_agents: bool,
 }
 
 /// Runs the command.
@@ -62,13 +77,35 @@ pub fn run(args: &PackArgs, app: &App) -> Outcome {
         let view = WrittenView { ident: release.ident.to_string(), path: release.store(depot)?.display().to_string() };
         app.output.show_change(&view, &view.ident)
     };
+    let with_options = |mut recipe: Recipe| {
+        recipe.set(&parse_assignments(&args.set)?)?;
+        let form = recipe.form(if args.old_agents { Form::Old(OldFormCause::Requested) } else { Form::New });
+        warn_of_old_form(&form, app);
+        Ok::<_, Failure>((recipe, form))
+    };
     match (args.pack, args.ident.as_ref().or(args.renew.as_ref()), &depot) {
-        (Some(pack), Some(ident), Some(depot)) => store(Release::build(pack, ident, &args.set)?, depot)?,
-        (None, Some(old), Some(depot)) => store(renewal::renew(depot, &old.bare(), &args.set)?, depot)?,
+        (Some(pack), Some(ident), Some(depot)) => {
+            let (recipe, form) = with_options(Recipe::of(pack))?;
+            store(recipe.release(ident, &ident.to_string(), &form)?, depot)?;
+        }
+        (None, Some(old), Some(depot)) => {
+            let (recipe, form) = with_options(renewal::read(depot, &old.bare())?)?;
+            store(renewal::renew(&recipe, depot, &old.bare(), &form)?, depot)?;
+        }
         (Some(pack), ..) => app.output.show(&PackView::of(pack))?,
         (None, ..) => app.output.show(&PacksView { items: Pack::all().map(PackView::of).collect() })?,
     }
     Ok(Exit::Done)
+}
+
+/// Says why a new release has the old form, unless a person has asked for that.
+pub fn warn_of_old_form(form: &Form, app: &App) {
+    match form {
+        Form::New | Form::Old(OldFormCause::Requested) => {}
+        Form::Old(cause) => app.output.note(&format!(
+            "warning: the release has the old form, whose hooks install packages without regard to other services: {cause}"
+        )),
+    }
 }
 
 /// Adds the current time to an ident without a timestamp.

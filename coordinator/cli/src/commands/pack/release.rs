@@ -8,46 +8,19 @@ use std::path::{Path, PathBuf};
 
 use rollcall_ident::ReleaseIdent;
 
-use super::catalog::{MANIFEST, Pack};
-use super::renewal::copy_missing;
+use super::catalog::Pack;
 use crate::failure::Failure;
 
 /// The files of a release, in memory.
 pub struct Release {
     pub ident: ReleaseIdent,
-    pub files: BTreeMap<&'static str, String>,
-    /// The folder of an earlier release, whose other files this one also gets.
+    pub pack: Pack,
+    pub files: BTreeMap<String, String>,
+    /// The folder of an earlier release, whose added files this one also gets.
     pub base: Option<PathBuf>,
 }
 
 impl Release {
-    /// Applies `assignments`, each `KEY=VALUE`. Errors never repeat a value, which may be a misplaced password.
-    pub fn build(pack: Pack, ident: &ReleaseIdent, assignments: &[String]) -> Result<Self, Failure> {
-        let settings = pack.settings();
-        let mut changed_lines = BTreeMap::new();
-        for (key, value) in parse_assignments(assignments)? {
-            let Some(setting) = settings.iter().find(|setting| setting.key == key) else {
-                let keys: Vec<_> = settings.iter().map(|setting| setting.key).collect();
-                return Err(Failure::Usage(format!(
-                    "{} has no setting {key:?}; it has {}",
-                    pack.name,
-                    keys.join(", ")
-                )));
-            };
-            let line = setting.line_with(&value, pack.type_of(setting));
-            let line = line.map_err(|kind| Failure::Usage(format!("{key} must be {kind}")))?;
-            changed_lines.insert((setting.file, setting.line), line);
-        }
-        let files = pack.files().map(|(path, template)| {
-            let mut text = if path == MANIFEST { format!("ident = \"{ident}\"\n\n") } else { String::new() };
-            for line in template.lines() {
-                text.extend([changed_lines.get(&(path, line)).map_or(line, String::as_str), "\n"]);
-            }
-            (path, text)
-        });
-        Ok(Self { ident: ident.clone(), files: files.collect(), base: None })
-    }
-
     pub fn is_stored_in(&self, depot: &Path) -> bool {
         let folder = depot.join(self.ident.to_string());
         self.files.iter().all(|(path, text)| fs::read_to_string(folder.join(path)).is_ok_and(|old| old == *text))
@@ -99,26 +72,34 @@ impl Release {
             file.set_permissions(Permissions::from_mode(if text.starts_with("#!") { 0o755 } else { 0o644 }))?;
             file.sync_all()?;
         }
-        self.base.iter().try_for_each(|base| copy_missing(base, staging.path()))?;
+        self.base.iter().try_for_each(|base| copy_added(base, staging.path(), self.pack))?;
         folders.iter().try_for_each(|folder| File::open(folder)?.sync_all())?;
         fs::rename(staging.path(), folder)?;
         File::open(parent)?.sync_all()
     }
 }
 
-pub fn parse_assignments(assignments: &[String]) -> Result<BTreeMap<String, String>, Failure> {
-    let mut values = BTreeMap::<String, String>::new();
-    for assignment in assignments {
-        let (key, value) =
-            assignment.split_once('=').ok_or_else(|| Failure::Usage("--set takes KEY=VALUE".to_owned()))?;
-        let key = key.trim().to_ascii_lowercase().replace('-', "_");
-        let value = value.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-        match values.get_mut(&key) {
-            // Indentation matters in YAML.
-            Some(lines) if key == "options" => lines.extend(["\n", value.trim_end()]),
-            Some(_) => return Err(Failure::Usage(format!("{key} is set twice"))),
-            None => drop(values.insert(key, value.trim().to_owned())),
+/// Copies the files of `from` that are not the pack's, with their modes. Links stay links.
+fn copy_added(from: &Path, to: &Path, pack: Pack) -> io::Result<()> {
+    let mut folders = vec![PathBuf::new()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(from.join(&folder))? {
+            let entry = entry?;
+            let (kind, path) = (entry.file_type()?, folder.join(entry.file_name()));
+            let copy = to.join(&path);
+            if copy.symlink_metadata().is_err() && !pack.has_file(&path.to_string_lossy()) {
+                if kind.is_dir() {
+                    fs::create_dir(&copy)?;
+                    fs::set_permissions(&copy, entry.metadata()?.permissions())?;
+                } else if kind.is_symlink() {
+                    std::os::unix::fs::symlink(fs::read_link(entry.path())?, &copy)?;
+                } else {
+                    fs::copy(entry.path(), &copy)?;
+                    File::open(&copy)?.sync_all()?;
+                }
+            }
+            folders.extend(kind.is_dir().then_some(path));
         }
     }
-    Ok(values)
+    Ok(())
 }

@@ -4,7 +4,8 @@ use rollcall_ident::Millis;
 use rollcall_toml::ValueType;
 use serde::Serialize;
 
-use super::catalog::MANIFEST;
+/// The manifest's table whose `timeout` limits the installation.
+const INSTALL_TABLE: &str = "hooks.install";
 
 /// A value that `--set` can change, in `settings.sh` or in the manifest.
 #[derive(Debug, Serialize)]
@@ -15,38 +16,43 @@ pub struct Setting {
     /// The assignment as the pack has it.
     #[serde(skip)]
     pub line: &'static str,
+    /// Its table and its key there, if the manifest holds it.
     #[serde(skip)]
-    pub file: &'static str,
+    pub in_manifest: Option<(&'static str, &'static str)>,
 }
 
 impl Setting {
-    pub fn all_in(file: &'static str, text: &'static str) -> impl Iterator<Item = Self> {
+    /// The settings in a pack's `settings.sh` or manifest. Only a manifest has tables.
+    pub fn all_in(text: &'static str) -> impl Iterator<Item = Self> {
+        let mut table = None;
         text.lines().zip(text.lines().skip(1)).filter_map(move |(comment, line)| {
-            let (key, value) = line.split_once('=')?;
-            let default = value.split(['\'', '"']).nth(1)?;
-            Some(Self { key: key.trim(), default, meaning: comment.strip_prefix("# ")?, line, file })
+            table = comment.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).or(table);
+            let (name, value) = line.split_once('=')?;
+            let name = name.trim();
+            Some(Self {
+                key: if table == Some(INSTALL_TABLE) { "install_timeout" } else { name },
+                default: value.split(['\'', '"']).nth(1)?,
+                meaning: comment.strip_prefix("# ")?,
+                line,
+                in_manifest: table.map(|table| (table, name)),
+            })
         })
     }
 
-    /// The assignment with another value. The error says what the value must be.
-    pub fn line_with(&self, value: &str, expected: ValueType) -> Result<String, String> {
+    /// The value as a hook gets it. The error says what the value must be.
+    pub fn check(&self, value: &str, expected: ValueType) -> Result<String, String> {
         let value = expected.text_of(&value.into()).ok_or_else(|| expected.to_string())?;
-        if self.key == "stop_timeout" && value != "infinity" && value.parse::<Millis>().is_err() {
-            return Err("a duration like 10m, or infinity".to_owned());
+        let is_duration = value.parse::<Millis>().is_ok();
+        match self.key {
+            "stop_timeout" if !is_duration && value != "infinity" => Err("a duration like 10m, or infinity".to_owned()),
+            "install_timeout" if !is_duration => Err("a duration like 30m".to_owned()),
+            _ => Ok(value),
         }
-        Ok(match (self.file, value.as_str()) {
-            (MANIFEST, "") => format!("# {}", self.line),
-            (MANIFEST, _) => format!("{} = {}", self.key, toml::Value::String(value)),
-            _ => self.line.replacen(&shell_quoted(self.default), &shell_quoted(&value), 1),
-        })
     }
 
-    /// The value in an assignment that [`Self::line_with`] could have written.
-    pub fn value_in(&self, statement: &str) -> Option<String> {
-        let (before, after) = self.line.split_once(&shell_quoted(self.default))?;
-        let quoted = statement.strip_prefix(before)?.strip_suffix(after)?;
-        let value = quoted.strip_prefix('\'')?.strip_suffix('\'')?.replace(r"'\''", "'");
-        (shell_quoted(&value) == quoted).then_some(value)
+    /// Its assignment in `settings.sh`, with another value.
+    pub fn line_with(&self, value: &str) -> String {
+        self.line.replacen(&shell_quoted(self.default), &shell_quoted(value), 1)
     }
 
     /// Whether the service configuration can override it.
@@ -55,6 +61,6 @@ impl Setting {
     }
 }
 
-fn shell_quoted(text: &str) -> String {
+pub fn shell_quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tonic::transport::Uri;
+use rollcall_upgrades::Check;
 
 use super::command_line;
 
@@ -10,44 +10,25 @@ const HEAD: &str = "# Runs on the node. Exit 0 means healthy, and exit 2 means u
 
 /// The text of the `health-check` hook.
 pub fn hook(check: Option<&str>, folder: &Path) -> Result<String, String> {
-    let Some(check) = check.map(str::trim) else {
+    let Some(check) = check else {
         let advice = "# This shows only that the process runs. Replace it with a request to the service.";
         return Ok(format!("#!/bin/sh\n{HEAD}\n{advice}\n[ -d \"/proc/${{ROLLCALL_PID:-none}}\" ] || exit 2\n"));
     };
-    let first = check.split_whitespace().next().unwrap_or_default();
-    if first.contains("://") {
-        return url_hook(check);
+    match check.parse()? {
+        Check::Url(url) => url_hook(&url),
+        Check::Port { host, port } => {
+            let host = host.as_deref().unwrap_or("localhost");
+            Ok(format!("#!/bin/bash\n{HEAD}\n: <>/dev/tcp/{host}/{port} || exit 2\n"))
+        }
+        Check::Command(command) => {
+            let command = command_line::checked(&command, folder)?;
+            Ok(format!("#!/bin/sh\n{HEAD}\ncd \"$ROLLCALL_PKG_PATH\" || exit 2\n(\n    {command}\n) || exit 2\n"))
+        }
     }
-    let (host, port) = check.rsplit_once(':').unwrap_or(("", check));
-    let is_host = host.chars().all(|it| it.is_ascii_alphanumeric() || ".-:[]".contains(it));
-    if is_host && !port.is_empty() && port.chars().all(|it| it.is_ascii_digit()) {
-        let host = if host.is_empty() { "localhost" } else { host.trim_matches(['[', ']']) };
-        return Ok(format!("#!/bin/bash\n{HEAD}\n: <>/dev/tcp/{host}/{} || exit 2\n", port_of(port)?));
-    }
-    // `/health` and `localhost:8080/health` are parts of a URL.
-    let is_bare_path = first.rfind('/') == Some(0);
-    if is_bare_path || !first.contains('=') && (first.contains(':') || first.starts_with("localhost")) {
-        return Err(format!("{check:?} is not a whole URL, like http://localhost:8080/health"));
-    }
-    let command = command_line::checked(check, folder)?;
-    Ok(format!("#!/bin/sh\n{HEAD}\ncd \"$ROLLCALL_PKG_PATH\" || exit 2\n(\n    {command}\n) || exit 2\n"))
 }
 
-fn port_of(text: &str) -> Result<u16, String> {
-    text.parse().ok().filter(|port| *port > 0).ok_or_else(|| format!("{text} is not a port from 1 to 65535"))
-}
-
-fn url_hook(text: &str) -> Result<String, String> {
-    let wrong = || format!("{text:?} is not an http:// or https:// URL, like http://localhost:8080/health");
-    let url: Uri = text.parse().map_err(|_| wrong())?;
-    let is_web = matches!(url.scheme_str(), Some("http" | "https"));
-    let (authority, host) =
-        url.authority().zip(url.host()).filter(|(_, host)| is_web && !host.is_empty()).ok_or_else(wrong)?;
-    if let Some((_, port)) = authority.as_str().rsplit_once(&format!("{host}:")).filter(|(_, port)| !port.contains('@'))
-    {
-        port_of(port)?;
-    }
-    let url = shlex::try_quote(&url.to_string()).map_err(|_| wrong())?.into_owned();
+fn url_hook(url: &str) -> Result<String, String> {
+    let url = shlex::try_quote(url).map_err(|error| error.to_string())?;
     Ok(format!(
         r#"#!/bin/sh
 {HEAD}

@@ -22,12 +22,14 @@ pub struct Store {
     pub breaks_at: Option<usize>,
     /// Where each download began.
     pub offsets: Vec<u64>,
+    pub is_listed: bool,
+    pub refuses_downloads: bool,
 }
 
 impl Store {
     fn record(&self) -> StoredRelease {
-        let ReleaseOffer { ident, digest, size_bytes, format, contents, .. } = self.offer.clone();
-        StoredRelease { ident, digest, size_bytes, format, contents, ..Default::default() }
+        let ReleaseOffer { ident, digest, size_bytes, format, contents, settings, .. } = self.offer.clone();
+        StoredRelease { ident, digest, size_bytes, format, contents, settings, ..Default::default() }
     }
 }
 
@@ -58,12 +60,17 @@ impl StoreService for Service {
     }
 
     async fn list(&self, _: Request<ListStoredRequest>) -> Result<Response<ListStoredResponse>, Status> {
-        Ok(Response::new(ListStoredResponse { revision: REVISION, ..Default::default() }))
+        let store = &self.0.lock().unwrap().store;
+        let releases = store.is_listed.then(|| store.record()).into_iter().collect();
+        Ok(Response::new(ListStoredResponse { revision: REVISION, releases, ..Default::default() }))
     }
 
     type DownloadStream = Answers<DownloadResponse>;
 
     async fn download(&self, request: Request<DownloadRequest>) -> Result<Response<Self::DownloadStream>, Status> {
+        if self.0.lock().unwrap().store.refuses_downloads {
+            return Err(super::refusal(tonic::Code::PermissionDenied, "role_missing", "a viewer may not download"));
+        }
         self.answer(|script| {
             let (store, offset) = (&mut script.store, request.into_inner().offset);
             store.offsets.push(offset);

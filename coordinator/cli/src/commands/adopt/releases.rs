@@ -1,0 +1,102 @@
+//! The releases that describe what the nodes run.
+
+use std::collections::{BTreeMap, HashMap};
+
+use rollcall_ident::{PackageName, ReleaseIdent};
+use rollcall_proto::v1;
+use rollcall_upgrades::{Form, Pin, Pins, SettingChange};
+
+use super::catch_up::CatchUps;
+use super::search::Found;
+use crate::app::App;
+use crate::args::{ReadArgs, WriteArgs};
+use crate::commands::pack::{Draft, PackRelease, Recipe, Stored, bare_release};
+use crate::failure::Failure;
+use crate::guided::package_version;
+use crate::store::upload;
+use crate::view::GroupView;
+
+/// The release whose settings an adoption keeps: the group's target, or else the newest that it has adopted.
+pub(super) async fn earlier_release(group: Option<&GroupView>, app: &App) -> Result<Option<PackRelease>, Failure> {
+    let Some(group) = group else { return Ok(None) };
+    let assignment = group.proposed_assignment.as_ref().or(group.assignment.as_ref());
+    let adopted = assignment.into_iter().flat_map(|assignment| assignment.adopted.values());
+    let newest = adopted.filter_map(|adopted| bare_release(&adopted.release)).max_by(ReleaseIdent::cmp_by_version);
+    let Some(release) = group.target.as_deref().and_then(bare_release).or(newest) else { return Ok(None) };
+    Stored::list(group.package.as_deref(), &ReadArgs::default(), app).await?.pack_release(&release, app).await
+}
+
+/// A release for each combination of installed versions.
+pub(super) struct Releases<'a> {
+    /// Each with the ident that it has or would get.
+    drafts: BTreeMap<Pins, (Draft, ReleaseIdent)>,
+    /// The group's target, if it can describe a node. That node then needs no restart, although the pack may be newer.
+    target: Option<&'a PackRelease>,
+}
+
+impl<'a> Releases<'a> {
+    /// Makes the releases, and uploads none.
+    pub async fn make(
+        found: &[Found],
+        (recipe, package, form): (&Recipe, &PackageName, &Form),
+        target: Option<&'a PackRelease>,
+        write: &WriteArgs,
+        app: &App,
+    ) -> Result<Self, Failure> {
+        let is_usable = |target: &&PackRelease| *form == Form::New || !target.recipe.has_manifest_pins();
+        let target = target.filter(|target| target.recipe.changes_in(recipe).is_empty()).filter(is_usable);
+        let mut releases = Self { drafts: BTreeMap::new(), target };
+        for found in found {
+            if let Some(finding) = found.finding.as_ref().filter(|_| releases.of(found).is_none()) {
+                let draft = Draft::new(recipe, package, &finding.pins, form)?;
+                let ident = upload(app, &draft.release, true, write).await?.ident;
+                releases.drafts.insert(finding.pins.clone(), (draft, ident));
+            }
+        }
+        Ok(releases)
+    }
+
+    /// The release that describes a node.
+    pub fn of(&self, found: &Found) -> Option<&ReleaseIdent> {
+        let pins = &found.finding.as_ref()?.pins;
+        let on_node = |pin: &Pin| Pin::new(&pin.package, pin.version_on(&found.node.inventory.platform));
+        let describes = |target: &&PackRelease| {
+            target.recipe.settings.pins(&pins.own.package).all().map(on_node).eq(pins.all().cloned())
+        };
+        self.target.filter(describes).map(|target| &target.ident).or_else(|| Some(&self.drafts.get(pins)?.1))
+    }
+
+    /// What they change of the earlier settings. Distributions name a package differently, so the closest one counts.
+    pub fn changes_of(&self, earlier: &PackRelease) -> Vec<SettingChange> {
+        let changes = self.drafts.values().map(|(draft, _)| earlier.recipe.changes_in(&draft.recipe));
+        changes.min_by_key(Vec::len).unwrap_or_default()
+    }
+
+    /// Uploads those that are adopted. An upload may give a release another timestamp.
+    pub async fn upload(
+        &mut self,
+        adopted: &[v1::Adoption],
+        catch_ups: &mut CatchUps,
+        write: &WriteArgs,
+        app: &App,
+    ) -> Result<(), Failure> {
+        for (draft, ident) in self.drafts.values_mut() {
+            if adopted.iter().any(|adoption| adoption.release == ident.to_string()) {
+                let uploaded = upload(app, &draft.release, false, write).await?.ident;
+                catch_ups.rename(&std::mem::replace(ident, uploaded), ident);
+            }
+        }
+        Ok(())
+    }
+
+    /// The package versions of the new releases and of the group's target, by ident. The peers don't know that of a
+    /// target whose rollout version 0.3 has started.
+    pub fn versions(&self, found: &[Found], target: Option<&PackRelease>) -> HashMap<String, v1::PackageVersion> {
+        let packages: Vec<_> =
+            found.iter().filter_map(|found| found.node.package(&found.finding.as_ref()?.pins.own.package)).collect();
+        let drafts = self.drafts.iter().map(|(pins, (_, ident))| (ident, pins.own.version.clone()));
+        let target = target.map(|target| (&target.ident, target.recipe.settings.pins("").own.version));
+        let pinned = drafts.chain(target).filter(|(_, version)| !version.is_empty());
+        pinned.filter_map(|(ident, version)| Some((ident.to_string(), package_version(&packages, &version)?))).collect()
+    }
+}

@@ -1,0 +1,86 @@
+//! Finds the service on the selected nodes.
+
+use rollcall_ident::ReleaseIdent;
+use rollcall_proto::v1;
+use rollcall_upgrades::adopt::{Finding, Search};
+
+use super::AdoptArgs;
+use crate::app::App;
+use crate::commands::pack::Recipe;
+use crate::failure::Failure;
+use crate::guided::Inspected;
+use crate::view::{GroupView, MemberView};
+
+/// A selected node.
+pub(super) struct Found {
+    pub node: Inspected,
+    /// `None` if the node's own config declares the service.
+    pub finding: Option<Finding>,
+    /// Its release, if it is a member.
+    pub running: Option<ReleaseIdent>,
+}
+
+/// Returns all answers, and the nodes with their services. Members that can't be asked are not among those.
+pub(super) async fn find_services(
+    args: &AdoptArgs,
+    recipe: &Recipe,
+    request: &v1::AssignRequest,
+    group: Option<&GroupView>,
+    app: &App,
+) -> Result<(Vec<Inspected>, Vec<Found>), Failure> {
+    let search = search_for(args, recipe, group)?;
+    let packages = [search.packages.clone(), search.extra_packages.clone()].concat();
+    let query = v1::InventoryQuery { packages, units: search.units.clone(), ..v1::InventoryQuery::default() };
+    let answers = args.selector.inspect(request, query, app).await?;
+    let mut nodes = Vec::new();
+    for node in &answers {
+        match node.obstacle_to_assignment().filter(|_| member_of(group, node).is_some()) {
+            Some(problem) => app.output.note(&format!("warning: {}: {problem}", node.name)),
+            None => nodes.push(node),
+        }
+    }
+    let is_assigned = |node: &Inspected| !node.inventory.own_service || node.problem().is_some();
+    let assigned = nodes.iter().filter(|node| is_assigned(node));
+    let inventories: Vec<_> =
+        assigned.map(|node| (&node.name, node.obstacle_to_assignment().map_or_else(|| node.answer(), Err))).collect();
+    let inventories = inventories.iter().map(|(name, answer)| (name.as_str(), answer.as_ref().map_err(String::clone)));
+    let mut findings = search.find_on(inventories)?.into_iter();
+    let found = nodes.into_iter().map(|node| Found {
+        node: node.clone(),
+        finding: is_assigned(node).then(|| findings.next()).flatten(),
+        running: member_of(group, node).and_then(|member| member.release.as_ref()?.parse().ok()),
+    });
+    let found = found.collect();
+    Ok((answers, found))
+}
+
+/// What the options omit comes from the group, and then from the pack.
+fn search_for(args: &AdoptArgs, recipe: &Recipe, group: Option<&GroupView>) -> Result<Search, Failure> {
+    let rules = recipe.pack().adoption_rules();
+    let mut extra_packages = recipe.settings.extra_packages();
+    let mut packages = args.settings.packages(recipe.pack(), &extra_packages)?;
+    if packages.is_empty() {
+        packages = recipe.settings.own_package().map(str::to_owned).into_iter().chain(rules.packages).collect();
+    } else {
+        extra_packages = packages.split_off(1);
+    }
+    if packages.is_empty() {
+        return Err(Failure::Usage(
+            "name the service with --pack, or its apt or dnf package with --package".to_owned(),
+        ));
+    }
+    let assignment = group.and_then(|group| group.proposed_assignment.as_ref().or(group.assignment.as_ref()));
+    let assignment = assignment.filter(|assignment| args.unit.is_none() && !assignment.adopted.is_empty());
+    let mut units = args.unit.as_ref().map_or(rules.units, |unit| vec![unit.trim().to_owned()]);
+    units.extend(
+        assignment.iter().flat_map(|assignment| assignment.adopted.values()).map(|adopted| adopted.unit.clone()),
+    );
+    units.sort();
+    units.dedup();
+    let usual_unit = assignment.and_then(|assignment| assignment.unit.clone());
+    Ok(Search { group: args.group.to_string(), packages, extra_packages, units, usual_unit })
+}
+
+fn member_of<'a>(group: Option<&'a GroupView>, node: &Inspected) -> Option<&'a MemberView> {
+    group?.members.iter().find(|member| member.node_id == node.id)
+}

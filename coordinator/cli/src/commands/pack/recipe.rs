@@ -1,0 +1,175 @@
+//! What the author of a release has chosen: a pack, its settings, the manifest and added files.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rollcall_ident::ReleaseIdent;
+use rollcall_upgrades::{Form, OldFormCause, SettingChange};
+
+use super::catalog::{MANIFEST, Pack, README, SCRIPT};
+use super::manifest::ManifestText;
+use super::older_script;
+use super::own_code::OwnCode;
+use super::pinning::{EXTRA_PACKAGES, VERSION};
+use super::release::Release;
+use super::settings::{SETTINGS_FILE, Settings, Values};
+use crate::failure::Failure;
+
+/// The entry with the pack's name among a release's settings.
+pub const PACK_KEY: &str = "pack";
+
+/// BOUND: the values that the peers keep of one release. With the names, they stay below the API's limit.
+const MAX_PUBLIC_BYTES: usize = 3000;
+
+/// All that is needed to write a release with today's pack.
+#[derive(Debug, Clone)]
+pub struct Recipe {
+    pub settings: Settings,
+    manifest: ManifestText,
+    own_code: OwnCode,
+    /// The folder of an earlier release, whose added files a new one also gets.
+    base: Option<PathBuf>,
+}
+
+impl Recipe {
+    /// The pack's defaults.
+    pub fn of(pack: Pack) -> Self {
+        let manifest = ManifestText::parse(format!("ident = \"\"\n\n{}", pack.text(MANIFEST)));
+        let manifest = manifest.expect("a pack has a valid manifest");
+        Self { settings: Settings::of(pack), manifest, own_code: OwnCode::default(), base: None }
+    }
+
+    /// Reads the release in `folder`, which `name` stands for in errors.
+    pub fn read(folder: &Path, name: &str) -> Result<Self, Failure> {
+        let read = |file: &str| match fs::read_to_string(folder.join(file)) {
+            Ok(text) => Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n")),
+            Err(error) => Err(Failure::Failed(format!("{name} was not made from a pack: can't read {file}: {error}"))),
+        };
+        let script = read(SCRIPT)?;
+        let settings = if folder.join(SETTINGS_FILE).exists() {
+            let parsed = Settings::parse(&read(SETTINGS_FILE)?, &script);
+            let (stored, is_generated) =
+                parsed.map_err(|error| Failure::Failed(format!("{SETTINGS_FILE} of {name}: {error}")))?;
+            if is_generated { stored } else { with_edits(stored, &script) }
+        } else {
+            let pack = older_script::pack_of(&read(README)?);
+            let pack =
+                pack.ok_or_else(|| Failure::Failed(format!("the first line of {README} in {name} names no pack")))?;
+            older_script::settings_in(&script, pack)
+        };
+        let manifest = ManifestText::parse(read(MANIFEST)?);
+        let manifest = manifest.map_err(|error| Failure::Failed(format!("{MANIFEST} of {name}: {error}")))?;
+        Ok(Self { own_code: OwnCode::read(folder, settings.pack)?, settings, manifest, base: Some(folder.to_owned()) })
+    }
+
+    pub fn pack(&self) -> Pack {
+        self.settings.pack
+    }
+
+    /// Changes settings. Errors never repeat a value, which may be a misplaced password.
+    pub fn set(&mut self, values: &Values) -> Result<(), Failure> {
+        let pack = self.pack();
+        let settings = pack.settings();
+        for (key, value) in values {
+            let Some(setting) = settings.iter().find(|setting| setting.key == key) else {
+                let keys: Vec<_> = settings.iter().map(|setting| setting.key).collect();
+                return Err(Failure::Usage(format!(
+                    "{} has no setting {key:?}; it has {}",
+                    pack.name,
+                    keys.join(", ")
+                )));
+            };
+            let value = setting.check(value, pack.type_of(setting));
+            let value = value.map_err(|kind| Failure::Usage(format!("{key} must be {kind}")))?;
+            match setting.in_manifest {
+                Some((table, name)) => self.manifest.set(table, name, &value),
+                None => self.settings.set(key, value),
+            }
+        }
+        Ok(())
+    }
+
+    /// The pack's name, and each setting that is not empty.
+    pub fn values(&self) -> Values {
+        let mut values = Values::from([(PACK_KEY.to_owned(), self.pack().name.to_owned())]);
+        for setting in self.pack().settings() {
+            let in_manifest = setting.in_manifest.map(|(table, name)| self.manifest.get(table, name));
+            let value = in_manifest.unwrap_or_else(|| self.settings.get(setting.key));
+            values.extend((!value.is_empty()).then(|| (setting.key.to_owned(), value.to_owned())));
+        }
+        values
+    }
+
+    /// [`Self::values`] for every viewer. Those that are code or may hold a password are empty.
+    pub fn public_values(&self) -> Values {
+        let mut values = self.values();
+        let mut byte_count = 0;
+        for (key, value) in &mut values {
+            let has_credentials = key == "check_url" && value.contains(['@', '?']);
+            let is_code = key.ends_with("_command") || key == "options";
+            if is_code || has_credentials || byte_count + value.len() > MAX_PUBLIC_BYTES {
+                value.clear();
+            }
+            byte_count += value.len();
+        }
+        values
+    }
+
+    /// What `new` changes, beside the versions that `upgrade` chooses.
+    pub fn changes_in(&self, new: &Self) -> Vec<SettingChange> {
+        let [old, new] = [self, new].map(|recipe| {
+            let mut values = recipe.values();
+            values.remove(VERSION);
+            values.insert(EXTRA_PACKAGES.to_owned(), recipe.settings.extra_packages().join(" "));
+            values
+        });
+        SettingChange::between(&old, &new)
+    }
+
+    /// Whether a hook may read this key of the service configuration.
+    pub fn reads_config(&self, key: &str) -> bool {
+        let is_setting = |other: &str| rollcall_toml::variable_for(other) == rollcall_toml::variable_for(key);
+        self.pack().config_keys().into_iter().any(is_setting) || self.own_code.may_read(key, &self.settings)
+    }
+
+    /// Whether the release that was read has the new form.
+    pub fn has_manifest_pins(&self) -> bool {
+        self.manifest.has_packages()
+    }
+
+    /// `wanted`, unless the author's own code needs the old form.
+    pub fn form(&self, wanted: Form) -> Form {
+        match self.own_code.that_needs_old_form(&self.settings) {
+            Some(file) if wanted == Form::New => Form::Old(OldFormCause::OwnCode(file)),
+            _ => wanted,
+        }
+    }
+
+    /// The release in this form. Its manifest names it `name`, which may lack the timestamp.
+    pub fn release(&self, ident: &ReleaseIdent, name: &str, form: &Form) -> Result<Release, Failure> {
+        let is_old = *form != Form::New;
+        let (settings_file, script) = self.settings.to_files()?;
+        let packages = if is_old { Vec::new() } else { self.settings.manifest_pins()? };
+        let mut files: BTreeMap<_, _> = self.pack().files(is_old).map(|(path, text)| (path, text.to_owned())).collect();
+        files.insert(MANIFEST.to_owned(), self.manifest.clone().render(name, &packages));
+        files.insert(SCRIPT.to_owned(), script);
+        files.insert(SETTINGS_FILE.to_owned(), settings_file);
+        Ok(Release { ident: ident.clone(), pack: self.pack(), files, base: self.base.clone() })
+    }
+}
+
+/// The hooks run the edited script, so it counts. The platforms keep their versions unless it changes a version.
+fn with_edits(stored: Settings, script: &str) -> Settings {
+    let mut edited = older_script::settings_in(script, stored.pack);
+    if [VERSION, EXTRA_PACKAGES].into_iter().all(|key| edited.get(key) == stored.get(key)) {
+        edited.platforms = stored.platforms;
+    }
+    edited
+}
+
+/// The settings of the release at `path` that every viewer may read. Empty unless it is a folder from today's packs.
+pub fn public_settings(path: &Path) -> Values {
+    let recipe = path.join(SETTINGS_FILE).exists().then(|| Recipe::read(path, "").ok()).flatten();
+    recipe.map(|recipe| recipe.public_values()).unwrap_or_default()
+}

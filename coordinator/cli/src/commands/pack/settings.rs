@@ -1,0 +1,134 @@
+//! A release's settings. They are data in one file, from which its `settings.sh` is generated.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::catalog::{Pack, SCRIPT};
+use super::setting::{Setting, shell_quoted};
+use crate::failure::Failure;
+
+/// The file with the pack's name and the settings. It is no part of the manifest, in which older agents refuse new keys.
+pub const SETTINGS_FILE: &str = "rollcall-pack.toml";
+
+/// The beginning of each line of `settings.sh` that gives a platform its versions.
+pub const PLATFORM_CASE: &str = "case ${ROLLCALL_PLATFORM:-} in";
+
+const HEADING: &str =
+    "# The settings of this release. `rollcall pack --renew` and `rollcall upgrade` write settings.sh from them.\n";
+
+/// Settings by name.
+pub type Values = BTreeMap<String, String>;
+
+/// The settings that a release's hooks read.
+#[derive(Debug, Clone)]
+pub struct Settings {
+    pub pack: Pack,
+    /// A missing setting has the pack's default.
+    pub values: Values,
+    /// The values of `version` and `extra_packages` for single platforms.
+    pub platforms: BTreeMap<String, Values>,
+    /// The statements that the release's author has added to `settings.sh`.
+    pub shell: Vec<String>,
+}
+
+/// The contents of [`SETTINGS_FILE`].
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    pack: String,
+    /// The BLAKE3 of the generated `settings.sh`. It shows whether somebody has edited that.
+    script_digest: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    shell: Vec<String>,
+    #[serde(default)]
+    settings: BTreeMap<String, toml::Value>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    platforms: BTreeMap<String, Values>,
+}
+
+impl Settings {
+    /// The pack's defaults.
+    pub fn of(pack: Pack) -> Self {
+        Self { pack, values: Values::new(), platforms: BTreeMap::new(), shell: Vec::new() }
+    }
+
+    /// Reads [`SETTINGS_FILE`]. Also returns whether `script` is the one that was generated from it.
+    pub fn parse(file: &str, script: &str) -> Result<(Self, bool), String> {
+        let stored: Stored = toml::from_str(file).map_err(|error| error.message().to_owned())?;
+        let pack = Pack::find(&stored.pack)?;
+        let text_of = |value: toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let values = stored.settings.into_iter().map(|(key, value)| (key, text_of(value))).collect();
+        let settings = Self { pack, values, platforms: stored.platforms, shell: stored.shell };
+        Ok((settings, stored.script_digest == digest_of(script)))
+    }
+
+    /// The value of a setting, or an empty one.
+    pub fn get(&self, key: &str) -> &str {
+        let default =
+            || self.pack.settings().iter().find(|setting| setting.key == key).map_or("", |found| found.default);
+        self.values.get(key).map_or_else(|| default(), String::as_str)
+    }
+
+    /// Sets a value that has been checked. It replaces the author's own assignment and those for platforms.
+    pub fn set(&mut self, key: &str, value: String) {
+        self.shell.retain(|statement| !statement.starts_with(&format!("{key}=")));
+        self.platforms.retain(|_, values| {
+            values.remove(key);
+            !values.is_empty()
+        });
+        self.values.insert(key.to_owned(), value);
+    }
+
+    /// The texts of [`SETTINGS_FILE`] and of `settings.sh`. Refuses an old value that today's pack does not take.
+    pub fn to_files(&self) -> Result<(String, String), Failure> {
+        let template = self.pack.text(SCRIPT);
+        let mut lines: Vec<String> = template.lines().map(str::to_owned).collect();
+        let mut settings = BTreeMap::new();
+        for setting in Setting::all_in(template) {
+            let key = setting.key;
+            let expected = self.pack.type_of(&setting);
+            let value = setting.check(self.get(key), expected);
+            let value =
+                value.map_err(|kind| Failure::Failed(format!("{key} must now be {kind}; pass --set {key}=VALUE")))?;
+            settings.extend(expected.value_of(&value).map(|typed| (key.to_owned(), typed)));
+            let index = template.lines().position(|line| line == setting.line).expect("the template has this line");
+            lines[index] = setting.line_with(&value);
+        }
+        for (platform, values) in &self.platforms {
+            let known = values.iter().filter(|(key, _)| settings.contains_key(*key));
+            let assignments: Vec<_> = known.map(|(key, value)| format!("{key}={}", shell_quoted(value))).collect();
+            lines.push(format!("{PLATFORM_CASE} {}) {} ;; esac", shell_quoted(platform), assignments.join(" ")));
+        }
+        let script: String = lines.iter().chain(&self.shell).flat_map(|line| [line.as_str(), "\n"]).collect();
+        let stored = Stored {
+            pack: self.pack.name.to_owned(),
+            script_digest: digest_of(&script),
+            shell: self.shell.clone(),
+            settings,
+            platforms: self.platforms.clone(),
+        };
+        Ok((format!("{HEADING}{}", toml::to_string(&stored).map_err(Failure::failed)?), script))
+    }
+}
+
+fn digest_of(script: &str) -> String {
+    blake3::hash(script.as_bytes()).to_hex().to_string()
+}
+
+/// Reads the values of `--set`, each `KEY=VALUE`.
+pub fn parse_assignments(assignments: &[String]) -> Result<Values, Failure> {
+    let mut values = Values::new();
+    for assignment in assignments {
+        let (key, value) =
+            assignment.split_once('=').ok_or_else(|| Failure::Usage("--set takes KEY=VALUE".to_owned()))?;
+        let key = key.trim().to_ascii_lowercase().replace('-', "_");
+        let value = value.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        match values.get_mut(&key) {
+            // Indentation matters in YAML.
+            Some(lines) if key == "options" => lines.extend(["\n", value.trim_end()]),
+            Some(_) => return Err(Failure::Usage(format!("{key} is set twice"))),
+            None => drop(values.insert(key, value.trim().to_owned())),
+        }
+    }
+    Ok(values)
+}

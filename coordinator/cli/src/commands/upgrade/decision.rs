@@ -1,0 +1,131 @@
+//! Collects what the choice of versions depends on, and has the library make it.
+
+use rollcall_ident::GroupName;
+use rollcall_proto::v1;
+use rollcall_upgrades::upgrade::{Choice, Group, Request, Wish};
+use rollcall_upgrades::{Form, NodeTexts};
+
+use super::view::UpgradeView;
+use super::{UpgradeArgs, members, wish};
+use crate::app::App;
+use crate::args::ReadArgs;
+use crate::commands::group;
+use crate::commands::pack::{PackRelease, Recipe, Stored};
+use crate::failure::Failure;
+use crate::guided::{package_version, usable_form};
+use crate::view::{At, GroupView};
+
+/// The versions and settings that a group is to get.
+pub(super) struct Decision {
+    pub group: Group,
+    pub choice: Choice,
+    pub stored: Stored,
+    /// The group's release.
+    pub base: PackRelease,
+    /// That release with the command's settings.
+    pub recipe: Recipe,
+    pub form: Form,
+    /// The question to the members about the group's packages.
+    pub query: v1::InventoryQuery,
+    /// The chosen version, as the peers compare it.
+    pub upgrade: v1::PackageUpgrade,
+    /// What to say if no rollout is needed.
+    pub verdict: String,
+}
+
+impl Decision {
+    pub async fn make(name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<(Self, UpgradeView), Failure> {
+        let (found, stored, base) = read_group(name, args, app).await?;
+        let settings = &base.recipe.settings;
+        let mut values = args.settings.values(settings.pack)?;
+        let mut recipe = base.recipe.clone();
+        recipe.set(&values)?;
+        let packages = args.settings.packages(settings.pack, &settings.extra_packages())?;
+        let query = query_for(name, &base.recipe, &packages);
+        let (nodes, group) = members::refresh(name, &found.item, &query, args.to.is_some(), app).await?;
+        let survey = group.survey(args.to.is_some())?;
+        survey.notes.iter().for_each(|note| app.output.note(note));
+        let current = settings.pins(survey.first_package_beside(&settings.extra_packages()));
+        let package = packages.first().unwrap_or(&current.own.package);
+        let wish = wish::resolve(args, &stored, package, survey.manager(), app).await?;
+        values =
+            wish::version_settings(&wish, &recipe, survey.manager(), app).await?.into_iter().chain(values).collect();
+        recipe.set(&values)?;
+        let form = recipe.form(usable_form(name, &nodes, app).await?);
+        let choice = Choice::make(&Request {
+            group: &group,
+            survey: &survey,
+            current: &current,
+            packages: &packages,
+            wish: &wish,
+            changes_settings: !values.is_empty(),
+            form: &form,
+        })?;
+        let view = UpgradeView::new(args.roll.view(name, found.revision), &survey, package, &choice.pins);
+        let installed: Vec<_> = nodes.iter().filter_map(|node| node.package(package)).collect();
+        // The versions of two packages have no order.
+        let named = args.to.is_some() || choice.pins.own.package != current.own.package;
+        let upgrade = v1::PackageUpgrade { version: package_version(&installed, &choice.pins.own.version), named };
+        let verdict = verdict(&found.item, &choice, &wish);
+        warn_of(&choice.phased, "", app);
+        Ok((Self { group, choice, stored, base, recipe, form, query, upgrade, verdict }, view))
+    }
+}
+
+/// Prints each line after `prefix`.
+pub(super) fn warn_of(texts: &NodeTexts, prefix: &str, app: &App) {
+    texts.lines().for_each(|line| app.output.note(&format!("{prefix}{line}")));
+}
+
+/// The group, its package's stored releases, and the one among them whose settings a new release keeps.
+async fn read_group(
+    name: &GroupName,
+    args: &UpgradeArgs,
+    app: &App,
+) -> Result<(At<GroupView>, Stored, PackRelease), Failure> {
+    let found = group::find(name.as_str(), app).await?.ok_or_else(|| {
+        Failure::Failed(format!(
+            "there is no group {name}; `rollcall group list` lists them, and `rollcall adopt` makes one"
+        ))
+    })?;
+    let group = &found.item;
+    if group.members.is_empty() {
+        let advice = match group.proposed_assignment {
+            Some(_) => format!("its adoption waits for `rollcall adopt {name} --approve`"),
+            None => "`rollcall adopt` adds some".to_owned(),
+        };
+        return Err(Failure::Failed(format!("{name} has no members; {advice}")));
+    }
+    let stored = Stored::list(group.package.as_deref(), &ReadArgs::default(), app).await?;
+    let release = stored.release_of(group).ok_or_else(|| {
+        Failure::Failed(format!(
+            "the peers do not store the release of {name}, so its settings are unknown\n  `upgrade` is for groups that \
+             `rollcall adopt` has made; for others, use `rollcall package upload` or `rollcall rollout start`"
+        ))
+    })?;
+    args.roll.check_rights(name, release.package(), app).await?;
+    let base = PackRelease::download(&release, app).await?;
+    Ok((found, stored, base))
+}
+
+/// Asks for `packages`, or else for those of the release.
+fn query_for(name: &GroupName, recipe: &Recipe, packages: &[String]) -> v1::InventoryQuery {
+    let mut packages = packages.to_vec();
+    if packages.is_empty() {
+        let own = recipe.settings.own_package();
+        packages = own.map_or_else(|| recipe.pack().adoption_rules().packages, |own| vec![own.to_owned()]);
+        packages.extend(recipe.settings.extra_packages());
+    }
+    v1::InventoryQuery { group: name.to_string(), packages, ..v1::InventoryQuery::default() }
+}
+
+fn verdict(group: &GroupView, choice: &Choice, wish: &Wish) -> String {
+    let mut text = match wish {
+        Wish::Proven(proven) => format!("{} needs nothing from {}: it has {}", group.name, proven.group, choice.text()),
+        Wish::Newest | Wish::Named { .. } => format!("{} is up to date: {}", group.name, choice.text()),
+    };
+    if !group.left_out_nodes.is_empty() {
+        text += &format!(", except for {}, which an operator has skipped", group.left_out_nodes.join(", "));
+    }
+    text
+}

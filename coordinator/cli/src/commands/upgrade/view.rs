@@ -1,0 +1,143 @@
+//! What `upgrade` prints.
+
+use std::collections::BTreeMap;
+
+use rollcall_upgrades::Pins;
+use rollcall_upgrades::upgrade::Survey;
+use serde::Serialize;
+
+use super::package_plans::PackagePlanView;
+use crate::guided::{RollView, SettingChangeView};
+use crate::output::{Page, Tone, View, cell, table, table_with_optional};
+
+/// The upgrade of one group.
+#[derive(Debug, Serialize)]
+pub(super) struct UpgradeView {
+    #[serde(flatten)]
+    pub roll: RollView,
+    /// The system package.
+    pub package: String,
+    /// The chosen version. If the platforms differ, it is the highest.
+    pub version: String,
+    pub nodes: Vec<MemberVersions>,
+    /// All pinned packages.
+    pub pins: Vec<PinView>,
+    pub setting_changes: Vec<SettingChangeView>,
+    pub package_plans: Vec<PackagePlanView>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct PinView {
+    package: String,
+    version: String,
+    platforms: BTreeMap<String, String>,
+}
+
+/// One member's versions of the service's package.
+#[derive(Debug, Serialize)]
+pub(super) struct MemberVersions {
+    pub node_name: String,
+    installed: String,
+    /// The versions that it could be upgraded to, newest first.
+    offered: Vec<String>,
+    platform: Option<String>,
+    /// A newer version that phased updates hold back.
+    phased: Option<String>,
+    /// The units that use replaced files, when the command ended.
+    pub stale_units: Vec<String>,
+}
+
+/// The upgrades of several groups.
+#[derive(Debug, Serialize)]
+pub(super) struct Summary {
+    pub items: Vec<SummaryRow>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct SummaryRow {
+    pub group: String,
+    pub result: Ending,
+    /// The versions, or the failure.
+    pub detail: String,
+    /// `None` if it failed before its plan.
+    pub upgrade: Option<UpgradeView>,
+}
+
+/// What has become of one group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Ending {
+    UpToDate,
+    /// It needs a rollout, which has not started.
+    Planned,
+    Started,
+    Upgraded,
+    Failed,
+    /// The caller's key does not cover it.
+    Skipped,
+}
+
+impl UpgradeView {
+    /// `package` is the installed one, which a successor may replace in `pins`.
+    pub fn new(roll: RollView, survey: &Survey<'_>, package: &str, pins: &Pins) -> Self {
+        let nodes = survey.machines.iter().filter_map(|machine| {
+            let inventory = machine.inventory;
+            let installed = inventory.package(package)?;
+            Some(MemberVersions {
+                node_name: machine.member.name.clone(),
+                installed: installed.version.clone(),
+                offered: installed.offered.clone(),
+                platform: Some(inventory.platform.clone()).filter(|platform| !platform.is_empty()),
+                phased: installed.phased.clone(),
+                stale_units: inventory.stale_units.clone(),
+            })
+        });
+        let all = pins.all().cloned().map(|pin| PinView {
+            package: pin.package,
+            version: pin.version,
+            platforms: pin.platforms,
+        });
+        Self {
+            roll,
+            package: pins.own.package.clone(),
+            version: pins.own.version.clone(),
+            nodes: nodes.collect(),
+            pins: all.collect(),
+            setting_changes: Vec::new(),
+            package_plans: Vec::new(),
+        }
+    }
+
+    /// The platforms show only if they differ.
+    pub fn versions_table(&self, page: &Page) -> String {
+        let is_mixed = self.nodes.iter().any(|node| node.platform != self.nodes[0].platform);
+        let rows = self.nodes.iter().map(|node| {
+            let offered = node.offered.first().map_or("-", String::as_str);
+            let platform = node.platform.as_deref().filter(|_| is_mixed).unwrap_or_default();
+            [&node.node_name, &node.installed, offered, platform].map(|text| cell(text, Tone::Plain))
+        });
+        let headings = ["NODE", "INSTALLED", "OFFERED", "PLATFORM"];
+        table_with_optional(page, headings, &["PLATFORM"], &["PLATFORM", "OFFERED"], rows)
+    }
+}
+
+impl View for Summary {
+    fn to_table(&self, page: &Page) -> String {
+        if self.items.is_empty() {
+            return "no group is adopted; `rollcall adopt` makes one".to_owned();
+        }
+        let rows = self.items.iter().map(|row| {
+            let result = match row.result {
+                Ending::UpToDate => cell("up to date", Tone::Good),
+                Ending::Planned => cell("planned", Tone::Plain),
+                Ending::Started => cell("started", Tone::Plain),
+                Ending::Upgraded => cell("upgraded", Tone::Good),
+                Ending::Failed => cell("failed", Tone::of("failed")),
+                Ending::Skipped => cell("skipped", Tone::Dim),
+            };
+            let detail = row.detail.lines().next().unwrap_or_default().trim_start_matches("failed: ");
+            [cell(&row.group, Tone::Plain), result, cell(detail, Tone::Plain)]
+        });
+        table(page, ["GROUP", "RESULT", "DETAIL"], &[], rows)
+    }
+}

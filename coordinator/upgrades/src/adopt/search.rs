@@ -1,0 +1,92 @@
+//! Decides from a node's inventory which package and unit are the service.
+
+use crate::{Installed, Inventory, NodeTexts, Pin, Pins, Refusal, Unit};
+
+/// What `adopt` looks for.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Search {
+    /// The group that adopts.
+    pub group: String,
+    /// Shell patterns. The first that is installed is the service's package.
+    pub packages: Vec<String>,
+    /// Further packages, which must all be installed.
+    pub extra_packages: Vec<String>,
+    /// Shell patterns. Without any, the units are those of the package.
+    pub units: Vec<String>,
+    /// The unit of the group's members, unless the command names one. It wins over a node's other units.
+    pub usual_unit: Option<String>,
+}
+
+/// The service on one node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Finding {
+    /// What is installed.
+    pub pins: Pins,
+    /// The unit that runs it.
+    pub unit: String,
+}
+
+impl Search {
+    /// Finds the service on each node, which comes with its name and its answer.
+    ///
+    /// # Errors
+    /// Names each node that gave no inventory, or on which something is missing or ambiguous.
+    pub fn find_on<'a>(
+        &self,
+        nodes: impl IntoIterator<Item = (&'a str, Result<&'a Inventory, String>)>,
+    ) -> Result<Vec<Finding>, Refusal> {
+        let mut findings = Vec::new();
+        let mut problems = NodeTexts::default();
+        for (node, answer) in nodes {
+            match answer.and_then(|inventory| Ok(Finding { pins: self.pins(inventory)?, unit: self.unit(inventory)? }))
+            {
+                Ok(finding) => findings.push(finding),
+                Err(problem) => problems.add(node, problem),
+            }
+        }
+        if problems.is_empty() {
+            Ok(findings)
+        } else {
+            Err(Refusal::NotAdoptable { group: self.group.clone(), problems })
+        }
+    }
+
+    fn pins(&self, inventory: &Inventory) -> Result<Pins, String> {
+        let pin = |package: &Installed| Pin::new(&package.name, &package.version);
+        let own = inventory.first_package_beside(&self.extra_packages);
+        let own = own.ok_or_else(|| format!("{} is not installed", self.packages.join(" or ")))?;
+        let mut pins = Pins { own: pin(own), extra: Vec::new() };
+        for name in self.extra_packages.iter().chain(inventory.unit_packages.iter().map(|package| &package.name)) {
+            if pins.get(name).is_none() {
+                pins.extra.push(pin(inventory.package(name).ok_or_else(|| format!("{name} is not installed"))?));
+            }
+        }
+        Ok(pins)
+    }
+
+    fn unit(&self, inventory: &Inventory) -> Result<String, String> {
+        let matching = |matches: &dyn Fn(&Unit) -> bool| {
+            Some(inventory.units.iter().filter(|unit| matches(unit)).collect::<Vec<_>>()).filter(|all| !all.is_empty())
+        };
+        let keeps_units = self.usual_unit.is_some();
+        let candidates = matching(&|unit| keeps_units && unit.group.as_ref() == Some(&self.group))
+            .or_else(|| matching(&|unit| unit.is_active && self.usual_unit.as_ref() == Some(&unit.name)))
+            .or_else(|| matching(&|unit| unit.is_active))
+            .unwrap_or_else(|| inventory.units.iter().collect());
+        match candidates[..] {
+            [Unit { name, group: Some(group), .. }] if *group != self.group => {
+                Err(format!("{name} already belongs to {group}"))
+            }
+            [unit] => Ok(unit.name.clone()),
+            [] if self.units.is_empty() => {
+                let package = inventory.first_package_beside(&self.extra_packages).map_or("it", |own| &own.name);
+                Err(format!("{package} has no systemd service; name the unit with --unit"))
+            }
+            [] => Err(format!("it has no unit {}; name the unit with --unit", self.units.join(" or "))),
+            _ => {
+                let names: Vec<_> = candidates.iter().map(|unit| unit.name.as_str()).collect();
+                Err(format!("it has the units {}; choose one with --unit", names.join(" and ")))
+            }
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! The decisions of `rollcall adopt` and `rollcall upgrade`: inventories and history in, a plan or a [`Refusal`] out.
+//!
+//! # Invariants
+//! - Only a version that a person names can be lower than an installed one.
+//! - A group is up to date only if nothing is known that could hide a newer version or an old process.
+//! - Choosing again after a successful rollout changes nothing.
+//!
+//! # Deliberately absent
+//! Clocks, files and the API's types. The CLI asks the cluster, converts the answers, and prints.
+
+#![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
+
+pub mod adopt;
+mod check;
+mod form;
+mod inventory;
+mod node_texts;
+mod pins;
+mod refusal;
+mod settings;
+pub mod upgrade;
+mod version;
+
+pub use check::Check;
+pub use form::{Agent, Form, OldFormCause};
+pub use inventory::{Installed, Inventory, Successor, Unit};
+pub use node_texts::NodeTexts;
+pub use pins::{Pin, Pins};
+pub use refusal::Refusal;
+pub use settings::SettingChange;
+pub use version::{Manager, ident_version, is_named};

@@ -1,0 +1,51 @@
+//! Why a command does not go ahead.
+
+use rollcall_ident::Millis;
+
+use crate::NodeTexts;
+use crate::upgrade::Fate;
+
+/// A decision against a command. Its text tells an operator what to do.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "each has its message")]
+pub enum Refusal {
+    #[error("can't adopt these nodes as {group}; nothing was changed{problems}")]
+    NotAdoptable { group: String, problems: NodeTexts },
+    #[error("can't tell which versions these members of {group} are offered{problems}")]
+    NoAnswer { group: String, problems: NodeTexts },
+    #[error("a package is missing{0}")]
+    PackageMissing(NodeTexts),
+    #[error("no version of {package} is offered to all members; check their repositories and pins{offers}")]
+    NoCommonVersion { package: String, offers: NodeTexts },
+    #[error("no version {version} of {package} is offered to all members; check their repositories and pins{offers}")]
+    VersionNotOffered { package: String, version: String, offers: NodeTexts },
+    #[error("{group} may lack a newer version{causes}")]
+    MayBeBehind { group: String, causes: NodeTexts },
+    #[error(
+        "{group} is not up to date, and no rollout would repair that yet{causes}\n  \
+         try again after the next health check, or run `rollcall rollout restart {group}`"
+    )]
+    NotRepaired { group: String, causes: NodeTexts },
+    #[error(
+        "{group} has the rollout {rollout}, which is {status}\n  \
+         wait for its end, or replace it with `rollcall upgrade {group} --to {version}`"
+    )]
+    RolloutActive { group: String, rollout: String, status: String, version: String },
+    #[error(
+        "{version} is the newest version, but its rollout {rollout}{} {fate}\n  \
+         wait for a newer one, try again with `rollcall upgrade {group} --to {version}`, or name the installed version with --to",
+        other_group.as_ref().map(|other| format!(" in {other}")).unwrap_or_default()
+    )]
+    VersionFailed { group: String, version: String, rollout: String, other_group: Option<String>, fate: Fate },
+    #[error(
+        "the rollout {rollout} of {group} ended as stopped, and some members lack its release\n  \
+         finish it with `rollcall upgrade {group} --to {version}`, or go back with `rollcall rollout undo {group}`"
+    )]
+    RolloutStopped { group: String, rollout: String, version: String },
+    #[error("no version has run on all members of {other_group} for {min_age}")]
+    NothingProven { other_group: String, min_age: Millis },
+    #[error("{other_group} does not run the package {package}")]
+    OtherPackage { other_group: String, package: String },
+    #[error("these members of {group} would refuse the packages; nothing was changed{problems}")]
+    PlanRefused { group: String, problems: NodeTexts },
+}

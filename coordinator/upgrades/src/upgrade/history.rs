@@ -1,0 +1,222 @@
+//! What earlier rollouts say about a version.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use rollcall_ident::{Millis, ReleaseIdent};
+
+use super::{Choice, Group, Move};
+use crate::{Manager, Pins, Refusal, ident_version};
+
+/// The rollouts of some groups.
+#[derive(Debug, Clone, Default)]
+pub struct History {
+    /// The newest first.
+    pub records: Vec<Record>,
+    /// The pins of their releases. Of any other release, only the version in its ident is known.
+    pub pins: BTreeMap<ReleaseIdent, Pins>,
+}
+
+/// One rollout. Its releases have no configuration.
+#[derive(Debug, Clone)]
+pub struct Record {
+    /// Its id.
+    pub id: String,
+    /// Its group.
+    pub group: String,
+    /// Its target.
+    pub target: ReleaseIdent,
+    /// The other releases that its members ran before it.
+    pub origins: Vec<ReleaseIdent>,
+    /// Where it stands.
+    pub status: Status,
+    /// It gives the group a target, unlike a catch-up, a restart or a reboot.
+    pub is_update: bool,
+    /// A member has failed with the target installed, or the rollout goes back.
+    pub has_failed: bool,
+    /// The time since it ended.
+    pub age: Millis,
+}
+
+/// Where a rollout stands.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Status {
+    /// It has not ended. The text says more, such as `paused`.
+    Active(String),
+    /// All its members have the target.
+    Succeeded,
+    /// An operator has stopped it. Its target remains the group's.
+    Stopped,
+    /// It has ended in this other way, such as `rolled back`.
+    Ended(String),
+}
+
+/// Why a version is not tried again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Fate {
+    /// Its rollout has a failure, and has not ended.
+    Failing,
+    /// Its rollout has ended in this way.
+    Ended(String),
+    /// Its rollout succeeded, but the group went back.
+    Undone,
+}
+
+/// The versions that have run in a group for long enough.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proven {
+    /// The group.
+    pub group: String,
+    /// The latest release with these versions.
+    pub release: ReleaseIdent,
+    /// The versions.
+    pub pins: Pins,
+    /// The later versions that it has not run for long enough, and their age.
+    pub younger: Option<(Pins, Millis)>,
+}
+
+impl History {
+    /// Refuses what a timer must not decide: to replace a rollout, to finish one that was stopped, or to move to a version
+    /// that has failed. The history holds `group` and the groups that it trusts.
+    ///
+    /// # Errors
+    /// The refusal names the rollout.
+    pub fn check(&self, group: &Group, choice: &Choice, target: &ReleaseIdent) -> Result<(), Refusal> {
+        let name = group.name.clone();
+        let version = choice.pins.own.version.clone();
+        let own = || self.records.iter().filter(|record| record.group == group.name);
+        for record in own() {
+            match &record.status {
+                Status::Active(_) if record.target == *target => return Ok(()),
+                Status::Active(status) => {
+                    let rollout = record.id.clone();
+                    return Err(Refusal::RolloutActive { group: name, rollout, status: status.clone(), version });
+                }
+                Status::Succeeded | Status::Stopped | Status::Ended(_) => {}
+            }
+        }
+        let is_new = |moved: &&Move| group.target.as_ref().is_none_or(|current| !self.has(current, moved, choice));
+        for moved in choice.moves.iter().filter(is_new) {
+            if let Some((record, fate)) = self.failure_of(moved, &group.name, choice) {
+                let other_group = Some(record.group.clone()).filter(|other| *other != name);
+                let rollout = record.id.clone();
+                return Err(Refusal::VersionFailed {
+                    group: name,
+                    version: moved.version.clone(),
+                    rollout,
+                    other_group,
+                    fate,
+                });
+            }
+        }
+        let last = own().find(|record| record.is_update && record.target == *target);
+        match last.filter(|last| last.status == Status::Stopped && choice.keeps_release) {
+            Some(last) => Err(Refusal::RolloutStopped { group: name, rollout: last.id.clone(), version }),
+            None => Ok(()),
+        }
+    }
+
+    /// The latest attempt counts in each group.
+    fn failure_of(&self, moved: &Move, own_group: &str, choice: &Choice) -> Option<(&Record, Fate)> {
+        let mut attempts = BTreeMap::new();
+        for (index, record) in self.records.iter().enumerate().filter(|(_, record)| record.is_update) {
+            let is_reached = record.status == Status::Succeeded && self.has(&record.target, moved, choice);
+            if is_reached || self.is_to_blame(record, moved, choice) {
+                attempts.entry((record.group != own_group, &record.group)).or_insert(index);
+            }
+        }
+        attempts.into_iter().find_map(|((is_other_group, _), index)| {
+            let record = &self.records[index];
+            let mut later = self.records[..index].iter().filter(|later| later.group == record.group && later.is_update);
+            let fate = match &record.status {
+                Status::Succeeded => later.any(|later| self.goes_below(later, moved, choice)).then_some(Fate::Undone),
+                // Another group's operator may have had any reason to end a rollout.
+                _ if is_other_group && !record.has_failed => None,
+                Status::Active(_) => Some(Fate::Failing),
+                Status::Stopped => Some(Fate::Ended("stopped".to_owned())),
+                Status::Ended(how) => Some(Fate::Ended(how.clone())),
+            };
+            Some((record, fate?))
+        })
+    }
+
+    /// Whether the rollout brought this version. If it also moved the service's own package, only that is to blame.
+    fn is_to_blame(&self, record: &Record, moved: &Move, choice: &Choice) -> bool {
+        let brings = self.has(&record.target, moved, choice)
+            && record.origins.iter().any(|origin| !self.has(origin, moved, choice));
+        let keeps_own = record.origins.iter().all(|origin| origin.version() == record.target.version());
+        brings && (moved.package == choice.pins.own.package || keeps_own)
+    }
+
+    fn has(&self, release: &ReleaseIdent, moved: &Move, choice: &Choice) -> bool {
+        match self.pins.get(release) {
+            Some(pins) => pins.get(&moved.package).is_some_and(|pin| pin.version_on(&moved.platform) == moved.version),
+            None => moved.package == choice.pins.own.package && release.version() == ident_version(&moved.version),
+        }
+    }
+
+    fn goes_below(&self, record: &Record, moved: &Move, choice: &Choice) -> bool {
+        let is_lower = match self.pins.get(&record.target) {
+            // An adopted release may lack the pin of a package behind a meta package.
+            Some(pins) => pins
+                .get(&moved.package)
+                .is_none_or(|pin| choice.manager.compare(pin.version_on(&moved.platform), &moved.version).is_lt()),
+            None if moved.package != choice.pins.own.package => false,
+            None => choice.manager.compare(record.target.version(), &ident_version(&moved.version)).is_lt(),
+        };
+        is_lower && !matches!(record.status, Status::Ended(_))
+    }
+
+    /// The latest versions that all members of `group` have run for `min_age`, unless the group went back from them.
+    /// `adopted` is the release that all its members began with, and its age.
+    ///
+    /// # Errors
+    /// There are no such versions.
+    pub fn proven_in(
+        &self,
+        group: &str,
+        adopted: Option<(ReleaseIdent, Millis)>,
+        min_age: Millis,
+        manager: Manager,
+    ) -> Result<Proven, Refusal> {
+        let is_reached =
+            |record: &&Record| record.group == group && record.is_update && record.status == Status::Succeeded;
+        let reached = self.records.iter().filter(is_reached).map(|record| (record.target.clone(), record.age));
+        // From the newest to the oldest. A change of settings does not end a run.
+        let mut runs: Vec<(ReleaseIdent, Option<&Pins>, Millis)> = Vec::new();
+        for (release, age) in reached.chain(adopted) {
+            let pins = self.pins.get(&release);
+            match runs.last_mut() {
+                Some((_, later, since)) if pins.is_some() && *later == pins => *since = age,
+                _ => runs.push((release, pins, age)),
+            }
+        }
+        let latest = runs.first().and_then(|(_, pins, age)| Some(((*pins)?, *age)));
+        let mut ended_ago = Millis(0);
+        for (release, pins, age) in &runs {
+            let length = age.0.saturating_sub(std::mem::replace(&mut ended_ago, *age).0);
+            let Some(pins) = pins.filter(|_| length >= min_age.0) else { continue };
+            let younger = latest.filter(|(latest, _)| *latest != pins);
+            if !younger.is_some_and(|(latest, _)| is_below(latest, pins, manager)) {
+                let younger = younger.map(|(latest, age)| (latest.clone(), age));
+                return Ok(Proven { group: group.to_owned(), release: release.clone(), pins: pins.clone(), younger });
+            }
+        }
+        Err(Refusal::NothingProven { other_group: group.to_owned(), min_age })
+    }
+}
+
+fn is_below(pins: &Pins, other: &Pins, manager: Manager) -> bool {
+    pins.all()
+        .any(|pin| other.get(&pin.package).is_some_and(|other| manager.compare(&pin.version, &other.version).is_lt()))
+}
+
+impl fmt::Display for Fate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Failing => f.write_str("has failed"),
+            Self::Ended(how) => write!(f, "ended as {how}"),
+            Self::Undone => f.write_str("was undone"),
+        }
+    }
+}

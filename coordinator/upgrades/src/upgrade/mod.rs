@@ -1,0 +1,15 @@
+//! The decisions of `upgrade`, in their order:
+//!
+//! 1. [`Group::survey`] says whose inventories count.
+//! 2. [`Choice::make`] chooses the versions, and says whether the group is up to date.
+//! 3. [`History::check`] refuses what a timer must not decide.
+
+mod choice;
+mod group;
+mod history;
+mod offers;
+mod versions;
+
+pub use choice::{Choice, Move, Request, Wish};
+pub use group::{Group, Machine, Member, Survey};
+pub use history::{Fate, History, Proven, Record, Status};

@@ -1,0 +1,47 @@
+//! The versions of system packages.
+
+use std::cmp::Ordering;
+
+use rollcall_ident::{compare_dpkg_versions, compare_rpm_versions};
+
+/// A package manager, whose rules order versions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Manager {
+    /// Agents before version 0.4 name no manager, and count as this one.
+    #[default]
+    Apt,
+    /// Its versions lack their epochs.
+    Dnf,
+}
+
+impl Manager {
+    /// Compares two versions. A missing epoch is 0.
+    #[must_use]
+    pub fn compare(self, left: &str, right: &str) -> Ordering {
+        let (left_epoch, left) = split_epoch(left);
+        let (right_epoch, right) = split_epoch(right);
+        left_epoch.cmp(&right_epoch).then_with(|| match self {
+            Self::Apt => compare_dpkg_versions(left, right),
+            Self::Dnf => compare_rpm_versions(left, right),
+        })
+    }
+}
+
+fn split_epoch(version: &str) -> (u32, &str) {
+    version.split_once(':').map_or((0, version), |(epoch, rest)| (epoch.parse().unwrap_or(0), rest))
+}
+
+/// A package's version as part of an ident. That has no epoch, and fewer kinds of characters.
+#[must_use]
+pub fn ident_version(version: &str) -> String {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "._-+~".contains(character);
+    split_epoch(version).1.chars().map(|character| if is_allowed(character) { character } else { '_' }).collect()
+}
+
+/// Whether `wanted` names `version`: in full, without its epoch, or by its beginning, as `7.0` names `7.0.15-1`.
+#[must_use]
+pub fn is_named(version: &str, wanted: &str) -> bool {
+    let rest = ident_version(version).strip_prefix(&ident_version(wanted)).map(str::to_owned);
+    let has_other_epoch = wanted.contains(':') && version.split(':').next() != wanted.split(':').next();
+    !has_other_epoch && rest.is_some_and(|rest| !rest.starts_with(|next: char| next.is_ascii_alphanumeric()))
+}

@@ -1,0 +1,79 @@
+//! What `adopt` finds, and what becomes of a node.
+
+use rollcall_upgrades::adopt::{CatchUp, Effect, Finding, Placement, Search};
+use rollcall_upgrades::{Inventory, Unit};
+
+use crate::support::{inventory, package, pins, release, words};
+
+fn search() -> Search {
+    Search {
+        group: "web.default".to_owned(),
+        packages: words("web"),
+        extra_packages: words("mod"),
+        ..Search::default()
+    }
+}
+
+/// Each unit is `NAME active|inactive [GROUP]`.
+fn node(packages: &str, units: &[&str]) -> Inventory {
+    let units = units.iter().map(|text| {
+        let words = words(text);
+        Unit { name: words[0].clone(), is_active: words[1] == "active", group: words.get(2).cloned() }
+    });
+    Inventory { units: units.collect(), ..inventory(packages) }
+}
+
+fn find(search: &Search, node: &Inventory) -> Result<Finding, String> {
+    let found = search.find_on([("m1", Ok(node))]);
+    found.map(|mut all| all.remove(0)).map_err(|refusal| refusal.to_string().split_once("m1: ").unwrap().1.to_owned())
+}
+
+#[test]
+fn the_running_unit_is_chosen_and_doubt_is_an_error() {
+    let unit = |units: &[&str]| find(&search(), &node("web 1, mod 1", units)).map(|finding| finding.unit);
+    assert_eq!(unit(&["a inactive", "b active"]).unwrap(), "b");
+    assert_eq!(unit(&["a inactive"]).unwrap(), "a");
+    assert!(unit(&["a active", "b active"]).unwrap_err().contains("a and b; choose"));
+    assert_eq!(unit(&["a active db.default"]).unwrap_err(), "a already belongs to db.default");
+    assert!(unit(&[]).unwrap_err().contains("web has no systemd service"));
+    assert_eq!(find(&search(), &node("mod 1", &[])).unwrap_err(), "web is not installed");
+    assert_eq!(find(&search(), &node("web 1", &[])).unwrap_err(), "mod is not installed");
+}
+
+#[test]
+fn omitted_unit_is_that_of_the_member_or_of_the_group() {
+    let again = Search { usual_unit: Some("b".to_owned()), ..search() };
+    let unit = |units: &[&str]| find(&again, &node("web 1, mod 1", units)).unwrap().unit;
+    assert_eq!(unit(&["a active", "b active"]), "b");
+    assert_eq!(unit(&["a inactive web.default", "b active"]), "a");
+    assert_eq!(unit(&["a active", "b inactive"]), "a");
+}
+
+#[test]
+fn packages_behind_a_meta_package_are_pinned_once() {
+    let node =
+        Inventory { unit_packages: vec![package("webd 3"), package("mod 2")], ..node("web 1, mod 2", &["a active"]) };
+    assert_eq!(find(&search(), &node).unwrap().pins, pins("web=1 mod=2 webd=3"));
+}
+
+#[test]
+fn one_node_with_a_problem_refuses_all() {
+    let good = node("web 1, mod 1", &["a active"]);
+    let nodes = [("m1", Ok(&good)), ("m2", Err("it is away".to_owned())), ("m3", Err("it is away".to_owned()))];
+    let refusal = search().find_on(nodes).unwrap_err().to_string();
+    assert_eq!(refusal, "can't adopt these nodes as web.default; nothing was changed\n  m2, m3: it is away");
+}
+
+#[test]
+fn only_a_catch_up_of_a_new_member_restarts_something() {
+    let found = release("1", 0);
+    let target = release("2", 0);
+    let effect = |running, target, catch_up| Placement::of(&found, running, target, catch_up).effect();
+    assert_eq!(effect(None, Some(&target), CatchUp::Update), Effect::Restart);
+    assert_eq!(effect(None, Some(&target), CatchUp::Downgrade), Effect::Downgrade);
+    assert_eq!(effect(None, Some(&target), CatchUp::Keep), Effect::Nothing);
+    assert_eq!(effect(None, Some(&target), CatchUp::Manual), Effect::Nothing);
+    assert_eq!(effect(None, Some(&found), CatchUp::Update), Effect::Nothing);
+    assert_eq!(Placement::of(&found, Some(&target), Some(&target), CatchUp::Update), Placement::Stays(target.clone()));
+    assert_eq!(Placement::of(&found, Some(&target), None, CatchUp::Update), Placement::Joins, "no rollout yet");
+}

@@ -1,0 +1,145 @@
+//! What earlier rollouts forbid, and which versions they prove.
+
+use rollcall_ident::{Millis, ReleaseIdent};
+use rollcall_upgrades::Manager;
+use rollcall_upgrades::upgrade::{History, Record, Status};
+
+use crate::support::{Case, pins, release};
+
+const HOUR_MS: u64 = 3_600_000;
+
+/// The oldest first, each as `GROUP; FROM; TO; STATUS; HOURS AGO`. A `!` after the status marks a failure. Equal pins give
+/// the same release, unless a `+` after them marks other settings.
+fn history(lines: &[&str]) -> History {
+    let mut history = History::default();
+    let mut known: Vec<String> = Vec::new();
+    for (index, line) in lines.iter().enumerate() {
+        let fields: Vec<&str> = line.split("; ").collect();
+        let [origin, target] = [fields[1], fields[2]].map(|text| {
+            let number = known.iter().position(|other| other == text).unwrap_or(known.len());
+            known.push(text.to_owned());
+            let pins = pins(text.trim_end_matches('+'));
+            let ident = release(&pins.own.version, number);
+            history.pins.insert(ident.clone(), pins);
+            ident
+        });
+        let record = Record {
+            id: format!("r{}", index + 1),
+            group: format!("web.{}", fields[0]),
+            target,
+            origins: vec![origin],
+            status: match fields[3].trim_end_matches('!') {
+                "succeeded" => Status::Succeeded,
+                "stopped" => Status::Stopped,
+                "paused" => Status::Active("paused".to_owned()),
+                ended => Status::Ended(ended.to_owned()),
+            },
+            is_update: true,
+            has_failed: fields[3].ends_with('!'),
+            age: Millis(fields.get(4).map_or(0, |hours| hours.parse::<u64>().unwrap() * HOUR_MS)),
+        };
+        history.records.insert(0, record);
+    }
+    history
+}
+
+/// The first line of the refusal, or nothing.
+fn refusal(case: &Case, history: &History, target: &ReleaseIdent) -> String {
+    let checked = history.check(&case.group, &case.choose().unwrap(), target);
+    checked.err().map(|refusal| refusal.to_string().lines().next().unwrap().to_owned()).unwrap_or_default()
+}
+
+/// For a group at version 1 that is offered version 2.
+fn refusal_of_2(lines: &[&str]) -> String {
+    refusal(&Case::new("web=1", &["web 1 2"]), &history(lines), &release("2", 99))
+}
+
+#[test]
+fn own_version_that_did_not_stay_is_not_tried_again() {
+    let refused = "2 is the newest version, but its rollout r1";
+    assert_eq!(refusal_of_2(&["default; web=1; web=2; rolled back!"]), format!("{refused} ended as rolled back"));
+    assert_eq!(refusal_of_2(&["default; web=1; web=2; denied"]), format!("{refused} ended as denied"));
+    let undone = ["default; web=1; web=2; succeeded", "default; web=2; web=1; succeeded"];
+    assert_eq!(refusal_of_2(&undone), format!("{refused} was undone"));
+    assert_eq!(refusal_of_2(&["default; web=1; web=1.5; rolled back!"]), "");
+}
+
+#[test]
+fn version_that_failed_in_a_trusted_group_is_not_tried() {
+    let refused = "2 is the newest version, but its rollout r1 in web.staging";
+    assert_eq!(refusal_of_2(&["staging; web=1; web=2; paused!"]), format!("{refused} has failed"));
+    assert_eq!(refusal_of_2(&["staging; web=1; web=2; stopped!"]), format!("{refused} ended as stopped"));
+    let replaced = ["staging; web=1; web=2; superseded!", "staging; web=2; web=3; succeeded"];
+    assert_eq!(refusal_of_2(&replaced), format!("{refused} ended as superseded"));
+    for harmless in [
+        &["staging; web=1; web=2; paused"][..],
+        &["staging; web=1; web=2; stopped"],
+        &["staging; web=1; web=2; succeeded", "staging; web=2; web=3; succeeded"],
+        &["staging; web=1; web=2; rolled back!", "staging; web=1; web=2+; succeeded"],
+    ] {
+        assert_eq!(refusal_of_2(harmless), "", "{harmless:?}");
+    }
+}
+
+#[test]
+fn removed_release_is_judged_by_its_ident() {
+    let history = History { pins: [].into(), ..history(&["staging; web=1; web=2; rolled back!"]) };
+    assert!(
+        refusal(&Case::new("web=1:1", &["web 1:1 1:2"]), &history, &release("2", 99)).contains("r1 in web.staging")
+    );
+}
+
+#[test]
+fn change_of_settings_alone_bans_no_version() {
+    assert_eq!(refusal_of_2(&["staging; web=2; web=2+; rolled back!"]), "");
+    assert_eq!(refusal_of_2(&["staging; web=1; web=2; succeeded", "staging; web=2; web=2+; paused!"]), "");
+    let mut adopted = Case { changes_settings: true, ..Case::new("web=1", &["web 1", "web 0 1"]) };
+    adopted.group.target = None;
+    assert_eq!(refusal(&adopted, &history(&["default; web=1; web=1+; rolled back!"]), &release("1", 99)), "");
+}
+
+#[test]
+fn further_package_is_banned_only_if_it_moved_alone() {
+    let case = Case::new("web=1 mod=1", &["web 1 3, mod 1 2"]);
+    let after = |line| refusal(&case, &history(&[line]), &release("3", 99));
+    assert!(after("default; web=1 mod=1; web=1 mod=2; rolled back!").starts_with("2 is the newest"));
+    assert_eq!(after("default; web=1 mod=1; web=2 mod=2; rolled back!"), "");
+}
+
+#[test]
+fn rollout_is_joined_but_neither_replaced_nor_finished_after_a_stop() {
+    let mut case = Case::new("web=2", &["web 2", "web 1 2"]);
+    let paused = history(&["default; web=1; web=2; paused!"]);
+    let target = paused.records[0].target.clone();
+    case.group.target = Some(target.clone());
+    assert_eq!(refusal(&case, &paused, &target), "");
+    assert_eq!(refusal(&case, &paused, &release("2", 99)), "web.default has the rollout r1, which is paused");
+    let stopped = history(&["default; web=1; web=2; stopped"]);
+    assert!(refusal(&case, &stopped, &target).starts_with("the rollout r1 of web.default ended as stopped"));
+    case.changes_settings = true;
+    assert_eq!(refusal(&case, &stopped, &release("2", 99)), "", "a person repairs a setting");
+}
+
+/// The version that has run for a day in a group that was adopted with version 1 a hundred hours ago.
+fn proven(lines: &[&str]) -> String {
+    let adopted = Some((release("1", 0), Millis(100 * HOUR_MS)));
+    match history(lines).proven_in("web.staging", adopted, Millis(24 * HOUR_MS), Manager::Apt) {
+        Ok(proven) => proven.pins.own.version + if proven.younger.is_some() { ", not the latest" } else { "" },
+        Err(refusal) => refusal.to_string(),
+    }
+}
+
+#[test]
+fn proven_version_has_run_for_the_whole_time() {
+    let reached_2 = "staging; web=1; web=2; succeeded; 30";
+    assert_eq!(proven(&[reached_2]), "2");
+    assert_eq!(proven(&[reached_2, "staging; web=2; web=2+; succeeded; 1"]), "2", "settings don't count");
+    assert_eq!(proven(&[reached_2, "staging; web=2; web=3; rolled back!; 25"]), "2");
+    assert_eq!(proven(&[reached_2, "staging; web=2; web=3; succeeded; 2"]), "2, not the latest");
+    assert_eq!(proven(&[reached_2, "staging; web=2; web=3; succeeded; 20"]), "1, not the latest");
+    assert_eq!(proven(&[reached_2, "staging; web=2; web=1; succeeded; 2"]), "1", "it went back");
+    let hasty = (1..6).map(|step| format!("staging; web={step}; web={}; succeeded; {}", step + 1, 100 - 18 * step));
+    let hasty: Vec<String> = hasty.collect();
+    let hasty: Vec<&str> = hasty.iter().map(String::as_str).collect();
+    assert_eq!(proven(&hasty), "no version has run on all members of web.staging for 1d");
+}

@@ -1,0 +1,10 @@
+//! The decisions of `adopt` and `upgrade`, from inventories and histories that the tests write.
+
+#![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
+
+mod adoption;
+mod choice;
+mod history;
+mod options;
+mod properties;
+mod support;
