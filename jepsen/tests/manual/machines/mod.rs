@@ -73,6 +73,12 @@ fn unit_is_left_as_systemctl_restart_would_leave_it() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn node_refuses_a_deploy_that_its_unit_would_not_run() {
+    SystemdMachines::start().run(". deploys.sh");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn unit_is_restarted_rebooted_and_locked() {
     SystemdMachines::start().run(". maintenance.sh");
 }

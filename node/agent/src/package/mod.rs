@@ -30,3 +30,4 @@ pub use rollcall_release::{
 };
 pub use source::Source;
 pub use store::PackageStore;
+pub(crate) use user::allow_traversal;

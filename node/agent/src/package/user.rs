@@ -42,7 +42,7 @@ pub(super) fn inspect_user(name: &str, folder: &Path) -> Option<Problem> {
 
 /// Lets other users traverse a folder that a strict umask closed. The same umask still protects the files in it. Under
 /// a permissive umask the folder must have been closed deliberately, and stays closed.
-pub(super) fn allow_traversal(folder: &Path) {
+pub(crate) fn allow_traversal(folder: &Path) {
     const OTHERS_ENTER: u32 = 0o001;
     let Ok(metadata) = fs::metadata(folder) else { return };
     let mode = metadata.permissions().mode();

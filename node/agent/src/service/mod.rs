@@ -18,6 +18,7 @@ mod sample;
 mod sequencer;
 mod status;
 mod task;
+mod unit_link;
 
 pub use adoption::{ReleaseToAdopt, is_placeholder, placeholder};
 pub use configs::Configs;
@@ -31,3 +32,4 @@ pub use roster::{Roster, Services};
 pub use sequencer::Sequencer;
 pub use status::STILL_DRAINED;
 pub use task::{Service, ServiceError, keep_up, wait_for_first_samples};
+pub use unit_link::UnitLink;

@@ -87,6 +87,7 @@ impl EarlyChecks {
             prepare_unit(unit).await.map_err(FetchError::Unit)?;
         }
         let release = context.load(target)?;
+        context.check_unit_runs(&release).await.map_err(FetchError::Unit)?;
         let wish = context.wish_of(&release, rollout);
         if waiter.is_some_and(|waiter| waiter.awaits_approval) {
             let Some(wish) = wish else { return Ok(Readiness::default()) };

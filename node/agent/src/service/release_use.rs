@@ -1,7 +1,6 @@
 //! Connects a service with the files of its release: the unit's link, the private files, and what the service adds.
 
 use std::fs;
-use std::io;
 use std::os::unix::fs::symlink;
 use std::sync::Arc;
 
@@ -9,7 +8,7 @@ use rollcall_ident::ReleaseIdent;
 use tokio::task::spawn_blocking;
 
 use super::prefetch::has_run;
-use super::{ServiceContext, is_placeholder};
+use super::{ServiceContext, UnitLink, is_placeholder};
 use crate::disk::{Claims, DiskError, sync_dir};
 use crate::driver::prepare_unit;
 use crate::package::{Release, has_private_files, share_private_files};
@@ -28,11 +27,8 @@ impl ServiceContext {
         }
         let link = self.layout.release_link();
         let target = self.layout.node().packages().join(current.bare().to_string());
-        let is_to_replace = match fs::read_link(&link) {
-            Ok(found) => found != target && found.iter().any(|name| name == "pkgs"),
-            Err(error) => error.kind() == io::ErrorKind::NotFound,
-        };
-        if !is_to_replace {
+        let is_foreign = UnitLink::new(&self.group, &self.layout).check_own().is_err();
+        if is_foreign || fs::read_link(&link).is_ok_and(|found| found == target) {
             return Ok(());
         }
         let new = link.with_extension("tmp");

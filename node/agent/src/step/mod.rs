@@ -17,6 +17,7 @@ mod startup;
 mod stop;
 mod undrain;
 mod unit;
+mod unit_link;
 
 pub(crate) use cleanup::{remove_abandoned, remove_release, uninstall};
 pub use engine::{Engine, EngineChannels};

@@ -38,6 +38,7 @@ impl Engine {
         if let Err(error) = self.context.link_release(&release.ident) {
             return self.fail(Phase::Starting, failure(FailureReason::Io, error)).await;
         }
+        self.context.open_link_to_unit().await;
         self.context.hand_over(&release);
         self.context.share_private_files(&release).await;
         if with_init

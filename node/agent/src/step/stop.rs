@@ -22,7 +22,7 @@ impl Engine {
         if let Some(failure) = self.secure_package_plan().await {
             return self.fail(Phase::Stopping, failure).await;
         }
-        if let Some(failure) = self.obstacle_to_stop().await {
+        if let Some(failure) = self.target_left_unused().await.or(self.obstacle_to_stop().await) {
             return self.fail(Phase::Stopping, failure).await;
         }
         let old = self.current_release();

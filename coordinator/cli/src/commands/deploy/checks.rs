@@ -43,7 +43,8 @@ pub(super) fn query(args: &DeployArgs, group: Option<&GroupView>) -> v1::Invento
     v1::InventoryQuery { group: args.group.to_string(), deploy: Some(v1::DeployQuery { unit }), ..Default::default() }
 }
 
-/// Refuses a deploy that would only restart the old program on some node. It passes a node that is away or under repair.
+/// Refuses a deploy that would only restart the old program on some node. It passes a node that is away or under repair,
+/// whose agent checks the same before the stop.
 pub(super) async fn check_members(
     args: &DeployArgs,
     release: &LocalRelease,
@@ -64,6 +65,8 @@ pub(super) async fn check_members(
     }
     if needs_link && has_unit {
         warn_of(old_agents.map(|node| (node, HAS_NO_LINK.to_owned())), app);
+        let unchecked = answers.iter().filter(|node| node.problem().is_some() && !release.has_run_hook());
+        warn_of(unchecked.map(|node| (node.name.as_str(), IS_UNCHECKED.to_owned())), app);
     }
     let checked = answers.iter().filter(|_| needs_link);
     let problems = checked.filter_map(|node| Some((node.name.as_str(), problem_of(node.inventory.deploy.as_ref()?)?)));
@@ -82,6 +85,8 @@ const OPENS_PRIVATE_FILES: &str =
     "its agent makes the release's private files readable by all; upgrade rollcall-node there";
 const HAS_NO_LINK: &str = "its agent gives the unit no path to the release, so the unit may restart its old program; \
                            upgrade rollcall-node there";
+const IS_UNCHECKED: &str = "its unit can't be checked now, and may restart its old program; its agent checks that later \
+                            only for a release with a hooks/run";
 
 /// Why the node's unit would not run a release that has no hook to install it.
 fn problem_of(check: &v1::DeployCheck) -> Option<String> {

@@ -102,10 +102,12 @@ async fn deploy(
     if let Some(planned) = planned.take_if(|planned| members.is_none() && !planned.needs_start()) {
         return planned.follow(None, "already runs", args, &mut view.roll, app).await;
     }
-    if members.is_some() {
+    if members.is_some() && !args.selector.is_empty() {
         let verb = if group.is_none() { "create the group with" } else { "the rollout also covers the new members" };
         let nodes = if view.new_nodes.is_empty() { "that match later".to_owned() } else { view.new_nodes.join(", ") };
         roll.consent.show(&format!("{name}: {verb} {nodes}"), app)?;
+    } else if let (Some(_), Some(unit)) = (&members, &args.unit) {
+        roll.consent.show(&format!("{name}: change the members' unit to {unit}"), app)?;
     }
     if let Some(group) = &group
         && let Some(later) = later_target(group, &offer, app).await?
