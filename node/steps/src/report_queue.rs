@@ -40,17 +40,20 @@ impl<T> Default for ReportQueue<T> {
 impl<T> ReportQueue<T> {
     /// Adds a report, and drops the earlier ones that it makes obsolete.
     pub fn push(&mut self, report: Report, on_reply: Option<T>) {
+        // ORDER: a fetch result takes the place of the one that it replaces, so a changed plan stays before the request
+        // for the commit point that follows it.
+        let is_replaced =
+            |entry: &Entry<T>| fetches_for(&report).is_some_and(|it| fetches_for(&entry.report) == Some(it));
+        let replaced = self.entries.iter().position(is_replaced);
         match &report {
             Report::Status(status) => self.drop_statuses_before(status),
-            Report::Prefetch(_) | Report::Download(_) => {
-                self.entries.retain(|entry| fetches_for(&entry.report) != fetches_for(&report));
-            }
+            Report::Prefetch(_) | Report::Download(_) => self.entries.retain(|entry| !is_replaced(entry)),
             Report::Machine(_) => self.entries.retain(|entry| !matches!(entry.report, Report::Machine(_))),
             Report::Step(_) => {}
         }
         self.last_number += 1;
         let request = self.open_request_for_b().filter(|_| matches!(report, Report::Status(_)));
-        let place = request.unwrap_or(self.entries.len());
+        let place = request.or(replaced).unwrap_or(self.entries.len());
         self.entries.insert(place, Entry { number: self.last_number, report, is_sent: false, on_reply });
     }
 
@@ -130,7 +133,7 @@ mod tests {
 
     use super::*;
     use crate::Health::{Critical, Healthy, Unknown};
-    use crate::{MachineReport, ServiceProgress, StepMilestone};
+    use crate::{MachineReport, PackagePlan, PrefetchOutcome, ServiceProgress, StepMilestone};
 
     fn step(milestone: Milestone) -> Report {
         let group = "app.default".parse().expect("a literal");
@@ -190,6 +193,31 @@ mod tests {
             queue.begin_session();
             assert_eq!(send(&mut queue), [3, 2, 4, 5], "the request is decided");
         }
+    }
+
+    #[test]
+    fn repeated_fetch_result_stays_before_the_request_for_commit_point_a() {
+        let fetched = || {
+            Report::Prefetch(Box::new(PrefetchOutcome {
+                group: "app.default".parse().expect("a literal"),
+                release: "acme/app/2.0/20260102000000".parse().expect("a literal"),
+                failure: String::new(),
+                detail: String::new(),
+                digest: None,
+                rollback: true,
+                reboots: false,
+                rollout: Some(RolloutId(3)),
+                contents: None,
+                no_way_back: String::new(),
+                is_before_approval: false,
+                plan: PackagePlan::default(),
+            }))
+        };
+        let mut queue = ReportQueue::default();
+        for report in [fetched(), step(Milestone::Prepared), fetched()] {
+            queue.push(report, None);
+        }
+        assert_eq!(send(&mut queue), [3, 2]);
     }
 
     #[test]
