@@ -174,8 +174,12 @@ impl RolloutView {
         match (self.status.as_str(), reason) {
             ("awaiting_approval", _) => {
                 let by = self.started_by.as_deref().unwrap_or("who started it");
+                let also = match self.awaited_approvals.join(", ") {
+                    groups if groups.is_empty() => groups,
+                    groups => format!("; it needs an approver of {groups}"),
+                };
                 Some(format!(
-                    "`rollcall rollout approve {id}` by somebody other than {by} and the release's uploader, or `rollcall rollout deny {id}`"
+                    "`rollcall rollout approve {id}` by somebody other than {by} and the release's uploader, or `rollcall rollout deny {id}`{also}"
                 ))
             }
             ("awaiting_promotion", _) => {

@@ -73,6 +73,31 @@ fn paused_rollout_shows_why() {
 }
 
 #[test]
+fn approver_sees_what_the_packages_change() {
+    let fake = Fake::start();
+    let detail = "the approval of a second person for redis.second, whose packages it changes";
+    let mut rollout = samples::waiting_rollout(RolloutStatus::AwaitingApproval, "approval", detail);
+    let notes = [
+        ("moved_groups", "redis.second"),
+        ("affected_groups", "redis.second"),
+        ("restarted_units", "redis-server@second.service"),
+        ("packages", "redis-server 5:7.0.15-1 → 5:7.0.15-2"),
+        ("stale_units", "cron.service"),
+    ];
+    let note = |(kind, text): (&str, &str)| rollcall_proto::v1::PlanNote {
+        kind: kind.to_owned(),
+        nodes: vec!["redis-1".to_owned()],
+        more_nodes: 2,
+        text: text.to_owned(),
+    };
+    rollout.notes = notes.map(note).into();
+    rollout.awaited_approvals = vec!["redis.second".to_owned()];
+    rollout.steps.clear();
+    fake.script().rollout = Some(rollout);
+    assert_snapshot!(both_forms(&fake, "rollout status r1000"));
+}
+
+#[test]
 fn rollout_on_its_way_back_shows_who_is_back() {
     let fake = Fake::start();
     fake.script().rollout = Some(samples::rolling_back_rollout());

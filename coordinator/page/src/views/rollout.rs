@@ -200,3 +200,23 @@ fn people(group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plans_are_shown_with_their_members_and_escaped() {
+        assert_eq!(packages(&[]).into_string(), "");
+        let note = v1::PlanNote {
+            kind: "restarted_units".to_owned(),
+            nodes: vec!["node-1".to_owned()],
+            more_nodes: 9_999,
+            text: "<b>.service".to_owned(),
+        };
+        let shown = packages(&[note]).into_string();
+        for part in ["node-1", "and 9999 more", "also restarts", "&lt;b&gt;.service"] {
+            assert!(shown.contains(part), "{shown}");
+        }
+    }
+}
