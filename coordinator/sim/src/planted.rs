@@ -33,8 +33,10 @@ pub fn plant(name: &str) -> anyhow::Result<()> {
 
 /// Whether states are linted. The linter could report these faults before the judge's own checks can.
 pub(crate) fn uses_linter() -> bool {
-    use rollcall_rollout::Planted::{DomainsIgnored, OutMajorityIgnored, SetsIgnored, SilenceCounts};
-    ![SilenceCounts, SetsIgnored, DomainsIgnored, OutMajorityIgnored].into_iter().any(rollcall_rollout::is_planted)
+    use rollcall_rollout::Planted::{DomainsIgnored, OutMajorityIgnored, PlanIgnored, SetsIgnored, SilenceCounts};
+    ![SilenceCounts, SetsIgnored, DomainsIgnored, OutMajorityIgnored, PlanIgnored]
+        .into_iter()
+        .any(rollcall_rollout::is_planted)
 }
 
 /// The names of all faults that can be planted.

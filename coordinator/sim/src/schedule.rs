@@ -44,6 +44,7 @@ pub enum Kind {
     Joins,
     Labels,
     Restores,
+    Packages,
 }
 
 impl Kind {

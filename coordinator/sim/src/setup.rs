@@ -55,6 +55,8 @@ pub struct Setup {
     pub depends_on_neighbours: bool,
     /// Whether the second group's unit stops and starts with the first group's, on every machine but the second.
     pub has_dependents: bool,
+    /// Whether releases install system packages, which may restart or break the other service on the machine.
+    pub has_packages: bool,
     /// Whether the members say that a majority of them must stay up.
     pub needs_majority: bool,
     /// The members' sets, roles and domains, if they have any.
@@ -154,6 +156,7 @@ impl Setup {
         let drift = |rng: &mut StdRng| if kinds.contains(&Kind::Clock) { rng.random_range(-20_000..20_000) } else { 0 };
         let has = |kind, by_seed| kinds.contains(&kind) || (only.is_empty() && !is_wide && by_seed);
         let has_dependents = has(Kind::Dependents, seed % 5 == 1);
+        let has_packages = kinds.contains(&Kind::Packages) || (only.is_empty() && seed % 5 == 4);
         let mut setup = Self {
             seed,
             peers,
@@ -167,9 +170,10 @@ impl Setup {
             joiner: Joiner::draw(seed, nodes, &kinds),
             depends_on_neighbours: kinds.contains(&Kind::Neighbours),
             has_dependents,
+            has_packages,
             needs_majority: has(Kind::Majority, seed.is_multiple_of(3)) && nodes >= 3,
             placement: Placement::draw(seed, nodes, &kinds),
-            groups: if kinds.contains(&Kind::Reboots) || has_dependents { 2 } else { 1 },
+            groups: if kinds.contains(&Kind::Reboots) || has_dependents || has_packages { 2 } else { 1 },
             is_secure: kinds.contains(&Kind::Access)
                 || (only.is_empty() && size == Size::Full && seed.is_multiple_of(3)),
             repairs_by_hand: stream(seed, "repairs").random(),
@@ -240,7 +244,7 @@ impl Setup {
         }
         let is_scheduled = |kind: &&Kind| {
             !matches!(kind, Kind::Repeats | Kind::Access | Kind::Neighbours | Kind::LateReboots)
-                && !matches!(kind, Kind::Dependents | Kind::Majority)
+                && !matches!(kind, Kind::Dependents | Kind::Majority | Kind::Packages)
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
                 && !Kind::CHANGES.contains(kind)
@@ -372,7 +376,8 @@ impl Setup {
             | Kind::Failovers
             | Kind::Joins
             | Kind::Labels
-            | Kind::Restores => {
+            | Kind::Restores
+            | Kind::Packages => {
                 unreachable!("{kind:?} is not scheduled")
             }
             Kind::Planner => Fault::WrongGrant { node },

@@ -88,6 +88,8 @@ canaries! {
     no_take_over in quick under "locks" from 5 => "R13",
     majority_ignored in quick under "majority,locks" from 13 => "the majority of the voters",
     dependents_unasked in quick under "dependents" from 1 => "R16",
+    plan_ignored in quick under "packages" from 1 => "R16",
+    neighbours_unchecked in quick under "packages" from 2 => "I-53",
     sets_ignored in wide under "sets,moves" from 1 => "its set misses",
     domains_ignored in wide under "domains" from 1 => "I-44",
     out_majority_ignored in wide under "out" from 1 => "I-45",

@@ -12,6 +12,7 @@ use crate::model::answer::{Cause, Reason};
 use crate::model::disruption::{Affected, Soak};
 use crate::model::policy::Policy;
 use crate::model::state::{DeadlineKey, NEIGHBOUR_UNHEALTHY, Node, Phase};
+use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::soak::Observation;
 
@@ -23,7 +24,7 @@ impl Transition<'_> {
         let others = step.node.services.keys().filter(|group| **group != step.group.name);
         let healthy: Vec<GroupName> = others.filter(|group| self.is_healthy(step.node, group)).cloned().collect();
         self.disruption_mut(node).plan = Some(plan);
-        if self.state.has(Feature::NeighbourChecks) {
+        if self.state.has(Feature::NeighbourChecks) && !is_planted(Planted::NeighboursUnchecked) {
             self.step_mut(id, node).neighbours.extend(healthy.into_iter().map(|group| (group, Affected::default())));
         }
     }

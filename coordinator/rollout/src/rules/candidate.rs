@@ -122,7 +122,7 @@ impl<'a> Candidate<'a> {
     }
 
     fn affected_groups(&self) -> &'a [GroupName] {
-        self.plan().map_or(&[], |plan| &plan.affected_groups)
+        self.plan().filter(|_| !is_planted(Planted::PlanIgnored)).map_or(&[], |plan| &plan.affected_groups)
     }
 
     /// What the step does to the machine's packages. From commit point B on, the agent's reports don't change it.

@@ -52,6 +52,19 @@ impl Judge {
         serving[self.group].undrain_failed(node, fence);
     }
 
+    /// Records that the packages of another group's step have broken this group's member.
+    pub fn broken_by_packages(&self, node: &str, rollout: RolloutId, fence: Fence) {
+        let Inner { neighbours, serving, .. } = &mut *self.lock();
+        if serving[self.group].was_healthy_at_b(node, fence) {
+            neighbours[self.group].broken(node, rollout);
+        }
+    }
+
+    /// Records a good health sample of this group's member.
+    pub fn passed_check(&self, node: &str) {
+        self.lock().neighbours[self.group].passed_check(node);
+    }
+
     /// Records what a member runs when its agent starts. Only the first time counts.
     pub fn joins_with(&self, node: &str, release: &ReleaseIdent) {
         self.lock().versions[self.group].joins_with(node, release);

@@ -2,13 +2,15 @@
 //!
 //! Each group has a [`Witness`], which checks the hooks that nodes run, and a [`Trail`], which checks the log's events.
 //! [`Serving`] checks that enough of its members serve, [`Versions`] that none goes back unasked, and [`Turns`] that each
-//! agrees to go down. [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
+//! agrees to go down. `Neighbours` checks that a step stops at a member that it has broken.
+//! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles.
 //! The judge also holds the run's clock.
 
 mod forecast;
 mod logged_places;
 mod members;
+mod neighbours;
 mod permits;
 mod position;
 mod rights;
@@ -41,6 +43,7 @@ pub use versions::Versions;
 pub use witness::{HookStart, Witness};
 pub use writes::Writes;
 
+use self::neighbours::Neighbours;
 use self::soaks::Soaks;
 use crate::groups::GROUPS;
 use crate::setup::Setup;
@@ -85,6 +88,7 @@ struct Inner {
     witnesses: [Witness; GROUPS.len()],
     soaks: [Soaks; GROUPS.len()],
     turns: [Turns; GROUPS.len()],
+    neighbours: [Neighbours; GROUPS.len()],
     /// One for each group, and one for the nodes without any.
     serving: [Serving; NO_GROUP + 1],
     versions: [Versions; GROUPS.len()],
@@ -113,6 +117,7 @@ impl Judge {
             witnesses: Default::default(),
             soaks: GROUPS.map(|group| Soaks::new(group.min_healthy_ms)),
             turns: Default::default(),
+            neighbours: Default::default(),
             serving: std::array::from_fn(|index| match GROUPS.get(index) {
                 Some(group) => Serving::new(Some(group.name), limits(*group)),
                 None => Serving::new(None, Limits { max_unavailable: 1, budgets: None, ..limits(GROUPS[0]) }),
@@ -325,8 +330,10 @@ impl Judge {
         self.rights(|rights| rights.recorded(&record.record));
         let found = {
             let inner = &mut *self.lock();
-            inner.follow(&record.record);
-            let mut found = if inner.restored_at.is_none() { inner.follow_trails(record) } else { Vec::new() };
+            let mut found = inner.follow(&record.record);
+            if inner.restored_at.is_none() {
+                found.extend(inner.follow_trails(record));
+            }
             found.extend(inner.writes.recorded(peer, record));
             found
         };
@@ -367,11 +374,12 @@ impl Judge {
 }
 
 impl Inner {
-    /// Traces and counts the events of a record, the first time that any peer shows it.
-    fn follow(&mut self, record: &HistoryRecord) {
+    /// Traces, counts and checks the events of a record, the first time that any peer shows it.
+    fn follow(&mut self, record: &HistoryRecord) -> Vec<Violation> {
         let revision = record.revision;
+        let mut found = Vec::new();
         if revision <= self.traced_to {
-            return;
+            return found;
         }
         self.traced_to = revision;
         let actor = &record.actor.0;
@@ -380,7 +388,12 @@ impl Inner {
             self.follow_waiver(event, actor, Fence(revision.0));
             self.versions.iter_mut().for_each(|versions| versions.follow(event, trail::is_operator(actor)));
             counter_of(event).into_iter().for_each(|what| *self.counts.entry(what).or_default() += 1);
+            // A restore may lose the commit point at which the log recorded the neighbours.
+            if self.restored_at.is_none() {
+                found.extend(self.neighbours.iter_mut().filter_map(|neighbours| neighbours.follow(event)));
+            }
         }
+        found
     }
 
     /// Records that an operator has revoked a node's turn, or that a rollout has given up on a member.
@@ -419,6 +432,7 @@ fn counter_of(event: &Event) -> Option<&'static str> {
     match event {
         Event::Lock { change: LockChange::Entered(LockPhase::Waiting), .. } => Some("turns yielded"),
         Event::Lock { change: LockChange::TakenOver, .. } => Some("turns taken over"),
+        Event::StepFailed { reason, .. } if reason == "neighbour_unhealthy" => Some("steps failed for a neighbour"),
         Event::RolloutEnded { status: RolloutStatus::Succeeded, .. } => Some("rollouts succeeded"),
         _ => None,
     }

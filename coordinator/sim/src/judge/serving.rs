@@ -130,6 +130,12 @@ impl Serving {
         }
     }
 
+    /// Whether the log surely knew the member as healthy when the turn with this fence passed commit point B.
+    pub(super) fn was_healthy_at_b(&self, node: &str, fence: Fence) -> bool {
+        let known = self.permits.get(fence, Stage::Act).and_then(|permit| permit.members.get(node));
+        known.is_some_and(|known| known.report == Report::Healthy)
+    }
+
     /// Judges the start of a drain (`Stage::Drain`), or of a stop, a command or a reboot (`Stage::Act`).
     pub(super) fn takes(&self, node: &str, fence: Fence, stage: Stage) -> Verdict {
         let verdict = match self.permits.get(fence, stage) {

@@ -10,6 +10,7 @@ use rollcall_ident::{BootId, Fence};
 use rollcall_steps::Turn;
 use tokio::sync::Notify;
 
+use super::packages::Packages;
 use super::{ServiceModel, model};
 use crate::groups::GROUPS;
 use crate::placement::Place;
@@ -24,6 +25,8 @@ pub struct Machine {
     pub id: String,
     /// One service per group.
     pub services: Vec<Rc<RefCell<ServiceModel>>>,
+    /// Its system packages, in a run whose releases install some.
+    pub(super) packages: Option<Packages>,
     /// False until the agent of a late joiner starts.
     pub has_joined: bool,
     /// Its labels, and what its services said at the start.
@@ -72,6 +75,7 @@ impl Machine {
             name: format!("n{number}"),
             id: format!("00000000-0000-4000-8000-{number:012x}"),
             services: models.into_iter().map(|model| Rc::new(RefCell::new(model))).collect(),
+            packages: setup.has_packages.then(|| Packages::new(stream(setup.seed, &format!("packages {number}")))),
             has_joined: joiner.is_none(),
             place: place.cloned().unwrap_or_default(),
             tick_ms: setup.tick_ms,
@@ -165,6 +169,7 @@ impl Machine {
     /// Turns off the random faults of every service. A service that a command has broken stays so.
     pub fn heal(&mut self, now_ms: u64) {
         self.reboot_delay_ms = 0;
+        self.packages.iter_mut().for_each(Packages::heal);
         self.callers.iter_mut().for_each(|(request, _)| request.effect = Effect::Nothing);
         self.services.iter().for_each(|service| service.borrow_mut().heal(now_ms));
     }

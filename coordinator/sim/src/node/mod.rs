@@ -9,6 +9,7 @@ mod fresh_check;
 mod lock;
 mod machine;
 mod model;
+mod packages;
 mod phases;
 mod service;
 mod session;

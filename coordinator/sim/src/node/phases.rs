@@ -28,7 +28,10 @@ enum Polled {
 impl Engine {
     pub(super) async fn run_phase(&mut self, phase: Phase) {
         match phase {
-            Phase::Preparing => self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await,
+            Phase::Preparing => {
+                self.service.plan_again();
+                self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await;
+            }
             Phase::Draining => self.run_polled_phase(Hook::Drain, Phase::Draining, Go::Replace).await,
             Phase::Stopping => self.stop().await,
             Phase::Installing => self.install().await,
@@ -181,6 +184,10 @@ impl Engine {
         if self.is_end_ordered() {
             return;
         }
+        if !self.service.may_install_packages() {
+            return self.fail(Phase::Installing, FailureReason::HookFailed).await;
+        }
+        self.service.install_packages();
         match self.run_hook(Hook::Install).await {
             Exit::Ok => self.done(Phase::Installing, true).await,
             Exit::Reboot if step.reboots >= step.opened.max_reboots => {

@@ -4,10 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use rollcall_ident::{BootId, Digest, Fence, GroupName};
+use rollcall_ident::{BootId, Digest, Fence, GroupName, ReleaseIdent};
 use rollcall_steps::{
-    Event, FailureReason, GroupOrders, Health, Hook, Member, Milestone, PrefetchOutcome, Report, ServicePlan,
-    ServiceState, ServiceStatus, Setback, StepMilestone, StepOpened, StepState,
+    Event, FailureReason, GroupOrders, Health, Hook, Member, Milestone, PrefetchFor, PrefetchOutcome, Report,
+    ServicePlan, ServiceState, ServiceStatus, Setback, StepMilestone, StepOpened, StepState,
 };
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::task::spawn_local;
@@ -47,6 +47,8 @@ pub(super) struct Service {
     pub replied_count: watch::Sender<u32>,
     pub turned_back: Cell<Option<(Fence, u32)>>,
     pub exits_before: Cell<u64>,
+    /// The grant under which this agent process has last reported a plan.
+    pub plan_reported_under: Cell<Option<Fence>>,
     status_requested: Notify,
     prefetch_requested: Notify,
     /// The status as of the latest sample.
@@ -106,6 +108,7 @@ impl Service {
             replied_count: watch::Sender::new(reported),
             turned_back: Cell::new(None),
             exits_before: Cell::new(0),
+            plan_reported_under: Cell::new(None),
             status_requested: Notify::new(),
             prefetch_requested: Notify::new(),
             writing: Mutex::new(()),
@@ -230,6 +233,25 @@ impl Service {
         self.prefetch_requested.notify_one();
     }
 
+    /// Reports that the release is fetched, with its plan.
+    pub fn report_prefetch(&self, release: &ReleaseIdent, waiter: Option<PrefetchFor>) {
+        let outcome = PrefetchOutcome {
+            plan: self.package_plan(release),
+            group: self.group.clone(),
+            release: release.clone(),
+            failure: String::new(),
+            detail: String::new(),
+            digest: Some(Digest([0xab; 32])),
+            rollback: true,
+            reboots: self.model.borrow().announced_reboot.as_ref() == Some(release),
+            rollout: waiter.map(|waiter| waiter.rollout),
+            contents: Some(Digest([0xcd; 32])),
+            no_way_back: String::new(),
+            is_before_approval: waiter.is_some_and(|waiter| waiter.awaits_approval),
+        };
+        self.agent.report(Report::Prefetch(Box::new(outcome)), None);
+    }
+
     /// Tells the witness that a hook starts. Returns the value to pass when it ends.
     pub fn witness_begin(&self, hook: Hook) -> HookStart {
         let opened = self.step().opened;
@@ -259,6 +281,9 @@ impl Service {
             let orders = self.orders.borrow();
             let request = orders.as_ref().map_or(0, GroupOrders::soak_request);
             status.confirmed = status.confirmed.max(request);
+        }
+        if is_good {
+            self.judge.passed_check(&self.name);
         }
         let own = state.step.as_ref().filter(|step| step.switched).map(|step| step.opened.fence);
         let is_work_over = self.agent.machine.borrow().taken_by().is_none();
@@ -298,7 +323,7 @@ impl Service {
     }
 
     /// Starts a process of `release`.
-    pub fn start_process(&self, release: &rollcall_ident::ReleaseIdent) -> rollcall_steps::Instance {
+    pub fn start_process(&self, release: &ReleaseIdent) -> rollcall_steps::Instance {
         let now_ms = self.judge.now_ms();
         let instance = self.model.borrow_mut().start(release, now_ms);
         self.dependent().into_iter().for_each(|dependent| dependent.borrow_mut().awaits_dependency = false);
@@ -381,21 +406,7 @@ async fn prefetch(service: Rc<Service>) {
             let takes_ms = 50 + service.model.borrow_mut().draw(1_000);
             sleep(Duration::from_millis(takes_ms)).await;
             service.model.borrow_mut().prefetched = Some(release.clone());
-            let outcome = PrefetchOutcome {
-                plan: rollcall_steps::PackagePlan::default(),
-                group: service.group.clone(),
-                release: release.clone(),
-                failure: String::new(),
-                detail: String::new(),
-                digest: Some(Digest([0xab; 32])),
-                rollback: true,
-                reboots: service.model.borrow().announced_reboot.as_ref() == Some(&release),
-                rollout: waiter.map(|waiter| waiter.rollout),
-                contents: Some(Digest([0xcd; 32])),
-                no_way_back: String::new(),
-                is_before_approval: waiter.is_some_and(|waiter| waiter.awaits_approval),
-            };
-            service.agent.report(Report::Prefetch(Box::new(outcome)), None);
+            service.report_prefetch(&release, waiter);
             reported = Some((release, waiter));
             continue;
         }

@@ -47,6 +47,8 @@ pub(super) struct Chooser {
     repairs_by_hand: bool,
     /// The second group stops with the first. No release of the first repairs it, so the operator always does.
     has_dependents: bool,
+    /// The same holds for each group whose service the packages of the other can break.
+    has_packages: bool,
     is_restored: bool,
     /// The node that stays without power, and so can't follow any advice.
     absent: Option<usize>,
@@ -57,8 +59,8 @@ pub(super) struct Chooser {
 
 impl Chooser {
     pub fn new(setup: &Setup, is_restored: bool, absent: Option<usize>) -> Self {
-        let Setup { repairs_by_hand, has_dependents, .. } = *setup;
-        Self { repairs_by_hand, has_dependents, is_restored, absent, ..Self::default() }
+        let Setup { repairs_by_hand, has_dependents, has_packages, .. } = *setup;
+        Self { repairs_by_hand, has_dependents, has_packages, is_restored, absent, ..Self::default() }
     }
 
     /// What to do about the answers at `revision`. `None` means to wait.
@@ -102,7 +104,7 @@ impl Chooser {
 
     /// The deed, if the advice lets the work go on.
     fn going_on(&self, answer: &Answer, advice: &v1::Advice) -> Option<Deed> {
-        let is_of_dependent = self.has_dependents && group_of(answer, advice) == 1;
+        let is_of_dependent = self.has_packages || (self.has_dependents && group_of(answer, advice) == 1);
         // No release reaches a broken member that is out. Only such a member's majority can be waived.
         let mut offers = answer.chain.iter().flat_map(|link| &link.advice);
         let is_out = offers.any(|other| other.action == "waive_majority" && other.node == advice.node);

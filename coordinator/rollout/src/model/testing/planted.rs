@@ -74,6 +74,10 @@ pub enum Planted {
     RetryBeforeReplicas,
     /// Every member gets its group's target, also a newer one and one that differs from a restored state.
     DowngradesUnasked,
+    /// A step ignores the groups that its package plan affects.
+    PlanIgnored,
+    /// A step that has changed packages checks no other service.
+    NeighboursUnchecked,
 }
 
 #[cfg(debug_assertions)]
