@@ -8,14 +8,14 @@ start_cluster() {
     local machine invitations
     boot_with_packages $MEMBERS "$@"
     install_packages m1 1
-    on_each "m2 m3 $*" sh -c 'apt-get install -qy ./rollcall-node_*.deb'
+    on_each "${MEMBERS#m1 } $*" sh -c 'apt-get install -qy ./rollcall-node_*.deb'
     invitations=$(on m1 rollcall-coordinator init)
     grep rollcall-user- <<<"$invitations" | on m1 bash -e
     for machine in $MEMBERS; do
         grep rollcall-node- <<<"$invitations" | on "$machine" bash -e
     done
     [ $# = 0 ] || grep -o 'rollcall-node-[^ ]*' <<<"$invitations" | on "$1" rollcall-node join --unmanaged
-    expect_nodes $((3 + $#))
+    expect_nodes $(($(wc -w <<<"$MEMBERS") + $#))
 }
 
 # answers CODE PATTERN ARGUMENT…: the exit code and output of `rollcall`. Line breaks and runs of spaces count as one space.
