@@ -22,7 +22,7 @@ pub enum Wish {
         earlier: Option<Pins>,
     },
     /// Those that have run in another group.
-    Proven(Proven),
+    Proven(Box<Proven>),
 }
 
 /// What a choice depends on.

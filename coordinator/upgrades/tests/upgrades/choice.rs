@@ -172,7 +172,7 @@ fn another_groups_versions_are_taken_but_downgrade_nothing() {
     let from = |theirs: &str| {
         let proven =
             Proven { group: "web.staging".to_owned(), release: release("0", 0), pins: pins(theirs), younger: None };
-        Case { wish: Wish::Proven(proven), ..Case::new("web=2 mod=1", &["web 2 4 3 / 1, mod 1 2"]) }.outcome()
+        Case { wish: Wish::Proven(Box::new(proven)), ..Case::new("web=2 mod=1", &["web 2 4 3 / 1, mod 1 2"]) }.outcome()
     };
     assert_eq!(from("web=3"), "web 3");
     assert_eq!(from("web=3 mod=2 more=1"), "web 3 and mod 2");

@@ -7,7 +7,7 @@
 
 kept_packages_need_no_repository() {
     set_up
-    echo edited >$ROOT/etc/server.conf
+    echo edited >"$ROOT"/etc/server.conf
     publish 2
     write_index
     release=2 says 0 "downloaded server=1:2 tools=1:2" 1 preflight
@@ -15,7 +15,7 @@ kept_packages_need_no_repository() {
     drop '*.deb'
     release=2 says 0 "installed server=1:2 tools=1:2" 1 install
     assert_installed 2
-    prints edited cat $ROOT/etc/server.conf
+    prints edited cat "$ROOT"/etc/server.conf
     prints tools apt-mark showauto
     go_to 1
 }
@@ -29,9 +29,9 @@ refusals_are_named() {
     write_index
     check_offline
     check_lock
-    sed -i s/trusted=yes/allow-insecure=yes/ $ROOT/etc/apt/sources.list
+    sed -i s/trusted=yes/allow-insecure=yes/ "$ROOT"/etc/apt/sources.list
     says 1 "asks whether to trust server" 1 preflight
-    sed -i s/allow-insecure=yes/trusted=yes/ $ROOT/etc/apt/sources.list
+    sed -i s/allow-insecure=yes/trusted=yes/ "$ROOT"/etc/apt/sources.list
     says 0 downloaded 1 preflight
     release=3 says 1 "asks whether to remove other" 1 preflight
     dpkg --log=/dev/null --unpack repository/other_1_all.deb >/dev/null
@@ -106,7 +106,7 @@ power_cuts_leave_dpkg_whole() {
             code=0
             prepare 2
             echo $stage >countdown
-            release=2 work '{install: $units}' setsid --wait >/dev/null || code=$?
+            release=2 work "{install: \$units}" setsid --wait >/dev/null || code=$?
             rm countdown
             [ $code != 0 ] || break 2
             if [ $way = forward ]; then
@@ -115,7 +115,7 @@ power_cuts_leave_dpkg_whole() {
                 prints '^$' dpkg --audit
                 go_to 1
             else
-                release=2 work '{go_back: [$occasion, $units]}'
+                release=2 work "{go_back: [\$occasion, \$units]}"
             fi
             assert_untouched
             assert_marks

@@ -23,7 +23,10 @@ pub(super) async fn resolve(
     app: &App,
 ) -> Result<Wish, Failure> {
     if let Some(other) = &args.from {
-        return proven_in(other, args.min_age.unwrap_or_default(), package, manager, app).await.map(Wish::Proven);
+        return proven_in(other, args.min_age.unwrap_or_default(), package, manager, app)
+            .await
+            .map(Box::new)
+            .map(Wish::Proven);
     }
     let Some(version) = args.to.as_deref().map(str::trim) else { return Ok(Wish::Newest) };
     let without_epoch = version.rsplit(':').next().unwrap_or(version);
