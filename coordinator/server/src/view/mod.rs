@@ -99,6 +99,7 @@ impl Reader {
             security_mode: state.access().mode.to_string(),
             caller: describe(self.offers.caller(), state),
             content: Some(content),
+            ..v1::View::default()
         })
     }
 

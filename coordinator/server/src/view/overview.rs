@@ -39,8 +39,7 @@ impl Context<'_> {
             node_count: count(state.nodes().len()),
             restrictions_total: count(shown.len() + restrictions.count()),
             restrictions: shown,
-            doctor: None,
-            peers: Vec::new(),
+            ..v1::Overview::default()
         }
     }
 
@@ -64,7 +63,7 @@ impl Context<'_> {
             time_left_ms: rollout.and_then(|rollout| time_left(self.state, rollout)).map(|left| left.0),
             chain: convert::explanations(census.chain.clone()),
             needs: needs(self.state, group).unwrap_or_default().to_owned(),
-            actions: Vec::new(),
+            ..v1::GroupSummary::default()
         }
     }
 }
