@@ -99,7 +99,8 @@ impl Reader {
             security_mode: state.access().mode.to_string(),
             caller: describe(self.offers.caller(), state),
             content: Some(content),
-            ..v1::View::default()
+            cluster_name: String::new(),
+            page_url: String::new(),
         })
     }
 
