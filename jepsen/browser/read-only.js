@@ -1,7 +1,7 @@
 // The page on the HTTP port of a follower in an open cluster of two peers, which has nothing in it.
 
 import assert from "node:assert/strict";
-import { finish, inspect, killLeader, launch, open, rollcall, sees, setting } from "./support.js";
+import { finish, inspect, killLeader, launch, nginx, open, rollcall, sees, setting } from "./support.js";
 
 const browser = await launch();
 const page = await open(browser, `http://${setting.http}/`);
@@ -26,7 +26,9 @@ await inspect(page, "node-empty");
 const env = { ROLLCALL_ENDPOINTS: setting.grpc };
 const group = "[group]\nname = 'web.default'\npackage = 'acme/web'\n[policy]\napproval_required = true\n";
 await rollcall(["group", "apply", "-f", "-"], env, group);
-await page.goto(`http://${setting.http}/rollout?group=web.default`);
+// The view stays live behind a proxy that replaces `Host` and removes a prefix.
+await nginx(`location /peer/ { proxy_pass http://${setting.http}/; }`);
+await page.goto(`http://${setting.proxy}/peer/rollout?group=web.default`);
 await sees(page, "It has never had a rollout");
 await inspect(page, "rollout-empty");
 await rollcall(["rollout", "start", "web.default", "--to", "acme/web/1.0/20260101000000"], env);

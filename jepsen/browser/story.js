@@ -54,6 +54,7 @@ await sees(vic.locator(".needs"), "It is paused");
 for (const view of [`rollout?id=${bad}`, "node?name=node-2", "nodes", "history", ""]) {
   await vic.goto(new URL(`./${view}`, vic.url()).href);
   assert.equal(await vic.locator("form[method=post]").count(), 0, view);
+  assert.doesNotMatch(await vic.locator("main").innerText(), /hook_failed|step_failed|fence \d/, view);
   if (view === "nodes") await sees(vic.getByRole("row").filter({ hasText: "node-2" }), "failed");
   if (/^(node|history)/.test(view)) await inspect(vic, `${view.split("?")[0]}-failed`);
 }
@@ -93,6 +94,8 @@ await sees(ann, `rollcall rollout abort ${bad} --reason 'disk is full'`);
 await ann.keyboard.press("Enter");
 await sees(ann.locator("#outcome"), "Done: ");
 await hasStatus(ann, "rolled back");
+await inspect(ann, "rollout-aborted");
+assert.doesNotMatch(await ann.locator("main").innerText(), /hook_failed|rolled_back/);
 await sees(ann.getByRole("row").filter({ hasText: "abort" }), "disk is full");
 
 // Ann starts a good release, which only Bob can approve.
@@ -106,6 +109,8 @@ await hasStatus(ann, "awaiting approval");
 assert.deepEqual(await buttons(ann), ["Deny", "Stop"]);
 await sees(bob.locator(".needs"), "approval of a second person");
 assert.deepEqual(await buttons(bob), ["Approve", "Deny"]);
+await sees(bob.locator(".needs .changes"), "1.1 → 1.3");
+await inspect(ann, "rollout-approval");
 await bob.locator(".do-approve summary").click();
 await bob.locator(".do-approve").getByLabel("Reason").fill(hostile);
 await bob.getByRole("button", { name: `Approve ${good}` }).click();
@@ -145,6 +150,7 @@ assert.equal(events[0].data.command, `rollcall rollout retry ${bad}`);
 assert.throws(() => verifier.verify(messages[0].body.replace("node-2", "node-1"), messages[0].headers));
 const { text } = JSON.parse((await slack.atLeast(1))[0].body);
 assert.match(text, new RegExp(`&lt;!channel&gt;.*\\nNext: run .rollcall rollout approve ${good}`));
+assert.match(text, /it changes the version: 1.1 → 1.3/);
 assert.doesNotMatch(text, /[<>]|@here/);
 
 // Without its server, the page says how old its data is.

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
@@ -129,6 +130,32 @@ export async function dashboard(words, env) {
   children.push(child);
   const [link] = await once(createInterface(child.stdout), "line", { signal: AbortSignal.timeout(PATIENCE_MS) });
   return { link: String(link), stop: () => child.kill() };
+}
+
+/**
+ * Starts nginx on the address `setting.proxy`.
+ * @param {string} locations
+ */
+export async function nginx(locations) {
+  const folder = mkdtempSync(`${setting.folder}/nginx-`);
+  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
+  const server = `server { listen ${setting.proxy}; ${locations} }`;
+  const config = `daemon off; pid pid; error_log stderr notice; events {} http { access_log off; ${paths.join(" ")} ${server} }`;
+  writeFileSync(`${folder}/nginx.conf`, config);
+  const child = spawn("nginx", ["-p", folder, "-c", "nginx.conf", "-e", "stderr"], {
+    stdio: ["ignore", "ignore", "pipe"],
+  });
+  children.push(child);
+  // nginx starts its workers after it has opened the port.
+  await new Promise((resolve, reject) => {
+    let log = "";
+    child.stderr.on("data", (text) => {
+      log += text;
+      if (log.includes("start worker process")) resolve(undefined);
+    });
+    child.on("error", reject).on("close", () => reject(new Error(`nginx has ended: ${log}`)));
+  });
+  return { stop: () => child.kill() };
 }
 
 /** Asks the Rust test, which owns the peers. */

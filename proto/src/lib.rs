@@ -17,3 +17,9 @@ pub use names::ShortName;
 
 /// The encoded descriptor set of the whole API, for server reflection.
 pub const DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/rollcall_descriptor.bin"));
+
+/// Whether the reason of a `StepFailure` only says that a rollback or a newer rollout has cancelled the step.
+#[must_use]
+pub fn is_cancellation(reason: &str) -> bool {
+    matches!(reason, "turned_back" | "superseded")
+}

@@ -44,17 +44,19 @@ extract_downloads() {
 # unpack_package TOOLS PACKAGE PROGRAM…: unpacks the package and the libraries that the machine lacks, and puts the
 # programs into TOOLS/bin.
 unpack_package() {
-    local folder=$1/$2 program libraries
+    local folder=$1/$2 program path libraries
     private_apt "$folder" update
     private_apt "$folder" install --download-only --no-install-recommends --reinstall "$2"
     extract_downloads "$folder"
     # Links and programs may belong to a package that is installed already.
-    find "$folder/usr/bin" -xtype l -exec sh -c 'ln -sf "/usr/bin/$(readlink "$1")" "$1"' - {} \;
+    [ ! -d "$folder/usr/bin" ] || find "$folder/usr/bin" -xtype l -exec sh -c 'ln -sf "/usr/bin/$(readlink "$1")" "$1"' - {} \;
     libraries=$(find "$folder" -name '*.so.*' -printf '%h\n' | sort -u | paste -sd:)
     mkdir -p "$1/bin"
     for program in "${@:3}"; do
-        [ -e "$folder/usr/bin/$program" ] || continue
-        printf '#!/bin/sh\nLD_LIBRARY_PATH=%s exec %s/%s "$@"\n' "${libraries@Q}" "${folder@Q}" "usr/bin/$program" >"$folder/start"
+        path=usr/bin/$program
+        [ -e "$folder/$path" ] || path=usr/sbin/$program
+        [ -e "$folder/$path" ] || continue
+        printf '#!/bin/sh\nLD_LIBRARY_PATH=%s exec %s/%s "$@"\n' "${libraries@Q}" "${folder@Q}" "$path" >"$folder/start"
         install "$folder/start" "$1/bin/$program"
     done
 }

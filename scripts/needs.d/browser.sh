@@ -20,4 +20,9 @@ install_node_modules() {
 need_browser() {
     need_node_modules
     [ -n "${CHROMIUM:-}" ] || need_tool chromium chromium
+    has nginx || plan_tool unpack_nginx "nginx"
+}
+
+unpack_nginx() {
+    unpack_package "$TOOLS" nginx nginx
 }

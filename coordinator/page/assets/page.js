@@ -6,9 +6,11 @@ const OLD_AFTER_MS = 5000;
 const RECONNECT_AFTER_MS = 15000;
 /** A success is shown for this long, so that it does not stand above later news. */
 const DONE_FOR_MS = 20000;
+const NO_ANSWER = "No answer from the server of this page. The action may or may not have been done.";
 
 const main = /** @type {HTMLElement} */ (document.getElementById("main"));
 const age = /** @type {HTMLElement} */ (document.getElementById("age"));
+const cluster = /** @type {HTMLElement} */ (document.getElementById("cluster"));
 const outcome = /** @type {HTMLElement} */ (document.getElementById("outcome"));
 
 /** @type {EventSource | undefined} */
@@ -38,7 +40,9 @@ function replacePart(html) {
       beforeAttributeUpdated: (name) => name !== "open",
     },
   });
-  document.title = main.querySelector("[data-title]")?.getAttribute("data-title") ?? document.title;
+  const names = main.querySelector("[data-title]");
+  document.title = names?.getAttribute("data-title") ?? document.title;
+  cluster.textContent = names?.getAttribute("data-cluster") ?? "";
 }
 
 /** @param {Node} node */
@@ -53,7 +57,15 @@ function connect() {
   if (document.hidden || !main.dataset.live) return;
   connectedAt = Date.now();
   source = new EventSource(main.dataset.live);
-  source.addEventListener("part", (event) => replacePart(event.data));
+  source.addEventListener("part", (event) => {
+    try {
+      replacePart(event.data);
+    } catch {
+      // Later beats must not call the view live.
+      source?.close();
+      problem = "This browser can't update the view. Reload the page.";
+    }
+  });
   source.addEventListener("beat", () => {
     heardAt = Date.now();
     problem = "";
@@ -107,10 +119,12 @@ async function submit(form) {
   outcome.textContent = "Waiting for the cluster…";
   try {
     const answer = await fetch("./act", { method: "POST", headers: { accept: "text/plain" }, body });
-    outcome.textContent = await answer.text();
-    isDone = answer.ok;
+    // A proxy answers with a page of its own, such as its login.
+    const isOwn = answer.headers.get("content-type")?.startsWith("text/plain") === true;
+    outcome.textContent = isOwn ? await answer.text() : NO_ANSWER;
+    isDone = isOwn && answer.ok;
   } catch {
-    outcome.textContent = "No answer from the server of this page. The action may or may not have been done.";
+    outcome.textContent = NO_ANSWER;
   }
   submitting.delete(form);
   outcome.className = isDone ? "note good" : "note bad";
@@ -149,4 +163,6 @@ setInterval(() => {
   showAge();
   if (Date.now() - Math.max(heardAt, connectedAt) > RECONNECT_AFTER_MS) connect();
 }, 1000);
+age.textContent = "";
+age.classList.remove("unscripted");
 connect();

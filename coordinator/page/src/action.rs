@@ -5,22 +5,24 @@ use rollcall_ident::Millis;
 use rollcall_proto::v1;
 use serde::Deserialize;
 
-use crate::route::{Route, number};
+use crate::route::{Route, ViewName, number};
 use crate::{Problem, ProblemKind, Verb, Write};
 
 /// Each action's name, label, and what it does.
-const ACTIONS: [(&str, &str, &str); 15] = [
+const ACTIONS: [(&str, &str, &str); 17] = [
     ("pause", "Pause", "No new step starts. A step that has stopped its service finishes."),
     ("resume", "Resume", "Steps start again."),
     ("approve", "Approve", "The rollout starts."),
     ("deny", "Deny", "The rollout ends without a change."),
     ("promote", "Promote", "The next batch starts."),
+    ("promote_full", "Promote all", "All remaining batches follow, without another promotion."),
     ("next", "Next step", "One more step starts."),
     ("retry", "Retry", "Failed steps run again."),
     ("skip", "Skip", "The rollout goes on without this node, which stays as it is."),
     ("abort", "Abort", "The updated members go back to their earlier release, in reverse order."),
     ("stop", "Stop", "The rollout ends. Every member stays on the release that it has now."),
     ("undo", "Undo", "A new rollout takes the group back to"),
+    ("restart", "Restart", "A new rollout restarts each member with the release that it runs, within the budget."),
     ("hold", "Hold", "The node gets no new step. It counts as unavailable in its groups."),
     ("release", "Release", "The node can get steps again."),
     ("out", "Take out", "While the node is unavailable, its groups go on without it."),
@@ -54,13 +56,15 @@ impl Submission {
         let action = self.action.as_str();
         let subject = match action {
             "hold" | "release" | "out" | "in" => ["node", action, &self.node],
-            "undo" => ["rollout", action, &self.group],
+            "undo" | "restart" => ["rollout", action, &self.group],
+            "promote_full" => ["rollout", "promote", &self.rollout],
             _ => ["rollout", action, &self.rollout],
         };
         let node = if subject[0] == "rollout" { self.node.as_str() } else { "" };
         let options = [("--node", node), ("--until", self.until.trim()), ("--reason", self.reason.trim())];
         let options = options.into_iter().filter(|(_, value)| !value.is_empty()).flat_map(<[&str; 2]>::from);
-        shlex::try_join(["rollcall"].into_iter().chain(subject).chain(options)).unwrap_or_default()
+        let full = (action == "promote_full").then_some("--full");
+        shlex::try_join(["rollcall"].into_iter().chain(subject).chain(full).chain(options)).unwrap_or_default()
     }
 
     /// INVARIANT: every action but `pause` names the revision of its view, so the cluster refuses it after a change.
@@ -82,11 +86,15 @@ impl Submission {
                 let group = self.group.clone();
                 return Ok(Write::Undo(v1::UndoRolloutRequest { group, to_rollout_id: String::new(), options }));
             }
+            "restart" => {
+                let group = self.group.clone();
+                return Ok(Write::Restart(v1::RestartRolloutRequest { group, reboot: false, options }));
+            }
             "pause" => Verb::Pause,
             "resume" => Verb::Resume,
             "approve" => Verb::Approve,
             "deny" => Verb::Deny,
-            "promote" => Verb::Promote,
+            "promote" | "promote_full" => Verb::Promote,
             "next" => Verb::Next,
             "retry" => Verb::Retry,
             "skip" => Verb::Skip,
@@ -95,7 +103,8 @@ impl Submission {
             _ => return Err(invalid("there is no such action")),
         };
         let rollout_id = self.rollout.clone();
-        Ok(Write::Steer(verb, v1::RolloutVerbRequest { rollout_id, options, node, until, ..Default::default() }))
+        let full = self.action == "promote_full";
+        Ok(Write::Steer(verb, v1::RolloutVerbRequest { rollout_id, options, node, until, full, ..Default::default() }))
     }
 
     fn end(&self) -> Result<Option<prost_types::Timestamp>, Problem> {
@@ -138,8 +147,9 @@ fn form(action: &v1::Action, revision: u64, back: &Route) -> Markup {
         return html! {};
     };
     let is_of_step = !action.node.is_empty() && !action.rollout_id.is_empty();
+    let names_subject = is_of_step || (!action.node.is_empty() && back.view != ViewName::Node);
     let subject = match (name, action.node.as_str()) {
-        ("undo", _) => action.group.clone(),
+        ("undo" | "restart", _) => action.group.clone(),
         (_, "") => action.rollout_id.clone(),
         (_, node) if is_of_step => format!("{node} in {}", action.rollout_id),
         (_, node) => node.to_owned(),
@@ -149,7 +159,7 @@ fn form(action: &v1::Action, revision: u64, back: &Route) -> Markup {
     let hidden = [("action", name), ("rollout", &action.rollout_id), ("group", &action.group), ("node", &action.node)];
     html! {
         details.action.{ "do-" (name) } id=(id) name="action" {
-            summary { (label) @if is_of_step { " " (subject) } }
+            summary { (label) @if names_subject { " " (subject) } }
             form method="post" action="./act" {
                 p { (effect) @if !action.target.is_empty() { " " (action.target) "." } }
                 @for (field, value) in hidden { input type="hidden" name=(field) value=(value); }
@@ -195,6 +205,7 @@ mod tests {
             ),
             ("action=out&node=n1&until=+7d", &["node", "out", "n1", "--until", "7d"]),
             ("action=undo&rollout=r7&group=a.b", &["rollout", "undo", "a.b"]),
+            ("action=promote_full&rollout=r7", &["rollout", "promote", "r7", "--full"]),
         ] {
             assert_eq!(shlex::split(&submitted(body).command()).unwrap()[1..], *words);
         }

@@ -29,6 +29,7 @@ pub trait Api: Send + Sync {
 pub enum Write {
     Steer(Verb, v1::RolloutVerbRequest),
     Undo(v1::UndoRolloutRequest),
+    Restart(v1::RestartRolloutRequest),
     Hold(v1::HoldNodeRequest),
     Release(v1::ReleaseNodeRequest),
     TakeOut(v1::TakeNodeOutRequest),

@@ -42,8 +42,8 @@ pub use derived::orders::{
     sessions_opened,
 };
 pub use derived::plan::{
-    PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, next_leaders, package_notes, plan, plan_ahead, preview,
-    preview_upgrade, time_left,
+    PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, changes, next_leaders, package_notes, plan, plan_ahead,
+    preview, preview_upgrade, time_left, waves_ahead,
 };
 pub use derived::status::{LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, redundancy_without};
 pub use model::access::{

@@ -17,7 +17,6 @@ mod inventory;
 mod node_texts;
 mod pins;
 mod refusal;
-mod settings;
 pub mod upgrade;
 mod version;
 
@@ -27,5 +26,5 @@ pub use inventory::{Installed, Inventory, Successor, Unit};
 pub use node_texts::NodeTexts;
 pub use pins::{Pin, Pins};
 pub use refusal::Refusal;
-pub use settings::SettingChange;
+pub use rollcall_ident::SettingChange;
 pub use version::{Manager, ident_version, is_named};

@@ -54,6 +54,7 @@ const ARROWS: [(&str, &[&str]); 23] = [
     (
         "rollcall-cli",
         &[
+            "rollcall-daemon",
             "rollcall-ident",
             "rollcall-page",
             "rollcall-proto",

@@ -108,7 +108,8 @@ async fn start_and_follow(folder: &Folder, binaries: &Binaries, children: &mut C
         children.start(&node.name, &binaries.node, &node.config, &node.log)?;
     }
     children.while_alive(bring_up::provide_service(folder, &dev)).await?;
-    let dashboard = Dashboard::bind(0, Client::with_endpoints(&folder.endpoints(), CALL_TIMEOUT), operator()).await?;
+    let dashboard =
+        Dashboard::bind(0, None, Client::with_endpoints(&folder.endpoints(), CALL_TIMEOUT), operator()).await?;
     report::show(folder, dashboard.link(), &dev)?;
     if !app.client.is_plain() {
         dev.output.note("You are logged in elsewhere: commands reach this cluster only with ROLLCALL_ENDPOINTS set.");

@@ -65,7 +65,7 @@ impl View for At<PlanView> {
 }
 
 /// What the members' package plans change and restart.
-pub(super) fn package_rows(notes: &[PlanNoteView]) -> [(&'static str, String); 5] {
+fn package_rows(notes: &[PlanNoteView]) -> [(&'static str, String); 5] {
     [
         ("packages", notes_text(notes, "packages")),
         ("also restarts", notes_text(notes, "restarted_units")),
@@ -75,10 +75,17 @@ pub(super) fn package_rows(notes: &[PlanNoteView]) -> [(&'static str, String); 5
     ]
 }
 
+/// What a rollout changes.
+pub(super) fn change_rows(notes: &[PlanNoteView]) -> impl Iterator<Item = (&'static str, String)> {
+    let of_releases = ["version", "settings", "config"].map(|kind| (kind, notes_text(notes, kind)));
+    of_releases.into_iter().chain(package_rows(notes))
+}
+
 fn notes_text(notes: &[PlanNoteView], kind: &str) -> String {
     let lines = notes.iter().filter(|note| note.kind == kind).map(|note| {
         let more = if note.more_nodes == 0 { String::new() } else { format!(" and {} more", note.more_nodes) };
-        format!("{}{more}: {}", note.nodes.join(", "), escape_controls(&note.text))
+        let nodes = if note.nodes.is_empty() { String::new() } else { format!("{}{more}: ", note.nodes.join(", ")) };
+        format!("{nodes}{}", escape_controls(&note.text))
     });
     lines.collect::<Vec<_>>().join("\n")
 }

@@ -3,7 +3,7 @@
 use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, View, cell, key_values, millis, table};
-use crate::table::plan::package_rows;
+use crate::table::plan::change_rows;
 use crate::table::step::steps_table;
 use crate::table::{NONE, attribution, minute_utc, short_minute, short_time};
 use crate::view::{At, History, List, RolloutView, short_release};
@@ -85,7 +85,7 @@ impl View for At<RolloutView> {
             ("unchanged", rollout.unchanged_nodes.join(" ")),
         ];
         let revision = ("revision", self.revision.to_string());
-        let head = key_values(page, rows.into_iter().chain(package_rows(&rollout.notes)).chain([revision]));
+        let head = key_values(page, rows.into_iter().chain(change_rows(&rollout.notes)).chain([revision]));
         if rollout.steps.is_empty() {
             return head;
         }

@@ -54,7 +54,7 @@ pub struct RolloutView {
     /// Who denied, stopped or aborted it.
     pub ended_by: Option<String>,
     pub ended_why: Option<String>,
-    /// What the package plans of its open steps change and restart.
+    /// What it changes: the version, settings, keys of `[config]`, and the packages of its open steps.
     pub notes: Vec<PlanNoteView>,
     /// The other groups whose packages it changes, and whose approval it waits for.
     pub awaited_approvals: Vec<String>,

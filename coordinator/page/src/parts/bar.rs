@@ -29,11 +29,16 @@ pub fn standings(group: &v1::GroupSummary) -> Markup {
             @for standing in &group.standings {
                 @let (tone, sign) = tone_of(&standing.name);
                 @let members = Route { standing: standing.name.clone(), ..Route::of_group(&group.name) };
-                li { span.(tone) aria-hidden="true" { (sign) " " } a href=(members.href()) { (standing.count) " " (standing.name) } }
+                li { span.(tone) aria-hidden="true" { (sign) " " } a href=(members.href()) { (standing.count) " " (standing_label(&standing.name)) } }
             }
             @if group.member_count == 0 { li { "No members" } }
         }
     }
+}
+
+/// A queued member may be healthy too. The standing `healthy` also means that nothing is left to do.
+pub fn standing_label(standing: &str) -> &str {
+    if standing == "healthy" { "up to date" } else { standing }
 }
 
 /// The patterns that tell the segments apart without colour.
@@ -47,9 +52,10 @@ pub fn patterns() -> Markup {
     }
 }
 
-/// Versions, drift, progress and the time left.
+/// Versions, health, drift, progress and the time left.
 pub fn facts(group: &v1::GroupSummary) -> Markup {
     let is_active = group.rollout.as_ref().is_some_and(|rollout| rollout.ended_at.is_none());
+    let is_going_back = group.rollout.as_ref().is_some_and(|rollout| rollout.going_back_since.is_some());
     html! {
         dl.facts {
             div {
@@ -63,9 +69,13 @@ pub fn facts(group: &v1::GroupSummary) -> Markup {
                     @if group.versions.is_empty() { "none" }
                 }
             }
+            @if let Some(updated) = group.updated.filter(|_| is_active) {
+                div { dt { "Updated" } dd { (updated) " of " (group.member_count) } }
+            }
+            @if let Some(healthy) = group.healthy { div { dt { "Healthy" } dd { (healthy) " of " (group.member_count) } } }
             div { dt { "Drift" } dd { @if group.drifted == 0 { "none" } @else { strong { (counted(group.drifted, "member")) } } } }
             @if is_active {
-                div { dt { "Steps" } dd { (group.steps_done) " of " (group.steps_total) } }
+                div { dt { "Steps" } dd { (group.steps_done) " of " (group.steps_total) @if is_going_back { " back" } @else { " done" } } }
                 div { dt { "Time left" } dd { (time_left(group)) } }
             }
         }

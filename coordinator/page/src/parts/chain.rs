@@ -3,14 +3,25 @@
 use maud::{Markup, html};
 use rollcall_proto::v1;
 
-use super::words::{advice, age, lasted_ms, plain, subject};
+use super::codes::in_words;
+use super::words::{advice, age, lasted_ms, subject};
 
 /// An ordinary stop or soak ends sooner, and must not tempt anybody to force it.
 const DRASTIC_AFTER_MS: u64 = 60_000;
 
-/// The first link as a sentence, and the others as its causes. The same cause or advice stands only once.
+/// The first link as a sentence, and the others as its causes.
 pub fn explanation(chain: &[v1::Explanation], now: Option<v1::Moment>) -> Markup {
-    let Some((first, causes)) = chain.split_first() else { return html! {} };
+    let Some(first) = chain.first() else { return html! {} };
+    let first_advice = timely_advice(first, now);
+    html! {
+        p.why { (sentence(&first.text)) @if lasts(first) { span.soft { " · for " (age(now, first.since)) } } }
+        (causes(chain, now))
+        @if !first_advice.is_empty() { p.advice { strong { "What to do: " } (advice(&first_advice)) } }
+    }
+}
+
+/// The links after the first. The same cause or advice stands only once.
+pub fn causes(chain: &[v1::Explanation], now: Option<v1::Moment>) -> Markup {
     let all_advice: Vec<String> = chain.iter().map(|link| timely_advice(link, now)).collect();
     let has_advice = |index: usize| !all_advice[index].is_empty() && !all_advice[..index].contains(&all_advice[index]);
     let is_new = |index: usize| {
@@ -19,18 +30,16 @@ pub fn explanation(chain: &[v1::Explanation], now: Option<v1::Moment>) -> Markup
             .any(|earlier| earlier.subject == chain[index].subject && earlier.text == chain[index].text)
     };
     html! {
-        p.why { (sentence(&first.text)) @if lasts(first) { span.soft { " · for " (age(now, first.since)) } } }
-        @if !causes.is_empty() {
+        @if chain.len() > 1 {
             ul.causes {
-                @for (index, cause) in causes.iter().enumerate().filter(|(index, _)| is_new(index + 1)) {
+                @for (index, cause) in chain.iter().enumerate().skip(1).filter(|(index, _)| is_new(*index)) {
                     li {
-                        (subject(&cause.subject)) ": " (plain(&cause.text))
-                        @if has_advice(index + 1) { div.soft { (advice(&all_advice[index + 1])) } }
+                        (subject(&cause.subject)) ": " (in_words(&cause.text))
+                        @if has_advice(index) { div.soft { (advice(&all_advice[index])) } }
                     }
                 }
             }
         }
-        @if has_advice(0) { p.advice { strong { "What to do: " } (advice(&all_advice[0])) } }
     }
 }
 
@@ -57,14 +66,13 @@ fn lasts(link: &v1::Explanation) -> bool {
 
 /// Begins a text of `explain` with a capital, unless it begins with a name.
 pub fn sentence(text: &str) -> String {
-    let text = plain(text);
+    let text = in_words(text);
     if let Some(causes) = text.strip_prefix("it is paused: ") {
-        return format!("It is paused: {}", causes.replace('_', " ").replace("operator", "by an operator"))
-            .replace(": by", " by");
+        return format!("It is paused: {}", causes.replace("operator", "by an operator")).replace(": by", " by");
     }
     match text.strip_prefix("it").filter(|rest| rest.starts_with(' ') || rest.starts_with("s ")) {
         Some(rest) => format!("It{rest}"),
-        None => text.into_owned(),
+        None => text,
     }
 }
 

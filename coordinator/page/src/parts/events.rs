@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use rollcall_proto::v1;
 
+use super::codes::in_words;
 use super::words::{group_link, moment, node_link, plain, rollout_link};
 use crate::route::Route;
 
@@ -38,7 +39,7 @@ fn row(event: &v1::Event, is_first: bool) -> Markup {
     html! {
         tr {
             td.soft { @if is_first { (moment(event.at)) } }
-            td.main { (message) @if message.len() < event.message.len() { "…" } }
+            td.main { (in_words(message)) @if message.len() < event.message.len() { "…" } }
             td {
                 @if !event.node_name.is_empty() { (node_link(&event.node_name)) " " }
                 @if !event.rollout_id.is_empty() { (rollout_link(&event.rollout_id)) }

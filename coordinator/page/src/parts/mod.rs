@@ -1,7 +1,12 @@
 //! The pieces that several views share.
 
+pub mod ahead;
+mod axis;
 pub mod bar;
 pub mod chain;
+pub mod changes;
+pub mod codes;
+pub mod concerns;
 pub mod events;
 pub mod filters;
 pub mod timeline;

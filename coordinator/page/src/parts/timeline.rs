@@ -4,7 +4,9 @@ use maud::{Markup, html};
 use rollcall_proto::v1::Phase;
 use rollcall_proto::{ShortName as _, v1};
 
-use super::words::{badge, brief, duration, node_link, plain, spaced, version};
+use super::axis::Axis;
+use super::codes::meaning;
+use super::words::{badge, brief, configured_version, duration, node_link, plain};
 
 /// BOUND: a step that was retried often shows only its latest phases.
 const MAX_SPANS: usize = 14;
@@ -47,26 +49,29 @@ fn stage_of(phase: Phase) -> &'static str {
 pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
     let rows: Vec<(&v1::Step, Vec<Span>)> =
         steps.iter().map(|step| (step, spans(step, now.map_or(0, |now| now.cluster_time_ms)))).collect();
-    let all = || rows.iter().flat_map(|(_, spans)| spans);
-    let start_ms = all().map(|span| span.from_ms).min().unwrap_or(0);
-    let length_ms = all().map(|span| span.to_ms - start_ms).max().unwrap_or(0).max(1);
-    let percent = |ms: u64| ms as f64 * (100.0 - LEAST_WIDTH) / length_ms as f64;
+    let times = |spans: &[Span]| spans.iter().map(|span| (span.from_ms, span.to_ms)).collect();
+    let axis = Axis::of(&rows.iter().map(|(_, spans)| times(spans)).collect::<Vec<_>>());
+    let percent = |share: f64| share * (100.0 - LEAST_WIDTH);
+    // One path for all cuts keeps a row small.
+    let cuts: String = axis.cuts().map(|share| format!("M{:.1} 0v1", percent(share))).collect();
     html! {
         ul.legend {
             @for (stage, meaning) in [("before", "ready and drain"), ("down", "stop, install and start"), ("after", "verify")] {
                 li { span.key.(stage) aria-hidden="true" {} (meaning) }
             }
-            li.soft { "The axis spans " (duration(length_ms)) }
+            li.soft { "The axis spans " (duration(axis.length_ms())) @if !cuts.is_empty() { ". A dashed line shortens a long wait." } }
         }
         ol.timeline {
             @for (step, spans) in &rows {
                 li id={ "step-" (step.node_id) } {
-                    div { (node_link(&step.node_name)) " " (phase_badge(step.phase())) }
-                    svg aria-hidden="true" {
+                    div { (node_link(&step.node_name)) " " (step_badge(step)) }
+                    svg aria-hidden="true" viewBox="0 0 100 1" preserveAspectRatio="none" {
                         @for span in spans {
-                            @let (x, width) = (percent(span.from_ms - start_ms), percent(span.to_ms - span.from_ms));
-                            rect.(stage_of(span.phase)) x={ (format!("{x:.2}")) "%" } width={ (format!("{:.2}", width.max(LEAST_WIDTH))) "%" } height="100%" {}
+                            @let x = percent(axis.position(span.from_ms));
+                            @let width = percent(axis.position(span.to_ms)) - x;
+                            rect.(stage_of(span.phase)) x=(format!("{x:.2}")) width=(format!("{:.2}", width.max(LEAST_WIDTH))) height="1" {}
                         }
+                        @if !cuts.is_empty() { path.cuts d=(cuts) {} }
                     }
                     p.soft { (in_words(step, spans)) }
                 }
@@ -81,8 +86,8 @@ pub fn summary(step: &v1::Step, now: Option<v1::Moment>) -> String {
 }
 
 fn in_words(step: &v1::Step, spans: &[Span]) -> String {
-    let (from, to) = (version(&step.from), version(&step.to));
-    let mut facts = vec![if from.is_empty() || from == to { to.to_owned() } else { format!("{from} → {to}") }];
+    let [from, to] = [&step.from, &step.to].map(|release| configured_version(release));
+    let mut facts = vec![if from.is_empty() || from == to { to } else { format!("{from} → {to}") }];
     facts.extend((step.way == "back").then(|| "rollback".to_owned()));
     facts.extend((step.attempt > 1).then(|| format!("attempt {}", step.attempt)));
     let of_attempt = spans.rsplit(|span| span.phase == Phase::Granted).next().unwrap_or_default();
@@ -92,10 +97,18 @@ fn in_words(step: &v1::Step, spans: &[Span]) -> String {
     if step.soak_needed_ms > 0 {
         facts.push(format!("healthy for {} of {}", duration(step.soaked_ms), duration(step.soak_needed_ms)));
     }
-    facts.extend((!step.skipped.is_empty()).then(|| format!("skipped: {}", spaced(&step.skipped))));
+    facts.extend((!step.skipped.is_empty()).then(|| format!("skipped: {}", meaning(&step.skipped))));
     facts.extend(step.service_killed.then(|| "its service was killed".to_owned()));
     facts.extend((!step.hook_says.is_empty()).then(|| format!("its hook says: {}", brief(&step.hook_says))));
     facts.join(" · ")
+}
+
+pub fn was_cancelled(step: &v1::Step) -> bool {
+    step.failure.as_ref().is_some_and(|failure| rollcall_proto::is_cancellation(&failure.reason))
+}
+
+pub fn step_badge(step: &v1::Step) -> Markup {
+    if step.phase() == Phase::Failed && was_cancelled(step) { badge("cancelled") } else { phase_badge(step.phase()) }
 }
 
 pub fn phase_badge(phase: Phase) -> Markup {
@@ -113,7 +126,7 @@ pub fn failure(step: &v1::Step) -> Markup {
                 p {
                     (node_link(&step.node_name))
                     @if step.phase() == Phase::Failed { " failed" } @else { " failed earlier" }
-                    " in the phase " (failure.phase().short_name()) ": " strong { (spaced(&failure.reason)) }
+                    " while " (failure.phase().short_name()) ": " strong { (meaning(&failure.reason)) }
                     @if !failure.detail.is_empty() { ": " (plain(&failure.detail)) }
                 }
                 @if !failure.output.is_empty() {

@@ -77,6 +77,12 @@ pub fn version(release: &str) -> &str {
     release.split('/').nth(2).unwrap_or(release)
 }
 
+/// `1.2`, or `1.2 with config c42`.
+pub fn configured_version(release: &str) -> String {
+    let config = release.split_once('@').map(|(_, config)| format!(" with config {config}"));
+    format!("{}{}", version(release), config.unwrap_or_default())
+}
+
 pub fn counted(count: u32, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
@@ -86,9 +92,11 @@ pub fn tone_of(word: &str) -> (&'static str, &'static str) {
     match word {
         "healthy" | "succeeded" | "present" | "leader" => ("good", "✓"),
         "updating" | "running" | "rolling_back" => ("busy", "▸"),
-        "failed" | "unhealthy" | "critical" | "error" | "blocked" | "departed" | "unreachable" => ("bad", "✕"),
+        "failed" | "unhealthy" | "critical" | "error" | "blocked" | "blocking" | "departed" | "unreachable" => {
+            ("bad", "✕")
+        }
         "paused" | "held" | "warning" | "unknown" | "away" | "outdated" | "rolled_back" | "stopped" => ("warn", "!"),
-        "awaiting_approval" | "awaiting_promotion" => ("warn", "?"),
+        "awaiting_approval" | "awaiting_promotion" | "decision" => ("warn", "?"),
         _ => ("idle", "○"),
     }
 }
@@ -109,16 +117,24 @@ pub fn status_in(group: &v1::GroupSummary, rollout: &v1::Rollout) -> String {
     if group.needs == "blocked" && rollout.ended_at.is_none() { group.needs.clone() } else { status(rollout) }
 }
 
-/// `update to 1.2`, or `restart`.
+/// `update to 1.2`, or `restart`. A target with a `[config]` names it, because nothing else may differ.
 pub fn purpose(rollout: &v1::Rollout) -> String {
     match rollout.kind.as_str() {
         kind @ ("restart" | "reboot") => kind.to_owned(),
-        kind => format!("{} to {}", kind.replace('_', "-"), version(&rollout.target)),
+        kind => format!("{} to {}", kind.replace('_', "-"), configured_version(&rollout.target)),
     }
 }
 
 pub fn node_link(name: &str) -> Markup {
     html! { a href=(Route::of_node(name).href()) { (name) } }
+}
+
+/// `a, b and 3 more`
+pub fn node_links(names: &[String], more_count: u32) -> Markup {
+    html! {
+        @for (index, name) in names.iter().enumerate() { @if index > 0 { ", " } (node_link(name)) }
+        @if more_count > 0 { " and " (more_count) " more" }
+    }
 }
 
 pub fn group_link(name: &str) -> Markup {

@@ -1,6 +1,7 @@
 //! Puts a view's parts into a document. A view always has the same parts, so that each can be replaced on its own.
 
 mod history;
+mod members;
 mod node;
 mod nodes;
 mod overview;
@@ -18,6 +19,9 @@ use crate::{Problem, ProblemKind};
 pub const STYLE: &str = include_str!("../../assets/page.css");
 
 const BLANK_ADVICE: &str = "On its machine, `sudo rollcall-coordinator init` makes a secure cluster.";
+
+/// The script removes this text when it starts.
+const NO_SCRIPT: &str = "Not live: the page's script is not running. Reload the page to see newer data.";
 
 /// What a view is drawn from.
 struct Input<'a> {
@@ -49,8 +53,9 @@ fn draw(route: &Route, view: &v1::View, has_actions: bool) -> Drawn {
         Some(Content::History(content)) => history::draw(&input, content),
         None => Drawn { title: String::new(), headline: String::new(), parts: Vec::new() },
     };
+    let title = if view.cluster_name.is_empty() { title } else { format!("{} · {title}", plain(&view.cluster_name)) };
     let banner = html! {
-        p.unseen role="status" data-title={ "Rollcall · " (title) } { (headline) }
+        p.unseen role="status" data-title={ "Rollcall · " (title) } data-cluster=(plain(&view.cluster_name)) { (headline) }
         div role="alert" {
             @if !view.current {
                 p.note.bad { strong { "No majority of the peers is reachable." } " This is what one peer knows, and it may be out of date." }
@@ -67,7 +72,7 @@ fn stamp(view: &v1::View, has_actions: bool) -> Markup {
         p.stamp.soft {
             "As of " (moment(view.now)) " · revision " (view.revision) " · peer " (view.answering_peer_id)
             " of cluster " (view.cluster_id)
-            @if !view.caller.is_empty() { " · you are " (plain(&view.caller)) }
+            @if has_actions && !view.caller.is_empty() { " · you are " (plain(&view.caller)) }
             @if !has_actions { " · read-only; " code { "rollcall dashboard" } " has the actions" }
         }
     }
@@ -81,13 +86,13 @@ pub fn live_parts(route: &Route, view: &v1::View, has_actions: bool) -> Vec<(&'s
 /// `outcome` is that of an action that has just failed.
 pub fn document(route: &Route, view: &v1::View, has_actions: bool, outcome: Option<&str>) -> String {
     let Drawn { title, parts, .. } = draw(route, view, has_actions);
-    frame(route, &title, true, outcome, &html! { @for (_, part) in parts { (part) } })
+    frame(route, &view.cluster_name, &title, true, outcome, &html! { @for (_, part) in parts { (part) } })
 }
 
 /// The page in place of a view. If waiting may help, the script loads the view as soon as a peer has it.
 pub fn failure(route: &Route, problem: &Problem, outcome: Option<&str>) -> String {
     let may_pass = !matches!(problem.kind, ProblemKind::NotFound | ProblemKind::Invalid);
-    frame(route, heading_of(problem), may_pass, outcome, &described(problem))
+    frame(route, "", heading_of(problem), may_pass, outcome, &described(problem))
 }
 
 fn heading_of(problem: &Problem) -> &'static str {
@@ -110,25 +115,27 @@ fn described(problem: &Problem) -> Markup {
     }
 }
 
-fn frame(route: &Route, title: &str, is_live: bool, outcome: Option<&str>, content: &Markup) -> String {
+fn frame(route: &Route, cluster: &str, title: &str, is_live: bool, outcome: Option<&str>, content: &Markup) -> String {
     let tabs = [(ViewName::Overview, "Overview"), (ViewName::Nodes, "Nodes"), (ViewName::History, "History")];
     let head = html! {
         link rel="icon" href="./icon.svg";
         link rel="stylesheet" href="./page.css";
         script src="./idiomorph.js" defer {}
-        script src="./page.js" type="module" {}
+        // A browser sends `Origin` when it fetches a module, and that differs from the `Host` that a proxy sends.
+        script src="./page.js" defer {}
     };
     let body = html! {
         header {
             a.skip href="#main" { "Skip to the content" }
             a.brand href="./" { img src="./icon.svg" alt="" width="22" height="22"; "Rollcall" }
+            span #cluster { (plain(cluster)) }
             nav aria-label="Views" {
                 @for (view, label) in tabs { a href=(Route::to(view).href()) aria-current=[(view == route.view).then_some("page")] { (label) } }
             }
         }
         main #main data-self=(route.href()) data-live=[is_live.then(|| format!("./live?{}", route.as_query()))] {
             div.messages {
-                p #age.note.bad role="alert" {}
+                p #age.note.bad.unscripted role="alert" { @if is_live { (NO_SCRIPT) } }
                 p #outcome.note.bad role="status" tabindex="-1" { (plain(outcome.unwrap_or_default())) }
             }
             (content)

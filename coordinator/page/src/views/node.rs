@@ -7,7 +7,7 @@ use super::nodes::{labels, state};
 use super::{Drawn, Input};
 use crate::parts::chain::explanation;
 use crate::parts::events::events;
-use crate::parts::timeline::{failure, phase_badge, summary};
+use crate::parts::timeline::{failure, step_badge, summary, was_cancelled};
 use crate::parts::words::{badge, group_link, moment, plain, rollout_link};
 use crate::route::{Route, ViewName};
 
@@ -86,13 +86,13 @@ fn steps(input: &Input<'_>, rollouts: &[v1::Rollout]) -> Markup {
                         tr {
                             td.soft { (moment(step.phase_since)) }
                             td { (rollout_link(&rollout.rollout_id)) " of " (rollout.group) }
-                            td { (phase_badge(step.phase())) }
+                            td { (step_badge(step)) }
                             td.main { (summary(step, input.view.now)) }
                         }
                     }
                 }
             }
-            @for (_, step) in steps().filter(|(_, step)| step.failure.is_some()).take(MAX_FAILURES) { (failure(step)) }
+            @for (_, step) in steps().filter(|(_, step)| step.failure.is_some() && !was_cancelled(step)).take(MAX_FAILURES) { (failure(step)) }
         }
     }
 }

@@ -5,10 +5,11 @@ use rollcall_proto::v1;
 
 use super::{Drawn, Input};
 use crate::parts::chain::{explanation, sentence};
+use crate::parts::codes::in_words;
 use crate::parts::words::{
     advice, badge, brief, group_link, node_link, plain, purpose, rollout_link, status_in, subject,
 };
-use crate::parts::{bar, filters};
+use crate::parts::{bar, concerns, filters};
 use crate::route::ViewName;
 
 const OPEN: &str = " Anybody who reaches a peer can start a rollout. To secure it, run `sudo rollcall cluster secure` on a peer's machine.";
@@ -20,20 +21,37 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
     // The banner says it.
     let findings: Vec<&v1::Finding> = findings.filter(|finding| finding.check != "cluster_open").collect();
     let errors = findings.iter().filter(|finding| finding.severity == "error").count();
-    let urgent = overview.needing_total as usize + errors;
+    // A peer older than 0.4 sends no concerns.
+    let has_concerns = !overview.concerns.is_empty();
+    let urgent = if has_concerns { overview.concerns_total as usize } else { overview.needing_total as usize + errors };
+    let list = if has_concerns { concerns(input, overview) } else { needing(input, overview) };
     let headline = match urgent {
         0 => "Nothing needs a person".to_owned(),
         1 => "1 thing needs a person".to_owned(),
         _ => format!("{urgent} things need a person"),
     };
     let parts = vec![
-        ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (needing(input, overview)) }),
+        ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (list) }),
         ("doctor", doctor(input, &findings, overview.doctor.is_some())),
         ("groups", groups(input, overview)),
         ("restrictions", restrictions(overview)),
         ("peers", peers(&overview.peers)),
     ];
     Drawn { title: if urgent == 0 { "Overview".to_owned() } else { headline.clone() }, headline, parts }
+}
+
+fn concerns(input: &Input<'_>, overview: &v1::Overview) -> Markup {
+    let more = (overview.concerns_total as usize).saturating_sub(overview.concerns.len());
+    html! {
+        @for (concern, mut actions) in concerns::buttons_of(&overview.concerns) {
+            @let is_its_rollout = |rollout: &v1::Rollout| rollout.rollout_id == concern.rollout_id;
+            @let group = overview.needing.iter().find(|group| group.rollout.as_ref().is_some_and(is_its_rollout));
+            // Nobody approves without seeing what changes.
+            @let () = actions.retain(|action| action.name != "approve" || group.is_some());
+            (concerns::card(concern, input.view.now, &group.map(concerns::grounds).unwrap_or_default(), &input.actions(&actions)))
+        }
+        @if more > 0 { p { "And " (more) " more. " code { "rollcall status" } " lists them." } }
+    }
 }
 
 fn needing(input: &Input<'_>, overview: &v1::Overview) -> Markup {
@@ -48,6 +66,7 @@ fn needing(input: &Input<'_>, overview: &v1::Overview) -> Markup {
                 } @else {
                     (heading(group))
                     (explanation(&group.chain, input.view.now))
+                    (concerns::grounds(group))
                     (input.actions(&group.actions))
                 }
             }
@@ -75,7 +94,7 @@ fn doctor(input: &Input<'_>, findings: &[&v1::Finding], has_run: bool) -> Markup
         html! {
             ul.findings {
                 @for finding in findings {
-                    li { (badge(&finding.severity)) " " (subject(&finding.subject)) ": " (plain(&finding.text)) div.soft { (advice(&finding.advice)) } }
+                    li { (badge(&finding.severity)) " " (subject(&finding.subject)) ": " (in_words(&finding.text)) div.soft { (advice(&finding.advice)) } }
                 }
             }
         }
@@ -112,7 +131,9 @@ fn groups(input: &Input<'_>, overview: &v1::Overview) -> Markup {
                     (heading(group))
                     (bar::standings(group))
                     (bar::facts(group))
-                    @if group.needs.is_empty() {
+                    @if let Some(concern) = group.concerns.first() {
+                        p { (badge(&concern.severity)) " " (in_words(&concern.summary)) }
+                    } @else if group.needs.is_empty() {
                         @if let Some(link) = group.chain.first().filter(|link| link.reason != "settled") { p.soft { (sentence(&link.text)) } }
                         (input.actions(&group.actions))
                     }

@@ -1,19 +1,16 @@
-//! One rollout: why it waits, what has failed, its members, its steps, and who did what.
+//! One rollout: why it waits, what has failed, what it changes, what lies ahead, its members, its steps, and who did what.
 
 use maud::{Markup, html};
-use rollcall_proto::v1::Phase;
-use rollcall_proto::{ShortName as _, v1};
+use rollcall_proto::v1;
 
+use super::members::members;
 use super::{Drawn, Input};
-use crate::parts::chain::explanation;
-use crate::parts::timeline::{failure, phase_badge, timeline};
-use crate::parts::words::{
-    badge, brief, moment, node_link, plain, purpose, rollout_link, spaced, status, status_in, tone_of, version,
-};
-use crate::parts::{bar, filters};
+use crate::parts::chain::{causes, explanation};
+use crate::parts::changes::changes;
+use crate::parts::timeline::{failure, timeline, was_cancelled};
+use crate::parts::words::{badge, moment, node_link, plain, purpose, rollout_link, spaced, status, status_in};
+use crate::parts::{ahead, bar, concerns};
 use crate::route::{Route, ViewName};
-
-const STANDINGS: [&str; 9] = ["healthy", "updating", "queued", "outdated", "new", "held", "out", "unhealthy", "failed"];
 
 pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Drawn {
     let group = content.group.clone().unwrap_or_default();
@@ -24,7 +21,8 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Drawn {
     let parts = vec![
         ("head", head(input, &group, content)),
         ("failures", failures(&content.failures)),
-        ("packages", packages(group.rollout.as_ref().map_or(&[], |rollout| &rollout.notes))),
+        ("changes", what_changes(&group)),
+        ("ahead", what_lies_ahead(&group, content)),
         ("members", members(input, &group, content)),
         ("steps", steps(input, &group, &content.timeline)),
         ("people", people(&group, content)),
@@ -49,102 +47,56 @@ fn head(input: &Input<'_>, group: &v1::GroupSummary, content: &v1::RolloutView) 
         @if let Some(latest) = newer {
             p.note.warn { "The group's latest rollout is " (rollout_link(&latest.rollout_id)) ". The members are shown as they are now." }
         }
-        div.card #why.needs[!group.needs.is_empty()].warn[!group.needs.is_empty()] {
-            (explanation(&group.chain, input.view.now))
-            (input.actions(&group.actions))
-        }
+        (why(input, group))
         div.card #standings { (bar::standings(group)) (bar::facts(group)) }
     }
 }
 
+/// The group's concerns, or else the explanation. The actions that no concern has come last.
+fn why(input: &Input<'_>, group: &v1::GroupSummary) -> Markup {
+    let now = input.view.now;
+    let other_actions = concerns::unless_offered(&group.actions, &group.concerns);
+    let is_in_need = !group.needs.is_empty();
+    html! {
+        @for (concern, actions) in concerns::buttons_of(&group.concerns) {
+            @let grounds = if concern.rollout_id.is_empty() { html! {} } else { concerns::grounds(group) };
+            (concerns::card(concern, now, &grounds, &input.actions(&actions)))
+        }
+        @if group.concerns.is_empty() {
+            div.card #why.needs[is_in_need].warn[is_in_need] {
+                (explanation(&group.chain, now))
+                (concerns::grounds(group))
+                (input.actions(&other_actions))
+            }
+        } @else if group.chain.len() > 1 || !other_actions.is_empty() {
+            div.card #why { (causes(&group.chain, now)) (input.actions(&other_actions)) }
+        }
+    }
+}
+
 fn failures(steps: &[v1::Step]) -> Markup {
-    html! { @if !steps.is_empty() { h2 { "Failures" } @for step in steps { (failure(step)) } } }
+    // A peer older than 0.4 also lists the cancelled ones.
+    let failed: Vec<&v1::Step> = steps.iter().filter(|step| !was_cancelled(step)).collect();
+    html! { @if !failed.is_empty() { h2 { "Failures" } @for step in failed { (failure(step)) } } }
 }
 
-/// What the members' package plans change and restart.
-fn packages(notes: &[v1::PlanNote]) -> Markup {
-    let what = |kind: &str| match kind {
-        "packages" => "installs".to_owned(),
-        "restarted_units" => "also restarts".to_owned(),
-        "affected_groups" => "also drains".to_owned(),
-        "moved_groups" => "also moves".to_owned(),
-        "stale_units" => "leaves on old files".to_owned(),
-        other => spaced(other),
-    };
+/// Until the approval, the changes stand beside its button.
+fn what_changes(group: &v1::GroupSummary) -> Markup {
+    let is_shown = |it: &&v1::Rollout| !it.notes.is_empty() && it.status() != v1::RolloutStatus::AwaitingApproval;
     html! {
-        @if !notes.is_empty() {
-            h2 { "System packages" }
-            table {
-                thead { tr { th { "Members" } th { "Effect" } th { "What" } } }
-                tbody {
-                    @for note in notes {
-                        tr {
-                            td {
-                                @for node in &note.nodes { (node_link(node)) " " }
-                                @if note.more_nodes > 0 { "and " (note.more_nodes) " more" }
-                            }
-                            td { (what(&note.kind)) }
-                            td.main { (plain(&note.text)) }
-                        }
-                    }
-                }
-            }
+        @if let Some(rollout) = group.rollout.as_ref().filter(is_shown) {
+            h2 { @if rollout.ended_at.is_some() { "Changes of " (rollout.rollout_id) } @else { "What changes" } }
+            div.card { (changes(&rollout.notes)) }
         }
     }
 }
 
-fn members(input: &Input<'_>, group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {
-    let route = input.route;
-    let standings: Vec<(&str, &str)> = [("", "any")].into_iter().chain(STANDINGS.map(|it| (it, it))).collect();
-    let fields = html! {
-        @if route.id.is_empty() { input type="hidden" name="group" value=(route.group); } @else { input type="hidden" name="id" value=(route.id); }
-        (filters::text("Name", "name", &route.name))
-        (filters::choice("Standing", "standing", &route.standing, &standings))
-        (filters::choice("Arrange by", "by", &content.by, &[("set", "shard"), ("domain", "zone"), ("name", "name")]))
-    };
-    let unit = if content.by == "set" { "shard" } else { "zone" };
+fn what_lies_ahead(group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {
+    let has_queue = !group.waves.is_empty() || group.steps_after_waves > 0;
     html! {
-        h2 { "Members" }
-        @if group.member_count > 0 { (filters::form(ViewName::Rollout, "Members", &fields)) }
-        @if content.members.is_empty() {
-            p.empty { @if group.member_count > 0 { "No member matches." } @else { "No node has joined this group." } }
-        }
-        div.units {
-            @for rows in content.members.chunk_by(|one, other| one.unit == other.unit) {
-                div.unit.large[rows.len() > 4 || content.by == "name"] {
-                    @if content.by != "name" {
-                        h3 { @if rows[0].unit.is_empty() { "No " (unit) } @else { span.soft { (unit) " " } (brief(&rows[0].unit)) } }
-                    }
-                    ul.members { @for row in rows { (tile(row)) } }
-                }
-            }
-        }
-        (filters::pager(content.range, route))
-    }
-}
-
-fn tile(row: &v1::MemberRow) -> Markup {
-    let Some(member) = &row.member else { return html! {} };
-    let facts = member.facts.as_ref();
-    let reported = facts.map(|facts| facts.version.as_str()).filter(|version| !version.is_empty());
-    let drift = facts.map(|facts| facts.drift.as_str()).filter(|drift| !drift.is_empty());
-    let is_well = matches!(member.health(), v1::Health::Healthy | v1::Health::Unprovisioned);
-    let shows_phase = row.standing == "updating" && row.phase() != Phase::Unspecified;
-    let is_said = shows_phase || row.phase().short_name() == row.standing;
-    html! {
-        li.member.(tone_of(&row.standing).0) id={ "member-" (member.node_id) } {
-            div {
-                (node_link(&member.node_name))
-                @if shows_phase { (phase_badge(row.phase())) } @else { (badge(&row.standing)) }
-            }
-            p.soft {
-                @if member.primary { strong { "primary" } " · " }
-                @if !member.release.is_empty() { (brief(reported.unwrap_or(version(&member.release)))) " · " }
-                (if member.presence == "present" { member.health().short_name() } else { member.presence.clone() })
-                @if !is_said && row.phase() != Phase::Unspecified { " · step " (row.phase().short_name()) }
-            }
-            @if !is_well && !member.health_detail.is_empty() { p { (brief(&member.health_detail)) } }
-            @else if let Some(drift) = drift { p { "drift: " (brief(drift)) } }
+        @if let Some(policy) = &content.policy {
+            h2 { @if has_queue { "What lies ahead" } @else { "Policy" } }
+            div.card { (ahead::policy(policy, &content.channel)) (ahead::waves(group)) }
         }
     }
 }
@@ -197,26 +149,6 @@ fn people(group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {
                     }
                 }
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn plans_are_shown_with_their_members_and_escaped() {
-        assert_eq!(packages(&[]).into_string(), "");
-        let note = v1::PlanNote {
-            kind: "restarted_units".to_owned(),
-            nodes: vec!["node-1".to_owned()],
-            more_nodes: 9_999,
-            text: "<b>.service".to_owned(),
-        };
-        let shown = packages(&[note]).into_string();
-        for part in ["node-1", "and 9999 more", "also restarts", "&lt;b&gt;.service"] {
-            assert!(shown.contains(part), "{shown}");
         }
     }
 }

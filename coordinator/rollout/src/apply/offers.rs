@@ -1,6 +1,6 @@
 //! Tells a user interface which commands to offer, with the checks of `apply` itself.
 
-use rollcall_ident::{GroupName, ReleaseIdent, Revision};
+use rollcall_ident::{Feature, GroupName, ReleaseIdent, Revision};
 
 use super::Transition;
 use crate::model::log::{Command, Proposal, RolloutVerb};
@@ -28,6 +28,10 @@ impl State {
                 trial.check_steering(*rollout, verb).is_ok() && self.rollouts[rollout].can_go_back()
             }
             Command::UndoRollout { group, to: None } => self.undo_target(group).is_some(),
+            Command::StartRestart { group, reboots } => self.groups.get(group).is_some_and(|group| {
+                let has_running_member = group.members.len() > group.unprovisioned.len();
+                self.has(Feature::Restarts) && has_running_member && trial.check_restart(group, *reboots).is_ok()
+            }),
             command => trial.run(command).is_ok(),
         }
     }

@@ -41,7 +41,7 @@ impl Transition<'_> {
         Ok(Reply::RolloutStarted(id))
     }
 
-    fn check_restart(&self, group: &Group, reboots: bool) -> Result<(), Rejection> {
+    pub(super) fn check_restart(&self, group: &Group, reboots: bool) -> Result<(), Rejection> {
         if let Some(rollout) = group.active_rollout {
             return Err(MaintenanceRejection::RolloutActive { group: group.name.clone(), rollout }.into());
         }

@@ -4,7 +4,7 @@ use rollcall_ident::NodeName;
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{adoption_advice, advice_on, recovery_advice};
-use crate::derived::plan::package_notes;
+use crate::derived::plan::changes;
 use crate::derived::status::lock_waits_for;
 use crate::model::notify::{Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
@@ -37,7 +37,7 @@ impl Notice {
     pub fn message(&self, state: &State) -> Message {
         let (cause, advice, subject) = match &self.topic {
             Topic::Rollout(facts) => (
-                self.cause_in(facts) + &self.plans_of(facts, state),
+                self.cause_in(facts) + &self.changes_of(facts, state),
                 self.advice_on(facts, state),
                 facts.id.to_string(),
             ),
@@ -85,13 +85,13 @@ impl Notice {
         }
     }
 
-    /// What an approver must know about the rollout's system packages. Like the advice, it fits `state`.
-    fn plans_of(&self, facts: &RolloutFacts, state: &State) -> String {
+    /// What the rollout changes, for its approver. Like the advice, it fits `state`.
+    fn changes_of(&self, facts: &RolloutFacts, state: &State) -> String {
         let is_for_approvers =
             self.kind == NoticeKind::NeedsApproval && facts.status == RolloutStatus::AwaitingApproval;
         let rollout = state.rollouts.get(&facts.id).filter(|_| is_for_approvers);
-        let notes = rollout.map(|rollout| package_notes(state, rollout)).unwrap_or_default();
-        notes.iter().map(|note| format!("; on {} it {} {}", note.nodes, note.verb(), note.text)).collect()
+        let notes = rollout.map(|rollout| changes(state, rollout)).unwrap_or_default();
+        notes.iter().map(|note| format!("; {}", note.sentence())).collect()
     }
 
     fn advice_on(&self, facts: &RolloutFacts, state: &State) -> AdviceList {

@@ -22,6 +22,7 @@ mod maintenance;
 mod natural_order;
 mod orders;
 mod ordinary;
+mod outlook;
 mod properties;
 mod quorum;
 mod reasons;

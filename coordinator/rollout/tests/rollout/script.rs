@@ -157,7 +157,7 @@ fn window(spec: &[&str]) -> Window {
     }
 }
 
-fn patch(group: &GroupName, settings: &[&str]) -> GroupPatch {
+pub fn patch(group: &GroupName, settings: &[&str]) -> GroupPatch {
     let mut patch = GroupPatch {
         name: group.clone(),
         package: Some("acme/redis".parse().unwrap()),

@@ -48,9 +48,10 @@ pub use moment::{moment, timestamp, wall_time};
 pub use node::{member, node, phase, redundancy};
 pub use package::group_releases;
 pub use page::{page, page_size, page_token};
+pub use policy::policy;
 pub use preview::preview;
 pub use quarantine::quarantined;
-pub use rollout::{rollout, rollout_head, rollout_with_notes, step, waiting_on};
+pub use rollout::{rollout, rollout_head, rollout_notes, step, waiting_on};
 pub use started::started_rollout;
 pub use status::{
     compacted, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem, refused,

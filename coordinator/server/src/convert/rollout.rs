@@ -4,7 +4,7 @@ use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
 use rollcall_rollout::{
     AlarmKey, Phase, Rollout, RolloutStatus, Source, State, Step, StepFailure, StepTimings, Waiting, WaitingOn,
-    package_notes, turns,
+    changes, turns,
 };
 
 use super::node::phase;
@@ -17,13 +17,14 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
     v1::Rollout {
         steps: turns(state, rollout).into_iter().map(|(each, on)| step(state, rollout, each, on, now)).collect(),
         unchanged_nodes: rollout.unchanged.keys().filter_map(name).collect(),
-        ..rollout_with_notes(state, rollout)
+        notes: rollout_notes(state, rollout),
+        ..rollout_head(state, rollout)
     }
 }
 
-/// Like [`rollout_head`], with what the members' package plans say. That reads every step.
-pub fn rollout_with_notes(state: &State, rollout: &Rollout) -> v1::Rollout {
-    v1::Rollout { notes: package_notes(state, rollout).into_iter().map(note).collect(), ..rollout_head(state, rollout) }
+/// What a rollout changes. That reads every step.
+pub fn rollout_notes(state: &State, rollout: &Rollout) -> Vec<v1::PlanNote> {
+    changes(state, rollout).into_iter().map(note).collect()
 }
 
 /// Converts a rollout without the lists that grow with its group.

@@ -1,12 +1,12 @@
 //! Lists the commands that a caller may run now. The state machine's own checks decide.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use rollcall_ident::{Feature, NodeId};
+use rollcall_ident::{Feature, NodeId, NodeName};
 use rollcall_proto::v1;
-use rollcall_rollout::{Command, Node, Phase, Rollout, RolloutStatus, RolloutVerb, State};
+use rollcall_rollout::{Command, Group, Node, Phase, Rollout, RolloutStatus, RolloutVerb, State};
 
 use crate::security::lock;
 use crate::services::Caller;
@@ -48,6 +48,7 @@ impl Offers {
             Some(RolloutVerb::Deny),
             Some(RolloutVerb::Resume { until: None }),
             Some(RolloutVerb::Promote { full: false }),
+            Some(RolloutVerb::Promote { full: true }),
             Some(RolloutVerb::Next),
             // Without a failed step, `retry` only resumes. Without anything to roll back, `abort` only stops.
             (!rollout.failed.is_empty()).then_some(RolloutVerb::Retry { node: None }),
@@ -57,6 +58,33 @@ impl Offers {
         let verbs = verbs.into_iter().flatten().chain(skips).chain([RolloutVerb::Stop]);
         let steering = verbs.take_while(|_| rollout.is_active()).filter_map(|verb| self.steer(state, rollout, verb));
         self.pause(state, rollout).into_iter().chain(steering).chain(self.undo(state, rollout)).collect()
+    }
+
+    pub fn restart(&self, state: &State, group: &Group) -> Option<v1::Action> {
+        let action = v1::Action { name: "restart".to_owned(), group: group.name.to_string(), ..Default::default() };
+        self.offer(state, Command::StartRestart { group: group.name.clone(), reboots: false }, action, None)
+    }
+
+    /// The actions that the concern advises, and then the others on its rollout.
+    pub fn of_concern(&self, state: &State, concern: &v1::Concern) -> Vec<v1::Action> {
+        if self.actor.is_none() {
+            return Vec::new();
+        }
+        let rollout = match concern.rollout_id.parse() {
+            Ok(id) => state.rollouts().get(&id),
+            Err(_) => concern.group.parse().ok().and_then(|group| state.latest_rollout(&group)),
+        };
+        let mut actions = rollout.map(|rollout| self.of_rollout(state, rollout)).unwrap_or_default();
+        let place_of = |action: &v1::Action| concern.advice.iter().position(|advice| advises(advice, action));
+        actions.retain(|action| !concern.rollout_id.is_empty() || place_of(action).is_some());
+        let names: BTreeSet<NodeName> = concern.advice.iter().filter_map(|advice| advice.node.parse().ok()).collect();
+        let of_nodes =
+            names.iter().filter_map(|name| state.node_named(name)).flat_map(|node| self.of_node(state, node));
+        let further: Vec<_> =
+            of_nodes.filter(|action| place_of(action).is_some() && !actions.contains(action)).collect();
+        actions.extend(further);
+        actions.sort_by_key(|action| place_of(action).unwrap_or(usize::MAX));
+        actions
     }
 
     pub fn of_node(&self, state: &State, node: &Node) -> Vec<v1::Action> {
@@ -92,7 +120,8 @@ impl Offers {
 
     fn steer(&self, state: &State, rollout: &Rollout, verb: RolloutVerb) -> Option<v1::Action> {
         let node = node_of(&verb).and_then(|id| state.nodes().get(&id)).map(|node| node.name.to_string());
-        let action = v1::Action { name: verb.name().to_owned(), node: node.unwrap_or_default(), ..about(rollout) };
+        let name = if verb == (RolloutVerb::Promote { full: true }) { "promote_full" } else { verb.name() };
+        let action = v1::Action { name: name.to_owned(), node: node.unwrap_or_default(), ..about(rollout) };
         self.offer(state, Command::Steer { rollout: rollout.id, verb }, action, Some(rollout))
     }
 
@@ -115,6 +144,14 @@ impl Offers {
 
 fn about(rollout: &Rollout) -> v1::Action {
     v1::Action { rollout_id: rollout.id.to_string(), group: rollout.group.to_string(), ..Default::default() }
+}
+
+fn advises(advice: &v1::Advice, action: &v1::Action) -> bool {
+    let fits = |advised: &str, offered: &str| advised.is_empty() || advised == offered;
+    advice.action == action.name
+        && advice.node == action.node
+        && fits(&advice.rollout_id, &action.rollout_id)
+        && fits(&advice.group, &action.group)
 }
 
 /// The node that a command names.

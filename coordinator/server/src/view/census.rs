@@ -5,9 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use rollcall_ident::{GroupName, NodeId, NodeName, SetNames, natural_key};
-use rollcall_rollout::{Explanation, Group, Map, Node, Phase, Rollout, Service, State, Subject, explain};
+use rollcall_ident::{GroupName, NodeId, NodeName, ReleaseIdent, SetNames, natural_key};
+use rollcall_rollout::{Explanation, Group, Health, Map, Node, Phase, Rollout, Service, State, Subject, explain};
 
+use super::course::Course;
 use crate::security::lock;
 
 /// BOUND: the links of an explanation.
@@ -65,6 +66,8 @@ pub struct GroupCensus {
     roster: Arc<Roster>,
     pub counts: Counts,
     pub chain: Vec<Explanation>,
+    /// That of the group's latest rollout.
+    pub course: Course,
 }
 
 /// The facts that a rollout seldom changes.
@@ -89,7 +92,9 @@ pub struct Counts {
     each: Vec<Standing>,
     pub standings: BTreeMap<Standing, usize>,
     versions: BTreeMap<String, usize>,
+    pub releases: BTreeMap<ReleaseIdent, usize>,
     pub drifted: usize,
+    pub healthy: usize,
 }
 
 impl Census {
@@ -112,7 +117,7 @@ impl Census {
             let subject = group.active_rollout.map_or_else(|| Subject::Group(group.name.clone()), Subject::Rollout);
             let mut chain = explain(state, &subject).unwrap_or_default();
             chain.truncate(MAX_LINKS);
-            Arc::new(GroupCensus { roster, counts, chain })
+            Arc::new(GroupCensus { roster, counts, chain, course: Course::default() })
         };
         // The lock is held during the scan, so that other watchers wait for it and don't repeat it.
         lock(&self.groups).entry(group.name.clone()).or_insert_with(take).clone()
@@ -161,9 +166,10 @@ impl Earlier {
                 return None;
             }
             let service = node.services.get(&group.name)?;
-            counts.add(-1, counts.each[index], self.state.nodes().get(&node.id)?.services.get(&group.name)?);
+            let old_node = self.state.nodes().get(&node.id)?;
+            counts.add(-1, counts.each[index], old_node, old_node.services.get(&group.name)?);
             counts.each[index] = standing(state, group, rollout, node, service);
-            counts.add(1, counts.each[index], service);
+            counts.add(1, counts.each[index], node, service);
         }
         Some((census.roster.clone(), counts))
     }
@@ -181,18 +187,22 @@ fn scan(state: &State, group: &Group) -> (Arc<Roster>, Counts) {
     for (node, service) in state.members(group) {
         let standing = standing(state, group, rollout, node, service);
         counts.each.push(standing);
-        counts.add(1, standing, service);
+        counts.add(1, standing, node, service);
         members.push(Member::of(group, node));
     }
     (Arc::new(Roster { members, orders: Default::default() }), counts)
 }
 
 impl Counts {
-    fn add(&mut self, amount: isize, standing: Standing, service: &Service) {
+    fn add(&mut self, amount: isize, standing: Standing, node: &Node, service: &Service) {
         add_to(&mut self.standings, standing, amount);
         if let Some(release) = &service.release {
             let reported = Some(service.facts.version.as_str()).filter(|version| !version.is_empty());
             add_to(&mut self.versions, reported.unwrap_or(release.version()).to_owned(), amount);
+            add_to(&mut self.releases, release.clone(), amount);
+        }
+        if node.health_of(service) == Health::Healthy {
+            self.healthy = self.healthy.saturating_add_signed(amount);
         }
         if !service.facts.drift.is_empty() {
             self.drifted = self.drifted.saturating_add_signed(amount);

@@ -9,6 +9,7 @@
 mod actions;
 mod census;
 mod checks;
+mod course;
 mod history;
 mod nodes;
 mod overview;
@@ -145,13 +146,21 @@ impl Reader {
 
 impl Context<'_> {
     fn content(&self, query: &Query) -> Result<Content, Status> {
-        Ok(match query {
+        let mut content = match query {
             Query::Overview(query) => Content::Overview(self.overview(query)),
             Query::Rollout(query) => Content::Rollout(self.rollout(query)?),
             Query::Nodes(query) => Content::Nodes(self.nodes(query)?),
             Query::Node(query) => Content::Node(self.node(query)?),
             Query::History(_) => Content::History(v1::HistoryView::default()),
-        })
+        };
+        if let Content::Overview(v1::Overview { concerns, .. })
+        | Content::Rollout(v1::RolloutView { group: Some(v1::GroupSummary { concerns, .. }), .. }) = &mut content
+        {
+            for concern in concerns {
+                concern.actions = self.offers.of_concern(self.state, concern);
+            }
+        }
+        Ok(content)
     }
 }
 

@@ -2,8 +2,9 @@
 
 use rollcall_ident::natural_key;
 use rollcall_proto::v1;
-use rollcall_rollout::{Group, Phase, Rollout, RolloutStatus, State, WaitingOn, time_left};
+use rollcall_rollout::{Group, Rollout, RolloutStatus, State, WaitingOn, time_left};
 
+use super::course::Course;
 use super::{Context, contains, count, page_of};
 use crate::convert;
 
@@ -29,10 +30,17 @@ impl Context<'_> {
         };
         let all_actions = |rollout: &Rollout| self.offers.of_rollout(state, rollout);
         let only_pause = |rollout: &Rollout| Vec::from_iter(self.offers.pause(state, rollout));
+        let in_need = |group: &&Group| {
+            let mut summary = with(group, NEEDING_LINKS, &all_actions);
+            if let Some(rollout) = state.active_rollout(&group.name).filter(|rollout| awaits_decision(rollout)) {
+                self.add_outlook(&mut summary, group, rollout);
+            }
+            summary
+        };
         let mut restrictions = restrictions(state);
         let shown: Vec<v1::Restriction> = restrictions.by_ref().take(RESTRICTIONS).collect();
         v1::Overview {
-            needing: needing.iter().take(NEEDING).map(|group| with(group, NEEDING_LINKS, &all_actions)).collect(),
+            needing: needing.iter().take(NEEDING).map(in_need).collect(),
             needing_total: count(needing.len()),
             groups: groups.into_iter().map(|group| with(group, 1, &only_pause)).collect(),
             range,
@@ -48,6 +56,8 @@ impl Context<'_> {
         let census = self.census.of_group(self.state, group);
         let versions = census.counts.versions();
         let (common, other) = versions.split_at(versions.len().min(VERSIONS));
+        let progress = rollout.map(|it| self.with_course(group, it, |course| course.progress(it))).unwrap_or_default();
+        let update = rollout.filter(|rollout| !rollout.kind.is_restart());
         let counted = |name: String, members: usize| v1::Count { name, count: count(members) };
         v1::GroupSummary {
             name: group.name.to_string(),
@@ -58,14 +68,31 @@ impl Context<'_> {
             other_versions: count(other.iter().map(|(_, members)| members).sum()),
             drifted: count(census.counts.drifted),
             rollout: rollout.map(|rollout| convert::rollout_head(self.state, rollout)),
-            steps_done: rollout.map_or(0, |rollout| count(rollout.tally.of_any(&[Phase::Succeeded, Phase::Skipped]))),
-            steps_total: rollout.map_or(0, |rollout| count(rollout.steps.len())),
+            steps_done: count(progress.done_count),
+            steps_total: count(progress.step_count),
+            updated: update.map(|update| count(census.counts.releases.get(&update.target).copied().unwrap_or(0))),
+            healthy: Some(count(census.counts.healthy)),
             time_left_ms: rollout.and_then(|rollout| time_left(self.state, rollout)).map(|left| left.0),
             chain: convert::explanations(census.chain.clone()),
             needs: needs(self.state, group).unwrap_or_default().to_owned(),
             ..v1::GroupSummary::default()
         }
     }
+
+    /// Adds what `rollout` changes, and its next waves.
+    pub(super) fn add_outlook(&self, summary: &mut v1::GroupSummary, group: &Group, rollout: &Rollout) {
+        self.with_course(group, rollout, |course| course.add_outlook(summary, self.state, group, rollout));
+    }
+
+    /// All watchers share the course of a group's latest rollout.
+    fn with_course<T>(&self, group: &Group, rollout: &Rollout, read: impl FnOnce(&Course) -> T) -> T {
+        let is_latest = self.state.latest_rollout(&group.name).is_some_and(|latest| latest.id == rollout.id);
+        if is_latest { read(&self.census.of_group(self.state, group).course) } else { read(&Course::default()) }
+    }
+}
+
+fn awaits_decision(rollout: &Rollout) -> bool {
+    matches!(rollout.status, RolloutStatus::AwaitingApproval | RolloutStatus::AwaitingPromotion)
 }
 
 /// What the group needs a person for.

@@ -10,6 +10,7 @@ use tonic::Status;
 
 use super::actions::node_of;
 use super::census::{Arrangement, MAX_LINKS, Member, Standing};
+use super::course::is_canary;
 use super::{Context, contains, group_named, page_of};
 use crate::convert::{self, FieldError};
 
@@ -38,8 +39,13 @@ impl Context<'_> {
             summary.chain = convert::explanations(chain.into_iter().take(MAX_LINKS).collect());
             summary.needs.clear();
         }
-        summary.rollout = rollout.map(|rollout| convert::rollout_with_notes(state, rollout));
-        summary.actions = rollout.map(|rollout| self.offers.of_rollout(state, rollout)).unwrap_or_default();
+        if let Some(rollout) = rollout {
+            self.add_outlook(&mut summary, group, rollout);
+            summary.actions = self.offers.of_rollout(state, rollout);
+        }
+        if rollout.map(|rollout| rollout.id) == group.latest_rollout {
+            summary.actions.extend(self.offers.restart(state, group));
+        }
         Ok(v1::RolloutView {
             group: Some(summary),
             failures: rollout.map(|rollout| self.failures(rollout)).unwrap_or_default(),
@@ -49,6 +55,8 @@ impl Context<'_> {
             members: members.into_iter().map(|member| self.row(group, rollout, member, by)).collect(),
             range,
             rollouts: of_group.take(ROLLOUTS).map(|it| convert::rollout_head(state, it)).collect(),
+            policy: Some(v1::Policy { inventory: None, ..convert::policy(&group.policy) }),
+            channel: group.channel.as_ref().map(ToString::to_string).unwrap_or_default(),
         })
     }
 
@@ -85,14 +93,22 @@ impl Context<'_> {
             standing: standing.to_string(),
             unit: member.unit(by).to_owned(),
             phase: step.map_or(v1::Phase::Unspecified, |step| convert::phase(step.phase)).into(),
+            canary: rollout
+                .zip(step.and_then(|step| step.batch))
+                .is_some_and(|(it, batch)| is_canary(group, it, batch)),
         }
     }
 
     /// A step keeps its failure through a retry or a rollback. Those that are still failed come first.
     fn failures(&self, rollout: &Rollout) -> Vec<v1::Step> {
         let failed = rollout.failed.keys().map(|node| &rollout.steps[node]);
-        let earlier = rollout.steps.values().filter(|step| step.failure.is_some() && step.phase != Phase::Failed);
-        failed.chain(earlier).take(FAILURES).map(|step| self.step(rollout, step)).collect()
+        let earlier = rollout.steps.values().filter(|step| step.phase != Phase::Failed);
+        failed
+            .chain(earlier)
+            .filter(|step| has_failed(step))
+            .take(FAILURES)
+            .map(|step| self.step(rollout, step))
+            .collect()
     }
 
     fn timeline(&self, rollout: &Rollout) -> Vec<v1::Step> {
@@ -103,7 +119,12 @@ impl Context<'_> {
             steps.truncate(TIMELINE_STEPS);
         }
         steps.sort_by_key(|step| step.history.first().map(|(.., at)| at.cluster_time));
-        steps.into_iter().map(|step| v1::Step { failure: None, ..self.step(rollout, step) }).collect()
+        let without_texts = |step: v1::Step| {
+            let kind_of =
+                |v1::StepFailure { phase, reason, .. }| v1::StepFailure { phase, reason, ..Default::default() };
+            v1::Step { failure: step.failure.map(kind_of), ..step }
+        };
+        steps.into_iter().map(|step| without_texts(self.step(rollout, step))).collect()
     }
 
     fn decisions(&self, rollout: &Rollout) -> Vec<v1::Decision> {
@@ -127,6 +148,10 @@ impl Context<'_> {
         }));
         all
     }
+}
+
+fn has_failed(step: &Step) -> bool {
+    step.failure.as_ref().is_some_and(|failure| !rollcall_proto::is_cancellation(&failure.reason))
 }
 
 /// Parses a filter that may be empty.

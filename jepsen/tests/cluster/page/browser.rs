@@ -3,6 +3,7 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Stdio};
 
+use rollcall_jepsen::ports::free_port;
 use serde_json::{Value, json};
 
 use crate::support::Peers;
@@ -58,6 +59,12 @@ fn two_people_run_a_bad_and_a_good_release_from_the_page() {
 fn peer_shows_an_empty_cluster_read_only_and_says_when_its_data_is_old() {
     let mut cluster = TracedCluster::with_peers(2);
     let follower = &cluster.peers.machines[1 - cluster.leader()];
-    let setting = json!({ "cli": cluster.peers.programs.cli().unwrap(), "grpc": follower.grpc, "http": follower.http });
+    let setting = json!({
+        "cli": cluster.peers.programs.cli().unwrap(),
+        "folder": cluster.peers.path(),
+        "grpc": follower.grpc,
+        "http": follower.http,
+        "proxy": format!("127.0.0.1:{}", free_port().unwrap()),
+    });
     run_script("read-only", &mut cluster, &setting);
 }

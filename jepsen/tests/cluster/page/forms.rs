@@ -99,7 +99,7 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
     let id = start(&cluster);
     bob.act(GROUP, "approve");
     cluster.until_status(&id, "awaiting_promotion");
-    assert_eq!(ann.actions(GROUP), ["pause", "promote", "abort", "stop"]);
+    assert_eq!(ann.actions(GROUP), ["pause", "promote", "promote_full", "abort", "stop"]);
     let (old_pause, old_promote) = (ann.form(GROUP, "pause"), ann.form(GROUP, "promote"));
     bob.act(GROUP, "pause");
     bob.act(GROUP, "resume");
@@ -131,6 +131,43 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
     assert_eq!(ann.actions(&format!("rollout?id={denied}")), [""; 0]);
     ann.act(GROUP, "undo");
     assert_eq!(cluster.status("web.default")["target"], ident("web", 1));
+}
+
+#[test]
+fn page_shows_changed_keys_a_blocking_node_and_a_clean_abort() {
+    let mut cluster = TracedCluster::running(3, "", "", &[]);
+    let ann = Dashboard::of(&cluster, "ann");
+    ann.act(GROUP, "restart");
+    assert_eq!(cluster.until_status("web.default", "succeeded")["kind"], "restart");
+
+    cluster.group("web", "approval_required = true\n[config]\npassword = 'hunter2'");
+    let bob = Dashboard::of(&cluster, "bob");
+    for text in [bob.get(""), bob.get(GROUP), cluster.cli("rollout status web.default")] {
+        assert!(text.contains("password (new)") && !text.contains("hunter2"), "{text}");
+    }
+    bob.act(GROUP, "deny");
+
+    // The second step never becomes healthy, so the abort cancels it.
+    cluster.group("web", "approval_required = false\nmax_unavailable = 2");
+    cluster.release("web", 2, "", &[("health-check", "[ $ROLLCALL_NODE != node-2 ] || exit 2")]);
+    let id = cluster.start("web", 2);
+    cluster.until_explained(&id, "node-2 to become healthy");
+    cluster.cli(&format!("rollout abort {id}"));
+    cluster.until_status(&id, "rolled_back");
+    let page = ann.get(GROUP);
+    assert!(page.contains("1.2 → 1.1") && !page.contains("Failures"), "{page}");
+
+    cluster.release("web", 3, "", &[]);
+    cluster.cli("node hold node-3");
+    let id = cluster.start("web", 3);
+    cluster.until_explained(&id, "it waits on node-3, which");
+    let page = ann.get(GROUP);
+    let tiles: Vec<&str> = page.split("<li class=\"member").filter(|tile| tile.contains("waits for it.")).collect();
+    assert!(tiles.len() == 1 && between(tiles[0], "<a ", "</a>").ends_with("node-3"), "{page}");
+    cluster.cli(&format!("rollout pause {id}"));
+    cluster.cli(&format!("rollout abort {id}"));
+    assert_mentions(&ann.get(GROUP), &["0 of 2 back"]);
+    assert_mentions(&cluster.cli("rollout status web.default"), &["0 of 2 back"]);
 }
 
 #[test]

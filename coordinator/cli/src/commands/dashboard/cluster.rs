@@ -69,6 +69,7 @@ async fn send(client: &Client, write: Write) -> Result<(), Failure> {
     match write {
         Write::Steer(verb, request) => call!(request, async |to, it| Verb::from(verb).send(to, it).await),
         Write::Undo(request) => call!(request, async |to, it| rollouts(to).undo(it).await),
+        Write::Restart(request) => call!(request, async |to, it| rollouts(to).restart(it).await),
         Write::Hold(request) => call!(request, async |to, it| nodes(to).hold(it).await),
         Write::Release(request) => call!(request, async |to, it| nodes(to).release(it).await),
         Write::TakeOut(request) => call!(request, async |to, it| nodes(to).take_out(it).await),

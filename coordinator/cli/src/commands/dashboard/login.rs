@@ -12,13 +12,17 @@ use axum::response::{IntoResponse, Redirect, Response};
 use rollcall_page::{SECURITY_HEADERS, Site};
 use uuid::Uuid;
 
-const OTHER_SITE: &str = "Requests from other sites are refused. Paste the link into the address bar.\n";
+use super::public_url::{PublicUrl, without_port};
+
+const OTHER_SITE: &str = "Requests from other sites are refused. Paste the link into the address bar.\n\
+                          Behind a proxy, give its address to `rollcall dashboard --url`.\n";
 const NOT_ADMITTED: &str = "This link is wrong or was used. Run `rollcall dashboard` for a new one.\n\
                             If this browser has used it, the page is in the browser's history.\n";
 
 pub struct Login {
     /// The query of the link.
     pub code: String,
+    pub url: Option<PublicUrl>,
     is_code_used: AtomicBool,
     path: String,
     /// `name=value`
@@ -27,10 +31,10 @@ pub struct Login {
 }
 
 impl Login {
-    pub fn new(site: Site) -> Self {
+    pub fn new(site: Site, url: Option<PublicUrl>) -> Self {
         let [code, path, cookie] =
             ["code=", "/", "rollcall="].map(|prefix| format!("{prefix}{}", Uuid::new_v4().simple()));
-        Self { code, is_code_used: AtomicBool::new(false), path, cookie, site }
+        Self { code, url, is_code_used: AtomicBool::new(false), path, cookie, site }
     }
 
     fn has_cookie(&self, headers: &HeaderMap) -> bool {
@@ -41,22 +45,27 @@ impl Login {
 }
 
 pub async fn handle(State(login): State<Arc<Login>>, request: Request) -> Response {
-    let (uri, home) = (request.uri().clone(), format!("{}/", login.path));
-    if !is_same_origin(request.headers()) {
+    let uri = request.uri().clone();
+    let url = login.url.as_ref();
+    let path = url.map_or(uri.path(), |url| url.path_below(uri.path()));
+    let base = format!("{}{}", url.map_or("", PublicUrl::prefix), login.path);
+    let home = format!("{base}/");
+    if !is_same_origin(request.headers(), url) {
         return answer((StatusCode::FORBIDDEN, OTHER_SITE));
     }
-    if uri.path() == "/" && request.method() != Method::GET {
+    if path == "/" && request.method() != Method::GET {
         return answer(StatusCode::METHOD_NOT_ALLOWED);
     }
     if uri.query().is_some_and(|query| is_equal(query, &login.code)) && !login.is_code_used.swap(true, Ordering::SeqCst)
     {
-        let cookie = format!("{}; Path={}; HttpOnly; SameSite=Strict", login.cookie, login.path);
+        let secure = if url.is_some_and(PublicUrl::is_https) { "; Secure" } else { "" };
+        let cookie = format!("{}; Path={base}; HttpOnly; SameSite=Strict{secure}", login.cookie);
         return answer(([(header::SET_COOKIE, cookie)], Redirect::to(&home)));
     }
     if !login.has_cookie(request.headers()) {
         return answer((StatusCode::UNAUTHORIZED, NOT_ADMITTED));
     }
-    match uri.path().strip_prefix(&login.path).filter(|path| path.starts_with('/')) {
+    match path.strip_prefix(&login.path).filter(|path| path.starts_with('/')) {
         Some(path) => login.site.respond(path, request).await,
         None => answer(Redirect::to(&home)),
     }
@@ -67,10 +76,14 @@ fn answer(response: impl IntoResponse) -> Response {
 }
 
 /// Refuses DNS rebinding and requests that another site caused. The port may differ, for an SSH tunnel.
-fn is_same_origin(headers: &HeaderMap) -> bool {
+///
+/// A proxy may replace `Host` with its upstream's, so only `url` can say which `Origin` is the page's own.
+fn is_same_origin(headers: &HeaderMap, url: Option<&PublicUrl>) -> bool {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    matches!(host.rsplit_once(':').map_or(host, |(name, _)| name), "127.0.0.1" | "localhost" | "[::1]")
-        && headers.get(header::ORIGIN).is_none_or(|origin| *origin == format!("http://{host}"))
+    let is_loopback = matches!(without_port(host), "127.0.0.1" | "localhost" | "[::1]");
+    let own_origin = url.map_or_else(|| format!("http://{host}"), PublicUrl::origin);
+    (is_loopback || url.is_some_and(|url| url.has_host(host)))
+        && headers.get(header::ORIGIN).is_none_or(|origin| *origin == own_origin)
         && headers.get("sec-fetch-site").is_none_or(|site| site == "none" || site == "same-origin")
 }
 

@@ -1,7 +1,7 @@
 //! Plans several grants at once, as if each were applied before the next.
 
 use super::plan;
-use super::preview::propose;
+use super::simulation::propose;
 use crate::model::log::Command;
 use crate::model::state::State;
 

@@ -2,19 +2,25 @@
 //! they are applied, planning again changes nothing.
 
 mod ahead;
+mod changes;
 mod notes;
 mod packages;
 mod preview;
+mod simulation;
+mod waves;
 
 use std::collections::BTreeSet;
 
 use rollcall_ident::PeerId;
 
 pub use ahead::plan_ahead;
+pub use changes::changes;
 pub use notes::PlanNote;
 pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};
 pub use packages::package_notes;
-pub use preview::{PlannedRound, PlannedStep, Preview, WindowFit, preview, preview_upgrade, time_left};
+pub use preview::{Preview, WindowFit, preview, preview_upgrade, time_left};
+pub use simulation::{PlannedRound, PlannedStep};
+pub use waves::waves_ahead;
 
 use crate::model::answer::WaitingOn;
 use crate::model::log::Command;

@@ -12,12 +12,31 @@ use crate::model::state::{Group, Node, Rollout, Service, State};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanNote {
     /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`. From package
-    /// plans: `moved_groups`, `affected_groups`, `restarted_units`, `packages` or `stale_units`.
+    /// plans: `moved_groups`, `affected_groups`, `restarted_units`, `packages` or `stale_units`. From a rollout's releases:
+    /// `version`, `settings` or `config`.
     pub kind: &'static str,
-    /// The members.
+    /// The members. Empty if a remark on a rollout's releases holds for every step.
     pub nodes: NameList,
     /// The remark.
     pub text: String,
+}
+
+impl PlanNote {
+    /// A note on what a rollout changes, as a sentence about the rollout.
+    pub(crate) fn sentence(&self) -> String {
+        let verb = match self.kind {
+            "version" => "changes the version:",
+            "settings" => "changes the settings:",
+            "config" => "changes `[config]`:",
+            "moved_groups" => "also moves",
+            "affected_groups" => "also drains",
+            "restarted_units" => "also restarts",
+            "stale_units" => "leaves on old files",
+            _ => "installs",
+        };
+        let place = if self.nodes.named().is_empty() { String::new() } else { format!("on {} ", self.nodes) };
+        format!("{place}it {verb} {}", self.text)
+    }
 }
 
 /// All notes on the members of `group`.

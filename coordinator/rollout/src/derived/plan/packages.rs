@@ -61,16 +61,3 @@ fn changes((changes, more_count): &(&[PackageChange], u32)) -> String {
     let more = (*more_count > 0).then(|| format!("and {more_count} more"));
     words.chain(more).collect::<Vec<_>>().join(", ")
 }
-
-impl PlanNote {
-    /// What a note on package plans is about, in the words that introduce its text.
-    pub(crate) fn verb(&self) -> &'static str {
-        match self.kind {
-            "moved_groups" => "also moves",
-            "affected_groups" => "also drains",
-            "restarted_units" => "also restarts",
-            "stale_units" => "leaves on old files",
-            _ => "installs",
-        }
-    }
-}

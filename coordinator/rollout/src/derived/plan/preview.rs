@@ -1,22 +1,16 @@
-//! Previews a rollout by running the planner and the gates on a copy of the state, with steps that succeed.
-//!
-//! Steps end in the order of their grants, as they do if all take equally long.
+//! Previews a rollout that has not started, by starting it on a copy of the state and simulating it.
 
-use std::collections::{BTreeSet, VecDeque};
+use rollcall_ident::{GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallTime};
 
-use rollcall_ident::{GroupName, Millis, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, SetNames, WallTime};
-
-use super::next_grant;
 use super::notes::{PlanNote, not_checked, notes, on_downgrades};
 use super::packages::on_known_plans;
+use super::simulation::{PlannedRound, Simulation, propose};
 use crate::model::answer::{Rejection, WaitingOn};
-use crate::model::log::{Actor, Command, LogEntry, Proposal, RolloutVerb};
-use crate::model::placement::domain_of;
+use crate::model::log::{Command, RolloutVerb};
 use crate::model::policy::{Closed, covering, openness};
 use crate::model::state::{Group, Rollout, RolloutKind, State, Upgrade, member_count};
-use crate::rules::candidate::Candidate;
 use crate::rules::fetched::known_blockers;
-use crate::rules::gate::{Point, rollout_moves};
+use crate::rules::gate::rollout_moves;
 
 /// What a rollout would do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,32 +29,6 @@ pub struct Preview {
     pub takes: Option<Millis>,
     /// The window that it would run in. `None` without windows and freezes.
     pub window: Option<WindowFit>,
-}
-
-/// Steps that may be under way together.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlannedRound {
-    /// The batch of the policy that it belongs to, from 0 on.
-    pub batch: u32,
-    /// Whether a person must promote the batch before it.
-    pub awaits_promotion: bool,
-    /// The steps, in order.
-    pub steps: Vec<PlannedStep>,
-}
-
-/// One step that would be taken.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlannedStep {
-    /// The node.
-    pub node: NodeName,
-    /// What it runs now.
-    pub from: Option<ReleaseIdent>,
-    /// The rule that determines its position.
-    pub placed_by: &'static str,
-    /// Its failure domain.
-    pub domain: Option<String>,
-    /// Its replica sets, if the group limits sets and they are known.
-    pub sets: Option<SetNames>,
 }
 
 /// The window that a rollout would fall into.
@@ -123,52 +91,20 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
     // The simulated rollout has no limit.
     let waits_on = active.and_then(|it| it.waiting.as_ref()).map(|waiting| &waiting.on);
     preview.blockers.extend(waits_on.filter(|on| matches!(on, WaitingOn::RightsMissing { .. })).cloned());
-    let mut simulation = Simulation { id: started.id, state, group: group.clone(), in_flight: VecDeque::new() };
-    simulation.state.assume(|transition| transition.assume_fetched(simulation.id));
+    let id = started.id;
+    let mut simulation = Simulation::new(state, id);
+    simulation.state.assume(|transition| transition.assume_fetched(id));
     if let Some(active) = active {
-        simulation.state.assume(|transition| transition.assume_approved_like(simulation.id, active));
+        simulation.state.assume(|transition| transition.assume_approved_like(id, active));
     }
-    let (mut awaits_promotion, mut listed, mut round) = (false, BTreeSet::new(), 0);
-    // BOUND: each iteration completes a step or removes a blocker, so three per member are enough.
-    for _ in 0..=3 * simulation.member_count() {
-        while let Some((step, batch)) = simulation.grant(round) {
-            if preview.rounds.len() == round {
-                let awaits_promotion = std::mem::take(&mut awaits_promotion);
-                preview.rounds.push(PlannedRound { batch, awaits_promotion, steps: Vec::new() });
-            }
-            preview.rounds[round].steps.push(step);
-        }
-        if let Some(ended) = simulation.succeed_oldest() {
-            round = ended + 1;
-        } else if let Some(blocker) = simulation.blocker() {
-            simulation.state.assume(|transition| transition.assume_unblocked(simulation.id, &blocker));
-            match blocker {
-                // These waits are a normal part of a rollout and are not listed as blockers.
-                WaitingOn::Promotion { .. } => awaits_promotion = true,
-                WaitingOn::Approval if is_approved => {}
-                WaitingOn::Delay
-                | WaitingOn::Next
-                | WaitingOn::LeaderMoves { .. }
-                | WaitingOn::EarlierWaiter { .. } => {}
-                blocker if !listed.insert(format!("{blocker:?}")) => {}
-                blocker => preview.blockers.push(blocker),
-            }
-        } else {
-            break;
-        }
-    }
+    let (rounds, blockers) = simulation.run(|_| false);
+    preview.rounds = rounds;
+    preview.blockers.extend(blockers.into_iter().filter(|on| !(is_approved && *on == WaitingOn::Approval)));
     if let Some(found) = simulation.state.groups.get(group) {
         preview.takes = takes(found, &preview.rounds);
         preview.window = window(&simulation.state, found, preview.takes);
     }
     Ok(preview)
-}
-
-pub(super) fn propose(state: &mut State, command: Command) -> Result<(), Rejection> {
-    let proposal =
-        Proposal { actor: Actor::coordinator(), reason: None, request_id: None, expected_revision: None, command };
-    let revision = Revision(state.revision.0 + 1);
-    state.apply_without_lint(revision, &LogEntry::new(state.now, proposal)).outcome.map(|_| ())
 }
 
 /// Estimates how long the rest of an active rollout takes once it moves, if all of the group's limits can be used.
@@ -211,62 +147,4 @@ fn window(state: &State, group: &Group, takes: Option<Millis>) -> Option<WindowF
     let closes_at = at(opens_at).closes_at;
     let fits = takes.map(|takes| closes_at.is_none_or(|closes_at| opens_at.0 + takes.0 <= closes_at.0));
     Some(WindowFit { opens_at, closes_at, fits })
-}
-
-/// A copy of the state in which every step succeeds.
-struct Simulation {
-    state: State,
-    group: GroupName,
-    id: RolloutId,
-    /// The granted steps with their rounds, oldest first.
-    in_flight: VecDeque<(NodeId, usize)>,
-}
-
-impl Simulation {
-    /// Makes the grant that the planner would make now. Returns the step and its batch.
-    fn grant(&mut self, round: usize) -> Option<(PlannedStep, u32)> {
-        let grant = next_grant(&self.state, self.state.groups.get(&self.group)?)?;
-        let Command::GrantToken { node, .. } = grant else { return None };
-        let planned = (self.planned(node)?, self.state.rollouts.get(&self.id)?.batch.number);
-        propose(&mut self.state, grant).ok()?;
-        self.in_flight.push_back((node, round));
-        Some(planned)
-    }
-
-    fn planned(&self, node: NodeId) -> Option<PlannedStep> {
-        let candidate = Candidate::new(&self.state, self.state.rollouts.get(&self.id)?, node)?;
-        let placed_by = if candidate.is_repair() {
-            "repairs_unhealthy_first"
-        } else if candidate.is_held_back_as_primary() {
-            "primary_last"
-        } else {
-            "by_order"
-        };
-        let Candidate { group, node, service, .. } = candidate;
-        Some(PlannedStep {
-            node: node.name.clone(),
-            from: service.release.clone(),
-            placed_by,
-            domain: domain_of(&group.policy, node).map(str::to_owned),
-            sets: group.layout.sets_of(node.id).filter(|_| group.policy.limits_sets()).cloned(),
-        })
-    }
-
-    fn member_count(&self) -> usize {
-        // The extra iterations are for blockers of the whole rollout.
-        self.state.groups.get(&self.group).map_or(0, |group| group.members.len()) + 8
-    }
-
-    /// What the first in the order waits on.
-    fn blocker(&self) -> Option<WaitingOn> {
-        let rollout = self.state.active_rollout(&self.group)?;
-        Candidate::first(&self.state, rollout)?.admit(Point::Grant).err()
-    }
-
-    /// Completes the oldest step in flight, and returns its round.
-    fn succeed_oldest(&mut self) -> Option<usize> {
-        let (node, round) = self.in_flight.pop_front()?;
-        self.state.assume(|transition| transition.assume_succeeded(self.id, node));
-        Some(round)
-    }
 }

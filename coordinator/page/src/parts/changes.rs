@@ -1,0 +1,60 @@
+//! What a rollout changes on its members.
+
+use maud::{Markup, html};
+use rollcall_proto::v1;
+
+use super::words::{node_links, plain, spaced};
+
+/// BOUND: bytes of one note. `rollout status` has the whole text.
+const MAX_NOTE_BYTES: usize = 1_000;
+
+pub fn changes(notes: &[v1::PlanNote]) -> Markup {
+    html! {
+        dl.changes {
+            @for of_kind in notes.chunk_by(|one, other| one.kind == other.kind) {
+                dt { (label(&of_kind[0].kind)) }
+                @for note in of_kind {
+                    @let text = &note.text[..note.text.floor_char_boundary(MAX_NOTE_BYTES)];
+                    dd {
+                        (plain(text)) @if text.len() < note.text.len() { "…" }
+                        @if !note.nodes.is_empty() { span.soft { " on " (node_links(&note.nodes, note.more_nodes)) } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn label(kind: &str) -> String {
+    let known = match kind {
+        "version" => "Version",
+        "settings" => "Settings",
+        "config" => "Keys of [config]",
+        "packages" => "Installs",
+        "restarted_units" => "Also restarts",
+        "affected_groups" => "Also drains",
+        "moved_groups" => "Also moves",
+        "stale_units" => "Leaves on old files",
+        other => return spaced(other),
+    };
+    known.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plans_are_shown_with_their_members_and_escaped() {
+        let note = v1::PlanNote {
+            kind: "restarted_units".to_owned(),
+            nodes: vec!["node-1".to_owned()],
+            more_nodes: 9_999,
+            text: "<b>.service".to_owned(),
+        };
+        let shown = changes(&[note]).into_string();
+        for part in ["node-1", "and 9999 more", "Also restarts", "&lt;b&gt;.service"] {
+            assert!(shown.contains(part), "{shown}");
+        }
+    }
+}

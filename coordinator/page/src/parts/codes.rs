@@ -1,0 +1,95 @@
+//! Replaces the codes in a peer's sentences with words. The API and the CLI keep them, because scripts match them.
+//!
+//! Policy keys, such as `healthy_deadline`, stay: a person needs their exact names.
+
+use super::words::plain;
+
+/// The reasons of failures, pauses and skips, and the statuses of rollouts.
+const CODES: [(&str, &str); 31] = [
+    ("awaiting_approval", "awaiting approval"),
+    ("awaiting_promotion", "awaiting promotion"),
+    ("catch_up", "catch-up"),
+    ("crash_loop", "the service keeps crashing"),
+    ("failure_ratio", "too many members have failed"),
+    ("give_back", "it gives its turn back"),
+    ("hook_failed", "a hook failed"),
+    ("hook_not_executable", "a hook can't be executed"),
+    ("hook_timeout", "a hook took too long"),
+    ("journal_behind", "the agent's journal is behind"),
+    ("member_unhealthy", "an updated member is unhealthy"),
+    ("neighbour_unhealthy", "another service on the machine is unhealthy"),
+    ("no_way_back", "a member could not be rolled back"),
+    ("node_away", "a node is away"),
+    ("not_begun", "it had not begun"),
+    ("not_rebooted", "the machine did not reboot"),
+    ("not_restarted", "the service did not restart"),
+    ("nothing_before", "it ran nothing before"),
+    ("outcome_unknown", "a hook's outcome is unknown"),
+    ("package_unavailable", "the release is unavailable"),
+    ("reboot_failed", "the reboot failed"),
+    ("reboot_refused", "the reboot was refused"),
+    ("rollback_failed", "the rollback failed"),
+    ("rolled_back", "rolled back"),
+    ("rolling_back", "rolling back"),
+    ("service_killed", "a service was killed"),
+    ("step_failed", "a step failed"),
+    ("stop_failed", "the service did not stop"),
+    ("turned_back", "it was cancelled"),
+    ("unit_failed", "the unit failed"),
+    ("wrong_version", "it runs the wrong version"),
+];
+
+/// What stands before the number of a fence.
+const FENCES: [&str; 2] = [" with fence ", " under fence "];
+
+/// One code in words.
+pub fn meaning(code: &str) -> String {
+    known(code).map_or_else(|| code.replace('_', " "), str::to_owned)
+}
+
+/// A peer's sentence without codes and fences, and without control characters.
+pub fn in_words(sentence: &str) -> String {
+    let text = FENCES.into_iter().fold(plain(sentence).into_owned(), |text, lead| without_number(&text, lead));
+    let words = text.split(' ').map(|word| {
+        let code = word.trim_end_matches([':', ',', ';']);
+        format!("{}{}", known(code).unwrap_or(code), &word[code.len()..])
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+fn known(code: &str) -> Option<&'static str> {
+    CODES.into_iter().find(|(known, _)| *known == code).map(|(_, words)| words)
+}
+
+/// Removes each `lead` that a number follows, with that number.
+fn without_number(text: &str, lead: &str) -> String {
+    let mut pieces = text.split(lead);
+    let first = pieces.next().unwrap_or_default().to_owned();
+    pieces.fold(first, |kept, piece| {
+        let rest = piece.trim_start_matches(|c: char| c.is_ascii_digit());
+        kept + if rest.len() < piece.len() { "" } else { lead } + rest
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn codes_and_fences_leave_a_sentence_and_other_words_stay() {
+        for (sentence, expected) in [
+            (
+                "n1 failed while installing: hook_failed: disk full",
+                "n1 failed while installing: a hook failed: disk full",
+            ),
+            ("n1 got the token of r7 with fence 275", "n1 got the token of r7"),
+            ("has been draining under fence 9 for 2h", "has been draining for 2h"),
+            (
+                "max_unavailable is 1; see /hook_failed with fence posts",
+                "max_unavailable is 1; see /hook_failed with fence posts",
+            ),
+        ] {
+            assert_eq!(in_words(sentence), expected);
+        }
+    }
+}
