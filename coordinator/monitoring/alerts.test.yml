@@ -20,8 +20,8 @@ tests:
             exp_annotations:
               summary: Cluster a has no leader.
               description: >-
-                Services keep running, but no rollout moves. Run `rollcall doctor`, and start peers until a majority is
-                up.
+                Services keep running, but no rollout moves. Run `sudo rollcall doctor --local` on a peer's machine, and
+                start peers until a majority is up.
 
   # The peers of a disappear. Those of b miss one scrape, and one of them stays away.
   - interval: 1m

@@ -13,7 +13,8 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has no leader.
           description: >-
-            Services keep running, but no rollout moves. Run `rollcall doctor`, and start peers until a majority is up.
+            Services keep running, but no rollout moves. Run `sudo rollcall doctor --local` on a peer's machine, and
+            start peers until a majority is up.
 
       # This also fires if the targets disappear. Silence it for a week after you retire a cluster or rename its job.
       - alert: RollcallAllPeersDown

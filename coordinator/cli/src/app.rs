@@ -3,6 +3,7 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
+use clap::error::ErrorKind;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use rollcall_tls::secret_input::{redact, wipe_from_process};
 
@@ -11,6 +12,7 @@ use crate::client::{Client, Transport};
 use crate::commands;
 use crate::config::Config;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::help;
 use crate::logging;
 use crate::output::{Output, escape_lines, wrap};
 
@@ -64,8 +66,10 @@ pub fn run() -> ExitCode {
 
 /// A usage error quotes the wrong argument, which may be an invitation.
 fn exit_without_secrets(error: &clap::Error) -> ! {
-    let text = error.to_string();
-    if redact(&text) == text {
+    let is_unknown_command = error.kind() == ErrorKind::InvalidSubcommand;
+    let hint = is_unknown_command.then(|| help::hint_for(&command(), std::env::args_os())).flatten();
+    let text = hint.clone().unwrap_or_else(|| error.to_string());
+    if hint.is_none() && redact(&text) == text {
         error.exit();
     }
     crate::output::print_note(redact(&text).trim_end());
@@ -86,7 +90,7 @@ fn for_stderr(text: &str) -> String {
 
 /// Builds the command line parser.
 pub fn command() -> clap::Command {
-    ignore_empty_variables(Cli::command())
+    help::with_headings(help::with_synonyms(ignore_empty_variables(Cli::command())))
 }
 
 /// Treats an empty variable as unset. CI systems and unit files often define variables without a value.
@@ -113,6 +117,8 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Adopt(args) => commands::adopt::run(*args, app).await,
         Command::Upgrade(args) => commands::upgrade::run(*args, app).await,
         Command::Deploy(args) => commands::deploy::run(args, app).await,
+        Command::Restart(args) => commands::rollout_start::restart(args, false, app).await,
+        Command::Rollback(args) => commands::rollback::run(args, app).await,
         Command::Group(command) => commands::group::run(command, app).await,
         Command::Rollout(command) => commands::rollout::run(command, app).await,
         Command::Node(command) => commands::node::run(command, app).await,
@@ -139,6 +145,7 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Pack(args) => commands::pack::run(&args, app),
         Command::Dev(args) => crate::dev::run(args, app).await,
         Command::Completions(args) => commands::completions::run(&args).await,
+        Command::Version => commands::version::run(app),
         Command::Man(args) => commands::man::run(&args).map(|()| Exit::Done),
     }
 }

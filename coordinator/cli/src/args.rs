@@ -123,12 +123,21 @@ pub enum LogFormat {
     Json,
 }
 
-/// The command families.
+/// The command families. Each has a place in [`crate::help`]'s headings.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     Adopt(Box<commands::adopt::AdoptArgs>),
     Upgrade(Box<commands::upgrade::UpgradeArgs>),
     Deploy(commands::deploy::DeployArgs),
+    /// Restart a group's members in turn, with the release that they run
+    #[command(after_help = "Example:\n  rollcall restart redis --watch --reason 'new libssl'")]
+    Restart(commands::rollout_start::RestartArgs),
+    /// Take back a group's update: abort the one that runs, or undo the last one
+    #[command(after_help = "\
+Examples:
+  rollcall rollback redis --watch --reason 'slower than before'
+  rollcall rollback redis --to-revision r42")]
+    Rollback(commands::rollout_start::UndoArgs),
     /// Declare service groups: the nodes that run one package under one policy
     #[command(subcommand)]
     Group(commands::group::GroupCommand),
@@ -190,6 +199,9 @@ pub enum Command {
     Dev(crate::dev::DevArgs),
     Completions(commands::completions::CompletionsArgs),
     Man(commands::man::ManArgs),
+    /// Print the version of this command; `cluster status` shows those of the peers
+    #[command(after_help = "Example:\n  rollcall version")]
+    Version,
 }
 
 /// The options of every write.

@@ -56,6 +56,8 @@ pub enum Failure {
     },
     /// A local error, or an invalid response.
     Failed(String),
+    /// A watched rollout has not reached its target, but all its nodes are back.
+    RolledBack(String),
     /// The call or an input file can't be used. Nothing was sent.
     Usage(String),
     /// No peer can be reached, or none has a leader.
@@ -80,7 +82,7 @@ impl Failure {
     pub fn code(&self) -> u8 {
         match self {
             Self::OutputClosed => 0,
-            Self::Refused { .. } | Self::Failed(_) => 1,
+            Self::Refused { .. } | Self::Failed(_) | Self::RolledBack(_) => 1,
             Self::Usage(_) => 2,
             Self::Unreachable(_) => 3,
             Self::TimedOut(_) => 4,
@@ -106,6 +108,11 @@ impl Failure {
         }
     }
 
+    /// Explains the refusal of a peer that lacks the method. Keeps any other failure.
+    pub fn or_too_old_for(self, what: &str) -> Self {
+        if self.is_refusal(Self::UNIMPLEMENTED) { Self::peer_too_old(what) } else { self }
+    }
+
     /// A response lacks a required field.
     pub fn incomplete_answer(what: &str) -> Self {
         Self::Failed(format!(
@@ -126,6 +133,7 @@ impl fmt::Display for Failure {
                 hint.as_ref().map_or(Ok(()), |hint| write!(f, "\n  {hint}"))
             }
             Self::Failed(message) => write!(f, "failed: {message}"),
+            Self::RolledBack(message) => f.write_str(message),
             Self::Usage(message) => write!(f, "error: {message}"),
             Self::Unreachable(message) => write!(f, "unreachable: {message}"),
             Self::TimedOut(message) => write!(f, "timed out: {message}"),

@@ -13,6 +13,7 @@ mod dev;
 mod failure;
 mod group_file;
 mod guided;
+mod help;
 mod live;
 mod logging;
 mod maintenance;

@@ -11,6 +11,7 @@
 
 mod action;
 mod api;
+mod link;
 mod live;
 mod parts;
 mod route;
@@ -18,5 +19,6 @@ mod site;
 mod views;
 
 pub use api::{Api, Problem, ProblemKind, Verb, ViewStream, Write};
+pub use link::LinkTarget;
 pub use site::{SECURITY_HEADERS, Site, serves};
 pub use views::standalone;

@@ -63,7 +63,7 @@ pub use model::log::{
 pub use model::map::Map;
 pub use model::notify::{
     MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued,
-    Receiver, RolloutFacts, SealingKeyId, Subscription, Topic,
+    Receiver, Refusal, RolloutFacts, SealingKeyId, Subscription, SubscriptionPatch, Topic,
 };
 pub use model::placement::SetReport;
 pub use model::policy::{
@@ -77,7 +77,7 @@ pub use model::state::{
     RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts, Session, SkipCause, Source, State, Step,
     StepFailure, StepTimings, Tally, Token, Turn, Way,
 };
-pub use model::state::{PackageChange, PackageManager, PackagePlan, PackageVersion, Upgrade};
+pub use model::state::{PackageChange, PackageManager, PackagePlan, PackageVersion, Profile, ProfilePatch, Upgrade};
 pub use model::store::{
     Archive, ArchiveFormat, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredFile,
     StoredRelease,

@@ -38,8 +38,8 @@ use crate::http::{self, Page, ViewClients};
 use crate::leader;
 use crate::listener::{self, LimitedListener, LocalSocket, Port};
 use crate::metrics::Metrics;
-use crate::notify;
 use crate::open_files::{self, FileBudget};
+use crate::outbound;
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::services::{
     AccessControl, Agents, Api, Assignments, Channels, ClusterClock, Clusters, Enrolments, Events, Groups,
@@ -296,7 +296,7 @@ async fn once_running(
     if let Some(consensus) = running {
         spawn(stopping.clone().run_until_cancelled_owned(authority::keep_up(consensus.clone())));
         spawn(stopping.clone().run_until_cancelled_owned(store::keep_up(consensus.clone())));
-        spawn(stopping.clone().run_until_cancelled_owned(notify::keep_keys(consensus.clone())));
+        spawn(stopping.clone().run_until_cancelled_owned(outbound::keep_keys(consensus.clone())));
         spawn(clock.follow(consensus.clone()));
         spawn(announce(consensus.clone(), machine, stopping.clone()));
         leader::lead(consensus, stopping).await;

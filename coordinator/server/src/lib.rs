@@ -21,6 +21,7 @@ pub mod logging;
 mod metrics;
 mod notify;
 pub mod open_files;
+mod outbound;
 pub mod raft;
 pub mod refound;
 pub mod security;

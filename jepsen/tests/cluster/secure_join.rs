@@ -127,9 +127,17 @@ fn adopt_local_refuses_adoption_from_the_network() {
     peers.machines[1].start_with(&peers.programs, &["--adopt", "local", "--advertise", "auto"]);
     let alone = crate::support::rollcall(&peers.programs, &peers.machines[1].grpc, &["cluster", "init"]);
     assert_refused(&alone, &["rollcall-coordinator init"]);
+    for command in [["cluster", "status"], ["group", "list"]] {
+        let blank = crate::support::rollcall(&peers.programs, &peers.machines[1].grpc, &command);
+        let advice = crate::support::fails(&blank, 1);
+        assert!(advice.contains("rollcall-coordinator init") && !advice.contains("cluster init"), "{advice}");
+    }
     assert_refused(&peers.rollcall(&["cluster", "init"]), &["rollcall-coordinator join"]);
     peers.init_secure();
     assert_eq!(peers.voter_count(0), 2);
+    for command in [["group", "list"], ["rollout", "list"], ["rollout", "status"]] {
+        assert!(peers.local(0, &command).contains("`rollcall adopt`"), "{command:?} in an empty cluster");
+    }
 }
 
 #[test]

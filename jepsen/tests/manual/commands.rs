@@ -148,7 +148,8 @@ fn help_texts(command: &str) -> BTreeMap<String, String> {
 }
 
 fn subcommands(help: &str) -> Vec<&str> {
-    let lines = help.lines().skip_while(|line| *line != "Commands:").take_while(|line| !line.is_empty());
+    let lists = help.split("\n\n").filter(|section| section.lines().next().is_some_and(|it| it.ends_with("ommands:")));
+    let lines = lists.flat_map(str::lines);
     let names = lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     names.filter(|name| !name.is_empty() && *name != "help").collect()
 }

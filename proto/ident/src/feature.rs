@@ -153,6 +153,10 @@ features! {
         PackagePlans,
         /// A step that has changed system packages succeeds only after the machine's other services have passed a check.
         NeighbourChecks,
+        /// A receiver can be changed in place, have a secret header, and be disabled. Its record has the present problem.
+        ReceiverChanges,
+        /// A cluster has a name and the URL of its page.
+        ClusterProfile,
     }
 }
 

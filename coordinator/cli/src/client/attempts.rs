@@ -109,7 +109,8 @@ impl Attempts {
             return Failure::Failed(text.replacen("no peer", "no trusted peer", 1));
         }
         text.push_str(if has(|error| matches!(error, AttemptError::NoLeader(_))) {
-            "\n  a majority of the peers must run and see each other: `rollcall cluster status --stale` shows which do"
+            "\n  a majority of the peers must run and see each other: `rollcall cluster status --stale` shows which do, \
+             and so does `sudo rollcall cluster status --local` on a peer's machine"
         } else if matches!(client.transport, Transport::Local(_)) {
             "\n  run this on the machine of a running peer; --local=DATA_DIR names its data folder"
         } else {

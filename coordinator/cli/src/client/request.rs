@@ -65,7 +65,7 @@ reads! {
 }
 
 reads! { ListReceiversRequest, ViewRequest }
-writes! { AddReceiverRequest, RemoveReceiverRequest }
+writes! { AddReceiverRequest, ChangeReceiverRequest, RemoveReceiverRequest, SetProfileRequest }
 
 /// The peer waits for the receiver's answer.
 impl ApiRequest for v1::TestReceiverRequest {

@@ -14,7 +14,7 @@ use crate::commands::local;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{View as _, wrap};
 use crate::table::security_text;
-use crate::view::{At, ClusterView, PeerView, PeersView, RefoundedView, RemovedPeerView};
+use crate::view::{At, Changed, ClusterView, PeerView, PeersView, RefoundedView, RemovedPeerView};
 
 /// The `cluster` subcommands.
 #[derive(Debug, Subcommand)]
@@ -33,10 +33,25 @@ For a secure cluster, run `sudo rollcall-coordinator init` on the first peer ins
         write: WriteArgs,
     },
     /// Show the peers; exit code 3 without a leader, 1 without a cluster
-    #[command(after_help = "Example:\n  rollcall cluster status")]
+    #[command(aliases = ["info", "members", "peers"], after_help = "Example:\n  rollcall cluster status")]
     Status {
         #[command(flatten)]
         read: ReadArgs,
+    },
+    /// Set the cluster's name and the URL of its page, which messages and the page show
+    #[command(
+        after_help = "Example:\n  rollcall cluster set --name production --page-url https://ops.example.com/rollcall/"
+    )]
+    #[command(group = clap::ArgGroup::new("settings").required(true).multiple(true))]
+    Set {
+        /// The name; '' removes it
+        #[arg(long, value_name = "NAME", group = "settings")]
+        name: Option<String>,
+        /// Where people open the web page; '' removes it
+        #[arg(long, value_name = "URL", group = "settings")]
+        page_url: Option<String>,
+        #[command(flatten)]
+        write: WriteArgs,
     },
     /// Add a blank peer; it becomes a voter once it has caught up
     #[command(after_help = "Example:\n  rollcall cluster add-peer 10.0.0.4:7400 --timeout 2m")]
@@ -90,6 +105,7 @@ pub async fn run(command: ClusterCommand, app: &App) -> Outcome {
         ClusterCommand::Init { peers, write } => init(&peers, write, app).await,
         ClusterCommand::Authority(command) => authority::run(command, app).await,
         ClusterCommand::Status { read } => status(&read, app).await,
+        ClusterCommand::Set { name, page_url, write } => set(name, page_url, write, app).await,
         ClusterCommand::AddPeer { address, write } => add_peer(&address, write, app).await,
         ClusterCommand::RemovePeer { peer_id, abandon_releases, write } => {
             remove_peer(peer_id, abandon_releases, write, app).await
@@ -126,6 +142,7 @@ pub async fn fetch_status(read: &ReadArgs, app: &App) -> Result<v1::ClusterStatu
 
 async fn status(read: &ReadArgs, app: &App) -> Outcome {
     let status = fetch_status(read, app).await?;
+    let joins_locally = status.joins_locally;
     let mut view = At { revision: status.revision, item: ClusterView::from(status) };
     if view.item.condition == "serving" && view.item.security_mode.as_ref().is_some_and(|mode| mode != "open") {
         let warn = |failure: &Failure| app.output.note(&format!("can't list the callers without a key: {failure}"));
@@ -143,6 +160,10 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
             app.output.note("no leader: a majority of the peers must run and see each other");
             Exit::NoLeader
         }
+        "uninitialized" if joins_locally => {
+            app.output.note("no cluster yet: on this peer's machine, `sudo rollcall-coordinator init` creates one, and `sudo rollcall-coordinator join` joins one");
+            Exit::ProblemFound
+        }
         "uninitialized" => {
             app.output
                 .note("no cluster yet: `sudo rollcall-coordinator init` on this peer creates a secure one, `rollcall cluster init PEER…` an open one");
@@ -150,6 +171,14 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
         }
         _ => Exit::Done,
     })
+}
+
+async fn set(name: Option<String>, page_url: Option<String>, write: WriteArgs, app: &App) -> Outcome {
+    let request = v1::SetProfileRequest { name, page_url, options: Some(write.into_wire()) };
+    let call = app.client.call(request, async |channel, request| clusters(channel).set_profile(request).await);
+    let revision = call.await.map_err(|failure| failure.or_too_old_for("`cluster set`"))?.revision;
+    app.output.show_change(&Changed { revision }, &format!("cluster changed at revision {revision}"))?;
+    Ok(Exit::Done)
 }
 
 async fn add_peer(address: &Endpoint, write: WriteArgs, app: &App) -> Outcome {

@@ -76,6 +76,7 @@ Examples:
 Examples:
   rollcall node hold redis-3 --reason 'memory is being replaced'
   rollcall node hold redis-3 --until 2h")]
+    #[command(alias = "cordon")]
     Hold {
         /// The node's name or id
         #[arg(value_name = "NODE")]
@@ -88,6 +89,7 @@ Examples:
     },
     /// Let a held node be updated again
     #[command(after_help = "Example:\n  rollcall node release redis-3")]
+    #[command(alias = "uncordon")]
     Release {
         /// The node's name or id
         #[arg(value_name = "NODE")]

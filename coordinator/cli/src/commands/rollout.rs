@@ -10,7 +10,7 @@ use crate::args::{DigestArgs, ListArgs, ReadArgs, TargetArgs, WriteArgs};
 use crate::client::{read_options, rollouts};
 use crate::commands::group_settings;
 use crate::commands::pages::{OnePage, all_pages};
-use crate::commands::rollout_start::{EarlierRollout, RestartArgs, restart, start, undo};
+use crate::commands::rollout_start::{RestartArgs, UndoArgs, restart, start, undo};
 use crate::commands::rollout_status::{self, StatusArgs, WatchArgs};
 use crate::commands::rollout_verb::{Verb, VerbArgs};
 use crate::failure::{Exit, Failure, Outcome};
@@ -24,6 +24,7 @@ pub enum RolloutCommand {
     #[command(after_help = "\
 Example:
   rollcall rollout plan redis.default --to acme/redis/7.2.1/20261130101500")]
+    #[command(alias = "diff")]
     Plan {
         #[command(flatten)]
         target: TargetArgs,
@@ -73,18 +74,8 @@ Examples:
 Examples:
   rollcall rollout undo redis.default --reason 'slower than before'
   rollcall rollout undo redis.default --to-revision r42")]
-    Undo {
-        /// The group
-        #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
-        group: GroupName,
-        /// Return to the target of this rollout from `rollout history` [default: the previous target]
-        #[arg(long, value_name = "ROLLOUT")]
-        to_revision: Option<EarlierRollout>,
-        #[command(flatten)]
-        watch: WatchArgs,
-        #[command(flatten)]
-        write: WriteArgs,
-    },
+    #[command(alias = "revert")]
+    Undo(UndoArgs),
     /// Start no new steps; a step past its commit point finishes
     #[command(after_help = "\
 Examples:
@@ -110,8 +101,13 @@ Examples:
     #[command(after_help = "Example:\n  rollcall rollout stop r42 --reason 'wrong release'")]
     Stop(VerbArgs),
     /// Roll the updated nodes back in reverse order, with the same safety checks
-    #[command(after_help = "Example:\n  rollcall rollout abort r42 --reason 'loses writes'")]
-    Abort(VerbArgs),
+    #[command(alias = "cancel", after_help = "Example:\n  rollcall rollout abort r42 --watch --reason 'loses writes'")]
+    Abort {
+        #[command(flatten)]
+        verb: VerbArgs,
+        #[command(flatten)]
+        watch: WatchArgs,
+    },
     /// Let the next batch begin
     #[command(after_help = "Examples:\n  rollcall rollout promote r42\n  rollcall rollout promote r42 --full")]
     Promote {
@@ -132,7 +128,7 @@ Examples:
     Deny(VerbArgs),
     /// Try failed steps again
     #[command(
-        after_help = "Example:\n  rollcall rollout retry r42 --node redis-3\n  rollcall rollout retry r42 --skip-drain --reason 'its drain hook is broken'"
+        after_help = "Example:\n  rollcall rollout retry r42 --node redis-3 --watch\n  rollcall rollout retry r42 --skip-drain --reason 'its drain hook is broken'"
     )]
     Retry {
         /// Retry only this node, by name or id
@@ -146,6 +142,8 @@ Examples:
         kill: bool,
         #[command(flatten)]
         verb: VerbArgs,
+        #[command(flatten)]
+        watch: WatchArgs,
     },
     /// Skip a node in this rollout
     #[command(after_help = "Example:\n  rollcall rollout skip r42 --node redis-3 --reason 'waits for a disk'")]
@@ -176,19 +174,17 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
             app.output.show(&History(rollouts))?;
             Ok(Exit::Done)
         }
-        RolloutCommand::Undo { group, to_revision, watch, write } => {
-            undo(&group, to_revision, &watch, write, app).await
-        }
+        RolloutCommand::Undo(args) => undo(args, app).await,
         RolloutCommand::Pause { until, verb } => Verb::Pause { until }.run(verb, app).await,
         RolloutCommand::Resume { until, verb } => Verb::Resume { until }.run(verb, app).await,
         RolloutCommand::Stop(verb) => Verb::Stop.run(verb, app).await,
-        RolloutCommand::Abort(verb) => Verb::Abort.run(verb, app).await,
+        RolloutCommand::Abort { verb, watch } => Verb::Abort.run_and_watch(verb, Some(&watch), app).await,
         RolloutCommand::Promote { full, verb } => Verb::Promote { full }.run(verb, app).await,
         RolloutCommand::Next(verb) => Verb::Next.run(verb, app).await,
         RolloutCommand::Approve(verb) => Verb::Approve.run(verb, app).await,
         RolloutCommand::Deny(verb) => Verb::Deny.run(verb, app).await,
-        RolloutCommand::Retry { node, skip_drain, kill, verb } => {
-            Verb::Retry { node, skip_drain, kill }.run(verb, app).await
+        RolloutCommand::Retry { node, skip_drain, kill, verb, watch } => {
+            Verb::Retry { node, skip_drain, kill }.run_and_watch(verb, Some(&watch), app).await
         }
         RolloutCommand::Skip { node, verb } => Verb::Skip { node }.run(verb, app).await,
     }

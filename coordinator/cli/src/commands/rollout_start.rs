@@ -57,7 +57,7 @@ async fn show_or_watch(response: v1::StartRolloutResponse, watch: &WatchArgs, ap
     live::watch(&subject, watch.fail_on_pause, app).await
 }
 
-/// The arguments of `rollout restart` and `rollout reboot`.
+/// The arguments of `restart`, `rollout restart` and `rollout reboot`.
 #[derive(Debug, clap::Args)]
 pub struct RestartArgs {
     /// The group
@@ -77,24 +77,34 @@ pub async fn restart(args: RestartArgs, reboot: bool, app: &App) -> Outcome {
     show_or_watch(response, &args.watch, app).await
 }
 
+/// The arguments of `rollout undo` and `rollback`.
+#[derive(Debug, clap::Args)]
+pub struct UndoArgs {
+    /// The group
+    #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
+    pub group: GroupName,
+    /// Return to the target of this rollout from `rollout history` [default: the previous target]
+    #[arg(long, value_name = "ROLLOUT")]
+    pub to_revision: Option<EarlierRollout>,
+    #[command(flatten)]
+    pub watch: WatchArgs,
+    #[command(flatten)]
+    pub write: WriteArgs,
+}
+
 /// Runs `rollout undo`.
-pub async fn undo(
-    group: &GroupName,
-    to: Option<EarlierRollout>,
-    watch: &WatchArgs,
-    write: WriteArgs,
-    app: &App,
-) -> Outcome {
+pub async fn undo(args: UndoArgs, app: &App) -> Outcome {
+    let UndoArgs { group, to_revision, watch, write } = args;
     let request = v1::UndoRolloutRequest {
         group: group.to_string(),
-        to_rollout_id: to.map(|to| to.0.to_string()).unwrap_or_default(),
+        to_rollout_id: to_revision.map(|to| to.0.to_string()).unwrap_or_default(),
         options: Some(write.into_wire()),
     };
     let response = app.client.call(request, async |channel, request| rollouts(channel).undo(request).await).await?;
     if let Some(rollout) = response.rollout.as_ref().filter(|_| app.output.format() == Format::Table) {
         app.output.note(&format!("it goes back to {}", rollout.target));
     }
-    show_or_watch(response, watch, app).await
+    show_or_watch(response, &watch, app).await
 }
 
 /// Prints only the id on stdout, for `id=$(rollcall rollout start …)`. Details go to stderr.

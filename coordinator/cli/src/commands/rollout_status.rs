@@ -79,7 +79,7 @@ struct Overview(List<RolloutView>);
 impl View for Overview {
     fn to_table(&self, page: &Page) -> String {
         if self.0.items.is_empty() {
-            return "no rollouts yet; `rollcall rollout start GROUP --to IDENT` starts one".to_owned();
+            return crate::table::NO_ROLLOUTS.to_owned();
         }
         let each = self.0.items.iter().map(|item| At { revision: self.0.revision, item: item.clone() }.to_table(page));
         each.collect::<Vec<_>>().join("\n\n\n")

@@ -8,8 +8,9 @@ use tonic::{Request, Response, Status};
 use crate::app::App;
 use crate::args::{Format, ReadArgs, RolloutSubject, WriteArgs};
 use crate::client::rollouts;
-use crate::commands::rollout_status;
+use crate::commands::rollout_status::{self, WatchArgs};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::live;
 use crate::view::{At, RolloutView};
 use crate::when::When;
 
@@ -41,6 +42,11 @@ pub enum Verb {
 impl Verb {
     /// Sends the verb and prints the result.
     pub async fn run(self, args: VerbArgs, app: &App) -> Outcome {
+        self.run_and_watch(args, None, app).await
+    }
+
+    /// Like [`Self::run`], and then watches the rollout if `watch` says so.
+    pub async fn run_and_watch(self, args: VerbArgs, watch: Option<&WatchArgs>, app: &App) -> Outcome {
         let rollout_id = id_of(&args.subject, app).await?;
         let request = v1::RolloutVerbRequest {
             rollout_id,
@@ -54,11 +60,27 @@ impl Verb {
         let response = app.client.call(request, async |channel, request| self.send(channel, request).await).await?;
         let rollout = response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?;
         let view = At { revision: response.revision, item: RolloutView::from(rollout) };
+        if let Some(watch) = watch.filter(|watch| watch.watch) {
+            return self.watch(&view, watch, app).await;
+        }
         app.output.show_change(&view, &self.line(&view))?;
         if let Some(note) = self.note(&view.item).filter(|_| app.output.format() == Format::Table) {
             app.output.note(&note);
         }
         Ok(Exit::Done)
+    }
+
+    async fn watch(&self, view: &At<RolloutView>, watch: &WatchArgs, app: &App) -> Outcome {
+        // The other formats print one document for each change, and nothing else.
+        if app.output.format() == Format::Table {
+            app.output.line(&self.line(view))?;
+        }
+        let subject = view.item.rollout_id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
+        let is_meant_to_go_back = matches!(self, Self::Abort) || view.item.is_going_back();
+        match live::watch(&subject, watch.fail_on_pause, app).await {
+            Err(Failure::RolledBack(_)) if is_meant_to_go_back => Ok(Exit::Done),
+            outcome => outcome,
+        }
     }
 
     /// Calls the verb's method.

@@ -243,7 +243,8 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
     };
     let why = why_ended(rollout, app).await.map(|why| format!(": {why}")).unwrap_or_default();
     let status = rollout.status.replace('_', " ");
-    Err(Failure::Failed(format!("{} ended as {status}{why}\n  {next}", rollout.rollout_id)))
+    let text = format!("{} ended as {status}{why}\n  {next}", rollout.rollout_id);
+    Err(if rollout.status == "rolled_back" { Failure::RolledBack(text) } else { Failure::Failed(text) })
 }
 
 /// Asks the coordinator why a rollout ended.

@@ -12,6 +12,8 @@ impl View for At<ClusterView> {
             [
                 ("condition", Tone::of(&cluster.condition).paint(&cluster.condition.replace('_', " "))),
                 ("cluster", or_none(cluster.cluster_id.as_deref()).to_owned()),
+                ("name", cluster.cluster_name.clone().unwrap_or_default()),
+                ("page", cluster.page_url.clone().unwrap_or_default()),
                 ("leader", or_none(cluster.leader_peer_id.as_deref()).to_owned()),
                 ("may lose", margin_text(cluster.quorum_margin)),
                 ("revision", self.revision.to_string()),

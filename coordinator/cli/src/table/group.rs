@@ -4,6 +4,7 @@ use rollcall_ident::escape_controls;
 
 use crate::group_file::{to_config_table, to_members_lines, to_policy_lines, to_window_lines};
 use crate::output::{Cell, Page, Tone, View, cell, key_values, millis, table, table_with_optional};
+use crate::table::FIRST_GROUP;
 use crate::table::out::out_text;
 use crate::table::{NONE, or_none, short_time, some_of};
 use crate::view::{At, GroupDetailView, GroupView, List, MemberView, SetsView, SettingsView, short_release};
@@ -11,7 +12,7 @@ use crate::view::{At, GroupDetailView, GroupView, List, MemberView, SetsView, Se
 impl View for List<GroupView> {
     fn to_table(&self, page: &Page) -> String {
         if self.items.is_empty() {
-            return "no groups yet; `rollcall group apply -f FILE` declares one".to_owned();
+            return format!("no groups yet; {FIRST_GROUP}");
         }
         let has_drift = self.items.iter().any(|group| group.drifted().next().is_some());
         let drop_first = [if has_drift { "ROLLOUT" } else { "DRIFT" }, "ROLLOUT", "TARGET", "ON TARGET"];

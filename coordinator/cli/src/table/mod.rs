@@ -32,6 +32,13 @@ pub use step::{phase_text, step_note};
 /// The placeholder for a missing value.
 const NONE: &str = "-";
 
+/// What to do in a cluster without groups.
+pub const FIRST_GROUP: &str =
+    "`rollcall adopt` takes over a service that runs, and `rollcall deploy` rolls out your own program";
+
+/// What to do in a cluster without rollouts.
+pub const NO_ROLLOUTS: &str = "no rollouts yet; `rollcall upgrade` or `rollcall deploy` starts one, and `rollcall adopt` makes a group of a service";
+
 fn or_none(text: Option<&str>) -> &str {
     text.unwrap_or(NONE)
 }

@@ -20,13 +20,15 @@ impl View for List<ReceiverView> {
             ];
             let counts = counts.iter().filter(|(count, what)| *count > 0 || *what == "sent");
             let counts: Vec<String> = counts.map(|(count, what)| format!("{count} {what}")).collect();
+            let header = receiver.header_name.as_ref().map(|name| format!(" with {name}")).unwrap_or_default();
+            let disabled = if receiver.disabled { "disabled: " } else { "" };
             [
                 cell(&receiver.name, Tone::Plain),
-                cell(&receiver.format, Tone::Plain),
+                cell(format!("{}{header}", receiver.format), Tone::Plain),
                 cell(listed(&receiver.groups, receiver.groups.is_empty()), Tone::Plain),
                 cell(listed(&receiver.kinds, receiver.kinds.len() == ALL_KINDS), Tone::Plain),
                 match &receiver.problem {
-                    Some(problem) => cell(format!("{}; {problem}", counts.join(", ")), Tone::Bad),
+                    Some(problem) => cell(format!("{}; {disabled}{problem}", counts.join(", ")), Tone::Bad),
                     None => cell(counts.join(", "), Tone::Plain),
                 },
             ]

@@ -11,7 +11,7 @@ use crate::view::{At, History, List, RolloutView, short_release};
 impl View for List<RolloutView> {
     fn to_table(&self, page: &Page) -> String {
         if self.items.is_empty() {
-            return "no rollouts yet; `rollcall rollout start GROUP --to IDENT` starts one".to_owned();
+            return super::NO_ROLLOUTS.to_owned();
         }
         let rows = self.items.iter().map(|rollout| {
             [

@@ -12,6 +12,8 @@ pub struct ClusterView {
     /// `uninitialized`, `serving` or `no_leader`.
     pub condition: String,
     pub cluster_id: Option<String>,
+    pub cluster_name: Option<String>,
+    pub page_url: Option<String>,
     pub leader_peer_id: Option<String>,
     pub answering_peer_id: Option<String>,
     /// How many more voters can fail before the quorum is lost.
@@ -74,6 +76,8 @@ impl From<v1::ClusterStatusResponse> for ClusterView {
             now_at_cluster_ms: cluster_ms(status.now.as_ref()),
             condition: status.condition,
             cluster_id: empty_as_none(status.cluster_id),
+            cluster_name: empty_as_none(status.cluster_name),
+            page_url: empty_as_none(status.page_url),
             leader_peer_id: zero_as_none(status.leader_peer_id).map(|id| id.to_string()),
             answering_peer_id: zero_as_none(status.answering_peer_id).map(|id| id.to_string()),
             quorum_margin: status.quorum_margin,

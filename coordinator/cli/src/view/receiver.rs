@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::common::{empty_as_none, time};
 
-/// A receiver, without its URL and its signing key.
+/// A receiver, without its secrets.
 #[derive(Debug, Serialize)]
 pub struct ReceiverView {
     pub name: String,
@@ -21,6 +21,10 @@ pub struct ReceiverView {
     /// Set while deliveries fail.
     pub failing_since_at: Option<String>,
     pub problem: Option<String>,
+    pub disabled: bool,
+    /// Why the leader last gave up on a message.
+    pub dropped_for: Option<String>,
+    pub header_name: Option<String>,
 }
 
 impl From<v1::Receiver> for ReceiverView {
@@ -38,6 +42,9 @@ impl From<v1::Receiver> for ReceiverView {
             missed_count: receiver.missed,
             failing_since_at: wall_time(receiver.failing_since),
             problem: empty_as_none(receiver.problem),
+            disabled: receiver.disabled,
+            dropped_for: empty_as_none(receiver.dropped_for),
+            header_name: empty_as_none(receiver.header_name),
         }
     }
 }

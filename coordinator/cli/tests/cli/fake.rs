@@ -453,7 +453,12 @@ impl ClusterService for Service {
             snapshot_revision: 1000,
             log_entries: 43,
             security_mode: "open".to_owned(),
+            ..ClusterStatusResponse::default()
         })
+    }
+
+    async fn set_profile(&self, _: Request<SetProfileRequest>) -> Result<Response<SetProfileResponse>, Status> {
+        Err(Status::unimplemented("as in version 0.3"))
     }
 
     async fn add_peer(&self, request: Request<AddPeerRequest>) -> Result<Response<AddPeerResponse>, Status> {

@@ -9,6 +9,7 @@ mod dev;
 mod events;
 mod fake;
 mod group_files;
+mod guesses;
 mod own_programs;
 mod packs;
 mod retries;

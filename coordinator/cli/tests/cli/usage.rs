@@ -52,6 +52,10 @@ fn usage_errors_exit_with_2_and_name_the_cause() {
         ("events --since now", "--since"),
         ("audit --verify --expect 42", "REVISION:HASH"),
         ("audit --expect 42:ab", "--verify"),
+        ("cluster set", "--name"),
+        ("notify change ops", "--url-file"),
+        ("notify change ops https://chat.test/", "other users can see"),
+        ("notify change ops --url-file -", "the URL is empty"),
         ("snapshot inspect", "FILE"),
         ("cluster add-peer 10.0.0.1", "host:port"),
     ] {
@@ -72,9 +76,8 @@ fn every_command_has_help_with_an_example() {
         let output = rollcall().args(&command).arg("--help").output().unwrap();
         assert_eq!(code(&output), 0, "{command:?}");
         let help = stdout(&output);
-        let listed = help.split("Commands:\n").nth(1).map(|text| text.split("\n\n").next().unwrap_or(text));
-        let names =
-            listed.into_iter().flat_map(str::lines).filter(|line| line.starts_with("  ") && !line.starts_with("   "));
+        let listed = help.split("ommands:\n").skip(1).map(|text| text.split("\n\n").next().unwrap_or(text));
+        let names = listed.flat_map(str::lines).filter(|line| line.starts_with("  ") && !line.starts_with("   "));
         let names: Vec<_> =
             names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help").collect();
         if names.is_empty() {
@@ -88,11 +91,37 @@ fn every_command_has_help_with_an_example() {
 
 #[test]
 fn version_is_printed() {
-    let output = rollcall().arg("--version").output().unwrap();
-    assert_eq!(
-        stdout(&output),
-        format!("rollcall {} (feature level {})\n", env!("CARGO_PKG_VERSION"), rollcall_ident::FEATURE_LEVEL)
-    );
+    let expected =
+        format!("rollcall {} (feature level {})\n", env!("CARGO_PKG_VERSION"), rollcall_ident::FEATURE_LEVEL);
+    for word in ["--version", "version"] {
+        assert_eq!(stdout(&run(&dead_endpoint(), word)), expected);
+    }
+}
+
+#[test]
+fn help_begins_with_the_everyday_commands() {
+    let help = stdout(&rollcall().arg("--help").output().unwrap());
+    let first = help.split("\n\n").nth(2).unwrap();
+    assert!(first.starts_with("Everyday commands:\n") && first.contains("\n  rollback "), "{help}");
+    assert!(help.contains("--endpoints") && help.lines().all(|line| line.chars().count() <= 100), "{help}");
+}
+
+#[test]
+fn older_cluster_gets_nothing_that_it_would_ignore() {
+    let fake = Fake::start();
+    fake.script().feature_level = Some(6);
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("secret");
+    rollcall_tls::files::write_private(&file, "A: b").unwrap();
+    let file = file.display();
+    for (line, named) in [
+        (format!("notify add ops --url-file {file} --header-file {file}"), "too old for --header-file"),
+        ("notify change ops --enable".to_owned(), "too old for `notify change`"),
+        ("cluster set --name prod".to_owned(), "too old for `cluster set`"),
+    ] {
+        let output = run(&fake.endpoint(), &line);
+        assert!(code(&output) == 1 && stderr(&output).contains(named), "{line}: {}", stderr(&output));
+    }
 }
 
 #[test]

@@ -50,7 +50,8 @@ fn watch_exits_with_1_unless_the_rollout_succeeds() {
         fake.script().end = Some(format!("it has ended, {name}: {name}: loses writes"));
         let output = run(&fake.endpoint(), "rollout status r1000 -w");
         assert_eq!(code(&output), 1, "{status:?}");
-        let expected = format!("failed: r1000 ended as {}: loses writes\n", name.replace('_', " "));
+        let verdict = if status == RolloutStatus::RolledBack { "" } else { "failed: " };
+        let expected = format!("{verdict}r1000 ended as {}: loses writes\n", name.replace('_', " "));
         assert!(stderr(&output).starts_with(&expected), "{}", stderr(&output));
     }
 }
@@ -66,6 +67,26 @@ fn a_watch_tells_the_way_back() {
     let output = run(&fake.endpoint(), "rollout status r1000 -w");
     assert_eq!(code(&output), 1);
     assert_snapshot!(stdout(&output));
+}
+
+#[test]
+fn watch_of_a_verb_exits_with_0_if_the_rollout_ends_as_the_verb_meant() {
+    let mut back = rolling_back_rollout();
+    back.status = RolloutStatus::RolledBack.into();
+    for (line, answer, end, exit) in [
+        ("rollout abort r1000 --watch", rolling_back_rollout(), back.clone(), 0),
+        ("rollback redis --watch", rollout(), back.clone(), 0),
+        ("rollout retry r1000 --watch", rollout(), succeeded_rollout(), 0),
+        ("rollout retry r1000 --watch", rolling_back_rollout(), back.clone(), 0),
+        ("rollout retry r1000 --watch", rollout(), back, 1),
+    ] {
+        let fake = Fake::start();
+        fake.script().rollout = Some(answer);
+        fake.script().watches = [vec![Ok(end)]].into();
+        let output = run(&fake.endpoint(), line);
+        assert_eq!(code(&output), exit, "{line}: {}", stderr(&output));
+        assert!(fake.script().watches.is_empty() && !stderr(&output).contains("failed"), "{line}: {}", stderr(&output));
+    }
 }
 
 #[test]

@@ -41,6 +41,7 @@ mod placement;
 mod prefetch;
 mod preview;
 mod primaries;
+mod profile;
 mod quarantine;
 mod receivers;
 mod reconcile;
@@ -290,6 +291,7 @@ impl Transition<'_> {
             Command::Access(command) => self.change_access(command),
             Command::Store(command) => self.change_store(command),
             Command::Notify(command) => self.change_receivers(command),
+            Command::SetProfile(patch) => self.set_profile(patch),
         }
     }
 
@@ -317,7 +319,10 @@ fn may_emit_no_event(command: &Command) -> bool {
         return matches!(**command, AccessCommand::Enrol(_) | AccessCommand::NoteCaFollowed { .. });
     }
     if let Command::Notify(command) = command {
-        return !matches!(**command, NotifyCommand::Add { .. } | NotifyCommand::Remove { .. });
+        return !matches!(
+            **command,
+            NotifyCommand::Add { .. } | NotifyCommand::Change { .. } | NotifyCommand::Remove { .. }
+        );
     }
     matches!(
         command,

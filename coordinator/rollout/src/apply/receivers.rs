@@ -1,6 +1,6 @@
-//! Adds and removes receivers, and moves messages through their queues.
+//! Adds, changes and removes receivers, and moves messages through their queues.
 
-use rollcall_ident::{Feature, UserName};
+use rollcall_ident::{Feature, Revision, UserName};
 
 use super::Transition;
 use crate::model::answer::{Rejection, Reply};
@@ -8,7 +8,7 @@ use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::notify::{
     MAX_QUEUED, MAX_RECEIVERS, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued,
-    Receiver, Subscription,
+    Receiver, Refusal, Subscription, SubscriptionPatch,
 };
 
 impl Transition<'_> {
@@ -34,15 +34,57 @@ impl Transition<'_> {
                 receiver.failure.take_if(|_| receiver.queue.is_empty());
                 self.emit(Event::Notify(NotifyEvent::MessageMissed { name: name.clone(), message: *message }));
             }
-            NotifyCommand::NoteFailure { name, message, problem } => {
-                if let Some(receiver) = self.receiver_at(name, *message).filter(|it| it.failure.is_none()) {
-                    receiver.failure = Some((now, problem.clone()));
-                    let (name, problem) = (name.clone(), problem.clone());
-                    self.emit(Event::Notify(NotifyEvent::ReceiverFailed { name, problem }));
-                }
-            }
+            NotifyCommand::NoteFailure { name, message, problem } => self.note_failure(name, *message, problem),
+            NotifyCommand::Change { name, patch } => self.change_receiver(name, patch)?,
+            NotifyCommand::NoteDropped(refusal) => self.drop_message(refusal)?,
+            NotifyCommand::NoteDisabled(refusal) => self.disable_receiver(refusal)?,
         }
         Ok(Reply::Done)
+    }
+
+    fn note_failure(&mut self, name: &UserName, message: MessageId, problem: &str) {
+        let now = self.now;
+        let keeps_present_problem = self.state.has(Feature::ReceiverChanges);
+        let Some(receiver) = self.receiver_at(name, message) else { return };
+        match &mut receiver.failure {
+            None => {
+                receiver.failure = Some((now, problem.to_owned()));
+                let problem = problem.to_owned();
+                self.emit(Event::Notify(NotifyEvent::ReceiverFailed { name: name.clone(), problem }));
+            }
+            Some((_, known)) if keeps_present_problem => problem.clone_into(known),
+            Some(_) => {}
+        }
+    }
+
+    fn drop_message(&mut self, refusal: &Refusal) -> Result<(), Rejection> {
+        self.expect_feature(Feature::ReceiverChanges)?;
+        let now = self.now;
+        let Some(receiver) = self.receiver_of(refusal) else { return Ok(()) };
+        let Refusal { name, message, problem, .. } = refusal.clone();
+        receiver.miss_first(now);
+        receiver.dropped_for = Some(problem.clone());
+        receiver.failure.take_if(|_| receiver.queue.is_empty());
+        self.emit(Event::Notify(NotifyEvent::MessageDropped { name, message, problem }));
+        Ok(())
+    }
+
+    fn disable_receiver(&mut self, refusal: &Refusal) -> Result<(), Rejection> {
+        self.expect_feature(Feature::ReceiverChanges)?;
+        let now = self.now;
+        let Some(receiver) = self.receiver_of(refusal).filter(|receiver| !receiver.is_disabled) else { return Ok(()) };
+        let Refusal { name, problem, .. } = refusal.clone();
+        let since = receiver.failure.as_ref().map_or(now, |(since, _)| *since);
+        receiver.failure = Some((since, problem.clone()));
+        receiver.is_disabled = true;
+        self.emit(Event::Notify(NotifyEvent::ReceiverDisabled { name, problem }));
+        Ok(())
+    }
+
+    /// The receiver, unless it has changed since the attempt. The old URL's answer says nothing about the new one.
+    fn receiver_of(&mut self, refusal: &Refusal) -> Option<&mut Receiver> {
+        let receiver = self.receiver_at(&refusal.name, refusal.message)?;
+        (receiver.changed_revision <= refusal.based_on).then_some(receiver)
     }
 
     /// The receiver, if `message` is its next. A former leader's note about any other message has no effect.
@@ -70,9 +112,37 @@ impl Transition<'_> {
             missed: Vec::new(),
             missed_at: None,
             failure: None,
+            is_disabled: false,
+            dropped_for: None,
+            changed_revision: Revision::default(),
         };
         receivers.insert(name.clone(), receiver);
         self.emit(Event::Notify(NotifyEvent::ReceiverAdded { name: name.clone() }));
+        Ok(())
+    }
+
+    fn change_receiver(&mut self, name: &UserName, patch: &SubscriptionPatch) -> Result<(), Rejection> {
+        self.expect_feature(Feature::ReceiverChanges)?;
+        let receiver = self.state.notifications.receivers.get_mut(name);
+        let receiver = receiver.ok_or_else(|| NotifyRejection::UnknownReceiver(name.clone()))?;
+        let SubscriptionPatch { groups, kinds, secrets } = patch.clone();
+        let subscription = &mut receiver.subscription;
+        if let Some(groups) = groups {
+            subscription.groups = groups;
+        }
+        if let Some(kinds) = kinds {
+            subscription.kinds = kinds;
+        }
+        if let Some((format, key, sealed)) = secrets {
+            subscription.format = format;
+            subscription.key = key;
+            subscription.sealed = sealed;
+        }
+        // The leader tries at once, and notes the problem again if it remains.
+        receiver.failure = None;
+        receiver.is_disabled = false;
+        receiver.changed_revision = self.revision;
+        self.emit(Event::Notify(NotifyEvent::ReceiverChanged { name: name.clone() }));
         Ok(())
     }
 

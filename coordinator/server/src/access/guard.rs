@@ -91,7 +91,7 @@ impl Guard {
         match (credential.proof, self.0.peer.consensus()) {
             (Proof::Local, _) => check_rule(rule, Identity::Local, SecurityMode::Open)?,
             (Proof::Claimed, None) => check_rule(rule, Identity::Claimed, SecurityMode::Open)?,
-            (_, None) => return Err(convert::not_initialized(self.0.peer.address())),
+            (_, None) => return Err(convert::not_initialized(&self.0.peer)),
             (Proof::Claimed, Some(consensus)) => drop(self.check(&credential, rule, &consensus, &consensus.state())?),
             (Proof::Key(key) | Proof::Bearer(key), Some(consensus)) => {
                 let view = consensus.state();

@@ -81,6 +81,8 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Cluster", "TransferLeader" | "SaveSnapshot") => (Admin, UntilFinished),
         // These decide who holds the CA key.
         ("Cluster", "Init" | "AddPeer" | "RemovePeer") => (Admin, WhileOpen),
+        // Messages ask people to open this URL.
+        ("Cluster", "SetProfile") => (Admin, WhileOpen),
         ("Enrolment", "Enrol") => (Anyone, Never),
         ("Event", "List" | "Watch" | "Audit") => (Viewer, UntilFinished),
         ("Group", "Get" | "List") => (Viewer, UntilFinished),
@@ -89,7 +91,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Node", "Hold" | "Release" | "TakeOut" | "BringIn" | "LetNodeGo" | "SetHealth") => (Operator, UntilFinished),
         ("Node", "Remove" | "Replace" | "ConfirmPeer") => (Admin, UntilFinished),
         // A receiver learns of every group, and makes the leader send requests.
-        ("Notification", "Add" | "List" | "Test" | "Remove") => (Admin, WhileOpen),
+        ("Notification", "Add" | "Change" | "List" | "Test" | "Remove") => (Admin, WhileOpen),
         ("Package", "List") => (Viewer, UntilFinished),
         ("Rollout", "Plan" | "Get" | "List" | "Watch" | "Explain") => (Viewer, UntilFinished),
         ("Rollout", "Start" | "Undo" | "Pause" | "Resume" | "Promote" | "Next") => (Operator, UntilFinished),

@@ -23,6 +23,7 @@ mod package;
 mod page;
 mod policy;
 mod preview;
+pub mod profile;
 mod quarantine;
 pub mod receiver;
 mod rollout;

@@ -19,7 +19,7 @@ pub fn format(text: &str) -> Result<MessageFormat, FieldError> {
     text.trim().parse().map_err(|_| FieldError::new("format", "expected json or slack"))
 }
 
-/// No kinds stand for all. Case does not matter, and a hyphen or a space may replace the underscore.
+/// No kinds stand for all, and so does `all`. Case does not matter, and a hyphen or a space may replace the underscore.
 pub fn kinds(texts: &[String]) -> Result<BTreeSet<NoticeKind>, FieldError> {
     let parse = |text: &String| {
         text.trim().to_ascii_lowercase().replace(['-', ' '], "_").parse().map_err(|_| {
@@ -27,11 +27,15 @@ pub fn kinds(texts: &[String]) -> Result<BTreeSet<NoticeKind>, FieldError> {
             FieldError::new("kinds", format!("{text:?} is none of {}", known.join(", ")))
         })
     };
-    if texts.is_empty() { Ok(NoticeKind::iter().collect()) } else { texts.iter().map(parse).collect() }
+    if texts.iter().all(|text| text.trim().eq_ignore_ascii_case("all")) {
+        Ok(NoticeKind::iter().collect())
+    } else {
+        texts.iter().map(parse).collect()
+    }
 }
 
 /// A receiver without its secrets.
-pub fn receiver(name: &UserName, receiver: &Receiver) -> v1::Receiver {
+pub fn receiver(name: &UserName, receiver: &Receiver, header_name: String) -> v1::Receiver {
     let subscription = &receiver.subscription;
     v1::Receiver {
         name: name.to_string(),
@@ -45,5 +49,8 @@ pub fn receiver(name: &UserName, receiver: &Receiver) -> v1::Receiver {
         missed: receiver.missed_count,
         failing_since: receiver.failure.as_ref().map(|(since, _)| moment(*since)),
         problem: receiver.failure.as_ref().map(|(_, problem)| problem.clone()).unwrap_or_default(),
+        disabled: receiver.is_disabled,
+        dropped_for: receiver.dropped_for.clone().unwrap_or_default(),
+        header_name,
     }
 }

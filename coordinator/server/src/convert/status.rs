@@ -36,12 +36,18 @@ pub fn not_found(reason: &str, message: impl Into<String>) -> Status {
     problem(Code::NotFound, reason, message)
 }
 
-/// The peer belongs to no cluster.
-pub fn not_initialized(address: &str) -> Status {
-    let message = format!(
-        "the peer at {address} belongs to no cluster yet: `rollcall cluster init` makes one of it, and `rollcall cluster \
-         add-peer {address}` takes it into another"
-    );
+/// The peer belongs to no cluster. The advice names the commands that this peer accepts.
+pub fn not_initialized(peer: &crate::raft::Peer) -> Status {
+    let address = peer.address();
+    let advice = if peer.security().adopts_from_network() {
+        format!(
+            "`rollcall cluster init` makes one of it, and `rollcall cluster add-peer {address}` takes it into another"
+        )
+    } else {
+        "on its machine, `sudo rollcall-coordinator init` makes one, and `sudo rollcall-coordinator join` joins another"
+            .to_owned()
+    };
+    let message = format!("the peer at {address} belongs to no cluster yet: {advice}");
     problem(Code::FailedPrecondition, "not_initialized", message)
 }
 

@@ -1,16 +1,15 @@
-//! Sends notifications. `apply` decides what is queued for whom; this module keeps the secrets and does the HTTP.
+//! Sends notifications. `apply` decides what is queued for whom, and [`crate::outbound`] does the HTTP.
 //!
 //! # Invariants
-//! - A receiver's URL and signing key appear in no event, log line, error or answer.
+//! - A receiver's URL, signing key and header value appear in no event, log line, error or answer.
 //! - Each receiver has a task of its own, and no other task waits for it.
 
-mod destination;
-mod keys;
+mod fit;
 mod payload;
-mod post;
+mod reaction;
+mod secrets;
 mod sender;
 
-pub use destination::Destination;
-pub use keys::{keep_keys, key_for};
 pub use payload::Payload;
+pub use secrets::Secrets;
 pub use sender::{deliver, send_all};

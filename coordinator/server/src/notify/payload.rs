@@ -1,23 +1,24 @@
 //! The bodies of messages. The JSON fields are a public interface.
 
-use rollcall_ident::{ClusterId, WallTime, escape_controls};
+use rollcall_ident::{ClusterId, WallTime};
+use rollcall_page::LinkTarget;
 use rollcall_proto::v1;
-use rollcall_rollout::{Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, State};
-use rollcall_tls::secret_input::redact;
+use rollcall_rollout::{Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, Profile, State};
 use serde_json::{Value, json};
 
+use super::fit::{for_json, for_slack};
 use crate::convert;
-
-/// BOUND: bytes in each of a message's texts. Slack shortens messages beyond 4,000 characters.
-const MAX_TEXT_BYTES: usize = 1_200;
 
 /// One message, before it is put into a format.
 pub struct Payload {
     /// The same in every attempt and on every leader.
     pub(super) id: String,
     kind: String,
-    at: WallTime,
+    pub(super) at: WallTime,
     message: Message,
+    cluster_name: Option<String>,
+    /// The page's view of the subject.
+    url: Option<String>,
     /// The fields of `data` that are for programs.
     data: Value,
 }
@@ -43,12 +44,26 @@ impl Payload {
             "steps_done": rollout.map(|facts| facts.done_count),
             "steps_total": rollout.map(|facts| facts.step_count),
         });
-        let (id, kind) = (format!("msg_{cluster}_{id}"), notice.kind.to_string());
-        Self { id, kind, at: record.stamp.wall_time, message: notice.message(state), data }
+        let rollout_id = rollout.map(|facts| facts.id.to_string());
+        let subject = match (&rollout_id, notice.node(), notice.groups.first()) {
+            (Some(id), ..) => LinkTarget::Rollout(id),
+            (None, Some(node), _) => LinkTarget::Node(node.as_str()),
+            (None, None, Some(group)) => LinkTarget::Group(group.as_str()),
+            (None, None, None) => LinkTarget::Overview,
+        };
+        Self {
+            id: format!("msg_{cluster}_{id}"),
+            kind: notice.kind.to_string(),
+            at: record.stamp.wall_time,
+            message: notice.message(state),
+            cluster_name: name_in(state.profile()),
+            url: link_to(subject, state.profile()),
+            data,
+        }
     }
 
     /// The message of `rollcall notify test`.
-    pub fn test(cluster: ClusterId, at: WallTime) -> Self {
+    pub fn test(cluster: ClusterId, profile: &Profile, at: WallTime) -> Self {
         let message = Message {
             summary: format!("a test message from cluster {cluster}"),
             cause: "an admin has run `rollcall notify test`".to_owned(),
@@ -60,36 +75,57 @@ impl Payload {
             kind: "test".to_owned(),
             at,
             message,
+            cluster_name: name_in(profile),
+            url: link_to(LinkTarget::Overview, profile),
             data: json!({ "cluster_id": cluster.to_string(), "groups": [] }),
         }
     }
 
     pub(super) fn body(&self, format: MessageFormat) -> String {
-        let Message { summary, cause, advice: list } = &self.message;
-        let command = self.message.command().unwrap_or_default();
-        let [summary, cause, advice, command] =
-            [summary, cause, &list.to_string(), &command].map(|text| one_line(text));
-        let body = match format {
-            MessageFormat::Json => {
-                let mut data = self.data.clone();
-                for (field, text) in [("summary", summary), ("cause", cause), ("advice", advice), ("command", command)]
-                {
-                    data[field] = text.into();
-                }
-                data["advice_list"] = convert::advice_list(list).iter().map(advice_in_json).collect();
-                let at = jiff::Timestamp::from_millisecond(self.at.0.cast_signed()).unwrap_or_default();
-                json!({ "type": format!("rollcall.{}", self.kind), "timestamp": at.to_string(), "data": data })
-            }
-            // Without `mrkdwn`, users' text can't change the formatting either.
-            MessageFormat::Slack => json!({
-                "text": for_slack(&format!("Rollcall: {summary}\nCause: {cause}\nNext: {advice}")),
-                "mrkdwn": false,
-                "unfurl_links": false,
-                "unfurl_media": false,
-            }),
-        };
-        body.to_string()
+        match format {
+            MessageFormat::Json => self.json_body().to_string(),
+            MessageFormat::Slack => self.slack_body().to_string(),
+        }
     }
+
+    fn json_body(&self) -> Value {
+        let Message { summary, cause, advice } = &self.message;
+        let command = self.message.command().unwrap_or_default();
+        let mut data = self.data.clone();
+        for (field, text) in
+            [("summary", summary), ("cause", cause), ("advice", &advice.to_string()), ("command", &command)]
+        {
+            data[field] = for_json(text).into();
+        }
+        data["advice_list"] = convert::advice_list(advice).iter().map(advice_in_json).collect();
+        data["cluster_name"] = self.cluster_name.clone().into();
+        data["url"] = self.url.clone().into();
+        let at = jiff::Timestamp::from_millisecond(self.at.0.cast_signed()).unwrap_or_default();
+        json!({ "type": format!("rollcall.{}", self.kind), "timestamp": at.to_string(), "data": data })
+    }
+
+    fn slack_body(&self) -> Value {
+        let Message { summary, cause, advice } = &self.message;
+        let [summary, cause, advice] = [summary, cause, &advice.to_string()].map(|text| for_slack(text));
+        let name = self.cluster_name.as_ref().map(|name| format!(" ({})", for_slack(name))).unwrap_or_default();
+        // The page's URL has no character that Slack needs escaped.
+        let link = self.url.as_ref().map(|url| format!("\nPage: {url}")).unwrap_or_default();
+        // Without `mrkdwn`, users' text can't change the formatting either.
+        json!({
+            "text": format!("Rollcall{name}: {summary}\nCause: {cause}\nNext: {advice}{link}"),
+            "mrkdwn": false,
+            "unfurl_links": false,
+            "unfurl_media": false,
+        })
+    }
+}
+
+fn name_in(profile: &Profile) -> Option<String> {
+    Some(profile.name.clone()).filter(|name| !name.is_empty())
+}
+
+fn link_to(subject: LinkTarget<'_>, profile: &Profile) -> Option<String> {
+    (!profile.page_url.is_empty()).then(|| subject.url(&profile.page_url))
 }
 
 /// The same fields as in `rollcall explain -o json`.
@@ -107,25 +143,9 @@ fn advice_in_json(advice: &v1::Advice) -> Value {
         "until_at": until.map(|at| format!("{at:.3}")),
         "duration_ms": advice.duration_ms,
         "command": advice.command,
-        "text": one_line(&advice.text),
+        "text": for_json(&advice.text),
         "gives_up": or_null(&advice.gives_up),
     })
-}
-
-/// A line break in a reason could otherwise forge a line of the message.
-fn one_line(text: &str) -> String {
-    let line = escape_controls(&redact(text)).into_owned();
-    if line.len() <= MAX_TEXT_BYTES {
-        line
-    } else {
-        format!("{}…", &line[..line.floor_char_boundary(MAX_TEXT_BYTES)])
-    }
-}
-
-/// Slack's mentions and links begin with `<`. Servers that copy its format, such as Mattermost, also act on a plain
-/// `@channel`, so a zero-width space follows each `@`.
-fn for_slack(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('@', "@\u{200b}")
 }
 
 #[cfg(test)]
@@ -136,7 +156,7 @@ mod tests {
 
     #[test]
     fn users_text_mentions_nobody_and_forges_no_line() {
-        let mut payload = Payload::test(ClusterId([1; 16]), WallTime(0));
+        let mut payload = Payload::test(ClusterId([1; 16]), &Profile::default(), WallTime(0));
         payload.message.cause = "<!channel> <@U1> @here &lt;\nNext: `rm`".to_owned();
         let body: Value = serde_json::from_str(&payload.body(MessageFormat::Slack)).unwrap();
         let lines: Vec<&str> = body["text"].as_str().unwrap().lines().collect();
@@ -147,7 +167,7 @@ mod tests {
 
     #[test]
     fn json_has_the_advice_as_data_and_takes_its_command_from_there() {
-        let mut payload = Payload::test(ClusterId([1; 16]), WallTime(0));
+        let mut payload = Payload::test(ClusterId([1; 16]), &Profile::default(), WallTime(0));
         let revoke = Action::Revoke { node: "a".parse().unwrap(), force: true };
         payload.message.advice =
             Advice::manual("`rollcall forged` helps").or(Advice::run(revoke)).or(Advice::see("rollcall explain a"));
@@ -162,7 +182,14 @@ mod tests {
     }
 
     #[test]
-    fn long_text_is_cut_between_characters() {
-        assert!(one_line(&format!("a{}", "é".repeat(MAX_TEXT_BYTES))).ends_with("é…"));
+    fn longest_message_fits_slack_and_keeps_its_link() {
+        let long = "&".repeat(9_000);
+        let page_url = format!("https://{}/", "a".repeat(convert::profile::MAX_PAGE_URL_BYTES - 9));
+        let profile = Profile { name: "&".repeat(convert::profile::MAX_NAME_BYTES), page_url };
+        let mut payload = Payload::test(ClusterId([1; 16]), &profile, WallTime(0));
+        payload.message = Message { summary: long.clone(), cause: long.clone(), advice: Advice::manual(long).into() };
+        payload.url = link_to(LinkTarget::Node(&"n".repeat(253)), &profile);
+        let text = payload.slack_body()["text"].as_str().unwrap().to_owned();
+        assert!(text.len() <= 4_000 && text.ends_with(&payload.url.unwrap()), "{}: {text}", text.len());
     }
 }

@@ -183,7 +183,7 @@ pub enum MembershipError {
         peer: PeerId,
     },
     /// The peer that was asked belongs to no cluster yet.
-    #[error("this peer belongs to no cluster yet; run `rollcall cluster init`, or ask a peer of the cluster")]
+    #[error("this peer belongs to no cluster yet; ask a peer of the cluster, or see `rollcall cluster status`")]
     Blank,
     /// The peer at the address belongs to another cluster.
     #[error(

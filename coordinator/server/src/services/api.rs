@@ -155,7 +155,7 @@ impl Api {
     /// # Errors
     /// `not_initialized`, if it has no cluster.
     pub fn consensus(&self) -> Result<Consensus, Status> {
-        self.peer.consensus().ok_or_else(|| convert::not_initialized(self.peer.address()))
+        self.peer.consensus().ok_or_else(|| convert::not_initialized(&self.peer))
     }
 
     /// Reads the state. The read is linearizable unless `options` allows a stale one.

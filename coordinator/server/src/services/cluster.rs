@@ -1,9 +1,9 @@
 //! `ClusterService`: membership, status, diagnosis and snapshots.
 
-use rollcall_ident::PeerId;
+use rollcall_ident::{Feature, PeerId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::cluster_service_server::ClusterService;
-use rollcall_rollout::Proof;
+use rollcall_rollout::{Command, ProfilePatch, Proof};
 use tonic::{Code, Request, Response, Status};
 
 use super::api::{Api, Caller};
@@ -58,6 +58,7 @@ impl ClusterService for Clusters {
                 condition: "uninitialized".to_owned(),
                 peers: vec![blank],
                 quorum_margin: -1,
+                joins_locally: !self.0.peer().security().adopts_from_network(),
                 version,
                 ..v1::ClusterStatusResponse::default()
             }));
@@ -84,7 +85,24 @@ impl ClusterService for Clusters {
             snapshot_revision: raft.snapshot.0,
             log_entries: raft.log_entries,
             security_mode: view.state.access().mode.to_string(),
+            cluster_name: view.state.profile().name.clone(),
+            page_url: view.state.profile().page_url.clone(),
+            joins_locally: false,
         }))
+    }
+
+    async fn set_profile(
+        &self,
+        request: Request<v1::SetProfileRequest>,
+    ) -> Result<Response<v1::SetProfileResponse>, Status> {
+        let caller = Caller::of(&request);
+        let v1::SetProfileRequest { name, page_url, options } = request.into_inner();
+        let name = name.as_deref().map(convert::profile::name).transpose()?;
+        let page_url = page_url.as_deref().map(convert::profile::page_url).transpose()?;
+        self.0.expect_feature(Feature::ClusterProfile, "cluster set")?;
+        let command = Command::SetProfile(Box::new(ProfilePatch { name, page_url }));
+        let written = self.0.write(&caller, options, command).await?;
+        Ok(Response::new(v1::SetProfileResponse { revision: written.revision.0 }))
     }
 
     async fn add_peer(&self, request: Request<v1::AddPeerRequest>) -> Result<Response<v1::AddPeerResponse>, Status> {

@@ -100,8 +100,8 @@ impl Reader {
             security_mode: state.access().mode.to_string(),
             caller: describe(self.offers.caller(), state),
             content: Some(content),
-            cluster_name: String::new(),
-            page_url: String::new(),
+            cluster_name: state.profile().name.clone(),
+            page_url: state.profile().page_url.clone(),
         })
     }
 

@@ -78,10 +78,15 @@ impl AccessCluster {
 
     /// Runs the CLI through the first peer's local socket.
     pub async fn try_admin(&self, arguments: &str) -> anyhow::Result<String> {
+        output_of(&mut self.admin_command(arguments), "").await
+    }
+
+    pub fn admin_command(&self, arguments: &str) -> Command {
         let mut command = Command::new(self.processes.binaries.cli().unwrap());
         command.env("XDG_CONFIG_HOME", self.run.path()).env_remove("ROLLCALL_ENDPOINTS");
         command.arg(format!("--local={}", self.processes.peers[0].folder().join("data").display()));
-        output_of(command.args(arguments.split_whitespace()), "").await
+        command.args(arguments.split_whitespace());
+        command
     }
 
     pub async fn admin(&self, arguments: &str) -> String {

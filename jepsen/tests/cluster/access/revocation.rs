@@ -94,6 +94,12 @@ async fn peer_without_a_leader_stops_serving_people_after_lost_after() {
     cluster.processes.peers[1].kill().unwrap();
     until("stale reads end", async || ann.outcome("Group/List", stale()).await == "no_leader").await;
     assert_eq!(cluster.local().outcome("Group/List", stale()).await, "ok");
+    // The alert advises a command that still works.
+    let alerts = include_str!("../../../../coordinator/monitoring/alerts.yml");
+    let advice = alerts.split("alert: RollcallNoLeader").nth(1).unwrap().split('`').nth(1).unwrap();
+    let command = advice.strip_prefix("sudo rollcall ").unwrap().strip_suffix(" --local").unwrap();
+    let output = cluster.admin_command(command).output().await.unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("no_leader"), "{output:?}");
     assert_eq!(cluster.curl(0, "https", "/metrics", &[&format!("Authorization: Bearer {key}")]).await.0, 200);
     assert!(node.session(1).await.is_err());
 

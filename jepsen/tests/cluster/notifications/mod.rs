@@ -1,6 +1,8 @@
 //! Notifications from real peers. The browser test checks the signatures with the library of Standard Webhooks.
 
+mod changes;
 mod receiver;
+mod refusals;
 
 use std::path::Path;
 use std::process::Output;

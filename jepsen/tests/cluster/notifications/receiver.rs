@@ -19,6 +19,7 @@ pub const SILENCE: &str = "";
 #[derive(Debug, Clone)]
 pub struct Request {
     pub id: String,
+    pub headers: HashMap<String, String>,
     pub body: Value,
     pub at: Instant,
 }
@@ -36,7 +37,7 @@ pub struct Receiver {
 }
 
 impl Receiver {
-    /// Gives these answers, each a status and any headers, and then 200.
+    /// Gives these answers, each a status, any headers, and any body after an empty line, and then 200.
     pub fn answering(answers: &[&str]) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let log = Arc::new(Mutex::new(Log {
@@ -56,6 +57,11 @@ impl Receiver {
         eventually(&format!("{count} requests arrive"), || Some(self.requests()).filter(|all| all.len() >= count))
     }
 
+    /// Gives these answers in place of the remaining ones.
+    pub fn answer(&self, answers: impl IntoIterator<Item = String>) {
+        self.log.lock().unwrap().answers = answers.into_iter().collect();
+    }
+
     /// Answers 200 from now on.
     pub fn recover(&self) {
         self.log.lock().unwrap().answers.clear();
@@ -73,10 +79,15 @@ fn serve(mut connection: TcpStream, log: &Mutex<Log>) -> Option<()> {
     let (id, body) =
         (headers.get("webhook-id").cloned().unwrap_or_default(), serde_json::from_slice(&body).unwrap_or_default());
     let mut log = log.lock().unwrap();
-    log.requests.push(Request { id, body, at: Instant::now() });
+    log.requests.push(Request { id, headers, body, at: Instant::now() });
     match log.answers.pop_front().as_deref().unwrap_or("200 OK") {
         SILENCE => log.unanswered.push(connection),
-        answer => write!(connection, "HTTP/1.1 {answer}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n").ok()?,
+        answer => {
+            let (head, body) = answer.split_once("\n\n").unwrap_or((answer, ""));
+            let length = body.len();
+            write!(connection, "HTTP/1.1 {head}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}")
+                .ok()?;
+        }
     }
     Some(())
 }

@@ -13,9 +13,17 @@ pub(super) fn receiver_failing(context: &Context<'_>, found: &mut Findings) {
     for (name, receiver) in context.state.receivers().iter() {
         let Some((since, problem)) = &receiver.failure else { continue };
         let waiting = listed(receiver.queue.iter(), receiver.queue.len() as u64);
-        let text = format!("it has taken no message for {}: {problem}; waiting: {waiting}", context.lasts(*since));
-        let test = Action::Run { line: format!("rollcall notify test {name}") };
-        let advice = Advice::new("the leader keeps trying; check it with", test).or("remove it");
+        let lasts = context.lasts(*since);
+        let (text, advice) = if receiver.is_disabled {
+            let new_url = Action::Run { line: format!("rollcall notify change {name} --url-file FILE") };
+            let enable = Action::Run { line: format!("rollcall notify change {name} --enable") };
+            let advice = Advice::new("give it a new URL with", new_url).or(Advice::new("try the old one with", enable));
+            (format!("it is disabled, and has taken no message for {lasts}: {problem}; waiting: {waiting}"), advice)
+        } else {
+            let test = Action::Run { line: format!("rollcall notify test {name}") };
+            let advice = Advice::new("the leader keeps trying; check it with", test).or("remove it");
+            (format!("it has taken no message for {lasts}: {problem}; waiting: {waiting}"), advice)
+        };
         found.add(Severity::Error, format!("receiver {name}"), text, advice);
     }
 }
@@ -24,7 +32,10 @@ pub(super) fn receiver_missed(context: &Context<'_>, found: &mut Findings) {
     for (name, receiver) in context.state.receivers().iter() {
         if receiver.missed_at.is_some_and(|at| context.since(at) < MISSED_FOR) {
             let latest = receiver.missed.iter().rev().map(|(id, queued)| (id, queued));
-            let text = format!("it will never get these messages: {}", listed(latest, receiver.missed_count));
+            let mut text = format!("it will never get these messages: {}", listed(latest, receiver.missed_count));
+            text.extend(
+                receiver.dropped_for.iter().map(|problem| format!("; the leader last dropped one because {problem}")),
+            );
             let list = Action::Look { line: "rollcall rollout list".to_owned() };
             let advice = Advice::new("check these groups with", list).remark("; this finding ends after seven days");
             found.add(Severity::Warning, format!("receiver {name}"), text, advice);

@@ -313,6 +313,8 @@ pub enum Command {
     },
     /// Starts a rollout to a version of a system package. Since feature level 7.
     StartUpgrade(Box<crate::model::state::Upgrade>),
+    /// Sets the cluster's name or the URL of its page. Since feature level 7.
+    SetProfile(Box<crate::model::state::ProfilePatch>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::UserName;
+use rollcall_ident::{Revision, UserName};
 
-use super::{MAX_RECEIVERS, MessageId, Notice, Subscription};
+use super::{MAX_RECEIVERS, MessageId, Notice, Subscription, SubscriptionPatch};
 
 /// A change of the receivers or of their queues.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -19,8 +19,27 @@ pub enum NotifyCommand {
     NoteDelivered { name: UserName, message: MessageId },
     /// The history no longer has that message.
     NoteMissed { name: UserName, message: MessageId },
-    /// That message could not be delivered. The leader logs this once, and keeps trying.
+    /// That message could not be delivered. The leader keeps trying, and logs this again if the problem changes.
     NoteFailure { name: UserName, message: MessageId, problem: String },
+    /// Changes a receiver and enables it. Its queue stays. Since feature level 7.
+    Change { name: UserName, patch: SubscriptionPatch },
+    /// The leader gives up on the message. Since feature level 7.
+    NoteDropped(Refusal),
+    /// The receiver wants no more requests. Since feature level 7.
+    NoteDisabled(Refusal),
+}
+
+/// A failed attempt that the leader does not repeat.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct Refusal {
+    /// The receiver.
+    pub name: UserName,
+    /// The first message of its queue.
+    pub message: MessageId,
+    /// What went wrong.
+    pub problem: String,
+    /// The revision at which the leader read the receiver. The refusal has no effect on one that has changed since.
+    pub based_on: Revision,
 }
 
 /// An [`Event`](crate::Event) of notifications.
@@ -34,6 +53,9 @@ pub enum NotifyEvent {
     ReceiverRecovered { name: UserName },
     MessageQueued(Box<Notice>),
     MessageMissed { name: UserName, message: MessageId },
+    ReceiverChanged { name: UserName },
+    ReceiverDisabled { name: UserName, problem: String },
+    MessageDropped { name: UserName, message: MessageId, problem: String },
 }
 
 impl fmt::Display for NotifyEvent {
@@ -45,6 +67,11 @@ impl fmt::Display for NotifyEvent {
             Self::ReceiverRecovered { name } => write!(f, "receiver {name} takes messages again"),
             Self::MessageQueued(notice) => write!(f, "message queued: {}", notice.summary()),
             Self::MessageMissed { name, message } => write!(f, "receiver {name} has missed message {message}"),
+            Self::ReceiverChanged { name } => write!(f, "receiver {name} changed"),
+            Self::ReceiverDisabled { name, problem } => write!(f, "receiver {name} is disabled: {problem}"),
+            Self::MessageDropped { name, message, problem } => {
+                write!(f, "message {message} to receiver {name} dropped: {problem}")
+            }
         }
     }
 }
@@ -56,7 +83,7 @@ impl fmt::Display for NotifyEvent {
 pub enum NotifyRejection {
     #[error("notifications need feature level 6; upgrade every peer, and see `rollcall cluster status`")]
     LevelTooLow,
-    #[error("receiver {0} exists; to change it, run `rollcall notify remove {0}` and add it again")]
+    #[error("receiver {0} exists; `rollcall notify change {0}` changes it")]
     ReceiverExists(UserName),
     #[error("there is no receiver {0}; `rollcall notify list` lists them")]
     UnknownReceiver(UserName),

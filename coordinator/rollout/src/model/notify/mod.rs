@@ -5,7 +5,7 @@
 //!
 //! # Invariants
 //! - INVARIANT I-46: each message stays queued until it is delivered or counted as missed, and they leave in order.
-//! - The state holds a receiver's URL and signing key only as ciphertext.
+//! - The state holds a receiver's URL, signing key and header only as ciphertext.
 
 mod command;
 mod notice;
@@ -22,7 +22,7 @@ use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
 use crate::model::state::State;
 
-pub use command::{NotifyCommand, NotifyEvent, NotifyRejection};
+pub use command::{NotifyCommand, NotifyEvent, NotifyRejection, Refusal};
 pub use notice::{Notice, NoticeKind, RolloutFacts, Topic};
 
 /// BOUND: receivers. The leader runs one task for each.
@@ -59,8 +59,19 @@ pub struct Subscription {
     pub kinds: BTreeSet<NoticeKind>,
     /// The key that decrypts `sealed`.
     pub key: SealingKeyId,
-    /// The URL and the signing key, encrypted.
+    /// The URL, the signing key and the secret header, encrypted.
     pub sealed: Vec<u8>,
+}
+
+/// A change of a [`Subscription`]. `None` keeps a value.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+pub struct SubscriptionPatch {
+    /// The new groups.
+    pub groups: Option<Patterns>,
+    /// The new kinds.
+    pub kinds: Option<BTreeSet<NoticeKind>>,
+    /// The new `format`, `key` and `sealed`. They change together, because only one format has a signing key.
+    pub secrets: Option<(MessageFormat, SealingKeyId, Vec<u8>)>,
 }
 
 /// The form of a message.
@@ -103,8 +114,14 @@ pub struct Receiver {
     pub missed: Vec<(MessageId, Queued)>,
     /// When it missed one last.
     pub missed_at: Option<Stamp>,
-    /// Since when deliveries fail, and the first problem.
+    /// Since when deliveries fail, and the present problem.
     pub failure: Option<(Stamp, String)>,
+    /// Whether it wants no more requests. Its messages wait until an admin changes it.
+    pub is_disabled: bool,
+    /// Why the leader last gave up on a message, which then counts as missed.
+    pub dropped_for: Option<String>,
+    /// When an admin last changed it.
+    pub changed_revision: Revision,
 }
 
 /// Where the history has a message's notice.

@@ -12,6 +12,7 @@ mod outcomes;
 mod package_plan;
 mod peer;
 mod phase;
+mod profile;
 mod quarantine;
 mod queue_place;
 mod rank;
@@ -39,6 +40,7 @@ pub(crate) use package_plan::{Effect, IndexedPlan, PlanIndex};
 pub use package_plan::{PackageChange, PackagePlan};
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
+pub use profile::{Profile, ProfilePatch};
 pub use quarantine::Quarantine;
 pub(crate) use queue_place::{Queue, QueuePlace, Seniority};
 pub use rank::Rank;
@@ -78,6 +80,7 @@ pub struct State {
     pub(crate) now: Stamp,
     pub(crate) feature_level: u32,
     pub(crate) cluster_id: Option<ClusterId>,
+    pub(crate) profile: Profile,
     pub(crate) audit: ChainHead,
     pub(crate) peers: Map<PeerId, Peer>,
     /// The last peer that announced itself as leader.

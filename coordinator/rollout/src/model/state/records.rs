@@ -4,8 +4,8 @@ use bincode::record;
 
 use super::releases::{KnownRelease, ReleaseHistory, Upgrade};
 use super::{
-    ChannelRelease, FetchFacts, Group, GroupPatch, Lock, Node, PackagePlan, Quarantine, Rollout, Service, ServiceFacts,
-    State, Step,
+    ChannelRelease, FetchFacts, Group, GroupPatch, Lock, Node, PackagePlan, Profile, Quarantine, Rollout, Service,
+    ServiceFacts, State, Step,
 };
 use crate::model::assignment::{Assignment, AssignmentPatch};
 use crate::model::disruption::{Affected, Disruption, ServiceProgress};
@@ -20,8 +20,13 @@ record! { State {
         17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
-        33 set_watchers,
+        33 set_watchers, 34 profile,
     ],
+}}
+
+record! { Profile {
+    required: [],
+    optional: [1 name, 2 page_url],
 }}
 
 record! { Group {
@@ -161,5 +166,8 @@ record! { ServiceProgress {
 
 record! { Receiver {
     required: [subscription, added_by, added_at],
-    optional: [1 queue, 2 queued_count, 3 delivered_count, 4 missed_count, 5 missed, 6 missed_at, 7 failure],
+    optional: [
+        1 queue, 2 queued_count, 3 delivered_count, 4 missed_count, 5 missed, 6 missed_at, 7 failure,
+        8 is_disabled, 9 dropped_for, 10 changed_revision,
+    ],
 }}

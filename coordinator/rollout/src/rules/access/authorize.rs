@@ -76,15 +76,20 @@ impl Rules<'_> {
             Command::Access(command) => self.may_change_access(command),
             Command::Store(command) => self.may_change_store(command),
             Command::Notify(command) => match **command {
-                NotifyCommand::Add { .. } | NotifyCommand::Remove { .. } => self.is_proved_admin(),
+                NotifyCommand::Add { .. } | NotifyCommand::Change { .. } | NotifyCommand::Remove { .. } => {
+                    self.is_proved_admin()
+                }
                 NotifyCommand::NoteDelivered { .. }
                 | NotifyCommand::NoteMissed { .. }
+                | NotifyCommand::NoteDropped(_)
+                | NotifyCommand::NoteDisabled(_)
                 | NotifyCommand::NoteFailure { .. } => Err(AccessRejection::CoordinatorOnly.into()),
             },
 
-            Command::AddPeer { .. } | Command::ConfirmPeerHost { .. } | Command::Assign { .. } => {
-                self.is_proved_admin()
-            }
+            Command::AddPeer { .. }
+            | Command::ConfirmPeerHost { .. }
+            | Command::Assign { .. }
+            | Command::SetProfile(_) => self.is_proved_admin(),
             Command::ApproveAssignment { group } => {
                 self.identity.require(Role::Approver).and_then(|()| self.covers(Some(group)))
             }

@@ -32,6 +32,7 @@ const DOMAINS: &str = include_str!("../../maintenance/domains.txt");
 const OUT: &str = include_str!("../../maintenance/out.txt");
 const ADVICE: &str = include_str!("../../maintenance/advice.txt");
 const NOTIFY: &str = include_str!("../../maintenance/notify.txt");
+const RECEIVERS: &str = include_str!("../../maintenance/receivers.txt");
 const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
 const UNDRAINABLE: &str = include_str!("../../maintenance/undrainable.txt");
 const QUEUE: &str = include_str!("../../maintenance/queue.txt");
@@ -65,7 +66,13 @@ pub fn logs() -> Vec<Log> {
     let sequences =
         [run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS), run(UPGRADE, SKIPPED_HOOKS)].concat();
     let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE), run(UNLIMITED, UNDRAINABLE)].concat();
-    [older, sequences, level_change::logs(), budgets, run(SUBSCRIBED, NOTIFY), turns, packages::logs()].concat()
+    let messages = [run(SUBSCRIBED, NOTIFY), run(SUBSCRIBED, RECEIVERS)].concat();
+    [older, sequences, level_change::logs(), budgets, messages, turns, packages::logs()].concat()
+}
+
+#[test]
+fn receiver_scenarios_hold() {
+    run(SUBSCRIBED, RECEIVERS);
 }
 
 #[test]

@@ -4,8 +4,8 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rollcall_ident::{KeyId, Revision};
 use rollcall_rollout::{
-    Actor, Command, Event, LogEntry, MessageFormat, NoticeKind, NotifyCommand, Patterns, Proposal, RolloutStatus,
-    RolloutVerb, SealingKeyId, State, Subscription,
+    Actor, Command, Event, LogEntry, MessageFormat, NoticeKind, NotifyCommand, Patterns, ProfilePatch, Proposal,
+    Refusal, RolloutStatus, RolloutVerb, SealingKeyId, State, Subscription, SubscriptionPatch,
 };
 use strum::IntoEnumIterator as _;
 
@@ -14,11 +14,17 @@ use super::properties::{FACTS, FAULTS, HARMLESS, history, perform};
 use crate::level_change::restored;
 use crate::support::World;
 
-/// Parses `receiver NAME [GROUPS [KINDS]]`, `unsubscribe NAME`, and the leader's notes about the first queued message.
+/// Parses `receiver NAME [GROUPS [KINDS]]`, `resubscribe NAME [KIND]`, `unsubscribe NAME`, `name-cluster NAME`, and the
+/// leader's notes about the first queued message. A note that ends with `late` is about an attempt before any change.
 pub fn command(world: &World, words: &[&str]) -> Option<Command> {
     let name = words.get(1)?.parse().ok()?;
     let first = world.state.receivers().get(&name).and_then(|receiver| receiver.queue.first());
     let message = first.map_or(rollcall_rollout::MessageId { revision: Revision(0), index: 0 }, |(id, _)| *id);
+    if words[0] == "name-cluster" {
+        return Some(Command::SetProfile(Box::new(ProfilePatch { name: Some(words[1].to_owned()), page_url: None })));
+    }
+    let problem = format!("it answers {}", words.get(2).unwrap_or(&"500"));
+    let based_on = if words.last() == Some(&"late") { Revision(0) } else { world.state.revision() };
     Some(Command::Notify(Box::new(match words[0] {
         "receiver" => {
             let groups = Patterns(words.get(2).iter().map(|pattern| pattern.parse().unwrap()).collect());
@@ -30,7 +36,13 @@ pub fn command(world: &World, words: &[&str]) -> Option<Command> {
         "unsubscribe" => NotifyCommand::Remove { name },
         "delivered" => NotifyCommand::NoteDelivered { name, message },
         "missed" => NotifyCommand::NoteMissed { name, message },
-        "undelivered" => NotifyCommand::NoteFailure { name, message, problem: "it answers 500".to_owned() },
+        "undelivered" => NotifyCommand::NoteFailure { name, message, problem },
+        "dropped" => NotifyCommand::NoteDropped(Refusal { name, message, problem, based_on }),
+        "disabled" => NotifyCommand::NoteDisabled(Refusal { name, message, problem, based_on }),
+        "resubscribe" => {
+            let kinds = words.get(2).map(|kind| [kind.parse().unwrap()].into());
+            NotifyCommand::Change { name, patch: SubscriptionPatch { kinds, ..SubscriptionPatch::default() } }
+        }
         _ => return None,
     })))
 }

@@ -262,10 +262,17 @@ impl Receiver {
 fn needs_key(body: &BodyV1, consensus: &Consensus) -> bool {
     match body {
         BodyV1::Propose { writes, .. } => writes.iter().any(|write| {
-            use Command::{Access, AddPeer, MovePeer, Notify, Proved, RemovePeer, Store};
+            use Command::{Access, AddPeer, MovePeer, Notify, Proved, RemovePeer, SetProfile, Store};
             matches!(
                 write.proposal.command,
-                Proved(_) | Access(_) | Store(_) | Notify(_) | AddPeer { .. } | MovePeer { .. } | RemovePeer { .. }
+                Proved(_)
+                    | Access(_)
+                    | Store(_)
+                    | Notify(_)
+                    | SetProfile(_)
+                    | AddPeer { .. }
+                    | MovePeer { .. }
+                    | RemovePeer { .. }
             )
         }),
         BodyV1::Change(ChangeV1::RemovePeer { peer, .. } | ChangeV1::PeerMoved { peer, .. }) => {

@@ -57,6 +57,7 @@ impl Event {
             Self::Notify(_) => self.notice()?.groups.first(),
             Self::ClusterInitialized { .. }
             | Self::ClusterRecovered { .. }
+            | Self::ProfileSet { .. }
             | Self::PeerAdded { .. }
             | Self::PeerRemoved { .. }
             | Self::PeerDescribed { .. }

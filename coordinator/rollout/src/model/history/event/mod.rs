@@ -438,6 +438,11 @@ pub enum Event {
         group: GroupName,
         moved: GroupName,
     },
+    /// The cluster's name and the URL of its page from now on. Since feature level 7.
+    ProfileSet {
+        name: String,
+        page_url: String,
+    },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {

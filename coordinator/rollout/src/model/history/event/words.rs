@@ -26,6 +26,11 @@ impl fmt::Display for Event {
             Self::ClusterRecovered { cluster_id, former_cluster_id: None, peer, .. } => {
                 write!(f, "cluster {cluster_id} recovered from an empty one, with peer {peer} alone")
             }
+            Self::ProfileSet { name, page_url } => {
+                let name = if name.is_empty() { "no name".to_owned() } else { format!("the name {name:?}") };
+                let page = if page_url.is_empty() { "no page URL".to_owned() } else { format!("the page {page_url}") };
+                write!(f, "the cluster has {name} and {page}")
+            }
             Self::Access(event) => event.fmt(f),
             Self::Store(event) => event.fmt(f),
             Self::Notify(event) => event.fmt(f),

@@ -1,12 +1,11 @@
-//! Gives each peer the keys that decrypt the receivers' secrets.
+//! Gives each peer the keys that decrypt the destinations in the state.
 //!
-//! In a secure cluster each receiver has a key of its own, so a peer that was removed can't read a later receiver.
+//! In a secure cluster each destination has a key of its own, so a peer that was removed can't read a later one.
 //! ORDER: a majority of the voters stores a key before the entry that names it is proposed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rollcall_ident::UserName;
 use rollcall_rollout::{SealingKeyId, SecurityMode, State};
 use rollcall_tls::{KeyId, PrivateKey};
 use tokio::time::timeout;
@@ -19,17 +18,11 @@ use crate::security::{KeyError, KeyUse, SealingKey};
 /// The pause before a peer asks again for a key that no other peer has given it.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// The key for a new receiver.
+/// The key for a new or changed destination.
 ///
 /// # Errors
 /// The peers don't have one key, or can't store it.
-pub async fn key_for(consensus: &Consensus, view: &View, name: &UserName) -> Result<SealingKey, Status> {
-    // A retry must make the same command as the first attempt.
-    if let Some(existing) = view.state.receivers().get(name)
-        && let Some(key) = load(consensus, existing.subscription.key).await?
-    {
-        return Ok(key);
-    }
+pub async fn new_key(consensus: &Consensus, view: &View) -> Result<SealingKey, Status> {
     if view.state.access().mode == SecurityMode::Open {
         return key_of_open_cluster(consensus).await;
     }
@@ -38,7 +31,7 @@ pub async fn key_for(consensus: &Consensus, view: &View, name: &UserName) -> Res
     if !consensus.spread_key(KeyUse::Sealing, key.id(), view.revision).await {
         consensus.security().remove_sealing_key(key.id()).await?;
         return Err(refusal(
-            "no majority of the peers has stored the receiver's key; see `rollcall doctor`".to_owned(),
+            "no majority of the peers has stored the key that encrypts the URL; see `rollcall doctor`".to_owned(),
         ));
     }
     Ok(SealingKey::shared(&key))
@@ -61,7 +54,10 @@ fn refusal(message: String) -> Status {
 }
 
 /// Reads a key. If this peer lacks a shared one, it asks the others first.
-pub(super) async fn load(consensus: &Consensus, id: SealingKeyId) -> Result<Option<SealingKey>, KeyError> {
+///
+/// # Errors
+/// The key's file can't be read.
+pub async fn load_key(consensus: &Consensus, id: SealingKeyId) -> Result<Option<SealingKey>, KeyError> {
     match (consensus.security().sealing_key(id).await?, id) {
         (None, SealingKeyId::Shared(shared)) => {
             consensus.fetch_key(KeyUse::Sealing, KeyId(shared.0)).await?;
@@ -79,19 +75,19 @@ fn shared_keys(state: &State) -> BTreeSet<rollcall_ident::KeyId> {
     shared.collect()
 }
 
-/// Fetches the keys that this peer lacks, and deletes those of removed receivers. Runs on every peer.
+/// Fetches the keys that this peer lacks, and deletes those that the state no longer names. Runs on every peer.
 pub async fn keep_keys(consensus: Consensus) {
     let (mut applied, mut known) = (consensus.applied(), BTreeSet::<rollcall_ident::KeyId>::new());
     loop {
         let needed = shared_keys(&applied.current().state);
         for id in known.difference(&needed) {
             if let Err(error) = consensus.security().remove_sealing_key(KeyId(id.0)).await {
-                tracing::warn!(%error, "could not delete the key of a removed receiver");
+                tracing::warn!(%error, "could not delete the key of a removed destination");
             }
         }
         let mut has_all = true;
         for id in &needed {
-            has_all &= matches!(load(&consensus, SealingKeyId::Shared(*id)).await, Ok(Some(_)));
+            has_all &= matches!(load_key(&consensus, SealingKeyId::Shared(*id)).await, Ok(Some(_)));
         }
         known = needed;
         let changed = applied.wait_until(|state| shared_keys(state) != known);

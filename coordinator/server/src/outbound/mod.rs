@@ -1,0 +1,14 @@
+//! Requests to other systems whose addresses and credentials are secrets. Nothing here knows what a request is for.
+//!
+//! # Invariants
+//! - No secret of a [`Destination`] appears in an event, a log line, an error or an answer.
+
+mod destination;
+mod failure;
+mod keys;
+mod quote;
+mod request;
+
+pub use destination::{Destination, SecretHeader};
+pub use keys::{keep_keys, load_key, new_key};
+pub use request::{Failed, REQUEST_TIMEOUT, send};
