@@ -56,6 +56,19 @@ fn upgrades_keep_settings_heed_failures_and_name_unreadable_sources() {
     SystemdMachines::start().run(". adoption.sh; . upgrades.sh; upgrade_with_settings_and_history");
 }
 
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn apt_transactions_respect_the_other_services_and_survive_faults() {
+    SystemdMachines::start().run(". transactions.sh; run_cases apt 'm1 m2' $ALL_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn dnf_transactions_respect_the_other_services_and_survive_faults() {
+    machines_offering(&["dnf", "rpm", "createrepo-c"])
+        .run(". transactions.sh; run_cases dnf m1 $ALL_CASES successor_replaces_an_obsolete_package");
+}
+
 fn install_and_follow_redis_page(machines: &SystemdMachines) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (topology, ledger) = (Topology::new(addresses(6, 6379)), Ledger::default());
@@ -139,6 +152,13 @@ mod deep {
         machines.run("boot_with_packages $ALL");
         reader::follow(&machines, &Page::load(INSTALL_PAGE));
         machines
+    }
+
+    #[test]
+    #[ignore = "needs root and machines with systemd"]
+    fn group_of_an_earlier_release_is_upgraded_and_undone() {
+        let script = ". adoption.sh; . earlier-release.sh; take_over_from_earlier_release";
+        println!("{}", SystemdMachines::start().run(script));
     }
 
     #[test]

@@ -55,6 +55,7 @@ impl Engine {
     /// Returns why the service must not stop.
     pub(super) async fn secure_package_plan(&mut self) -> Option<Failure> {
         let (begun, mut backoff) = (Instant::now(), hook_backoff());
+        let permitted_moves = self.package_plan().map(|plan| plan.moved_groups).unwrap_or_default();
         while let Some(plan) = self.package_plan().filter(|_| !self.is_unit_blocked()) {
             let why = match self.lock_packages(plan).await {
                 Ok(true) => break,
@@ -74,6 +75,15 @@ impl Engine {
             }
         }
         self.publish_hook_says("");
+        let moves = self.package_plan().map(|plan| plan.moved_groups).unwrap_or_default();
+        if let Some(group) = moves.iter().find(|group| !permitted_moves.contains(*group)) {
+            let rollout = self.step().opened.rollout;
+            let detail = format!(
+                "the installed packages have changed, and the installation would now move {group} too. Run \
+                 `rollcall rollout retry {rollout}`"
+            );
+            return Some(failure(FailureReason::PackageUnavailable, detail));
+        }
         match self.effects().await {
             Ok(effects) => self.group_outside_scope(&effects).await,
             Err(failure) => Some(failure),
