@@ -22,12 +22,12 @@ run_cases() {
     done
 }
 
-# adopt_unit GROUP "MACHINE…" PACKAGE UNIT [OPTION…]: its drain and undrain leave their names and the running version.
+# adopt_unit GROUP "MACHINE…" PACKAGE UNIT [CHECK]: its drain and undrain leave their names and the running version.
 adopt_unit() {
     local note="\$(cat /run/$4.version) >>/mnt/$1.\$(hostname)"
     on_each "$2" systemctl --quiet enable --now "$4"
-    answers 0 healthy adopt "$1" --nodes "${2// /,}" --package "$3" --unit "$4" --yes --check true \
-        --drain "echo drain $note; while [ -e /mnt/hold ]; do sleep 0.1; done" --undrain "echo undrain $note" "${@:5}"
+    answers 0 healthy adopt "$1" --nodes "${2// /,}" --package "$3" --unit "$4" --yes --check "${5:-true}" \
+        --drain "echo drain $note; while [ -e /mnt/hold ]; do sleep 0.1; done" --undrain "echo undrain $note"
     hurry "$1"
 }
 
@@ -44,11 +44,11 @@ daemon() {
     index_packages
 }
 
-# start_alone NAME [OPTION…]: version 1 runs on m1, as a group of the same name.
+# start_alone NAME: version 1 runs on m1, as a group of the same name.
 start_alone() {
     daemon "$1" 1
     install_shipped m1 "$1"
-    adopt_unit "$1" m1 "$1" "$1" "${@:2}"
+    adopt_unit "$1" m1 "$1" "$1"
 }
 
 finishes() {
@@ -132,7 +132,7 @@ broken_neighbour_stops_the_rollout() {
         [ $version = 2 ] || { daemon client 1 : libapi && install_shipped "$MEMBERS" third client; }
     done
     adopt_unit third "$MEMBERS" third third
-    adopt_unit client "$MEMBERS" client client --check 'grep -x 1 /usr/lib/api'
+    adopt_unit client "$MEMBERS" client client 'grep -x 1 /usr/lib/api'
     printf '[group]\nname = "client.default"\n[policy]\nhealthy_deadline = "3s"\n' | rollcall group apply -f -
     answers 1 "client.default" upgrade third --yes
     expect_package m1 libapi 2
