@@ -163,34 +163,47 @@ tests:
               summary: The rollout of web in a has waited an hour for a decision.
               description: It waits on `approval`. Run `rollcall explain web` for the command that continues it.
 
-  # The lock of n1 covers two groups. n2 ends its step in time.
+  # web stays down. db recovers at once.
   - interval: 1m
     input_series:
-      - {series: 'rollcall_token_held_seconds{job="a", instance="p1", group="web", node="n1"}', values: 0+60x40}
-      - {series: 'rollcall_token_held_seconds{job="a", instance="p1", group="db", node="n1"}', values: 0+60x40}
-      - {series: 'rollcall_token_held_seconds{job="a", instance="p1", group="app", node="n2"}', values: 0+60x25 stale}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="group_down", group="web"}', values: 1x10}
+      - {series: 'rollcall_concern{job="a", instance="p2", kind="group_down", group="web"}', values: 1x10}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="group_down", group="db"}', values: 1 stale}
+    alert_rule_test:
+      - {alertname: RollcallGroupDown, eval_time: 1m, exp_alerts: []}
+      - alertname: RollcallGroupDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, group: web}
+            exp_annotations:
+              summary: Group web in a has more members down than its budget, or all of them.
+              description: Run `rollcall status web` for the cause and the way back.
+
+  # The lock of n1 is stuck. n2 has a long step, which is within its deadlines.
+  - interval: 1m
+    input_series:
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="stuck_lock", node="n1"}', values: _x30 1x20}
+      - {series: 'rollcall_token_held_seconds{job="a", instance="p1", group="app", node="n2"}', values: 0+60x50}
     alert_rule_test:
       - {alertname: RollcallTokenHeldLong, eval_time: 30m, exp_alerts: []}
       - alertname: RollcallTokenHeldLong
-        eval_time: 35m
+        eval_time: 45m
         exp_alerts:
           - exp_labels: {severity: warning, job: a, node: n1}
             exp_annotations:
-              summary: Node n1 in a has held its token or lock for over 30 minutes.
+              summary: The lock of n1 in a has passed a timeout, or has been held for an hour.
               description: It uses the budget of its groups. Run `rollcall explain n1`.
 
-  # web has a critical member. db has one in its step, and app has one more than that.
+  # web has a critical member. That of db is out or in its turn, and app is down.
   - interval: 1m
     input_series:
-      - {series: 'rollcall_node_health{job="a", instance="p1", group="web", health="critical"}', values: 1x20}
-      - {series: 'rollcall_node_health{job="b", instance="p1", group="web", health="healthy"}', values: 3x20}
-      - {series: 'rollcall_node_health{job="a", instance="p1", group="db", health="unknown"}', values: 1x20}
-      - {series: 'rollcall_node_health{job="a", instance="p2", group="db", health="unknown"}', values: 1x20}
-      - {series: 'rollcall_token_held_seconds{job="a", instance="p1", group="db", node="n1"}', values: 60x20}
-      - {series: 'rollcall_node_health{job="a", instance="p1", group="app", health="unknown"}', values: 1x20}
-      - {series: 'rollcall_node_health{job="a", instance="p1", group="app", health="critical"}', values: 1x20}
-      - {series: 'rollcall_token_held_seconds{job="a", instance="p1", group="app", node="n2"}', values: 60x20}
-      - {series: 'rollcall_token_held_seconds{job="a", instance="p2", group="app", node="n2"}', values: 60x20}
+      - {series: 'rollcall_members_down{job="a", instance="p1", group="web"}', values: 1x20}
+      - {series: 'rollcall_members_down{job="a", instance="p2", group="web"}', values: 1x20}
+      - {series: 'rollcall_members_down{job="b", instance="p1", group="web"}', values: 0x20}
+      - {series: 'rollcall_members_down{job="a", instance="p1", group="db"}', values: 0x20}
+      - {series: 'rollcall_node_health{job="a", instance="p1", group="db", health="critical"}', values: 1x20}
+      - {series: 'rollcall_members_down{job="a", instance="p1", group="app"}', values: 2x20}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="group_down", group="app"}', values: 1x20}
     alert_rule_test:
       - {alertname: RollcallMemberUnhealthy, eval_time: 14m, exp_alerts: []}
       - alertname: RollcallMemberUnhealthy
@@ -200,24 +213,21 @@ tests:
             exp_annotations:
               summary: Group web in a has members that are critical or of unknown health.
               description: They use the budget, so rollouts may wait. Run `rollcall group get web`.
-          - exp_labels: {severity: warning, job: a, group: app}
-            exp_annotations:
-              summary: Group app in a has members that are critical or of unknown health.
-              description: They use the budget, so rollouts may wait. Run `rollcall group get app`.
 
-  # n1 is cut off. n2 reconnects.
+  # n1 is cut off. n2 reconnects, and n3 is out.
   - interval: 1m
     input_series:
-      - {series: 'rollcall_agent_session_up{job="a", instance="n1"}', values: 0x15}
-      - {series: 'rollcall_agent_session_up{job="a", instance="n2"}', values: 0 0 1x13}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="agent_dead", node="n1"}', values: 1x15}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="agent_dead", node="n2"}', values: 1 1 stale}
+      - {series: 'rollcall_agent_session_up{job="agents", instance="n3"}', values: 0x15}
     alert_rule_test:
-      - {alertname: RollcallAgentWithoutSession, eval_time: 9m, exp_alerts: []}
+      - {alertname: RollcallAgentWithoutSession, eval_time: 4m, exp_alerts: []}
       - alertname: RollcallAgentWithoutSession
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: warning, job: a, instance: n1}
+          - exp_labels: {severity: warning, job: a, node: n1}
             exp_annotations:
-              summary: Agent n1 of a has no session with a peer.
+              summary: The agent of n1 in a has no session with a peer.
               description: The node uses the budget of its groups. Run `journalctl -u rollcall-node` on that machine.
 
   # The receiver of a keeps failing. That of b recovers.

@@ -100,22 +100,28 @@ groups:
 
   - name: rollcall-members
     rules:
+      - alert: RollcallGroupDown
+        expr: max by (job, group) (rollcall_concern{kind="group_down"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Group {{ $labels.group }} in {{ $labels.job }} has more members down than its budget, or all of them.
+          description: Run `rollcall status {{ $labels.group }}` for the cause and the way back.
+
+      # A step that passes a deadline pauses its rollout instead.
       - alert: RollcallTokenHeldLong
-        expr: max by (job, node) (rollcall_token_held_seconds) > 1800
+        expr: max by (job, node) (rollcall_concern{kind="stuck_lock"}) == 1
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.node }} in {{ $labels.job }} has held its token or lock for over 30 minutes.
+          summary: The lock of {{ $labels.node }} in {{ $labels.job }} has passed a timeout, or has been held for an hour.
           description: It uses the budget of its groups. Run `rollcall explain {{ $labels.node }}`.
 
-      # Each node in a step or under a lock accounts for one unhealthy member.
+      # Members that are out or in a turn don't count. A group that is down has its own alert.
       - alert: RollcallMemberUnhealthy
-        expr: |
-          sum by (job, group) (max by (job, group, health) (rollcall_node_health{health=~"critical|unknown"}))
-          unless
-          sum by (job, group) (max by (job, group, health) (rollcall_node_health{health=~"critical|unknown"}))
-            <= count by (job, group) (max by (job, group, node) (rollcall_token_held_seconds))
+        expr: max by (job, group) (rollcall_members_down) > 0 unless on (job, group) rollcall_concern{kind="group_down"}
         for: 15m
         labels:
           severity: warning
@@ -123,13 +129,14 @@ groups:
           summary: Group {{ $labels.group }} in {{ $labels.job }} has members that are critical or of unknown health.
           description: They use the budget, so rollouts may wait. Run `rollcall group get {{ $labels.group }}`.
 
+      # Only the peers know whether a node is out, and how long it may be away.
       - alert: RollcallAgentWithoutSession
-        expr: rollcall_agent_session_up == 0
-        for: 10m
+        expr: max by (job, node) (rollcall_concern{kind="agent_dead"}) == 1
+        for: 5m
         labels:
           severity: warning
         annotations:
-          summary: Agent {{ $labels.instance }} of {{ $labels.job }} has no session with a peer.
+          summary: The agent of {{ $labels.node }} in {{ $labels.job }} has no session with a peer.
           description: The node uses the budget of its groups. Run `journalctl -u rollcall-node` on that machine.
 
   - name: rollcall-notifications

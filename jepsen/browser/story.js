@@ -132,7 +132,7 @@ await sees(bob.getByRole("row").filter({ hasText: peer.trim() }), "unreachable")
 
 // The receivers have got every message, in order.
 const verifier = new Webhook(signingKey);
-const messages = await signed.atLeast(4);
+const messages = await signed.atLeast(6);
 const events = messages.map(
   ({ body, headers }) => /** @type {{ type: string, data: Record<string, string> }} */ (verifier.verify(body, headers)),
 );
@@ -140,8 +140,10 @@ assert.deepEqual(
   events.map(({ type, data }) => `${type} ${data.rollout_id} ${data.status}`),
   [
     `rollcall.paused ${bad} paused`,
+    `rollcall.resolved ${bad} rolling_back`,
     `rollcall.finished ${bad} rolled_back`,
     `rollcall.needs_approval ${good} awaiting_approval`,
+    `rollcall.resolved ${good} running`,
     `rollcall.finished ${good} succeeded`,
   ],
 );

@@ -18,6 +18,9 @@ pub use names::ShortName;
 /// The encoded descriptor set of the whole API, for server reflection.
 pub const DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/rollcall_descriptor.bin"));
 
+/// The request header in which a client states the largest answer that it accepts, in bytes. The default is gRPC's 4 MiB.
+pub const ANSWER_LIMIT_HEADER: &str = "rollcall-max-answer-bytes";
+
 /// Whether the reason of a `StepFailure` only says that a rollback or a newer rollout has cancelled the step.
 #[must_use]
 pub fn is_cancellation(reason: &str) -> bool {

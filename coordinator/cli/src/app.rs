@@ -114,6 +114,7 @@ fn start(cli: Cli, matches: &ArgMatches) -> Outcome {
 
 async fn dispatch(command: Command, app: &App) -> Outcome {
     match command {
+        Command::Status(args) => commands::status::run(args, app).await,
         Command::Adopt(args) => commands::adopt::run(*args, app).await,
         Command::Upgrade(args) => commands::upgrade::run(*args, app).await,
         Command::Deploy(args) => commands::deploy::run(args, app).await,

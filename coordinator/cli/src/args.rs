@@ -126,6 +126,7 @@ pub enum LogFormat {
 /// The command families. Each has a place in [`crate::help`]'s headings.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    Status(commands::status::StatusArgs),
     Adopt(Box<commands::adopt::AdoptArgs>),
     Upgrade(Box<commands::upgrade::UpgradeArgs>),
     Deploy(commands::deploy::DeployArgs),

@@ -92,7 +92,7 @@ impl Route {
         let Self { id, group, name, node, rollout, by, standing, condition, kind, .. } = self.clone();
         let from = number("from", &self.from)?;
         Ok(match self.view {
-            ViewName::Overview => Query::Overview(v1::OverviewQuery { name, from }),
+            ViewName::Overview => Query::Overview(v1::OverviewQuery { name, from, ..Default::default() }),
             ViewName::Rollout => Query::Rollout(v1::RolloutQuery { rollout_id: id, group, by, standing, name, from }),
             ViewName::Nodes => Query::Nodes(v1::NodesQuery { name, group, condition, from }),
             ViewName::Node => Query::Node(v1::NodeQuery { node: name }),

@@ -6,6 +6,7 @@
 //! - [`orders_for`] derives what a node should be doing now.
 //! - [`ChainHead`] is the head of the audit trail's hash chain.
 //! - [`explain()`] says why something doesn't move, with the checks that `apply` itself uses.
+//! - [`concerns()`] lists what needs a person.
 //! - [`diagnose()`] lists the problems in the state, with advice.
 //! - [`check()`] is the linter of the state: it names whatever breaks an invariant of `docs/internals/invariants.md`.
 //!
@@ -33,9 +34,10 @@ mod scale_test;
 
 pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_revision};
 pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
+pub use derived::concerns::ConcernText;
 pub use derived::doctor::{Finding, STATE_CHECKS, Severity, diagnose};
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
-pub use derived::explain::{Explanation, Subject, explain, step_waits_on, turns};
+pub use derived::explain::{Explanation, explain, step_waits_on, turns};
 pub use derived::message::Message;
 pub use derived::orders::{
     Go, GroupOrders, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, orders_changed, orders_for,
@@ -54,6 +56,7 @@ pub use model::answer::{
     Cause, InnerWait, MaintenanceRejection, NameList, Reason, Rejection, Reply, Time, Waiting, WaitingOn,
 };
 pub use model::assignment::{Adoption, AssignedService, Assignment, AssignmentPatch, AssignmentRejection, Selector};
+pub use model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
 pub use model::disruption::{Disruption, Scope, ServiceProgress, Stage, Work};
 pub use model::history::{ChainHead, ChainedRecord, Event, EventCause, HistoryRecord, canonical_bytes};
 pub use model::log::{
@@ -62,8 +65,8 @@ pub use model::log::{
 };
 pub use model::map::Map;
 pub use model::notify::{
-    MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued,
-    Receiver, Refusal, RolloutFacts, SealingKeyId, Subscription, SubscriptionPatch, Topic,
+    EndedConcern, Ending, GroupFacts, MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand,
+    NotifyEvent, NotifyRejection, Queued, Receiver, Refusal, RolloutFacts, SealingKeyId, Subscription, SubscriptionPatch, Topic,
 };
 pub use model::placement::SetReport;
 pub use model::policy::{
@@ -88,6 +91,7 @@ pub use model::testing::planted::{Planted, is_planted};
 #[cfg(debug_assertions)]
 pub use model::testing::planted::{disable_linter, plant};
 pub use rules::access::{Identity, PendingCaller};
+pub use rules::concerns::concerns;
 pub use rules::follow::{PromotionEffect, StayReason, promotion_effects};
 pub use rules::invariants::{Violation, check};
 pub use rules::level::{TooOld, check_level, first_of_level, known_level, next_level};

@@ -10,10 +10,11 @@ use rollcall_ident::{
 };
 
 use crate::derived::doctor::diagnose;
-use crate::derived::explain::{Subject, explain, turns};
+use crate::derived::explain::{explain, turns};
 use crate::derived::orders::orders_changed;
 use crate::derived::plan::{package_notes, plan, preview};
 use crate::model::answer::Reply;
+use crate::model::concern::Subject;
 use crate::model::log::{
     Actor, CheckedStatus, Command, FetchedReport, Hello, LogEntry, NodeReport, PrefetchReport, Proposal, Report,
     RolloutVerb, ServiceStatus, StepEvent, StepReport,
@@ -239,6 +240,7 @@ impl Fleet {
     fn read(&mut self) {
         self.stage("status", |fleet| drop(turns(&fleet.state, fleet.rollout())));
         self.stage("explain", |fleet| drop(explain(&fleet.state, &Subject::Group(group()))));
+        self.stage("concerns", |fleet| drop(crate::concerns(&fleet.state, fleet.state.clock())));
         self.stage("doctor", |fleet| drop(diagnose(&fleet.state, fleet.state.now)));
         self.stage("plan", |fleet| drop(preview(&fleet.state, &group(), &release(9)).unwrap()));
     }

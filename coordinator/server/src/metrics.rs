@@ -13,7 +13,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use rollcall_ident::{ClusterTime, Millis, UserName};
-use rollcall_rollout::{Receiver, RolloutStatus, State};
+use rollcall_rollout::{Receiver, RolloutStatus, State, Subject, concerns};
 use strum::IntoEnumIterator as _;
 
 use crate::convert;
@@ -175,6 +175,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
     let mut waiting = family("rollcall_waiting_on", "1 for the reason why the group's active rollout doesn't move");
     let mut blocked = family("rollcall_rollout_blocked", "1 if that rollout needs a person although it is not paused");
     let mut health = family("rollcall_node_health", "Members by their health");
+    let mut down = family("rollcall_members_down", "Members that are down, except those that are out or in a turn");
     let mut tokens = family("rollcall_token_held_seconds", "How long a node has held its token");
     for group in state.groups().values() {
         let name = || ("group", group.name.to_string());
@@ -183,6 +184,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
             "health",
             state.members(group).map(|(node, service)| node.health_of(service).to_string()),
         ));
+        down.values.push((vec![name()], i64::try_from(state.down_members(group).len()).unwrap_or(i64::MAX)));
         let Some(rollout) = state.latest_rollout(&group.name) else { continue };
         for each in RolloutStatus::iter() {
             let is_it = i64::from(each == rollout.status);
@@ -195,7 +197,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
         durations.values.push((vec![name()], seconds(until.since(rollout.started_at.cluster_time))));
         let Some(on) = rollout.waiting.as_ref().filter(|_| rollout.is_active()) else { continue };
         waiting.values.push((vec![name(), ("reason", on.on.name().to_owned())], 1));
-        blocked.values.push((vec![name()], i64::from(rollout.is_stuck(state))));
+        blocked.values.push((vec![name()], i64::from(rollout.is_blocked(state))));
         if rollout.status == RolloutStatus::Paused {
             paused.values.push((vec![name()], seconds(now.since(on.since.cluster_time))));
         }
@@ -212,10 +214,22 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
             tokens.values.push((labels, seconds(now.since(granted_at.cluster_time))));
         }
     }
-    [states, steps, durations, paused, waiting, blocked, health, tokens]
+    [states, steps, durations, paused, waiting, blocked, health, down, tokens, of_concerns(state, now)]
         .into_iter()
         .chain(of_receivers(state))
         .collect()
+}
+
+fn of_concerns(state: &State, now: ClusterTime) -> Family {
+    let values = concerns(state, now).into_iter().map(|concern| {
+        let subject = match &concern.subject {
+            Subject::Group(name) => ("group", name.to_string()),
+            Subject::Rollout(id) => ("group", state.rollouts()[id].group.to_string()),
+            Subject::Node(id) => ("node", state.nodes()[id].name.to_string()),
+        };
+        (vec![("kind", concern.kind.to_string()), ("severity", concern.severity.to_string()), subject], 1)
+    });
+    Family { name: "rollcall_concern", help: "1 for each thing that needs a person", values: values.collect() }
 }
 
 fn of_receivers(state: &State) -> [Family; 3] {

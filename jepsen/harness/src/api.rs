@@ -20,15 +20,8 @@ const CALL_WITHIN: Duration = Duration::from_secs(5);
 /// BOUND: all attempts of one call. A leader change can take several seconds.
 const TRIES_WITHIN: Duration = Duration::from_secs(30);
 
-/// BOUND: the size of a response. A rollout includes all of its steps.
-const MAX_RESPONSE_BYTES: usize = 64 << 20;
-
 /// BOUND: unread states. The watch task blocks when the queue is full.
 const WATCH_QUEUE: usize = 64;
-
-fn rollouts(channel: Channel) -> RolloutServiceClient<Channel> {
-    RolloutServiceClient::new(channel).max_decoding_message_size(MAX_RESPONSE_BYTES)
-}
 
 /// A lazy channel to one peer, by TLS if there is a connector.
 pub fn channel(address: &str, tls: Option<&Connector>) -> Result<Channel> {
@@ -69,13 +62,16 @@ impl Api {
             group: if rollout_id.is_empty() { group.to_owned() } else { String::new() },
             options: None,
         };
-        self.call(async |channel| rollouts(channel).get(within(request.clone())).await).await
+        self.call(async |channel| RolloutServiceClient::new(channel).get(within(request.clone())).await).await
     }
 
     /// What `explain` says about a group, a rollout or a node, one cause a line.
     pub async fn explain(&self, subject: &str) -> Result<String> {
         let request = v1::ExplainRequest { subject: subject.to_owned(), options: None };
-        let chain = self.call(async |channel| rollouts(channel).explain(within(request.clone())).await).await?.chain;
+        let chain = self
+            .call(async |channel| RolloutServiceClient::new(channel).explain(within(request.clone())).await)
+            .await?
+            .chain;
         Ok(chain.iter().map(|cause| format!("{}: {} ({})\n", cause.subject, cause.text, cause.reason)).collect())
     }
 
@@ -112,7 +108,7 @@ impl Api {
             ..Default::default()
         };
         let answer: v1::StartRolloutResponse =
-            self.call(async |channel| rollouts(channel).start(within(request.clone())).await).await?;
+            self.call(async |channel| RolloutServiceClient::new(channel).start(within(request.clone())).await).await?;
         answer.rollout.context("the answer to a start has no rollout")
     }
 
@@ -120,7 +116,7 @@ impl Api {
     pub async fn resume_rollout(&self, rollout_id: &str) -> Result<u64> {
         let request = v1::RolloutVerbRequest { rollout_id: rollout_id.to_owned(), ..Default::default() };
         let answer: v1::RolloutVerbResponse =
-            self.call(async |channel| rollouts(channel).resume(within(request.clone())).await).await?;
+            self.call(async |channel| RolloutServiceClient::new(channel).resume(within(request.clone())).await).await?;
         Ok(answer.revision)
     }
 
@@ -205,7 +201,7 @@ async fn follow(api: Api, rollout_id: String, sender: mpsc::Sender<v1::GetRollou
     let mut revision = 0;
     for channel in api.channels.iter().cycle() {
         let request = v1::WatchRolloutRequest { rollout_id: rollout_id.clone(), group: String::new() };
-        let opened = rollouts(channel.clone()).watch(request).await;
+        let opened = RolloutServiceClient::new(channel.clone()).watch(request).await;
         if let Ok(stream) = opened {
             let mut stream = stream.into_inner();
             while let Ok(Some(state)) = stream.message().await {

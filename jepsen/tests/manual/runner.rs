@@ -106,7 +106,7 @@ pub fn is_query(command: &str) -> bool {
         && matches!(
             words[..],
             ["curl" | "tail", ..]
-                | ["rollcall", "doctor" | "explain" | "events", ..]
+                | ["rollcall", "status" | "doctor" | "explain" | "events", ..]
                 | ["rollcall", _, "status" | "list" | "get", ..]
         )
 }

@@ -157,6 +157,9 @@ features! {
         ReceiverChanges,
         /// A cluster has a name and the URL of its page.
         ClusterProfile,
+        /// The state records what needs a person. Receivers also hear of its end, of trouble outside rollouts, and of a lost
+        /// quorum.
+        Concerns,
     }
 }
 

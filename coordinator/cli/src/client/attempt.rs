@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use rollcall_proto::ANSWER_LIMIT_HEADER;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Extensions, Request, Response, Status};
 
 use super::request::ApiRequest;
+use super::services::LARGEST_ANSWER;
 use super::status::{AttemptError, Setback, classify};
 use super::{Client, Transport};
 
@@ -16,7 +18,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A connection on which one request may be sent.
 pub struct Attempt {
     channel: Channel,
-    /// The request's timeout and bearer key.
+    /// The request's timeout, bearer key and limit for the answer.
     metadata: MetadataMap,
     time_limit: Duration,
 }
@@ -44,6 +46,7 @@ impl Attempt {
         if let Transport::Key(_, Some(bearer)) = &client.transport {
             headers.metadata_mut().insert("authorization", bearer.clone());
         }
+        headers.metadata_mut().insert(ANSWER_LIMIT_HEADER, LARGEST_ANSWER.into());
         let (metadata, ..) = headers.into_parts();
         Ok(Self { channel, metadata, time_limit })
     }

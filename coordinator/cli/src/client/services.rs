@@ -18,7 +18,7 @@ use rollcall_proto::v1::window_service_client::WindowServiceClient;
 use tonic::transport::Channel;
 
 /// BOUND: a rollout over thousands of nodes with its history is a few MiB.
-const LARGEST_ANSWER: usize = 64 << 20;
+pub(super) const LARGEST_ANSWER: usize = 64 << 20;
 
 macro_rules! services {
     ($($(#[$doc:meta])* $function:ident: $client:ident),+ $(,)?) => {

@@ -35,6 +35,7 @@ pub mod rollout_status;
 mod rollout_verb;
 mod similar_channel;
 pub mod snapshot;
+pub mod status;
 pub mod token;
 pub mod upgrade;
 pub mod version;

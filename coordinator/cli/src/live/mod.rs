@@ -7,6 +7,9 @@ mod bars;
 mod clock;
 mod lines;
 mod position;
+mod status_screen;
+
+pub use status_screen::StatusScreen;
 
 use std::time::Duration;
 

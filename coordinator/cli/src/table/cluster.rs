@@ -62,7 +62,7 @@ fn log_text(cluster: &ClusterView) -> String {
     format!("{} entries, snapshot at {snapshot} (peer {peer})", cluster.log_entries)
 }
 
-fn peers_table(page: &Page, peers: &[PeerView]) -> String {
+pub(super) fn peers_table(page: &Page, peers: &[PeerView]) -> String {
     let rows = peers.iter().map(|peer| {
         let role = match (peer.leader, peer.voter) {
             (true, _) => "leader",

@@ -17,6 +17,7 @@ mod quarantine;
 mod receiver;
 mod rollout;
 mod snapshot;
+mod status;
 mod step;
 mod store;
 mod token;

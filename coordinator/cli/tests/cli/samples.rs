@@ -84,6 +84,7 @@ pub fn group() -> Group {
         waiting_on: Some(waiting("soak", "redis-3 to stay healthy for its min_healthy_time", &["redis-3"], 4_000)),
         left_out_nodes: vec!["redis-4".to_owned()],
         typical_step_ms: Some(20_000),
+        omitted_members: 0,
         assignment: None,
         proposed_assignment: None,
     }

@@ -1,68 +1,84 @@
 //! Decides what receivers hear of, by comparing the state before and after an entry.
 //!
 //! A rollout is announced when its status changes, and not for each step, so its size does not matter.
+//! `concerns.rs` adds the concerns that no such change starts, and the end of every concern.
 
-use rollcall_ident::{Millis, NodeId, RolloutId};
+use rollcall_ident::{Feature, Millis, NodeId, RolloutId};
 
 use super::Transition;
-use crate::model::answer::{Cause, Reason, WaitingOn};
+use super::concerns::Sources;
+use crate::model::concern::Subject;
 use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::notify::{Notice, NoticeKind, RolloutFacts, Told, Topic};
 use crate::model::state::{
-    DeadlineKey, LONG_LOCK, Lock, LockChange, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, State,
-    last_line_of,
+    DeadlineKey, LONG_LOCK, Lock, LockChange, PauseCause, Rollout, RolloutKind, RolloutStatus, State,
 };
-use crate::rules::waiting::{away_members, bad_members};
+use crate::rules::notices::{approval_facts, coded, pause_facts, rollout_facts, rollout_notice, stuck_lock_notice};
 
-/// The parts of the state that are compared. They are empty while there is no receiver.
-#[derive(Default)]
+/// The parts of the state that are compared.
 pub(super) struct Watched {
+    /// `None` while there is no receiver.
     rollouts: Option<Map<RolloutId, Rollout>>,
+    /// Empty while nobody needs to know of a long lock.
     locks: Map<NodeId, Lock>,
+    /// `None` below feature level 7.
+    concerns: Option<Sources>,
 }
 
 impl Watched {
     pub fn of(state: &State) -> Self {
-        if state.receivers().is_empty() {
-            return Self::default();
+        let has_receivers = !state.receivers().is_empty();
+        Self {
+            rollouts: has_receivers.then(|| state.rollouts.clone()),
+            locks: watched_locks(state),
+            concerns: state.has(Feature::Concerns).then(|| Sources::of(state)),
         }
-        Self { rollouts: Some(state.rollouts.clone()), locks: state.locks.clone() }
     }
+}
+
+fn watched_locks(state: &State) -> Map<NodeId, Lock> {
+    let is_watched = state.has(Feature::Concerns) || !state.receivers().is_empty();
+    if is_watched { state.locks.clone() } else { Map::default() }
 }
 
 impl Transition<'_> {
     /// The last stage of an entry.
     pub(super) fn announce(&mut self, before: &Watched) {
-        let now = Watched::of(self.state);
-        self.time_long_locks(&before.locks, &now.locks);
-        let (Some(earlier), Some(rollouts)) = (&before.rollouts, &now.rollouts) else {
+        self.time_long_locks(&before.locks, &watched_locks(self.state));
+        let changed = self.record_concerns(before.concerns.as_ref());
+        self.announce_news(before.rollouts.as_ref());
+        self.announce_concerns(&changed);
+    }
+
+    /// Announces what this entry has done to rollouts, adoptions and locks.
+    fn announce_news(&mut self, earlier: Option<&Map<RolloutId, Rollout>>) {
+        let Some(earlier) = earlier.filter(|_| !self.state.receivers().is_empty()) else {
             self.state.notifications.told = Map::default();
             return;
         };
-        for (id, earlier, rollout) in earlier.changes(rollouts) {
+        let rollouts = self.state.rollouts.clone();
+        for (id, earlier, rollout) in earlier.changes(&rollouts) {
             let is_news = earlier.is_none_or(Rollout::is_active);
             let told = rollout.filter(|_| is_news).and_then(|rollout| self.announce_rollout(earlier, rollout));
             self.state.notifications.told.put(*id, told);
         }
-        let notices: Vec<Notice> = self.events.iter().filter_map(|event| self.notice_of(event)).collect();
-        notices.into_iter().for_each(|notice| self.queue_notice(notice));
+        let notices: Vec<_> = self.events.iter().filter_map(|event| self.notice_of(event)).collect();
+        notices.into_iter().for_each(|(subject, notice)| self.tell(subject, notice));
     }
 
-    fn notice_of(&self, event: &Event) -> Option<Notice> {
+    fn notice_of(&self, event: &Event) -> Option<(Subject, Notice)> {
         match event {
             Event::AssignmentProposed { group } => {
                 let topic = Topic::Adoption { by: self.actor.clone() };
-                Some(Notice { kind: NoticeKind::NeedsApproval, groups: vec![group.clone()], topic })
+                let notice = Notice { kind: NoticeKind::NeedsApproval, groups: vec![group.clone()], topic };
+                Some((Subject::Group(group.clone()), notice))
             }
-            Event::Lock { node, purpose, change: LockChange::Overdue, .. } => Some(self.stuck(*node, purpose, true)),
+            Event::Lock { node, purpose, change: LockChange::Overdue, .. } => {
+                Some((Subject::Node(*node), stuck_lock_notice(self.state, *node, purpose, true)))
+            }
             _ => None,
         }
-    }
-
-    fn stuck(&self, node: NodeId, purpose: &str, is_overdue: bool) -> Notice {
-        let topic = Topic::Lock { node: self.state.name_of(node), purpose: purpose.to_owned(), is_overdue };
-        Notice { kind: NoticeKind::StuckLock, groups: self.state.group_names_of(node), topic }
     }
 
     /// A command that hangs passes no timeout, so its lock needs a deadline of its own.
@@ -76,9 +92,11 @@ impl Transition<'_> {
         }
     }
 
+    /// From feature level 7 on, the deadline only opens the lock's concern.
     pub(super) fn announce_long_lock(&mut self, node: NodeId) {
-        if let Some(lock) = self.state.held_lock(node).filter(|lock| !lock.is_overdue) {
-            self.queue_notice(self.stuck(node, &lock.claim.purpose, false));
+        if let Some(lock) = self.state.held_lock(node).filter(|it| !it.is_overdue && !self.state.has(Feature::Concerns))
+        {
+            self.queue_notice(stuck_lock_notice(self.state, node, &lock.claim.purpose, false));
         }
     }
 
@@ -92,17 +110,19 @@ impl Transition<'_> {
             told.has_failed = true;
             // The message about the pause names the failure too.
             let same_news = new_status.as_ref().map(|(kind, _)| *kind).filter(|kind| *kind == NoticeKind::Paused);
-            self.queue_notice_unless(same_news, notice(NoticeKind::Failed, rollout, facts));
+            self.queue_notice_unless(same_news, rollout_notice(NoticeKind::Failed, rollout, facts));
         }
         if let Some((kind, facts)) = new_status {
-            self.queue_notice(notice(kind, rollout, facts));
+            self.tell(Subject::Rollout(rollout.id), rollout_notice(kind, rollout, facts));
         }
-        if awaits_next(rollout) && !earlier.is_some_and(awaits_next) {
-            self.queue_notice(notice(NoticeKind::NeedsApproval, rollout, facts_of(rollout)));
+        if rollout.awaits_next() && !earlier.is_some_and(Rollout::awaits_next) {
+            let notice = rollout_notice(NoticeKind::NeedsApproval, rollout, rollout_facts(rollout));
+            self.tell(Subject::Rollout(rollout.id), notice);
         }
-        let is_blocked = rollout.is_stuck(self.state);
+        // From feature level 7 on, the record of its concern says whether a block is news.
+        let is_blocked = !self.state.has(Feature::Concerns) && rollout.is_blocked(self.state);
         if is_blocked && !told.is_blocked {
-            self.queue_notice(notice(NoticeKind::Blocked, rollout, facts_of(rollout)));
+            self.queue_notice(rollout_notice(NoticeKind::Blocked, rollout, rollout_facts(rollout)));
         }
         // A check that fails, is repeated and fails again is one block. Only a step ends it.
         told.is_blocked = is_blocked || (told.is_blocked && rollout.in_flight.is_empty());
@@ -123,7 +143,7 @@ impl Transition<'_> {
             Event::MemberWentBad { name, detail, .. } => Some((name, detail.clone())),
             _ => None,
         })?;
-        Some(RolloutFacts { node: Some(name.clone()), detail, ..facts_of(rollout) })
+        Some(RolloutFacts { node: Some(name.clone()), detail, ..rollout_facts(rollout) })
     }
 
     fn new_status_of(&self, earlier: Option<&Rollout>, rollout: &Rollout) -> Option<(NoticeKind, RolloutFacts)> {
@@ -136,14 +156,11 @@ impl Transition<'_> {
                             && earlier.is_some_and(|it| !it.pause_causes.contains(cause)))
                 };
                 let cause = *rollout.pause_causes.iter().find(is_new_cause)?;
-                Some((NoticeKind::Paused, self.pause_facts(earlier, rollout, cause)))
+                Some((NoticeKind::Paused, self.facts_of_new_pause(earlier, rollout, cause)))
             }
             _ if !is_new => None,
-            RolloutStatus::AwaitingApproval => {
-                let (by, reason) = (Some(rollout.started_by.clone()), rollout.reason.clone());
-                Some((NoticeKind::NeedsApproval, RolloutFacts { by, reason, ..facts_of(rollout) }))
-            }
-            RolloutStatus::AwaitingPromotion => Some((NoticeKind::NeedsApproval, facts_of(rollout))),
+            RolloutStatus::AwaitingApproval => Some((NoticeKind::NeedsApproval, approval_facts(rollout))),
+            RolloutStatus::AwaitingPromotion => Some((NoticeKind::NeedsApproval, rollout_facts(rollout))),
             RolloutStatus::Running | RolloutStatus::RollingBack => None,
             // Each node that joins can start a catch-up.
             RolloutStatus::Succeeded | RolloutStatus::Superseded if rollout.kind == RolloutKind::CatchUp => None,
@@ -154,53 +171,20 @@ impl Transition<'_> {
             | RolloutStatus::Denied => {
                 let detail = rollout.ended.as_ref().map(|ended| ended.why.clone()).unwrap_or_default();
                 let by = rollout.end_request.as_ref().map(|request| request.by.clone());
-                Some((NoticeKind::Finished, RolloutFacts { detail, by, ..facts_of(rollout) }))
+                Some((NoticeKind::Finished, RolloutFacts { detail, by, ..rollout_facts(rollout) }))
             }
         }
     }
 
-    fn pause_facts(&self, earlier: Option<&Rollout>, rollout: &Rollout, cause: PauseCause) -> RolloutFacts {
-        let of_failed = |node: NodeId| {
-            Some(rollout.steps[&node].failure.as_ref()?).map(|it| coded(&it.reason, &it.detail, &it.output))
-        };
-        let (node, detail) = match cause {
-            PauseCause::StepFailed | PauseCause::FailureRatio | PauseCause::RollbackFailed => {
-                let node = rollout.failed.keys().next().copied();
-                (node, node.and_then(of_failed))
-            }
-            PauseCause::MemberUnhealthy => {
-                let node = bad_members(self.state, rollout.id).keys().next().copied();
-                (node, node.map(|node| self.health_detail(rollout.id, node)))
-            }
-            PauseCause::NodeAway => (away_members(self.state, rollout).first().copied(), None),
-            PauseCause::ServiceKilled => {
-                let kill = self.events.iter().find(|event| matches!(event, Event::ServiceKilled { .. }));
-                (kill.and_then(Event::node).map(|(node, _)| node), None)
-            }
-            PauseCause::NoWayBack => {
-                let node = rollout.copies.without_way_back.keys().next().copied();
-                let service = node.and_then(|node| self.state.nodes.get(&node)?.services.get(&rollout.group));
-                (node, service.map(|service| service.fetched.no_way_back.as_str().into()))
-            }
-            PauseCause::Operator | PauseCause::ProgressDeadline => (None, None),
-        };
-        let paused = rollout.paused_by.as_ref().filter(|_| cause == PauseCause::Operator);
-        RolloutFacts {
-            pause: Some(cause),
-            waiting: earlier.and_then(|earlier| earlier.waiting.clone()).map(|waiting| waiting.on),
-            node: node.map(|node| self.state.name_of(node)),
-            detail: detail.unwrap_or_default(),
-            by: paused.map(|paused| paused.by.clone()),
-            reason: paused.and_then(|paused| paused.reason.clone()),
-            ..facts_of(rollout)
+    fn facts_of_new_pause(&self, earlier: Option<&Rollout>, rollout: &Rollout, cause: PauseCause) -> RolloutFacts {
+        let mut facts = pause_facts(self.state, rollout, cause);
+        facts.waiting = earlier.and_then(|earlier| earlier.waiting.clone()).map(|waiting| waiting.on);
+        if cause == PauseCause::ServiceKilled {
+            let kill = self.events.iter().find(|event| matches!(event, Event::ServiceKilled { .. }));
+            facts.node = kill.and_then(Event::node).map(|(node, _)| self.state.name_of(node));
         }
+        facts
     }
-}
-
-fn notice(kind: NoticeKind, rollout: &Rollout, facts: RolloutFacts) -> Notice {
-    let approvers = rollout.awaited_groups.iter().filter(|_| kind == NoticeKind::NeedsApproval);
-    let groups = std::iter::once(&rollout.group).chain(approvers).cloned().collect();
-    Notice { kind, groups, topic: Topic::Rollout(Box::new(facts)) }
 }
 
 /// Whether the members' package plans have arrived since the last message, or it is the turn of other groups to approve.
@@ -211,33 +195,5 @@ fn has_news_for_approvers(earlier: Option<&Rollout>, rollout: &Rollout) -> bool 
         rollout.plans.is_complete() && (has_more_groups || !earlier.plans.is_complete())
     } else {
         has_more_groups || earlier.awaits_own_approval()
-    }
-}
-
-fn awaits_next(rollout: &Rollout) -> bool {
-    rollout.in_flight.is_empty() && rollout.waiting.as_ref().is_some_and(|waiting| waiting.on == WaitingOn::Next)
-}
-
-/// A failure's code, its detail, and the last line of the hook's output.
-fn coded(code: &str, detail: &Reason, output: &str) -> Reason {
-    let text = |text: &str| Cause::Text { text: text.to_owned() };
-    let last_line = last_line_of(output).map(text);
-    text(code).because(&detail.causes().iter().cloned().chain(last_line).collect::<Vec<_>>())
-}
-
-fn facts_of(rollout: &Rollout) -> RolloutFacts {
-    RolloutFacts {
-        id: rollout.id,
-        kind: rollout.kind,
-        target: rollout.target.clone(),
-        status: rollout.status,
-        done_count: rollout.tally.of(Phase::Succeeded) as u64,
-        step_count: rollout.steps.len() as u64,
-        pause: None,
-        waiting: rollout.waiting.as_ref().map(|waiting| waiting.on.clone()),
-        node: None,
-        detail: Reason::default(),
-        by: None,
-        reason: None,
     }
 }

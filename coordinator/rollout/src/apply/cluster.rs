@@ -43,6 +43,9 @@ impl Transition<'_> {
         if level == Feature::RestrictedDownloads.level() {
             self.restrict_downloads_if_new();
         }
+        if level == Feature::Concerns.level() {
+            self.widen_subscriptions(current);
+        }
         if legacy::migrate(self.state) {
             self.find_hosts();
         }

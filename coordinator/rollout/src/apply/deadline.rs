@@ -9,6 +9,7 @@ use crate::model::history::Event;
 use crate::model::policy::TimeoutAction;
 use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, Phase, Presence, SkipCause, Turn};
 use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::notices;
 
 impl Transition<'_> {
     pub(super) fn fire_deadlines(&mut self) {
@@ -95,12 +96,8 @@ impl Transition<'_> {
     }
 
     pub(crate) fn health_detail(&self, rollout: RolloutId, node: NodeId) -> Reason {
-        let group = self.state.rollouts.get(&rollout).map(|rollout| &rollout.group);
-        let service = group.and_then(|group| self.state.nodes.get(&node).and_then(|node| node.services.get(group)));
-        match service {
-            Some(service) => Cause::Health { health: service.health }.because(service.health_detail.causes()),
-            None => Cause::NotAMember.into(),
-        }
+        let rollout = self.state.rollouts.get(&rollout);
+        rollout.map_or_else(|| Cause::NotAMember.into(), |it| notices::health_detail(self.state, &it.group, node))
     }
 
     /// Marks a node as departed. It keeps its place in the queue and its token, and still counts against the budget.

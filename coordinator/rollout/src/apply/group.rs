@@ -142,6 +142,7 @@ impl Transition<'_> {
             layout: Default::default(),
             worse_than_warning: Map::default(),
             worse_than_critical: Map::default(),
+            down: Map::default(),
             updated_while_out: Map::default(),
             voters: Map::default(),
             contents: None,

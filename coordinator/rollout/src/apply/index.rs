@@ -48,6 +48,7 @@ impl Transition<'_> {
             mark(&mut group.disrupted, now.is_disrupted);
             mark(&mut group.worse_than_warning, now.is_worse_than_warning);
             mark(&mut group.worse_than_critical, now.is_worse_than_critical);
+            mark(&mut group.down, now.is_down);
             mark(&mut group.discounted, now.is_discounted);
             mark(&mut group.guarded, now.is_guarded);
             mark(&mut group.unprovisioned, now.is_unprovisioned);

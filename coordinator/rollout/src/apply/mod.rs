@@ -22,6 +22,7 @@ mod assignment;
 mod batch;
 mod channel;
 mod cluster;
+mod concerns;
 mod deadline;
 mod digests;
 mod disruption;

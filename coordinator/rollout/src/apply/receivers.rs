@@ -8,7 +8,7 @@ use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::notify::{
     MAX_QUEUED, MAX_RECEIVERS, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued,
-    Receiver, Refusal, Subscription, SubscriptionPatch,
+    Receiver, Refusal, Subscription, SubscriptionPatch, Topic,
 };
 
 impl Transition<'_> {
@@ -38,6 +38,11 @@ impl Transition<'_> {
             NotifyCommand::Change { name, patch } => self.change_receiver(name, patch)?,
             NotifyCommand::NoteDropped(refusal) => self.drop_message(refusal)?,
             NotifyCommand::NoteDisabled(refusal) => self.disable_receiver(refusal)?,
+            NotifyCommand::NoteQuorumLost { lasted } => {
+                self.expect_feature(Feature::Concerns)?;
+                let topic = Topic::Quorum { lasted: *lasted };
+                self.queue_notice(Notice { kind: NoticeKind::QuorumLost, groups: Vec::new(), topic });
+            }
         }
         Ok(Reply::Done)
     }
@@ -149,8 +154,21 @@ impl Transition<'_> {
     pub(super) fn remove_receiver(&mut self, name: &UserName) -> Result<(), NotifyRejection> {
         let removed = self.state.notifications.receivers.remove(name);
         removed.ok_or_else(|| NotifyRejection::UnknownReceiver(name.clone()))?;
+        self.forget_hearer(name);
         self.emit(Event::Notify(NotifyEvent::ReceiverRemoved { name: name.clone() }));
         Ok(())
+    }
+
+    /// Gives the kinds of a new feature level to the receivers that had all kinds of `former_level`.
+    pub(super) fn widen_subscriptions(&mut self, former_level: u32) {
+        let level = self.state.feature_level;
+        let receivers = &mut self.state.notifications.receivers;
+        for name in receivers.clone().keys() {
+            let kinds = &mut receivers.get_mut(name).expect("the name is from this map").subscription.kinds;
+            if NoticeKind::choices(former_level).all(|kind| kinds.contains(&kind)) {
+                kinds.extend(NoticeKind::choices(level));
+            }
+        }
     }
 
     /// Emits the notice and queues it, if any receiver wants it.
@@ -163,6 +181,11 @@ impl Transition<'_> {
         let wants = |it: &Subscription| it.wants(&notice) && other.is_none_or(|other| !it.kinds.contains(&other));
         let wanting = self.state.receivers().iter().filter(|(_, receiver)| wants(&receiver.subscription));
         let names: Vec<UserName> = wanting.map(|(name, _)| name.clone()).collect();
+        self.queue_notice_for(names, notice);
+    }
+
+    /// Emits the notice and queues it for these receivers, if there are any.
+    pub(super) fn queue_notice_for(&mut self, names: Vec<UserName>, notice: Notice) {
         if names.is_empty() {
             return;
         }

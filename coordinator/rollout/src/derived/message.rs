@@ -1,12 +1,12 @@
 //! A notice in words.
 
-use rollcall_ident::NodeName;
+use rollcall_ident::{Millis, NodeName};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
-use crate::derived::explain::{adoption_advice, advice_on, recovery_advice};
+use crate::derived::explain::{adoption_advice, advice_on, away_advice, down_advice, recovery_advice};
 use crate::derived::plan::changes;
 use crate::derived::status::lock_waits_for;
-use crate::model::notify::{Notice, NoticeKind, RolloutFacts, Topic};
+use crate::model::notify::{EndedConcern, Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
 use crate::rules::waiting::waiting_on;
 
@@ -47,9 +47,26 @@ impl Notice {
             }
             Topic::Lock { node, purpose, is_overdue } => {
                 let how = if *is_overdue { "has passed a timeout" } else { "has been held for an hour" };
-                let has_ended = || (String::new(), Advice::new("nothing: it has ended", Action::None).into());
-                let (waits, advice) = lock_now(state, node).unwrap_or_else(has_ended);
+                let (waits, advice) = lock_now(state, node).unwrap_or_else(|| (String::new(), has_ended()));
                 (format!("the lock for {purpose:?} {how}{waits}"), advice, node.to_string())
+            }
+            Topic::Group(facts) => {
+                let group = self.groups.first().and_then(|name| state.groups.get(name));
+                let advice = group.and_then(|group| down_advice(state, group));
+                (facts.cause(), advice.unwrap_or_else(has_ended), self.group_names())
+            }
+            Topic::Agent { node } => {
+                let dead = state.node_named(node).filter(|node| node.session().is_none());
+                let advice = dead.map_or_else(has_ended, |node| away_advice(state, node, None));
+                (format!("{node} has had no contact with a peer for lost_after"), advice, node.to_string())
+            }
+            Topic::Quorum { lasted } => {
+                let advice = Advice::shown_by("rollcall cluster status", "whether all peers are back");
+                (cause_of_lost_quorum(*lasted), advice.into(), String::new())
+            }
+            Topic::Ended(ended) => {
+                let advice = Advice::shown_by("rollcall status", "what still needs a person");
+                (cause_of_end(ended), advice.into(), String::new())
             }
         };
         let mut message = Message { summary: self.summary(), cause, advice };
@@ -59,7 +76,7 @@ impl Notice {
         message
     }
 
-    fn cause_in(&self, facts: &RolloutFacts) -> String {
+    pub(crate) fn cause_in(&self, facts: &RolloutFacts) -> String {
         let node = facts.node.as_ref().map_or("a member", NodeName::as_str);
         let detail = if facts.detail.is_empty() { String::new() } else { format!(": {}", facts.detail) };
         let by = facts.by.as_ref().map_or("an operator", |by| &by.0);
@@ -113,6 +130,25 @@ impl Notice {
             _ => status.into(),
         }
     }
+}
+
+fn has_ended() -> AdviceList {
+    Advice::new("nothing: it has ended", Action::None).into()
+}
+
+fn cause_of_lost_quorum(lasted: Option<Millis>) -> String {
+    let how_long =
+        lasted.map_or_else(|| "until the peers started again".to_owned(), |it| format!("for {}", rounded(it)));
+    format!("no leader reached a majority of the peers {how_long}; no rollout moved, and no message was sent")
+}
+
+fn cause_of_end(ended: &EndedConcern) -> String {
+    let status = ended.rollout.as_ref().map(|it| format!("; its status is now {}", it.status).replace('_', " "));
+    format!("it needed a person for {}{}", rounded(ended.lasted), status.unwrap_or_default())
+}
+
+fn rounded(duration: Millis) -> Millis {
+    Millis::from_secs(duration.0.div_ceil(1000))
 }
 
 /// What the node's lock waits for, and the advice, if it is still held.

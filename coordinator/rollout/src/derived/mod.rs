@@ -5,6 +5,7 @@
 //! other floors, and no two of them import each other, directly or through others.
 
 pub(crate) mod advice;
+pub(crate) mod concerns;
 pub(crate) mod doctor;
 pub(crate) mod downgrades;
 pub(crate) mod explain;

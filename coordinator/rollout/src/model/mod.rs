@@ -12,6 +12,7 @@
 pub(crate) mod access;
 pub(crate) mod answer;
 pub(crate) mod assignment;
+pub(crate) mod concern;
 pub(crate) mod disruption;
 pub(crate) mod history;
 pub(crate) mod log;

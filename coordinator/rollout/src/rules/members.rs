@@ -3,10 +3,16 @@
 use rollcall_ident::{Feature, GroupName, NodeId};
 
 use crate::legacy;
+use crate::model::answer::Cause;
 use crate::model::disruption::Stage;
-use crate::model::state::{Group, Health, Node, State};
+use crate::model::map::Map;
+use crate::model::policy::WarningPolicy;
+use crate::model::state::{Group, Health, Node, Service, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::downgrade;
+
+/// What an agent reports with the health `unknown`, from its start until its first check has ended.
+const NOT_CHECKED_YET: &str = "not sampled yet";
 
 impl State {
     /// Whether an open disruption counts the node's service of `group` as down.
@@ -28,6 +34,39 @@ impl State {
             && (node.session().is_none() || node.is_unavailable(&group.name, group.policy.on_warning))
             && !self.is_disrupted(node.id, &group.name)
             && !group.updated_while_out.contains_key(&node.id)
+    }
+
+    /// Whether the member's check fails or its agent is dead, and neither a turn nor `node out` explains that.
+    ///
+    /// A member that only warns still serves. A turn that takes too long pauses its rollout or makes its lock stuck.
+    fn is_down_unplanned(&self, group: &GroupName, node: &Node, service: &Service) -> bool {
+        if node.out.is_some() || service.release.is_none() {
+            return false;
+        }
+        let turn = || self.disruptions.get(&node.id).filter(|open| open.stage != Stage::Ended);
+        if node.is_departed() {
+            return turn().is_none();
+        }
+        let awaits_check = || {
+            node.health_of(service) == Health::Unknown
+                && matches!(service.health_detail.causes(), [Cause::Text { text }] if text == NOT_CHECKED_YET)
+        };
+        node.is_broken(group, WarningPolicy::Pass)
+            && !awaits_check()
+            && !turn().is_some_and(|open| open.scope.contains(group))
+    }
+
+    /// The members whose check fails or whose agent is dead, except those that are out or in a turn.
+    ///
+    /// Below feature level 7, this reads every unavailable member.
+    #[must_use]
+    pub fn down_members(&self, group: &Group) -> Map<NodeId, ()> {
+        if self.has(Feature::Concerns) {
+            return group.down.clone();
+        }
+        let unavailable = group.unavailable.keys().filter_map(|id| self.nodes.get(id));
+        let is_down = |node: &&Node| self.is_down_unplanned(&group.name, node, &node.services[&group.name]);
+        unavailable.filter(is_down).map(|node| (node.id, ())).collect()
     }
 
     /// Whether the node has a turn that should end without an operator.
@@ -85,6 +124,7 @@ pub(crate) struct MemberSets {
     pub is_disrupted: bool,
     pub is_worse_than_warning: bool,
     pub is_worse_than_critical: bool,
+    pub is_down: bool,
     pub is_discounted: bool,
     pub is_guarded: bool,
     pub is_unprovisioned: bool,
@@ -116,6 +156,9 @@ impl MemberSets {
             is_disrupted,
             is_worse_than_warning: is_worse_than(Condition::Warning),
             is_worse_than_critical: is_worse_than(Condition::Critical),
+            is_down: is_unavailable
+                && state.has(Feature::Concerns)
+                && state.is_down_unplanned(&group.name, node, service),
             is_discounted,
             is_guarded: is_discounted && node.out.as_ref().is_some_and(|out| !out.waives_majority),
             is_unprovisioned: service.release.is_none() && state.has(Feature::NodesOut),
@@ -138,6 +181,7 @@ impl MemberSets {
             is_disrupted: group.disrupted.contains_key(&id),
             is_worse_than_warning: group.worse_than_warning.contains_key(&id),
             is_worse_than_critical: group.worse_than_critical.contains_key(&id),
+            is_down: group.down.contains_key(&id),
             is_discounted: group.discounted.contains_key(&id),
             is_guarded: group.guarded.contains_key(&id),
             is_unprovisioned: group.unprovisioned.contains_key(&id),

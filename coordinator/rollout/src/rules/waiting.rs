@@ -1,6 +1,6 @@
 //! What a rollout or a step waits on. `apply` stores the answer, and `explain` adds the words and the advice.
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{Feature, NodeId, RolloutId};
 
 use crate::model::answer::{Cause, Reason, WaitingOn};
 use crate::model::map::Map;
@@ -77,11 +77,25 @@ pub(crate) fn away_members(state: &State, rollout: &Rollout) -> Vec<NodeId> {
 }
 
 impl Rollout {
-    /// Whether it is blocked, or stands at a restriction that has no end. No deadline pauses it then.
+    /// Whether it is not paused, and can't go on until a person removes what it waits on.
     #[must_use]
-    pub fn is_stuck(&self, state: &State) -> bool {
-        let is_stuck = |on: &WaitingOn| on.is_blocked() || (self.in_flight.is_empty() && is_endless(state, on));
-        self.waiting.as_ref().is_some_and(|waiting| is_stuck(&waiting.on))
+    pub fn is_blocked(&self, state: &State) -> bool {
+        // Steps in flight go on beside a restriction.
+        let blocks = |on: &WaitingOn| if self.in_flight.is_empty() { state.is_blocked_by(on) } else { on.is_lasting() };
+        self.waiting.as_ref().is_some_and(|waiting| blocks(&waiting.on))
+    }
+
+    /// Whether it is in manual mode, and waits for `rollout next`.
+    pub(crate) fn awaits_next(&self) -> bool {
+        self.in_flight.is_empty() && self.waiting.as_ref().is_some_and(|waiting| waiting.on == WaitingOn::Next)
+    }
+}
+
+impl State {
+    /// Whether waiting for `on` will not help: the reason lasts, or it is a restriction that has no end.
+    #[must_use]
+    pub fn is_blocked_by(&self, on: &WaitingOn) -> bool {
+        on.is_lasting() || is_endless(self, on)
     }
 }
 
@@ -90,12 +104,16 @@ fn is_endless(state: &State, on: &WaitingOn) -> bool {
         node.hold.as_ref().is_some_and(|hold| hold.until.is_none())
             || node.out.as_ref().is_some_and(|out| out.until.is_none())
     };
+    let frees_budget =
+        |node: &Node| state.has(Feature::Concerns) && !is_set_aside(node) && state.has_running_turn(node.id);
     match on {
         WaitingOn::Frozen { until, .. } => until.is_none(),
         WaitingOn::Quarantined { .. } => true,
         WaitingOn::MachineNeeded { on, .. } => is_endless(state, on),
         _ if on.is_about_budget() || matches!(on, WaitingOn::NodeHeld { .. }) => {
-            on.nodes().iter().filter_map(|name| state.node_named(name)).any(is_set_aside)
+            let names = on.nodes();
+            let nodes = || names.iter().filter_map(|name| state.node_named(name));
+            nodes().any(is_set_aside) && !nodes().any(frees_budget)
         }
         _ => false,
     }

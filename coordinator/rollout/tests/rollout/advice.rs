@@ -62,7 +62,7 @@ pub fn assert_advice_is_sound(world: &World) {
 pub fn assert_way_out_is_named(world: &World) {
     let state = &world.state;
     let active = state.groups().keys().filter_map(|group| state.active_rollout(group));
-    for rollout in active.filter(|rollout| !rollout.status.is_moving() || rollout.is_stuck(state)) {
+    for rollout in active.filter(|rollout| !rollout.status.is_moving() || rollout.is_blocked(state)) {
         let link = explain(state, &Subject::Rollout(rollout.id)).unwrap().remove(0);
         let mut actions = link.advice.as_slice().iter().map(|advice| &advice.action);
         assert!(actions.any(|action| action.command(state).is_some()), "{}: {}", link.text, link.advice);

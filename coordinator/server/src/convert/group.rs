@@ -6,8 +6,9 @@ use rollcall_rollout::{Group, GroupPatch, Policy, PolicyPatch, State, UpdateCond
 
 use super::assignment::assignment;
 use super::policy::{one_of, policy, policy_patch};
+use super::rollout::waiting_of;
 use super::window::{window, windows};
-use super::{FieldError, member, optional, required, waiting_on};
+use super::{FieldError, member, optional, required};
 
 /// Parses the group declaration of a request.
 ///
@@ -57,11 +58,12 @@ pub fn group(state: &State, group: &Group) -> v1::Group {
         active_rollout_id: group.active_rollout.map(|id| id.to_string()).unwrap_or_default(),
         members: state.members(group).map(|(node, service)| member(Some(group), node, service)).collect(),
         modified_revision: group.modified_revision.0,
-        waiting_on: active.and_then(|rollout| rollout.waiting.as_ref()).map(waiting_on),
+        waiting_on: active.and_then(|rollout| waiting_of(state, rollout)),
         left_out_nodes: group.left_out.keys().filter_map(name_of).collect(),
         typical_step_ms: group.typical_step.map(|step| step.0),
         assignment: group.assignment.as_deref().map(assignment),
         proposed_assignment: group.proposed_assignment.as_deref().map(assignment),
+        omitted_members: 0,
     }
 }
 

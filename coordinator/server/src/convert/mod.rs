@@ -7,9 +7,11 @@
 pub mod access;
 mod advice;
 mod agent;
+mod answer_limit;
 mod assignment;
 mod channel;
 mod cluster;
+mod concern;
 mod doctor;
 mod event;
 mod explain;
@@ -36,9 +38,11 @@ mod window;
 
 pub use advice::advice_list;
 pub use agent::{greeting, node_report, orders};
+pub use answer_limit::AnswerLimit;
 pub use assignment::{assignment_patch, check_inventory_query, selector};
 pub use channel::{channel, follower};
 pub use cluster::{peer, quorum_margin};
+pub use concern::concern;
 pub use doctor::diagnosis;
 pub use event::{audit_head, audit_record, event, events, kind as event_kind};
 pub use explain::explanations;
@@ -52,7 +56,7 @@ pub use page::{page, page_size, page_token};
 pub use policy::policy;
 pub use preview::preview;
 pub use quarantine::quarantined;
-pub use rollout::{rollout, rollout_head, rollout_notes, step, waiting_on};
+pub use rollout::{rollout, rollout_head, rollout_notes, step};
 pub use started::started_rollout;
 pub use status::{
     compacted, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem, refused,

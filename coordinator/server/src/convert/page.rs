@@ -10,7 +10,7 @@ use super::{FieldError, optional};
 
 /// BOUND: bytes per page. The page ends with the item that reaches this size. One rollout over 10,000 nodes takes
 /// several MiB.
-const PAGE_BYTES: usize = 1 << 20;
+pub(super) const PAGE_BYTES: usize = 1 << 20;
 
 /// Returns the requested page size, capped at `most`, or the default.
 pub fn page_size(asked: u32, default: usize, most: usize) -> usize {

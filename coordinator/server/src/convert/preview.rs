@@ -2,14 +2,15 @@
 
 use rollcall_ident::{GroupName, ReleaseIdent, Revision};
 use rollcall_proto::v1;
-use rollcall_rollout::{PlanNote, PlannedRound, PlannedStep, Preview, WindowFit};
+use rollcall_rollout::{PlanNote, PlannedRound, PlannedStep, Preview, State, WindowFit};
 
 use super::facts::set_list;
 use super::rollout::reason;
 use super::timestamp;
 
-/// What a rollout of `group` to `target` would do, by the state at `revision`.
+/// What a rollout of `group` to `target` would do, by `state`, which is that at `revision`.
 pub fn preview(
+    state: &State,
     revision: Revision,
     group: &GroupName,
     target: &ReleaseIdent,
@@ -22,7 +23,7 @@ pub fn preview(
         target: target.to_string(),
         rounds: rounds.into_iter().map(|each| round(each, target)).collect(),
         unchanged_nodes: unchanged.iter().map(ToString::to_string).collect(),
-        blockers: blockers.iter().map(|on| reason(on, None)).collect(),
+        blockers: blockers.iter().map(|on| reason(state, on, None)).collect(),
         takes_ms: takes.map(|takes| takes.0),
         window: window.map(window_fit),
         notes: notes.into_iter().map(note).collect(),

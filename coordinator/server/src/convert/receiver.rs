@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use rollcall_ident::UserName;
 use rollcall_proto::v1;
 use rollcall_rollout::{MessageFormat, NoticeKind, Receiver};
-use strum::IntoEnumIterator as _;
 
 use super::{FieldError, moment};
 
@@ -19,16 +18,23 @@ pub fn format(text: &str) -> Result<MessageFormat, FieldError> {
     text.trim().parse().map_err(|_| FieldError::new("format", "expected json or slack"))
 }
 
-/// No kinds stand for all, and so does `all`. Case does not matter, and a hyphen or a space may replace the underscore.
-pub fn kinds(texts: &[String]) -> Result<BTreeSet<NoticeKind>, FieldError> {
+/// No kinds stand for all of this feature level, and so does `all`. Case does not matter, and a hyphen or a space may
+/// replace the underscore.
+pub fn kinds(texts: &[String], level: u32) -> Result<BTreeSet<NoticeKind>, FieldError> {
     let parse = |text: &String| {
-        text.trim().to_ascii_lowercase().replace(['-', ' '], "_").parse().map_err(|_| {
-            let known: Vec<String> = NoticeKind::iter().map(|kind| kind.to_string()).collect();
-            FieldError::new("kinds", format!("{text:?} is none of {}", known.join(", ")))
+        let kind: Option<NoticeKind> = text.trim().to_ascii_lowercase().replace(['-', ' '], "_").parse().ok();
+        NoticeKind::choices(level).find(|choice| Some(*choice) == kind).ok_or_else(|| {
+            let known: Vec<String> = NoticeKind::choices(level).map(|kind| kind.to_string()).collect();
+            let remark = match kind {
+                Some(NoticeKind::Resolved) => "; every receiver hears of the end of what it was told",
+                Some(_) => "; it needs a higher feature level, so upgrade every peer",
+                None => "",
+            };
+            FieldError::new("kinds", format!("{text:?} is none of {}{remark}", known.join(", ")))
         })
     };
     if texts.iter().all(|text| text.trim().eq_ignore_ascii_case("all")) {
-        Ok(NoticeKind::iter().collect())
+        Ok(NoticeKind::choices(level).collect())
     } else {
         texts.iter().map(parse).collect()
     }

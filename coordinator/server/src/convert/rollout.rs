@@ -3,7 +3,7 @@
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    AlarmKey, Phase, Rollout, RolloutStatus, Source, State, Step, StepFailure, StepTimings, Waiting, WaitingOn,
+    AlarmKey, Phase, Rollout, RolloutStatus, Source, State, Step, StepFailure, StepTimings, WaitingOn,
     changes, turns,
 };
 
@@ -50,7 +50,7 @@ pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
         ended_at: rollout.ended.as_ref().map(|ended| moment(ended.at)),
         steps: Vec::new(),
         unchanged_nodes: Vec::new(),
-        waiting_on: rollout.waiting.as_ref().map(waiting_on),
+        waiting_on: waiting_of(state, rollout),
         modified_revision: rollout.modified_revision.0,
         approved_by: rollout.approved_by.as_ref().map(|actor| actor.0.clone()).unwrap_or_default(),
         going_back_why: back.map(|back| back.why.to_string()).unwrap_or_default(),
@@ -66,22 +66,27 @@ pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
         ended_by: rollout.end_request.as_ref().map(|request| request.by.0.clone()).unwrap_or_default(),
         notes: Vec::new(),
         awaited_approvals: rollout.awaited_groups.iter().map(ToString::to_string).collect(),
+        omitted_steps: 0,
     }
 }
 
-/// Converts a reason for waiting and its start time.
-pub fn waiting_on(waiting: &Waiting) -> v1::WaitingOn {
-    reason(&waiting.on, Some(moment(waiting.since)))
+/// What a rollout waits on, and since when.
+pub(super) fn waiting_of(state: &State, rollout: &Rollout) -> Option<v1::WaitingOn> {
+    let waiting = rollout.waiting.as_ref()?;
+    Some(v1::WaitingOn {
+        blocked: rollout.is_blocked(state),
+        ..reason(state, &waiting.on, Some(moment(waiting.since)))
+    })
 }
 
 /// A reason alone.
-pub(super) fn reason(on: &WaitingOn, since: Option<v1::Moment>) -> v1::WaitingOn {
+pub(super) fn reason(state: &State, on: &WaitingOn, since: Option<v1::Moment>) -> v1::WaitingOn {
     v1::WaitingOn {
         reason: on.name().to_owned(),
         detail: on.to_string(),
         nodes: on.nodes().iter().map(ToString::to_string).collect(),
         since,
-        blocked: on.is_blocked(),
+        blocked: state.is_blocked_by(on),
     }
 }
 
@@ -106,7 +111,7 @@ pub fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: C
         to: rollout.target_of(step).to_string(),
         history: history.collect(),
         failure: step.failure.as_ref().map(failure),
-        waiting_on: (!step.phase.is_settled()).then(|| reason(&on, Some(moment(step.phase_since)))),
+        waiting_on: (!step.phase.is_settled()).then(|| reason(state, &on, Some(moment(step.phase_since)))),
         soaked_ms,
         soak_needed_ms,
         reboots: step.reboots,
@@ -119,6 +124,7 @@ pub fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: C
         batch: step.batch,
         service_killed: step.was_killed,
         hook_says: step.hook_says.clone(),
+        abridged: false,
     }
 }
 

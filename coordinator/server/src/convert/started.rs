@@ -11,7 +11,7 @@ pub fn started_rollout(state: &State, rollout: &Rollout) -> v1::StartedRollout {
         rollout_id: rollout.id.to_string(),
         target: rollout.target.to_string(),
         replaces: replaced_by(state, rollout),
-        waits_for: blockers(state, rollout).iter().map(|on| reason(on, None)).collect(),
+        waits_for: blockers(state, rollout).iter().map(|on| reason(state, on, None)).collect(),
         warnings: downgrade_warnings(state, rollout),
     }
 }

@@ -9,6 +9,8 @@
 //! - `hand_over` transfers leadership before the leader's machine is updated.
 //! - `send_all` sends notifications.
 //!
+//! `quorum_watch` also runs on followers, because it must know what happened before its peer was elected.
+//!
 //! # Invariants
 //! - These tasks only propose, and `apply` checks each proposal. A deposed leader that keeps running them can delay
 //!   progress but cannot break safety.
@@ -19,6 +21,7 @@ mod host_watch;
 mod level_watch;
 mod peer_watch;
 mod planner;
+mod quorum_watch;
 mod ticker;
 
 use std::time::Duration;
@@ -40,6 +43,8 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs the leader's tasks whenever this peer is the leader, until `stopping` is cancelled.
 pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
+    let mut on_every_peer = JoinSet::new();
+    on_every_peer.spawn(quorum_watch::run(consensus.clone()));
     let mut leadership = consensus.leadership();
     loop {
         let term =
@@ -66,7 +71,7 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
         };
         work.shutdown().await;
         if !keep_running {
-            return;
+            return on_every_peer.shutdown().await;
         }
     }
 }

@@ -37,6 +37,7 @@ impl Payload {
             "cluster_id": cluster.to_string(),
             "revision": id.revision.0,
             "groups": notice.groups.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "concern": notice.concern().map(|kind| kind.to_string()),
             "node": notice.node().map(ToString::to_string),
             "rollout_id": rollout.map(|facts| facts.id.to_string()),
             "target": rollout.map(|facts| facts.target.to_string()),

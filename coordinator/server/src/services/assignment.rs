@@ -8,7 +8,7 @@ use tonic::{Request, Response, Status};
 
 use super::api::{Api, Caller};
 use super::{ResponseStream, inspection};
-use crate::convert;
+use crate::convert::{self, AnswerLimit};
 use crate::sessions::Sessions;
 
 /// Implements `AssignmentService`.
@@ -23,6 +23,7 @@ pub struct Assignments {
 impl AssignmentService for Assignments {
     async fn assign(&self, request: Request<v1::AssignRequest>) -> Result<Response<v1::AssignResponse>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let request = request.into_inner();
         self.api.expect_feature(Feature::Assignments, "members")?;
         let group: GroupName = convert::required("group", &request.group)?;
@@ -30,10 +31,15 @@ impl AssignmentService for Assignments {
         let command = Command::Assign { group: group.clone(), patch };
         if request.dry_run {
             let view = self.api.read(&caller, None).await?;
-            return answer(&Api::dry_run(&caller, &view, request.options, command).await?, view.revision, &group);
+            return answer(
+                &Api::dry_run(&caller, &view, request.options, command).await?,
+                view.revision,
+                &group,
+                limit,
+            );
         }
         let written = self.api.write(&caller, request.options, command).await?;
-        answer(&written.view.state, written.revision, &group)
+        answer(&written.view.state, written.revision, &group, limit)
     }
 
     async fn approve(
@@ -41,11 +47,12 @@ impl AssignmentService for Assignments {
         request: Request<v1::ApproveAssignmentRequest>,
     ) -> Result<Response<v1::AssignResponse>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::ApproveAssignmentRequest { group, options } = request.into_inner();
         self.api.expect_feature(Feature::Assignments, "members")?;
         let group: GroupName = convert::required("group", &group)?;
         let written = self.api.write(&caller, options, Command::ApproveAssignment { group: group.clone() }).await?;
-        answer(&written.view.state, written.revision, &group)
+        answer(&written.view.state, written.revision, &group, limit)
     }
 
     type InspectStream = ResponseStream<v1::InspectResponse>;
@@ -59,16 +66,23 @@ impl AssignmentService for Assignments {
     }
 }
 
-fn answer(state: &State, revision: Revision, name: &GroupName) -> Result<Response<v1::AssignResponse>, Status> {
+fn answer(
+    state: &State,
+    revision: Revision,
+    name: &GroupName,
+    limit: AnswerLimit,
+) -> Result<Response<v1::AssignResponse>, Status> {
     let group = state.groups().get(name).ok_or_else(|| convert::refused(&Rejection::UnknownGroup(name.clone())))?;
     let nodes = state.nodes().values().filter(|node| state.assigns(group, node));
     let catch_ups = group
         .adopted_releases()
         .filter_map(|release| Some((release.to_string(), catch_up_from(state, group, release)?.to_string())));
-    Ok(Response::new(v1::AssignResponse {
+    let answer = v1::AssignResponse {
         revision: revision.0,
-        group: Some(convert::group(state, group)),
+        group: None,
         nodes: nodes.map(|node| node.name.to_string()).collect(),
         catch_ups: catch_ups.collect(),
-    }))
+    };
+    let group = Some(limit.beside(&answer).fit_group(convert::group(state, group)));
+    Ok(Response::new(v1::AssignResponse { group, ..answer }))
 }

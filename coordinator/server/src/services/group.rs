@@ -7,7 +7,7 @@ use rollcall_rollout::{Command, Rejection, State};
 use tonic::{Request, Response, Status};
 
 use super::api::{Api, Caller, level_too_low};
-use crate::convert;
+use crate::convert::{self, AnswerLimit};
 
 /// BOUND: default and maximum page size. A group with 1,000 members takes a few hundred kilobytes.
 const PAGE: (usize, usize) = (50, 500);
@@ -19,15 +19,17 @@ pub struct Groups(pub Api);
 impl GroupService for Groups {
     async fn apply(&self, request: Request<v1::ApplyGroupRequest>) -> Result<Response<v1::ApplyGroupResponse>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::ApplyGroupRequest { spec, options } = request.into_inner();
         let (name, command) = self.command(spec)?;
         let written = self.0.write(&caller, options, command).await?;
         let state = &written.view.state;
         let started = started_at(state, &name, written.revision);
+        let limit = started.as_ref().map_or(limit, |started| limit.beside(started));
         Ok(Response::new(v1::ApplyGroupResponse {
             revision: written.revision.0,
             // If this is a retry, the group may have been deleted since the first attempt.
-            group: state.groups().get(&name).map(|group| convert::group(state, group)),
+            group: state.groups().get(&name).map(|group| limit.fit_group(convert::group(state, group))),
             started_rollout_id: started.as_ref().map(|started| started.rollout_id.clone()).unwrap_or_default(),
             started,
         }))
@@ -47,6 +49,7 @@ impl GroupService for Groups {
         request: Request<v1::PreviewGroupRequest>,
     ) -> Result<Response<v1::PreviewGroupResponse>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::PreviewGroupRequest { mut spec, options, replace } = request.into_inner();
         let view = self.0.read(&caller, None).await?;
         if replace {
@@ -55,20 +58,23 @@ impl GroupService for Groups {
         let (name, command) = self.command(spec)?;
         let after = Api::dry_run(&caller, &view, options, command).await?;
         let started = started_at(&after, &name, after.revision());
-        Ok(Response::new(v1::PreviewGroupResponse {
+        let answer = v1::PreviewGroupResponse {
             revision: view.revision.0,
             current: view.state.groups().get(&name).map(convert::group_spec),
-            group: Some(find(&after, &name)?),
+            group: None,
             started: started.map(|started| v1::StartedRollout { rollout_id: String::new(), ..started }),
-        }))
+        };
+        let group = Some(limit.beside(&answer).fit_group(find(&after, &name)?));
+        Ok(Response::new(v1::PreviewGroupResponse { group, ..answer }))
     }
 
     async fn get(&self, request: Request<v1::GetGroupRequest>) -> Result<Response<v1::GetGroupResponse>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::GetGroupRequest { name, options } = request.into_inner();
         let name = convert::required("name", &name)?;
         let view = self.0.read(&caller, options).await?;
-        let group = find(&view.state, &name)?;
+        let group = limit.fit_group(find(&view.state, &name)?);
         let trusted = view.state.groups().get(&name).into_iter().flat_map(|own| view.state.groups_trusted_by(own));
         let trusted_groups = trusted.map(|other| other.to_string()).collect();
         Ok(Response::new(v1::GetGroupResponse { revision: view.revision.0, group: Some(group), trusted_groups }))
@@ -76,14 +82,15 @@ impl GroupService for Groups {
 
     async fn list(&self, request: Request<v1::ListGroupsRequest>) -> Result<Response<v1::ListGroupsResponse>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::ListGroupsRequest { options, page_size, page_token } = request.into_inner();
         let size = convert::page_size(page_size, PAGE.0, PAGE.1);
         let after = convert::page_token::<GroupName>(&page_token)?;
         let view = self.0.read(&caller, options).await?;
         let groups = view.state.groups();
         let behind = groups.values().filter(|group| after.as_ref().is_none_or(|after| group.name > *after));
-        let (groups, next_page_token) =
-            convert::page(behind, size, |group| group.name.to_string(), |group| convert::group(&view.state, group));
+        let send = |group| limit.in_page().fit_group(convert::group(&view.state, group));
+        let (groups, next_page_token) = convert::page(behind, size, |group| group.name.to_string(), send);
         Ok(Response::new(v1::ListGroupsResponse { revision: view.revision.0, groups, next_page_token }))
     }
 

@@ -38,11 +38,11 @@ impl NotificationService for Notifications {
             request.into_inner();
         let name = receiver::name(&name)?;
         let format = receiver::format(&format)?;
-        let kinds = receiver::kinds(&kinds)?;
         let groups = parse_groups(&groups)?;
         let secrets = Secrets::parse(format, Destination::parse(&url, Secrets::parse_header(&header)?)?, &signing_key)?;
         let view = self.0.read(&caller, None).await?;
         self.0.expect_feature(Feature::Notifications, "notify")?;
+        let kinds = receiver::kinds(&kinds, view.state.feature_level())?;
         if secrets.destination.header_name().is_some() {
             self.0.expect_feature(Feature::ReceiverChanges, "header")?;
         }
@@ -58,9 +58,10 @@ impl NotificationService for Notifications {
         let request = request.into_inner();
         let name = receiver::name(&request.name)?;
         let groups = (!request.groups.is_empty()).then(|| parse_groups(&request.groups)).transpose()?;
-        let kinds = (!request.kinds.is_empty()).then(|| receiver::kinds(&request.kinds)).transpose()?;
         let view = self.0.read(&caller, None).await?;
         self.0.expect_feature(Feature::ReceiverChanges, "notify change")?;
+        let level = view.state.feature_level();
+        let kinds = (!request.kinds.is_empty()).then(|| receiver::kinds(&request.kinds, level)).transpose()?;
         let secrets = self.changed_secrets(&view, &name, &request).await?;
         let unmatched_groups = groups.as_ref().map(|groups| unmatched(groups, &view.state)).unwrap_or_default();
         let patch = SubscriptionPatch { groups, kinds, secrets };

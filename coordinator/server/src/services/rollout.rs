@@ -10,7 +10,7 @@ use super::ResponseStream;
 use super::api::{Api, Caller, Written, find_node};
 use super::channel::unexpected;
 use super::rollout_watch::watch;
-use crate::convert;
+use crate::convert::{self, AnswerLimit};
 use crate::environment::run_blocking;
 use crate::raft::View;
 
@@ -40,7 +40,7 @@ impl RolloutService for Rollouts {
                 Some(upgrade) => rollcall_rollout::preview_upgrade(&view.state, &upgrade)?,
                 None => rollcall_rollout::preview(&view.state, &group, &target)?,
             };
-            Ok(convert::preview(view.revision, &group, &target, preview))
+            Ok(convert::preview(&view.state, view.revision, &group, &target, preview))
         });
         let plan = planning.await.map_err(|error| Status::internal(format!("planning failed: {error}")))?;
         Ok(Response::new(plan.map_err(|rejection| convert::refused(&rejection))?))
@@ -48,6 +48,7 @@ impl RolloutService for Rollouts {
 
     async fn start(&self, request: Request<v1::StartRolloutRequest>) -> Started {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::StartRolloutRequest { group, target, digest, options, upgrade } = request.into_inner();
         let group = convert::required("group", &group)?;
         let target = convert::required("target", &target)?;
@@ -56,29 +57,32 @@ impl RolloutService for Rollouts {
             Some(upgrade) => Command::StartUpgrade(Box::new(upgrade)),
             None => Command::StartRollout { group, target, digest, kind: RolloutKind::Update },
         };
-        self.start_with(&caller, options, command).await
+        self.start_with(&caller, limit, options, command).await
     }
 
     async fn restart(&self, request: Request<v1::RestartRolloutRequest>) -> Started {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::RestartRolloutRequest { group, reboot, options } = request.into_inner();
         self.0.expect_feature(Feature::Restarts, if reboot { "reboot" } else { "restart" })?;
         let command = Command::StartRestart { group: convert::required("group", &group)?, reboots: reboot };
-        self.start_with(&caller, options, command).await
+        self.start_with(&caller, limit, options, command).await
     }
 
     async fn undo(&self, request: Request<v1::UndoRolloutRequest>) -> Started {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::UndoRolloutRequest { group, to_rollout_id, options } = request.into_inner();
         let command = Command::UndoRollout {
             group: convert::required("group", &group)?,
             to: convert::optional("to_rollout_id", &to_rollout_id)?,
         };
-        self.start_with(&caller, options, command).await
+        self.start_with(&caller, limit, options, command).await
     }
 
     async fn get(&self, request: Request<v1::GetRolloutRequest>) -> Result<Response<v1::GetRolloutResponse>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::GetRolloutRequest { rollout_id, group, options } = request.into_inner();
         let selector = Selector::parse(&rollout_id, &group)?;
         let view = self.0.read(&caller, options).await?;
@@ -87,7 +91,7 @@ impl RolloutService for Rollouts {
         Ok(Response::new(v1::GetRolloutResponse {
             revision: view.revision.0,
             now: Some(convert::moment(now)),
-            rollout: Some(convert::rollout(&view.state, rollout, now.cluster_time)),
+            rollout: Some(limit.fit_rollout(convert::rollout(&view.state, rollout, now.cluster_time))),
         }))
     }
 
@@ -96,6 +100,7 @@ impl RolloutService for Rollouts {
         request: Request<v1::ListRolloutsRequest>,
     ) -> Result<Response<v1::ListRolloutsResponse>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::ListRolloutsRequest { group, options, page_size, page_token } = request.into_inner();
         let group = convert::optional::<GroupName>("group", &group)?;
         let size = convert::page_size(page_size, PAGE.0, PAGE.1);
@@ -109,7 +114,7 @@ impl RolloutService for Rollouts {
             .rev()
             .filter(|rollout| after.is_none_or(|after| rollout.id < after))
             .filter(|rollout| group.as_ref().is_none_or(|group| rollout.group == *group));
-        let send = |rollout| convert::rollout(&view.state, rollout, now.cluster_time);
+        let send = |rollout| limit.in_page().fit_rollout(convert::rollout(&view.state, rollout, now.cluster_time));
         let (rollouts, next_page_token) = convert::page(behind, size, |rollout| rollout.id.to_string(), send);
         Ok(Response::new(v1::ListRolloutsResponse { revision: view.revision.0, rollouts, next_page_token }))
     }
@@ -118,11 +123,12 @@ impl RolloutService for Rollouts {
 
     async fn watch(&self, request: Request<v1::WatchRolloutRequest>) -> Result<Response<Self::WatchStream>, Status> {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::WatchRolloutRequest { rollout_id, group } = request.into_inner();
         let selector = Selector::parse(&rollout_id, &group)?;
         let view = self.0.read(&caller, None).await?;
         let id = selector.find(&view.state)?.id;
-        Ok(Response::new(Box::pin(watch(self.0.clone(), self.0.consensus()?, view, id))))
+        Ok(Response::new(Box::pin(watch(self.0.clone(), self.0.consensus()?, view, id, limit))))
     }
 
     async fn approve(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {
@@ -195,16 +201,23 @@ impl RolloutService for Rollouts {
 
 impl Rollouts {
     /// Starts a rollout and returns it.
-    async fn start_with(&self, caller: &Caller, options: Option<v1::WriteOptions>, command: Command) -> Started {
+    async fn start_with(
+        &self,
+        caller: &Caller,
+        limit: AnswerLimit,
+        options: Option<v1::WriteOptions>,
+        command: Command,
+    ) -> Started {
         let written = self.0.write(caller, options, command).await?;
         let id = match written.reply {
             Reply::RolloutStarted(id) => id,
             other => return Err(unexpected(&other)),
         };
-        let rollout = self.show(&written.view, id)?;
         let state = &written.view.state;
         let started = state.rollouts().get(&id).map(|rollout| convert::started_rollout(state, rollout));
-        Ok(Response::new(v1::StartRolloutResponse { revision: written.revision.0, rollout: Some(rollout), started }))
+        let answer = v1::StartRolloutResponse { revision: written.revision.0, rollout: None, started };
+        let rollout = limit.beside(&answer).fit_rollout(self.show(&written.view, id)?);
+        Ok(Response::new(v1::StartRolloutResponse { rollout: Some(rollout), ..answer }))
     }
 
     /// Writes the verb that `make_verb` builds from the request, and returns the updated rollout.
@@ -214,6 +227,7 @@ impl Rollouts {
         make_verb: fn(VerbArgs) -> Result<RolloutVerb, convert::FieldError>,
     ) -> Verb {
         let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
         let v1::RolloutVerbRequest { rollout_id, options, node, until, full, skip_drain, kill } = request.into_inner();
         if skip_drain || kill {
             self.0.expect_feature(Feature::RetryPastHooks, if kill { "kill" } else { "skip_drain" })?;
@@ -234,7 +248,7 @@ impl Rollouts {
         })?;
         let written = self.0.write(&caller, options, Command::Steer { rollout, verb }).await?;
         let Written { revision, view, .. } = written;
-        let rollout = self.show(&view, rollout)?;
+        let rollout = limit.fit_rollout(self.show(&view, rollout)?);
         Ok(Response::new(v1::RolloutVerbResponse { revision: revision.0, rollout: Some(rollout) }))
     }
 

@@ -6,7 +6,7 @@ use rollcall_proto::v1;
 use tonic::Status;
 
 use super::api::Api;
-use crate::convert;
+use crate::convert::{self, AnswerLimit};
 use crate::raft::{Consensus, View};
 
 /// Sends the rollout now and after each change. Changes in quick succession may be merged.
@@ -15,6 +15,7 @@ pub fn watch(
     consensus: Consensus,
     first: View,
     id: RolloutId,
+    limit: AnswerLimit,
 ) -> impl Stream<Item = Result<v1::GetRolloutResponse, Status>> + Send {
     async_stream::try_stream! {
         let mut applied = consensus.applied();
@@ -31,7 +32,7 @@ pub fn watch(
                 yield v1::GetRolloutResponse {
                     revision: view.revision.0,
                     now: Some(convert::moment(now)),
-                    rollout: Some(shown),
+                    rollout: Some(limit.fit_rollout(shown)),
                 };
             }
             if has_ended {

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use rollcall_ident::{GroupName, NodeId, NodeName, ReleaseIdent, SetNames, natural_key};
 use rollcall_rollout::{Explanation, Group, Health, Map, Node, Phase, Rollout, Service, State, Subject, explain};
 
+use super::concerns::ConcernTexts;
 use super::course::Course;
 use crate::security::lock;
 
@@ -52,6 +53,7 @@ type NodeList = Arc<Vec<(NodeName, NodeId)>>;
 pub struct Census {
     groups: Mutex<BTreeMap<GroupName, Arc<GroupCensus>>>,
     nodes: OnceLock<NodeList>,
+    pub concern_texts: ConcernTexts,
     earlier: Option<Earlier>,
 }
 

@@ -28,7 +28,15 @@ const FIRST_WAIT: Duration = Duration::from_millis(100);
 const MAX_FINDINGS: usize = 30;
 
 /// The overview shows these from its own revision, with buttons.
-const SHOWN_WITH_THEIR_GROUP: [&str; 3] = ["rollout_paused", "word_pending", "adoption_awaits_approval"];
+const SHOWN_AS_CONCERNS: [&str; 7] = [
+    "group_down",
+    "rollout_paused",
+    "rollout_blocked",
+    "stuck_lock",
+    "node_departed",
+    "word_pending",
+    "adoption_awaits_approval",
+];
 
 struct Run {
     response: v1::DoctorResponse,
@@ -77,7 +85,7 @@ impl Run {
     async fn make(consensus: &Consensus, clock: &ClusterClock) -> Option<Self> {
         let began_at = Instant::now();
         let mut diagnosis = doctor::examine(consensus, clock, false).await.ok()?;
-        diagnosis.findings.retain(|finding| !SHOWN_WITH_THEIR_GROUP.contains(&finding.check));
+        diagnosis.findings.retain(|finding| !SHOWN_AS_CONCERNS.contains(&finding.check));
         diagnosis.findings.truncate(MAX_FINDINGS);
         let pause = (began_at.elapsed() * PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
         Some(Self { response: convert::diagnosis(diagnosis), ended_at: Instant::now(), pause })

@@ -9,6 +9,7 @@
 mod actions;
 mod census;
 mod checks;
+mod concerns;
 mod course;
 mod history;
 mod nodes;
@@ -31,6 +32,7 @@ use crate::raft::Consensus;
 use crate::services::{Api, Caller};
 use actions::Offers;
 use census::Census;
+use concerns::SampledConcerns;
 use history::Search;
 use sample::Sample;
 
@@ -56,6 +58,7 @@ pub struct Reader {
 struct Context<'a> {
     state: &'a State,
     census: &'a Census,
+    concerns: &'a SampledConcerns,
     offers: &'a Offers,
     now: ClusterTime,
 }
@@ -85,8 +88,13 @@ impl Reader {
         let now = self.api.now(&self.consensus, &sample.view);
         let (query, offers, input) = (self.query.clone(), self.offers.clone(), sample.clone());
         let building = run_blocking(move || {
-            let context =
-                Context { state: &input.view.state, census: &input.census, offers: &offers, now: now.cluster_time };
+            let context = Context {
+                state: &input.view.state,
+                census: &input.census,
+                concerns: &input.concerns,
+                offers: &offers,
+                now: now.cluster_time,
+            };
             context.content(&query)
         });
         let mut content = building.await.map_err(|error| Status::internal(format!("the view failed: {error}")))??;
@@ -147,7 +155,7 @@ impl Reader {
 impl Context<'_> {
     fn content(&self, query: &Query) -> Result<Content, Status> {
         let mut content = match query {
-            Query::Overview(query) => Content::Overview(self.overview(query)),
+            Query::Overview(query) => Content::Overview(self.overview(query)?),
             Query::Rollout(query) => Content::Rollout(self.rollout(query)?),
             Query::Nodes(query) => Content::Nodes(self.nodes(query)?),
             Query::Node(query) => Content::Node(self.node(query)?),

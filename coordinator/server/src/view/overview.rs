@@ -1,11 +1,12 @@
 //! The overview, and the summary of a group.
 
-use rollcall_ident::natural_key;
+use rollcall_ident::{GroupName, natural_key};
 use rollcall_proto::v1;
-use rollcall_rollout::{Group, Rollout, RolloutStatus, State, WaitingOn, time_left};
+use rollcall_rollout::{Group, Rejection, Rollout, RolloutStatus, State, time_left};
+use tonic::Status;
 
 use super::course::Course;
-use super::{Context, contains, count, page_of};
+use super::{Context, contains, count, group_named, page_of};
 use crate::convert;
 
 /// BOUND: these keep the page below 200 KiB.
@@ -14,13 +15,21 @@ const NEEDING: usize = 10;
 const NEEDING_LINKS: usize = 4;
 const VERSIONS: usize = 4;
 const RESTRICTIONS: usize = 30;
+const CONCERNS_OF_GROUP: usize = 3;
+
+/// BOUND: the default and the maximum number of concerns in an overview.
+const CONCERNS: (usize, usize) = (10, 200);
 
 impl Context<'_> {
-    pub(super) fn overview(&self, query: &v1::OverviewQuery) -> v1::Overview {
+    pub(super) fn overview(&self, query: &v1::OverviewQuery) -> Result<v1::Overview, Status> {
         let state = self.state;
-        let needing: Vec<&Group> = state.groups().values().filter(|group| needs(state, group).is_some()).collect();
-        let mut groups: Vec<&Group> =
-            state.groups().values().filter(|it| contains(it.name.as_str(), &query.name)).collect();
+        let only = self.only_group(query)?;
+        let chosen = || state.groups().values().filter(|group| only.as_ref().is_none_or(|only| group.name == *only));
+        let mut needing: Vec<&Group> = chosen().filter(|group| !self.concerns_of(&group.name).is_empty()).collect();
+        needing.sort_by_key(|group| self.concerns_of(&group.name).first().map(|first| (first.severity, first.kind)));
+        let concerns = only.as_ref().map_or(self.all_concerns(), |only| self.concerns_of(only));
+        let concern_count = convert::page_size(query.concerns_size, CONCERNS.0, CONCERNS.1);
+        let mut groups: Vec<&Group> = chosen().filter(|it| contains(it.name.as_str(), &query.name)).collect();
         groups.sort_by_cached_key(|group| (group.active_rollout.is_none(), natural_key(group.name.as_str())));
         let (groups, range) = page_of(groups, query.from, GROUPS);
         let with = |group: &Group, links: usize, actions: &dyn Fn(&Rollout) -> Vec<v1::Action>| {
@@ -39,7 +48,7 @@ impl Context<'_> {
         };
         let mut restrictions = restrictions(state);
         let shown: Vec<v1::Restriction> = restrictions.by_ref().take(RESTRICTIONS).collect();
-        v1::Overview {
+        Ok(v1::Overview {
             needing: needing.iter().take(NEEDING).map(in_need).collect(),
             needing_total: count(needing.len()),
             groups: groups.into_iter().map(|group| with(group, 1, &only_pause)).collect(),
@@ -47,13 +56,25 @@ impl Context<'_> {
             node_count: count(state.nodes().len()),
             restrictions_total: count(shown.len() + restrictions.count()),
             restrictions: shown,
+            concerns: self.in_words(concerns.iter().skip(query.concerns_from as usize).take(concern_count)),
+            concerns_total: count(concerns.len()),
             ..v1::Overview::default()
+        })
+    }
+
+    fn only_group(&self, query: &v1::OverviewQuery) -> Result<Option<GroupName>, Status> {
+        match convert::optional("group", &group_named(self.state, &query.group))? {
+            Some(name) if !self.state.groups().contains_key(&name) => {
+                Err(convert::refused(&Rejection::UnknownGroup(name)))
+            }
+            only => Ok(only),
         }
     }
 
     /// The summary with `rollout`, and without actions.
     pub(super) fn summary(&self, group: &Group, rollout: Option<&Rollout>) -> v1::GroupSummary {
         let census = self.census.of_group(self.state, group);
+        let concerns = self.concerns_of(&group.name);
         let versions = census.counts.versions();
         let (common, other) = versions.split_at(versions.len().min(VERSIONS));
         let progress = rollout.map(|it| self.with_course(group, it, |course| course.progress(it))).unwrap_or_default();
@@ -74,7 +95,8 @@ impl Context<'_> {
             healthy: Some(count(census.counts.healthy)),
             time_left_ms: rollout.and_then(|rollout| time_left(self.state, rollout)).map(|left| left.0),
             chain: convert::explanations(census.chain.clone()),
-            needs: needs(self.state, group).unwrap_or_default().to_owned(),
+            needs: concerns.first().map(|first| first.kind.to_string()).unwrap_or_default(),
+            concerns: self.in_words(concerns.iter().take(CONCERNS_OF_GROUP)),
             ..v1::GroupSummary::default()
         }
     }
@@ -93,18 +115,6 @@ impl Context<'_> {
 
 fn awaits_decision(rollout: &Rollout) -> bool {
     matches!(rollout.status, RolloutStatus::AwaitingApproval | RolloutStatus::AwaitingPromotion)
-}
-
-/// What the group needs a person for.
-fn needs(state: &State, group: &Group) -> Option<&'static str> {
-    let of_rollout = |rollout: &Rollout| match (rollout.status, rollout.waiting.as_ref().map(|waiting| &waiting.on)) {
-        (RolloutStatus::AwaitingApproval, _) => Some("approval"),
-        (RolloutStatus::AwaitingPromotion, _) => Some("promotion"),
-        (RolloutStatus::Paused, _) => Some("paused"),
-        (_, Some(WaitingOn::Next)) => Some("next"),
-        _ => rollout.is_stuck(state).then_some("blocked"),
-    };
-    state.active_rollout(&group.name).and_then(of_rollout).or(group.proposed_assignment.as_ref().map(|_| "adoption"))
 }
 
 fn restrictions(state: &State) -> impl Iterator<Item = v1::Restriction> {

@@ -38,6 +38,7 @@ impl Context<'_> {
             let chain = explain(state, &Subject::Rollout(earlier.id)).unwrap_or_default();
             summary.chain = convert::explanations(chain.into_iter().take(MAX_LINKS).collect());
             summary.needs.clear();
+            summary.concerns.clear();
         }
         if let Some(rollout) = rollout {
             self.add_outlook(&mut summary, group, rollout);

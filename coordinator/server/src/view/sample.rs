@@ -7,6 +7,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::census::Census;
+use super::concerns::SampledConcerns;
 use crate::raft::{Consensus, MemberStatus, View};
 
 /// The shortest time between two samples of a watch. With the time to build and draw a view, it is under a second.
@@ -25,6 +26,7 @@ const CONFIRMED_FOR: Duration = Duration::from_millis(1_500);
 pub struct Sample {
     pub view: View,
     pub census: Arc<Census>,
+    pub concerns: SampledConcerns,
     pub peers: Vec<MemberStatus>,
     pub is_current: bool,
     taken_at: Instant,
@@ -71,6 +73,7 @@ impl Sampler {
         };
         let sample = Sample {
             census,
+            concerns: SampledConcerns::default(),
             view,
             peers: peers.unwrap_or_else(|_| consensus.members_here()),
             is_current: confirmed_at.is_some_and(|at| taken_at - at < CONFIRMED_FOR),

@@ -141,6 +141,8 @@ async fn metrics_have_the_names_of_the_contract() {
         "rollcall_rollout_paused_seconds{group=\"web.default\"} ",
         "rollcall_waiting_on{group=\"web.default\",reason=\"paused\"} 1",
         "rollcall_node_health{group=\"web.default\",health=\"critical\"} 1",
+        "rollcall_members_down{group=\"web.default\"} 1",
+        "rollcall_concern{kind=\"paused\",severity=\"decision\",group=\"web.default\"} 1",
     ] {
         assert!(text.contains(line), "{line} isn't in:\n{text}");
     }

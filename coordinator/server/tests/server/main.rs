@@ -11,6 +11,7 @@ mod app_audit;
 mod app_doctor;
 mod app_events;
 mod app_inspection;
+mod app_large_rollout;
 mod app_process;
 mod app_quorum;
 mod app_recover;

@@ -32,9 +32,7 @@ pub struct Operator {
 impl Operator {
     pub fn new(rollcall: &Rollcall) -> Result<Self> {
         let channel = channel(&rollcall.addresses()[0], Some(&rollcall.admin()?.connector()?))?;
-        // The answer to a pause has all steps.
-        let rollouts = RolloutServiceClient::new(channel).max_decoding_message_size(usize::MAX);
-        Ok(Self { api: rollcall.api.clone(), rollouts })
+        Ok(Self { api: rollcall.api.clone(), rollouts: RolloutServiceClient::new(channel) })
     }
 
     /// Pauses the running rollout several times. It runs some steps before each pause.

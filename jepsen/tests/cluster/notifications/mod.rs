@@ -1,6 +1,7 @@
 //! Notifications from real peers. The browser test checks the signatures with the library of Standard Webhooks.
 
 mod changes;
+mod concerns;
 mod receiver;
 mod refusals;
 

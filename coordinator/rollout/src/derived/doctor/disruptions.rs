@@ -5,6 +5,7 @@ use rollcall_ident::Feature;
 use super::{Context, Findings, Severity, few, of_node};
 use crate::derived::explain::{RepairCycle, recovery_advice};
 use crate::derived::status::lock_waits_for;
+use crate::model::concern::{ConcernKind, Subject};
 use crate::model::disruption::Stage;
 use crate::model::state::LONG_LOCK;
 
@@ -16,7 +17,7 @@ pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
             let text =
                 format!("has held a lock for {lasts}, and waits for {}", lock_waits_for(context.state, node, lock));
             let advice = recovery_advice(context.state, node, &context.state.disruptions[id]);
-            found.add(if lock.is_overdue { Severity::Error } else { Severity::Warning }, of_node(node), text, advice);
+            found.add(context.severity_of(ConcernKind::StuckLock, Subject::Node(*id)), of_node(node), text, advice);
         }
     }
 }

@@ -8,6 +8,7 @@
 
 mod access;
 mod assignments;
+mod concerns;
 mod disruptions;
 mod groups;
 mod kept;
@@ -18,11 +19,15 @@ mod receivers;
 mod releases;
 mod rollouts;
 
+use std::collections::BTreeSet;
+
 use rollcall_ident::Millis;
 
 use crate::derived::advice::AdviceList;
+use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
 use crate::model::log::Stamp;
 use crate::model::state::{Group, Node, Rollout, State};
+use crate::rules::concerns::concerns;
 use crate::rules::invariants::check;
 
 /// BOUND: findings per check. The last one says how many were omitted.
@@ -62,13 +67,15 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 57] = [
+const CHECKS: [(&str, Check); 59] = [
     ("state_unsound", state_unsound),
+    ("group_down", concerns::group_down),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
     ("not_recovered", disruptions::not_recovered),
     ("repair_cycle", disruptions::repair_cycle),
     ("rollout_paused", rollouts::rollout_paused),
+    ("rollout_blocked", concerns::rollout_blocked),
     ("target_quarantined", rollouts::target_quarantined),
     ("release_not_fetched", rollouts::release_not_fetched),
     ("budget_used_by_departed", groups::budget_used_by_departed),
@@ -128,7 +135,7 @@ pub const STATE_CHECKS: usize = CHECKS.len();
 /// All findings in `state`, most severe first. The caller passes `now` because an idle cluster's state has an old time.
 #[must_use]
 pub fn diagnose(state: &State, now: Stamp) -> Vec<Finding> {
-    let context = Context { state, now };
+    let context = Context { state, now, concerns: concerns(state, now.cluster_time).into_iter().collect() };
     let mut found = Vec::new();
     for (check, examine) in CHECKS {
         let mut findings = Findings { check, found: Vec::new(), more: 0 };
@@ -143,9 +150,16 @@ pub fn diagnose(state: &State, now: Stamp) -> Vec<Finding> {
 struct Context<'a> {
     state: &'a State,
     now: Stamp,
+    concerns: BTreeSet<Concern>,
 }
 
 impl<'a> Context<'a> {
+    /// An error if the list of concerns has this one as an error, and otherwise a warning.
+    fn severity_of(&self, kind: ConcernKind, subject: Subject) -> Severity {
+        let error = Concern { severity: ConcernSeverity::Error, kind, subject };
+        if self.concerns.contains(&error) { Severity::Error } else { Severity::Warning }
+    }
+
     fn since(&self, at: Stamp) -> Millis {
         self.now.cluster_time.since(at.cluster_time)
     }
@@ -180,9 +194,11 @@ impl Findings {
     fn add(&mut self, severity: Severity, subject: String, text: String, advice: impl Into<AdviceList>) {
         if self.found.len() == MAX_OF_ONE_CHECK {
             self.more += 1;
-        } else {
-            self.found.push(Finding { severity, check: self.check, subject, text, advice: advice.into() });
+            // The exit code must not depend on the order, so a more severe finding takes the place of another.
+            let Some(milder) = self.found.iter().rposition(|finding| finding.severity > severity) else { return };
+            self.found.remove(milder);
         }
+        self.found.push(Finding { severity, check: self.check, subject, text, advice: advice.into() });
     }
 
     fn finish(mut self) -> Vec<Finding> {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Context, Findings, Severity, because, few, of_node};
 use crate::derived::advice::Advice;
 use crate::derived::explain::{away_advice, clear_health, release};
+use crate::model::concern::{ConcernKind, Subject};
 use crate::model::state::{Health, Presence};
 
 pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
@@ -13,7 +14,7 @@ pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
         let Presence::Departed { since } = node.presence else { continue };
         let text = format!("departed: no contact for {}", context.lasts(since));
         let advice = away_advice(context.state, node, None);
-        found.add(Severity::Warning, of_node(node), text, advice);
+        found.add(context.severity_of(ConcernKind::AgentDead, Subject::Node(node.id)), of_node(node), text, advice);
     }
 }
 

@@ -1,13 +1,16 @@
 //! Checks of rollouts and their tokens.
 
-use rollcall_ident::{Millis, NodeId};
+use rollcall_ident::{Millis, NodeId, ReleaseIdent};
 
 use super::{Context, Findings, Severity, error_if_blocking, of_group, of_node, whole_seconds};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{advice_on, any_release, good_release, undo_advice, wait_after_resume};
 use crate::model::answer::WaitingOn;
+use crate::model::concern::{ConcernKind, Subject};
 use crate::model::policy::Policy;
-use crate::model::state::{AlarmKey, Node, PauseCause, Phase, Presence, RolloutStatus, Token};
+use crate::model::state::{
+    AlarmKey, Group, Node, PauseCause, Phase, Presence, Quarantine, RolloutStatus, State, Token,
+};
 use crate::rules::waiting::waiting_on;
 
 /// How long a rollout may wait for an operator before that is a finding.
@@ -61,7 +64,7 @@ pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
         if by_operator && ends_by_itself {
             continue;
         }
-        let severity = if by_operator { Severity::Warning } else { Severity::Error };
+        let severity = context.severity_of(ConcernKind::Paused, Subject::Rollout(rollout.id));
         let on = waiting_on(context.state, rollout);
         let since = rollout.waiting.as_ref().map_or(rollout.started_at, |waiting| waiting.since);
         let next = wait_after_resume(context.state, rollout).map(|on| format!("; after the pause, it waits on {on}"));
@@ -70,12 +73,21 @@ pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The group's target and its quarantine, if that keeps steps from beginning.
+pub(super) fn quarantine_of_target<'a>(
+    state: &'a State,
+    group: &'a Group,
+) -> Option<(&'a ReleaseIdent, &'a Quarantine)> {
+    let rollout = state.active_rollout(&group.name);
+    let goes_there = rollout.is_some_and(|rollout| rollout.going_back.is_none() && !rollout.kind.is_restart());
+    let catches_up = rollout.is_none() && group.settled && !group.astray.is_empty();
+    let target = group.target.as_ref().filter(|_| goes_there || catches_up)?;
+    Some((target, state.quarantined(&group.name, target)?))
+}
+
 pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
-        let goes_there = rollout.is_some_and(|rollout| rollout.going_back.is_none() && !rollout.kind.is_restart());
-        let catches_up = rollout.is_none() && group.settled && !group.astray.is_empty();
-        let Some(target) = group.target.as_ref().filter(|_| goes_there || catches_up) else { continue };
-        let Some(quarantine) = context.state.quarantined(&group.name, target) else { continue };
+        let Some((target, quarantine)) = quarantine_of_target(context.state, group) else { continue };
         let text = format!("its target {target} is in quarantine: {}; no step to it begins", quarantine.reason);
         let advice = match rollout {
             Some(rollout) => {

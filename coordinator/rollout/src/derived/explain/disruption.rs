@@ -73,6 +73,7 @@ impl Chain<'_> {
         let Some(open) = state.disruptions.get(&node.id).filter(|open| open.step().is_none()) else { return };
         let subject = format!("node {}", node.name);
         let by = recovery_advice(state, node, open);
+        self.has_trouble = true;
         if let Some(lock) = state.held_lock(node.id) {
             let text = format!(
                 "it holds a lock for {:?}, and waits for {}",

@@ -59,7 +59,7 @@ pub(crate) fn away_advice(state: &State, node: &Node, rollout: Option<&Rollout>)
 /// Offers `node let-go` for an unhealthy member that waits for members that are worse off. Open turns would still count.
 pub(super) fn let_go_advice(state: &State, group: &Group, node: &Node, on: &WaitingOn) -> Option<Advice> {
     let cost = Cost::of(state, group, node);
-    let has_too_few_voters = cost == Cost::Warning && matches!(on, WaitingOn::MajorityNeeded { .. }) && on.is_blocked();
+    let has_too_few_voters = cost == Cost::Warning && matches!(on, WaitingOn::MajorityNeeded { .. }) && on.is_lasting();
     let helps = has_too_few_voters || waits_for_worse_off(state, group, node);
     helps.then(|| Advice::run(Action::LetGo { node: node.name.clone() }).when("if it needs this turn all the same,"))
 }

@@ -3,6 +3,7 @@
 
 mod access;
 mod advice;
+mod concerns;
 mod cycle;
 mod disruption;
 mod hooks;
@@ -17,6 +18,7 @@ use std::fmt::Display;
 pub(crate) use access::allow_operators;
 use advice::AVOID_KILLS;
 pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_advice, good_release, release};
+pub(crate) use concerns::down_advice;
 pub(crate) use cycle::RepairCycle;
 pub(crate) use disruption::recovery_advice;
 pub(crate) use kept::kept_members;
@@ -24,13 +26,14 @@ pub(crate) use member::{any_release, away_advice, clear_health, repair};
 use member::{health_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{GroupName, NodeId};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::plan::notes_of_kind;
 use crate::model::answer::{NameList, WaitingOn};
+use crate::model::concern::Subject;
 use crate::model::log::Stamp;
-use crate::model::policy::in_words;
+use crate::model::policy::{WarningPolicy, in_words};
 use crate::model::state::{Group, Node, Phase, Presence, Rollout, State, Step, last_line_of};
 use crate::rules::candidate::Candidate;
 use crate::rules::waiting::{step_waiting_on, waiting_on};
@@ -40,17 +43,6 @@ use crate::rules::{fetched, package_plans};
 const MAX_STEPS: usize = 8;
 
 pub(crate) const APPLY_GROUP: &str = "rollcall group apply -f FILE";
-
-/// What to explain.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Subject {
-    /// A group.
-    Group(GroupName),
-    /// A rollout.
-    Rollout(RolloutId),
-    /// A node.
-    Node(NodeId),
-}
 
 /// One link of the chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,12 +64,13 @@ pub struct Explanation {
 /// The non-empty chain of reasons for `subject`, or `None` if the subject does not exist.
 #[must_use]
 pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
-    let mut chain = Chain { state, links: Vec::new(), down_groups: BTreeSet::new() };
+    let mut chain = Chain { state, links: Vec::new(), down_groups: BTreeSet::new(), has_trouble: false };
     match subject {
         Subject::Group(name) => chain.group(state.groups.get(name)?),
         Subject::Rollout(id) => chain.rollout(state.rollouts.get(id)?, 0),
         Subject::Node(id) => chain.node(state.nodes.get(id)?, 0),
     }
+    chain.point_to_trouble();
     debug_assert!(!chain.links.is_empty(), "explain says nothing of {subject:?}");
     Some(chain.links)
 }
@@ -114,6 +107,8 @@ struct Chain<'a> {
     links: Vec<Explanation>,
     /// The groups for which a link says how to start a service that is down.
     down_groups: BTreeSet<GroupName>,
+    /// A link shows a member that is unhealthy or away, or something else that may need a person.
+    has_trouble: bool,
 }
 
 impl Chain<'_> {
@@ -130,10 +125,18 @@ impl Chain<'_> {
     }
 
     fn group(&mut self, group: &Group) {
+        self.group_down(group);
+        self.course_of(group);
+        self.adoption(group, 1);
+        self.members_in_trouble(group, 1);
+    }
+
+    /// Adds the group's active rollout, or else how it stands to its target.
+    fn course_of(&mut self, group: &Group) {
         let subject = format!("group {}", group.name);
         let now = self.state.now;
         if let Some(active) = self.state.active_rollout(&group.name) {
-            let is_blocked = waiting_on(self.state, active).is_blocked();
+            let is_blocked = active.is_blocked(self.state);
             let status = if is_blocked { "blocked".to_owned() } else { active.status.to_string() };
             let text = format!("{} is {status}", active.id);
             let since = active.started_at;
@@ -164,7 +167,12 @@ impl Chain<'_> {
                     }
                 };
                 let since = self.last_end(&group.name).unwrap_or(now);
-                let by = if has_kept { Advice::new("see the members below", Action::None) } else { Advice::none() };
+                let is_down = !self.links.is_empty();
+                let by = if has_kept || is_down {
+                    Advice::new("see the members below", Action::None)
+                } else {
+                    Advice::none()
+                };
                 self.link(0, subject, "settled", text, since, by);
                 for note in notes_of_kind(self.state, group, "drift", |service| service.facts.drift.clone()) {
                     self.link(1, note.nodes.to_string(), "drift", note.text, now, drift_advice(self.state, group));
@@ -324,7 +332,7 @@ impl Chain<'_> {
         self.link(depth, subject, on.name(), text, step.phase_since, advice_on(self.state, &on, rollout));
     }
 
-    fn node(&mut self, node: &Node, depth: u32) {
+    fn presence_of(&mut self, node: &Node, depth: u32) {
         let subject = format!("node {}", node.name);
         match &node.presence {
             Presence::Present(session) => {
@@ -338,6 +346,10 @@ impl Chain<'_> {
                 self.missing_key(node, *since, depth + 1);
             }
         }
+    }
+
+    fn node(&mut self, node: &Node, depth: u32) {
+        self.presence_of(node, depth);
         self.disruption_of(node, depth + 1);
         self.lock_request_of(node, depth + 1);
         self.cycle_through(node, depth + 1);
@@ -381,6 +393,8 @@ impl Chain<'_> {
 
     fn health_of(&mut self, node: &Node, group: &GroupName, depth: u32) {
         let Some(service) = node.services.get(group) else { return };
+        self.has_trouble |=
+            service.release.is_some() && (node.session().is_none() || node.is_broken(group, WarningPolicy::Pass));
         self.hold_of(node, depth);
         self.out_of(node, group, depth);
         if let Presence::Away { since } | Presence::Departed { since } = node.presence

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Revision, UserName};
+use rollcall_ident::{Millis, Revision, UserName};
 
 use super::{MAX_RECEIVERS, MessageId, Notice, Subscription, SubscriptionPatch};
 
@@ -27,6 +27,8 @@ pub enum NotifyCommand {
     NoteDropped(Refusal),
     /// The receiver wants no more requests. Since feature level 7.
     NoteDisabled(Refusal),
+    /// The cluster was without a quorum until now. A leader that has just started does not know for how long.
+    NoteQuorumLost { lasted: Option<Millis> },
 }
 
 /// A failed attempt that the leader does not repeat.

@@ -23,7 +23,7 @@ use crate::model::map::Map;
 use crate::model::state::State;
 
 pub use command::{NotifyCommand, NotifyEvent, NotifyRejection, Refusal};
-pub use notice::{Notice, NoticeKind, RolloutFacts, Topic};
+pub use notice::{EndedConcern, Ending, GroupFacts, Notice, NoticeKind, RolloutFacts, Topic};
 
 /// BOUND: receivers. The leader runs one task for each.
 pub const MAX_RECEIVERS: usize = 64;
@@ -149,9 +149,11 @@ pub struct Queued {
 }
 
 impl Subscription {
-    /// A notice without groups, such as the lock of a node without services, goes to the receivers of all groups.
+    /// A notice without groups, such as the lock of a node without services, goes to the receivers of all groups. A lost
+    /// quorum concerns every group.
     pub(crate) fn wants(&self, notice: &Notice) -> bool {
-        let is_of_its_groups = notice.groups.iter().any(|group| self.groups.allow(group.as_str()));
+        let is_of_its_groups = notice.kind == NoticeKind::QuorumLost
+            || notice.groups.iter().any(|group| self.groups.allow(group.as_str()));
         self.kinds.contains(&notice.kind) && (is_of_its_groups || self.groups.allow_all())
     }
 }

@@ -1,9 +1,11 @@
 //! What a receiver is told: the facts of the moment at which something needed a person.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, NodeName, ReleaseIdent, RolloutId};
+use rollcall_ident::{Feature, GroupName, Millis, NodeName, ReleaseIdent, RolloutId};
+use strum::IntoEnumIterator as _;
 
-use crate::model::answer::{Reason, WaitingOn};
+use crate::model::answer::{NameList, Reason, WaitingOn};
+use crate::model::concern::ConcernKind;
 use crate::model::log::Actor;
 use crate::model::state::{PauseCause, RolloutKind, RolloutStatus};
 
@@ -18,7 +20,7 @@ pub struct Notice {
     pub topic: Topic,
 }
 
-/// The kinds that a receiver chooses from.
+/// The types of messages.
 #[derive(
     Debug,
     Clone,
@@ -47,6 +49,27 @@ pub enum NoticeKind {
     StuckLock,
     /// A rollout has ended, in any way.
     Finished,
+    /// A group has more members down than its budget, or all of them. Since feature level 7.
+    GroupDown,
+    /// A node has been away for `lost_after`. Since feature level 7.
+    AgentDead,
+    /// The cluster had lost its quorum, and has it again. Since feature level 7.
+    QuorumLost,
+    /// A concern has ended. It goes to the receivers that were told of its start. Since feature level 7.
+    Resolved,
+}
+
+impl NoticeKind {
+    /// The kinds that a receiver can choose at this feature level.
+    pub fn choices(level: u32) -> impl Iterator<Item = Self> {
+        Self::iter().filter(move |kind| match kind {
+            Self::NeedsApproval | Self::Paused | Self::Blocked | Self::Failed | Self::StuckLock | Self::Finished => {
+                true
+            }
+            Self::GroupDown | Self::AgentDead | Self::QuorumLost => Feature::Concerns.is_in(level),
+            Self::Resolved => false,
+        })
+    }
 }
 
 /// The subject of a notice.
@@ -56,6 +79,51 @@ pub enum Topic {
     Rollout(Box<RolloutFacts>),
     Adoption { by: Actor },
     Lock { node: NodeName, purpose: String, is_overdue: bool },
+    Group(Box<GroupFacts>),
+    Agent { node: NodeName },
+    Quorum { lasted: Option<Millis> },
+    Ended(Box<EndedConcern>),
+}
+
+/// A group with members that are down.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct GroupFacts {
+    /// The members that are down.
+    pub down: NameList,
+    /// The number of all members.
+    pub member_count: u32,
+    /// Its `max_unavailable`.
+    pub budget: u32,
+    /// One of the members that are down.
+    pub node: NodeName,
+    /// That member's health and the message of its check. `None` if its agent is dead.
+    pub health: Option<Reason>,
+}
+
+/// A concern at its end.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct EndedConcern {
+    /// Its kind.
+    pub kind: ConcernKind,
+    /// The rollout that it was about, as that is now.
+    pub rollout: Option<RolloutFacts>,
+    /// The node that it was about.
+    pub node: Option<NodeName>,
+    /// How long it was open.
+    pub lasted: Millis,
+    /// Why it has ended.
+    pub why: Ending,
+}
+
+/// Why a concern has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub enum Ending {
+    /// Its cause is gone.
+    Recovered,
+    /// Its subject was removed.
+    Removed,
+    /// Its node was taken out.
+    TakenOut,
 }
 
 /// A rollout at the time of a notice.
@@ -93,7 +161,12 @@ impl Notice {
     pub fn rollout(&self) -> Option<&RolloutFacts> {
         match &self.topic {
             Topic::Rollout(facts) => Some(facts),
-            Topic::Adoption { .. } | Topic::Lock { .. } => None,
+            Topic::Ended(ended) => ended.rollout.as_ref(),
+            Topic::Adoption { .. }
+            | Topic::Lock { .. }
+            | Topic::Group(_)
+            | Topic::Agent { .. }
+            | Topic::Quorum { .. } => None,
         }
     }
 
@@ -102,8 +175,29 @@ impl Notice {
     pub fn node(&self) -> Option<&NodeName> {
         match &self.topic {
             Topic::Rollout(facts) => facts.node.as_ref(),
-            Topic::Lock { node, .. } => Some(node),
-            Topic::Adoption { .. } => None,
+            Topic::Lock { node, .. } | Topic::Agent { node } => Some(node),
+            Topic::Ended(ended) => ended.node.as_ref(),
+            Topic::Adoption { .. } | Topic::Group(_) | Topic::Quorum { .. } => None,
+        }
+    }
+
+    /// The kind of the concern whose start or end it tells.
+    #[must_use]
+    pub fn concern(&self) -> Option<ConcernKind> {
+        match &self.topic {
+            Topic::Rollout(facts) => match (self.kind, facts.status) {
+                (NoticeKind::NeedsApproval, RolloutStatus::AwaitingApproval) => Some(ConcernKind::Approval),
+                (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => Some(ConcernKind::Promotion),
+                (NoticeKind::NeedsApproval, _) => Some(ConcernKind::Next),
+                (NoticeKind::Paused, _) => Some(ConcernKind::Paused),
+                (kind, _) => (kind == NoticeKind::Blocked).then_some(ConcernKind::Blocked),
+            },
+            Topic::Adoption { .. } => Some(ConcernKind::Adoption),
+            Topic::Lock { .. } => Some(ConcernKind::StuckLock),
+            Topic::Group(_) => Some(ConcernKind::GroupDown),
+            Topic::Agent { .. } => Some(ConcernKind::AgentDead),
+            Topic::Ended(ended) => Some(ended.kind),
+            Topic::Quorum { .. } => None,
         }
     }
 }

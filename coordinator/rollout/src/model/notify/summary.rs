@@ -1,6 +1,7 @@
 //! A notice in one line. Its event prints this line, and its message begins with it.
 
-use super::{Notice, NoticeKind, Topic};
+use super::{EndedConcern, Ending, GroupFacts, Notice, NoticeKind, RolloutFacts, Topic};
+use crate::model::concern::ConcernKind;
 use crate::model::state::RolloutStatus;
 
 impl Notice {
@@ -9,26 +10,69 @@ impl Notice {
             Topic::Rollout(facts) => facts,
             Topic::Adoption { .. } => return format!("an adoption by {} needs an approval", self.group_names()),
             Topic::Lock { node, .. } => return format!("the lock of {node} is stuck"),
+            Topic::Group(facts) => return format!("{} has {} down", self.group_names(), facts.share()),
+            Topic::Agent { node } => return format!("the agent of {node} is dead"),
+            Topic::Quorum { .. } => return "the cluster had lost its quorum, and has it again".to_owned(),
+            Topic::Ended(ended) => return self.summary_of_end(ended),
         };
         let what = match (self.kind, facts.status) {
             (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => "needs a promotion",
             (NoticeKind::NeedsApproval, status) if status.is_moving() => "waits for a person to allow its next step",
             (NoticeKind::NeedsApproval, _) => "needs an approval",
             (NoticeKind::Paused, _) => "is paused",
-            (NoticeKind::Blocked | NoticeKind::StuckLock, _) => "is blocked",
             (NoticeKind::Failed, RolloutStatus::RollingBack) => "has failed and is rolling back",
             (NoticeKind::Failed, _) => "has a failed member",
             (NoticeKind::Finished, RolloutStatus::Succeeded) => "has succeeded",
             (NoticeKind::Finished, status) => &format!("was {}", status.to_string().replace('_', " ")),
+            _ => "is blocked",
         };
+        format!("{} {what}", self.title_of(facts))
+    }
+
+    fn summary_of_end(&self, ended: &EndedConcern) -> String {
+        let group = self.group_names();
+        let rollout = ended.rollout.as_ref().map_or_else(|| format!("the rollout of {group}"), |it| self.title_of(it));
+        let node = ended.node.as_ref().map(ToString::to_string).unwrap_or_default();
+        match (ended.kind, ended.why) {
+            (ConcernKind::GroupDown, Ending::Removed) => format!("{group} was deleted"),
+            (ConcernKind::GroupDown, _) => format!("{group} no longer has too many members down"),
+            (ConcernKind::AgentDead | ConcernKind::StuckLock, Ending::Removed) => format!("{node} was removed"),
+            (ConcernKind::AgentDead | ConcernKind::StuckLock, Ending::TakenOut) => format!("{node} was taken out"),
+            (ConcernKind::AgentDead, Ending::Recovered) => format!("the agent of {node} is back"),
+            (ConcernKind::StuckLock, Ending::Recovered) => format!("the lock of {node} is no longer stuck"),
+            (ConcernKind::Adoption, _) => format!("the adoption by {group} no longer needs an approval"),
+            (ConcernKind::Paused, _) => format!("{rollout} is no longer paused"),
+            (ConcernKind::Blocked, _) => format!("{rollout} is no longer blocked"),
+            (ConcernKind::Approval, _) => format!("{rollout} no longer needs an approval"),
+            (ConcernKind::Promotion, _) => format!("{rollout} no longer needs a promotion"),
+            (ConcernKind::Next, _) => format!("{rollout} no longer waits for a person"),
+        }
+    }
+
+    /// `update r42 of redis.default to acme/redis/2/20260101000000`
+    fn title_of(&self, facts: &RolloutFacts) -> String {
         let to = if facts.kind.is_restart() { String::new() } else { format!(" to {}", facts.target) };
         let kind = facts.kind.to_string().replace('_', "-");
         // The further groups are those whose approval it needs.
         let group = self.groups.first().map(ToString::to_string).unwrap_or_default();
-        format!("{kind} {} of {group}{to} {what}", facts.id)
+        format!("{kind} {} of {group}{to}", facts.id)
     }
 
     pub(crate) fn group_names(&self) -> String {
         self.groups.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    }
+}
+
+impl GroupFacts {
+    /// `2 of 6 members`
+    pub(crate) fn share(&self) -> String {
+        let down_count = self.down.named().len() as u64 + u64::from(self.down.more());
+        format!("{down_count} of {} members", self.member_count)
+    }
+
+    /// Which members are down, and why one of them is.
+    pub(crate) fn cause(&self) -> String {
+        let why = self.health.as_ref().map_or_else(|| "the agent is dead".to_owned(), ToString::to_string);
+        format!("max_unavailable is {}; down: {}; on {}: {why}", self.budget, self.down, self.node)
     }
 }

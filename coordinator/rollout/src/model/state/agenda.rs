@@ -75,6 +75,11 @@ impl<T: Ord + Copy, K: Ord + Clone> Agenda<T, K> {
         self.by_time.keys()
     }
 
+    /// The keys whose time differs in `newer`.
+    pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = &'a K> {
+        self.by_key.changes(&newer.by_key).map(|(key, ..)| key)
+    }
+
     /// Whether both indexes agree.
     pub fn is_consistent(&self) -> bool {
         self.by_time.len() == self.by_key.len() && self.by_time.keys().all(|(at, key)| self.by_key.get(key) == Some(at))

@@ -57,6 +57,8 @@ pub struct Group {
     pub(crate) worse_than_warning: Map<NodeId, ()>,
     /// Those of them that a critical member counts: the ones in an open disruption or down.
     pub(crate) worse_than_critical: Map<NodeId, ()>,
+    /// Members that are down without a turn or an operator's `node out` to explain it. Since feature level 7.
+    pub(crate) down: Map<NodeId, ()>,
     /// Members that the active rollout has stopped while their node was out. They are not discounted.
     pub(crate) updated_while_out: Map<NodeId, ()>,
     /// Unavailable members without an open disruption whose node is out.

@@ -65,6 +65,7 @@ use rollcall_ident::{
 
 use crate::legacy;
 use crate::model::access::Access;
+use crate::model::concern::{ConcernKey, ConcernRecord};
 use crate::model::disruption::Disruption;
 use crate::model::history::ChainHead;
 use crate::model::log::Stamp;
@@ -124,6 +125,8 @@ pub struct State {
     pub(crate) former_clusters: Vec<ClusterId>,
     pub(crate) store: Store,
     pub(crate) notifications: Notifications,
+    /// The open concerns, also those for which another one stands. Since feature level 7.
+    pub(crate) concerns: Map<ConcernKey, ConcernRecord>,
     pub(crate) legacy: legacy::Tables,
 }
 

@@ -8,6 +8,7 @@ use super::{
     ServiceFacts, State, Step,
 };
 use crate::model::assignment::{Assignment, AssignmentPatch};
+use crate::model::concern::ConcernRecord;
 use crate::model::disruption::{Affected, Disruption, ServiceProgress};
 use crate::model::log::SequenceReport;
 use crate::model::notify::Receiver;
@@ -20,7 +21,7 @@ record! { State {
         17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
-        33 set_watchers, 34 profile,
+        33 set_watchers, 34 profile, 35 concerns,
     ],
 }}
 
@@ -37,6 +38,7 @@ record! { Group {
         18 latest_rollout, 19 typical_step, 20 open, 21 voters, 22 contents, 23 digests, 24 target_limit,
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
+        36 down,
     ],
 }}
 
@@ -162,6 +164,11 @@ record! { SequenceReport {
 record! { ServiceProgress {
     required: [group, stage],
     optional: [1 is_done, 2 says, 3 failure],
+}}
+
+record! { ConcernRecord {
+    required: [opened_at],
+    optional: [1 is_announced, 2 hearers],
 }}
 
 record! { Receiver {

@@ -83,6 +83,7 @@ impl Rules<'_> {
                 | NotifyCommand::NoteMissed { .. }
                 | NotifyCommand::NoteDropped(_)
                 | NotifyCommand::NoteDisabled(_)
+                | NotifyCommand::NoteQuorumLost { .. }
                 | NotifyCommand::NoteFailure { .. } => Err(AccessRejection::CoordinatorOnly.into()),
             },
 

@@ -2,6 +2,7 @@
 //! for `doctor`.
 
 mod access;
+mod concerns;
 mod package_plans;
 mod placement;
 mod receivers;
@@ -13,6 +14,7 @@ use std::fmt;
 use rollcall_ident::{Feature, RolloutId};
 
 use access::check_access;
+use concerns::check_concerns;
 use package_plans::check_plans;
 use placement::{check_lanes, check_layout};
 use receivers::check_receivers;
@@ -56,6 +58,7 @@ pub fn check(state: &State) -> Vec<Violation> {
     check_locks(state, &mut found);
     check_store(state, &mut found);
     check_receivers(state, &mut found);
+    check_concerns(state, &mut found);
     found.0
 }
 
@@ -249,6 +252,7 @@ fn check_members(state: &State, found: &mut Findings) {
             &group.worse_than_warning,
             &group.worse_than_critical,
             &group.updated_while_out,
+            &group.down,
             voters,
             astray,
             left_out,

@@ -241,9 +241,11 @@ impl Fleet {
                     state.rollouts().values().filter(|it| it.group == world.group && it.target == rollout().target);
                 own.filter_map(|it| it.steps.get(&world.id(name))).map(|step| step.attempt).sum::<u32>().to_string()
             }
-            ("blocked", _) => rollout().waiting.as_ref().is_some_and(|waiting| waiting.on.is_blocked()).to_string(),
+            ("blocked", _) => rollout().is_blocked(state).to_string(),
+            ("concerns", _) => super::concerns::listed(state),
+            ("concern", _) => super::concerns::first_in_words(state),
             ("queue", name) => super::notify::queue(world, name),
-            ("message", name) => super::notify::last_message(world, name),
+            (which @ ("message" | "first-message"), name) => super::notify::message(world, name, which != "message"),
             ("digest", _) => rollout().digest.map_or("none".to_owned(), |digest| digest.to_string()),
             ("quarantined", _) => state.quarantine().len().to_string(),
             ("alarm", _) => format!("{:?}", state.next_alarm().map(|at| at.0 - world.wall_time().0)),

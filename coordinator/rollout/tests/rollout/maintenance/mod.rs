@@ -1,5 +1,6 @@
 //! Tests of restarts, reboots and locks. Each paragraph in `tests/maintenance` is a scenario for a new [`Fleet`].
 
+mod concerns;
 mod facts;
 mod fleet;
 mod level_change;
@@ -33,6 +34,9 @@ const OUT: &str = include_str!("../../maintenance/out.txt");
 const ADVICE: &str = include_str!("../../maintenance/advice.txt");
 const NOTIFY: &str = include_str!("../../maintenance/notify.txt");
 const RECEIVERS: &str = include_str!("../../maintenance/receivers.txt");
+const NOTIFY_AT_LEVEL_6: &str = include_str!("../../maintenance/notify_level_6.txt");
+const CONCERNS: &str = include_str!("../../maintenance/concerns.txt");
+const CONCERN_MESSAGES: &str = include_str!("../../maintenance/concern_messages.txt");
 const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
 const UNDRAINABLE: &str = include_str!("../../maintenance/undrainable.txt");
 const QUEUE: &str = include_str!("../../maintenance/queue.txt");
@@ -48,7 +52,10 @@ const UNLIMITED: &str = "upgrade a b c d; in etcd.main; group max_unavailable=4
                          in redis.default; group max_unavailable=4 max_parallel=4 min_healthy_time=10s";
 
 fn run(setup: &str, scenarios: &str) -> Vec<Log> {
-    let mut fresh = Fleet::new();
+    run_on(Fleet::new(), setup, scenarios)
+}
+
+fn run_on(mut fresh: Fleet, setup: &str, scenarios: &str) -> Vec<Log> {
     fresh.expect(setup);
     let run_one = |script| {
         let mut fleet = fresh.clone();
@@ -67,7 +74,8 @@ pub fn logs() -> Vec<Log> {
         [run(UPGRADE, SEQUENCES), run(UPGRADE, REPAIRS), run(UPGRADE, FACTS), run(UPGRADE, SKIPPED_HOOKS)].concat();
     let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE), run(UNLIMITED, UNDRAINABLE)].concat();
     let messages = [run(SUBSCRIBED, NOTIFY), run(SUBSCRIBED, RECEIVERS)].concat();
-    [older, sequences, level_change::logs(), budgets, messages, turns, packages::logs()].concat()
+    let concerns = [run(SUBSCRIBED, CONCERN_MESSAGES), vec![concerns_at_the_raise()]].concat();
+    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, packages::logs()].concat()
 }
 
 #[test]
@@ -192,6 +200,49 @@ fn notification_scenarios_hold() {
 }
 
 #[test]
+fn level_6_tells_of_no_end_and_of_nothing_outside_rollouts() {
+    run_on(Fleet::at_level(6), SUBSCRIBED, NOTIFY_AT_LEVEL_6);
+}
+
+#[test]
+fn concern_scenarios_hold_at_levels_6_and_7() {
+    run(UPGRADE, CONCERNS);
+    run_on(Fleet::at_level(6), UPGRADE, CONCERNS);
+}
+
+#[test]
+fn scenarios_with_the_start_and_end_of_concerns_hold() {
+    run(SUBSCRIBED, CONCERN_MESSAGES);
+}
+
+#[test]
+fn level_7_gives_its_kinds_only_to_receivers_of_all_kinds() {
+    concerns_at_the_raise();
+}
+
+fn concerns_at_the_raise() -> Log {
+    let mut fleet = Fleet::at_level(6);
+    fleet.expect(SUBSCRIBED);
+    fleet.expect(
+        "receiver pager * paused
+         start 3
+         pause
+         sick a
+         sick b
+         ? concern => group redis.default for ?
+         quorum-lost 1m => level_too_low",
+    );
+    fleet.world.raise_level();
+    fleet.expect(
+        "? queue ops => [paused group_down]
+         ? queue pager => [paused]
+         clock 1m
+         ? concern => group redis.default for 1m",
+    );
+    fleet.world.log
+}
+
+#[test]
 fn only_admins_change_receivers_and_only_the_leader_their_queues() {
     Scenario::run(
         "secure-cluster
@@ -199,6 +250,7 @@ fn only_admins_change_receivers_and_only_the_leader_their_queues() {
          ona receiver ops => role_missing
          ada receiver ops
          ada delivered ops => coordinator_only
+         ada quorum-lost 1m => coordinator_only
          ona unsubscribe ops => role_missing
          ada unsubscribe ops",
     );

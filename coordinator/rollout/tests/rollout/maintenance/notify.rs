@@ -4,10 +4,9 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rollcall_ident::{KeyId, Revision};
 use rollcall_rollout::{
-    Actor, Command, Event, LogEntry, MessageFormat, NoticeKind, NotifyCommand, Patterns, ProfilePatch, Proposal,
+    Actor, Command, Event, HistoryRecord, LogEntry, MessageFormat, NoticeKind, NotifyCommand, Patterns, ProfilePatch, Proposal,
     Refusal, RolloutStatus, RolloutVerb, SealingKeyId, State, Subscription, SubscriptionPatch,
 };
-use strum::IntoEnumIterator as _;
 
 use super::fleet::Fleet;
 use super::properties::{FACTS, FAULTS, HARMLESS, history, perform};
@@ -15,8 +14,12 @@ use crate::level_change::restored;
 use crate::support::World;
 
 /// Parses `receiver NAME [GROUPS [KINDS]]`, `resubscribe NAME [KIND]`, `unsubscribe NAME`, `name-cluster NAME`, and the
-/// leader's notes about the first queued message. A note that ends with `late` is about an attempt before any change.
+/// leader's notes about a lost quorum and about the first queued message. A note that ends with `late` is about an
+/// attempt before any change.
 pub fn command(world: &World, words: &[&str]) -> Option<Command> {
+    if let ["quorum-lost", lasted] = words {
+        return Some(Command::Notify(Box::new(NotifyCommand::NoteQuorumLost { lasted: lasted.parse().ok() })));
+    }
     let name = words.get(1)?.parse().ok()?;
     let first = world.state.receivers().get(&name).and_then(|receiver| receiver.queue.first());
     let message = first.map_or(rollcall_rollout::MessageId { revision: Revision(0), index: 0 }, |(id, _)| *id);
@@ -29,7 +32,7 @@ pub fn command(world: &World, words: &[&str]) -> Option<Command> {
         "receiver" => {
             let groups = Patterns(words.get(2).iter().map(|pattern| pattern.parse().unwrap()).collect());
             let chosen = |kinds: &&str| kinds.split(',').map(|kind| kind.parse().unwrap()).collect();
-            let kinds = words.get(3).map_or_else(|| NoticeKind::iter().collect(), chosen);
+            let kinds = words.get(3).map_or_else(|| NoticeKind::choices(world.state.feature_level()).collect(), chosen);
             let (format, key) = (MessageFormat::Json, SealingKeyId::File(KeyId([1; 32])));
             NotifyCommand::Add { name, subscription: Subscription { format, groups, kinds, key, sealed: vec![7] } }
         }
@@ -53,20 +56,23 @@ pub fn queue(world: &World, name: &str) -> String {
     format!("[{}]", queued.map(|queued| queued.kind.to_string()).collect::<Vec<_>>().join(" "))
 }
 
-/// A receiver's last queued message, read from the events as the leader does.
-pub fn last_message(world: &World, name: &str) -> String {
-    let Some(&id) = world.state.receivers()[&name.parse().unwrap()].queue.keys().next_back() else {
-        return "none".to_owned();
-    };
+/// Replays the log at the world's present level, and returns each record with the state after it.
+pub fn records(world: &World) -> impl Iterator<Item = (HistoryRecord, State)> {
     let mut replayed = State::default();
-    let mut records = world.log.iter().map(|(revision, entry)| {
+    world.log.iter().map(move |(revision, entry)| {
         let record = replayed.apply(*revision, entry).record;
         if matches!(entry.proposal.command, Command::InitCluster { .. }) {
-            replayed = std::mem::take(&mut replayed).at_level(rollcall_rollout::known_level());
+            replayed = std::mem::take(&mut replayed).at_level(world.state.feature_level());
         }
-        record
-    });
-    let record = records.find(|record| record.revision == id.revision).unwrap();
+        (record, replayed.clone())
+    })
+}
+
+/// A receiver's first or last queued message, read from the events as the leader does.
+pub fn message(world: &World, name: &str, is_first: bool) -> String {
+    let mut queued = world.state.receivers()[&name.parse().unwrap()].queue.keys();
+    let Some(&id) = (if is_first { queued.next() } else { queued.next_back() }) else { return "none".to_owned() };
+    let (record, _) = records(world).find(|(record, _)| record.revision == id.revision).unwrap();
     let message = record.events.iter().filter_map(Event::notice).nth(id.index as usize).unwrap().message(&world.state);
     format!("{} | {} | {} | ${}", message.summary, message.cause, message.advice, message.command().unwrap())
 }
@@ -75,7 +81,7 @@ pub fn last_message(world: &World, name: &str) -> String {
 fn full_queue_misses_its_oldest_message() {
     let mut fleet = Fleet::new();
     fleet.expect("receiver ops; start 3");
-    (0..1_002).for_each(|_| fleet.expect("pause; resume"));
+    (0..501).for_each(|_| fleet.expect("pause; resume"));
     let receiver = &fleet.world.state.receivers()[&"ops".parse().unwrap()];
     assert_eq!((receiver.queue.len(), receiver.missed_count), (1_000, 2));
     assert!(receiver.missed[1].0 < *receiver.queue.first().unwrap().0);
@@ -87,7 +93,7 @@ fn verbs(world: &World) -> Vec<RolloutVerb> {
     [Approve, Deny, Next, Stop, Abort, Skip { node: world.id("b") }].into_iter().chain(others).collect()
 }
 
-const CONSENT: &[&str] = &[
+pub const CONSENT: &[&str] = &[
     "group approval_required=true",
     "group approval_required=false canary=1 auto_promote=false",
     "as ben;approve;as ann",

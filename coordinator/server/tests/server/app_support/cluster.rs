@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rollcall_coordinator::app::{App, AppError};
 use rollcall_coordinator::config::Config;
-use rollcall_coordinator::raft::{StartError, Tuning};
+use rollcall_coordinator::raft::{Consensus, StartError, Tuning};
 use rollcall_coordinator::storage::StorageError;
 use rollcall_proto::v1;
 use rollcall_proto::v1::channel_service_client::ChannelServiceClient;
@@ -90,8 +90,12 @@ impl TestPeer {
         }
     }
 
+    pub fn consensus(&self) -> Consensus {
+        self.running.as_ref().unwrap().1.peer().consensus().unwrap()
+    }
+
     pub fn peer_id(&self) -> u64 {
-        self.running.as_ref().unwrap().1.peer().consensus().unwrap().peer_id().0
+        self.consensus().peer_id().0
     }
 
     pub async fn channel(&self) -> Channel {

@@ -344,13 +344,13 @@ impl WaitingOn {
         }
     }
 
-    /// Whether waiting will not help, although the rollout is not paused.
-    #[must_use]
-    pub fn is_blocked(&self) -> bool {
+    /// Whether the reason lasts until a person acts, in every state. [`State::is_blocked_by`](crate::State::is_blocked_by)
+    /// adds the others.
+    pub(crate) fn is_lasting(&self) -> bool {
         match self {
             Self::PrefetchFailed { why, .. } => LASTING_FAILURES.contains(&failure_of(why).0),
             Self::MajorityNeeded { nodes, .. } => nodes.named().is_empty(),
-            Self::MachineNeeded { on, .. } => on.is_blocked(),
+            Self::MachineNeeded { on, .. } => on.is_lasting(),
             _ => matches!(
                 self,
                 Self::ContentsDiffer { .. } | Self::RightsMissing { .. } | Self::HostsPeerUnconfirmed { .. }

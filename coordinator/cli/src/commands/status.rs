@@ -1,0 +1,171 @@
+//! `rollcall status`: what needs a person, then the groups and the peers.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use rollcall_ident::{Feature, GroupName};
+use rollcall_proto::v1;
+use rollcall_proto::v1::view::Content;
+use rollcall_proto::v1::view_request::Query;
+use tokio_stream::StreamExt as _;
+
+use crate::app::App;
+use crate::args::parse_group;
+use crate::client::{RECONNECT_AFTER, refusal_of_stream, views};
+use crate::failure::{Exit, Failure, Outcome};
+use crate::live::StatusScreen;
+use crate::view::{At, ConcernView, StatusView};
+
+/// The concerns to ask for at once.
+const CONCERNS_PER_PAGE: u32 = 200;
+
+/// Show what needs a person, then the groups and the peers; exit code 1 if something is broken
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  rollcall status
+  rollcall status redis --watch
+  rollcall status -o json | jq -r '.concerns[].summary'")]
+pub struct StatusArgs {
+    /// Show only this group, and what concerns it or its members
+    #[arg(value_name = "GROUP", value_parser = parse_group)]
+    pub group: Option<GroupName>,
+
+    /// Show each change until Ctrl-C, or until --timeout
+    #[arg(long, short)]
+    pub watch: bool,
+}
+
+/// Runs the command. A wait for a decision is no error.
+pub async fn run(args: StatusArgs, app: &App) -> Outcome {
+    let group = args.group.map(|group| group.to_string()).unwrap_or_default();
+    let query = v1::OverviewQuery { group, concerns_size: CONCERNS_PER_PAGE, ..Default::default() };
+    if args.watch {
+        return watch(&query, app).await;
+    }
+    let status = complete(fetch_current(&query, app).await?, &query, app).await?;
+    app.output.show(&status)?;
+    Ok(exit_of(&status.item))
+}
+
+fn exit_of(status: &StatusView) -> Exit {
+    if !status.current {
+        Exit::NoLeader
+    } else if status.concerns.iter().any(ConcernView::is_error) {
+        Exit::ProblemFound
+    } else {
+        Exit::Done
+    }
+}
+
+fn request_for(query: v1::OverviewQuery) -> v1::ViewRequest {
+    v1::ViewRequest { query: Some(Query::Overview(query)), ..Default::default() }
+}
+
+async fn fetch(query: v1::OverviewQuery, app: &App) -> Result<v1::View, Failure> {
+    app.client.call(request_for(query), async |channel, request| views(channel).get(request).await).await
+}
+
+/// Asks the other peers if one has no leader. It may only be cut off from them.
+async fn fetch_current(query: &v1::OverviewQuery, app: &App) -> Result<v1::View, Failure> {
+    let mut view = fetch(query.clone(), app).await?;
+    let mut asked = BTreeSet::new();
+    while !view.current && asked.insert(view.answering_peer_id) {
+        app.client.prefer_another();
+        let Ok(other) = fetch(query.clone(), app).await else { break };
+        view = other;
+    }
+    Ok(view)
+}
+
+/// Adds the concerns and the groups that the first page lacks.
+async fn complete(mut view: v1::View, query: &v1::OverviewQuery, app: &App) -> Result<At<StatusView>, Failure> {
+    let mut overview = take_overview(&mut view)?;
+    let group_total = overview.range.map_or(0, |range| range.total);
+    let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
+    while count(overview.concerns.len()) < overview.concerns_total || count(overview.groups.len()) < group_total {
+        let from = count(overview.groups.len());
+        let next = v1::OverviewQuery { from, concerns_from: count(overview.concerns.len()), ..query.clone() };
+        let mut page = take_overview(&mut fetch(next, app).await?)?;
+        // The lists may have changed since the first page.
+        page.groups.retain(|group| overview.groups.iter().all(|known| known.name != group.name));
+        page.concerns.retain(|it| {
+            overview.concerns.iter().all(|known| (&known.subject, &known.kind) != (&it.subject, &it.kind))
+        });
+        if page.groups.is_empty() && page.concerns.is_empty() {
+            break;
+        }
+        overview.groups.extend(page.groups);
+        overview.concerns.extend(page.concerns);
+    }
+    Ok(At { revision: view.revision, item: StatusView::of(view, overview) })
+}
+
+/// An older peer sends no concerns, which must not read as "nothing needs a person".
+fn take_overview(view: &mut v1::View) -> Result<v1::Overview, Failure> {
+    let Some(Content::Overview(overview)) = view.content.take() else {
+        return Err(Failure::incomplete_answer("the overview"));
+    };
+    let answering = overview.peers.iter().find(|peer| peer.peer_id == view.answering_peer_id);
+    if let Some(old) = answering.filter(|peer| (1..Feature::Concerns.level()).contains(&peer.feature_level)) {
+        return Err(Failure::Refused {
+            reason: Failure::UNIMPLEMENTED.to_owned(),
+            message: format!("peer {} runs version {}, and `status` needs 0.4", old.peer_id, old.version),
+            hint: Some("upgrade the peers; until then, use `rollcall doctor` and `rollcall rollout status`".to_owned()),
+        });
+    }
+    Ok(overview)
+}
+
+/// After `--timeout`, the exit code is that of the last state.
+async fn watch(query: &v1::OverviewQuery, app: &App) -> Outcome {
+    let mut screen = StatusScreen::new(&app.output);
+    let mut last_exit = None;
+    let limit = app.config.watch_timeout;
+    tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => return Ok(Exit::Interrupted),
+        outcome = follow(query, &mut screen, &mut last_exit, app) => return outcome,
+        () = tokio::time::sleep(limit.unwrap_or_default()), if limit.is_some() => {}
+    }
+    last_exit.ok_or_else(|| Failure::TimedOut("no state of the cluster has arrived".to_owned()))
+}
+
+/// Shows every view, and goes on at another peer if a stream breaks. It returns only with a failure.
+async fn follow(
+    query: &v1::OverviewQuery,
+    screen: &mut StatusScreen<'_>,
+    last_exit: &mut Option<Exit>,
+    app: &App,
+) -> Outcome {
+    loop {
+        match follow_one_peer(query, screen, last_exit, app).await {
+            Ok(()) => {}
+            Err(Failure::Unreachable(_) | Failure::TimedOut(_)) if last_exit.is_some() => {}
+            Err(failure) => return Err(failure),
+        }
+        *last_exit = last_exit.and(Some(Exit::NoLeader));
+        screen.reconnecting();
+        app.client.prefer_another();
+        tokio::time::sleep(RECONNECT_AFTER).await;
+    }
+}
+
+async fn follow_one_peer(
+    query: &v1::OverviewQuery,
+    screen: &mut StatusScreen<'_>,
+    last_exit: &mut Option<Exit>,
+    app: &App,
+) -> Result<(), Failure> {
+    let request = request_for(query.clone());
+    let mut stream = app.client.call(request, async |channel, request| views(channel).watch(request).await).await?;
+    while let Some(message) = stream.next().await {
+        let status = match message {
+            Ok(view) => complete(view, query, app).await?,
+            Err(status) => return refusal_of_stream(status),
+        };
+        screen.update(&status)?;
+        *last_exit = Some(exit_of(&status.item));
+    }
+    Ok(())
+}

@@ -1,0 +1,138 @@
+//! What needs a person, the groups and the peers.
+
+use std::collections::BTreeMap;
+
+use rollcall_proto::{ShortName as _, v1};
+use serde::Serialize;
+
+use super::PeerView;
+use super::advice::AdviceView;
+use super::common::{WaitingOnView, cluster_ms, empty_as_none, wall};
+
+/// The answer of `rollcall status`.
+#[derive(Debug, Serialize)]
+pub struct StatusView {
+    pub cluster_id: String,
+    pub cluster_name: Option<String>,
+    /// False if no leader with a majority has confirmed this state, so that it may be out of date.
+    pub current: bool,
+    pub answering_peer_id: String,
+    pub now_at: Option<String>,
+    pub now_at_cluster_ms: Option<u64>,
+    /// The most severe first.
+    pub concerns: Vec<ConcernView>,
+    /// Those with an active rollout first.
+    pub groups: Vec<GroupSummaryView>,
+    pub peers: Vec<PeerView>,
+    /// The errors of `doctor` that are no concerns, if its checks of this revision have ended.
+    #[serde(skip)]
+    pub other_error_count: usize,
+}
+
+/// Something that needs a person.
+#[derive(Debug, Serialize)]
+pub struct ConcernView {
+    pub kind: String,
+    /// `error` or `decision`.
+    pub severity: String,
+    /// `group redis.default`, `rollout r42`, `node redis-1`.
+    pub subject: String,
+    pub group: Option<String>,
+    pub rollout_id: Option<String>,
+    pub node: Option<String>,
+    pub since_at: Option<String>,
+    pub since_at_cluster_ms: Option<u64>,
+    pub summary: String,
+    pub cause: String,
+    /// What to do, best first.
+    pub advice_list: Vec<AdviceView>,
+}
+
+/// A group in one line.
+#[derive(Debug, Serialize)]
+pub struct GroupSummaryView {
+    pub name: String,
+    pub target: Option<String>,
+    pub member_count: u32,
+    /// The number of members by standing, such as `healthy` or `updating`.
+    pub standings: BTreeMap<String, u32>,
+    /// The kind of its first concern.
+    pub needs: Option<String>,
+    /// Its active or else latest rollout.
+    pub rollout: Option<RolloutSummaryView>,
+}
+
+/// A rollout without its steps.
+#[derive(Debug, Serialize)]
+pub struct RolloutSummaryView {
+    pub rollout_id: String,
+    pub status: String,
+    pub waiting_on: Option<WaitingOnView>,
+    pub steps_done: u32,
+    pub steps_total: u32,
+}
+
+impl StatusView {
+    /// `overview` is the content of `view`.
+    pub fn of(view: v1::View, overview: v1::Overview) -> Self {
+        let doctor = overview.doctor.filter(|doctor| doctor.revision >= view.revision);
+        let findings = doctor.iter().flat_map(|doctor| &doctor.findings);
+        Self {
+            other_error_count: findings.filter(|finding| finding.severity == "error").count(),
+            now_at: wall(view.now.as_ref()),
+            now_at_cluster_ms: cluster_ms(view.now.as_ref()),
+            cluster_id: view.cluster_id,
+            cluster_name: empty_as_none(view.cluster_name),
+            current: view.current,
+            answering_peer_id: view.answering_peer_id.to_string(),
+            concerns: overview.concerns.into_iter().map(ConcernView::from).collect(),
+            groups: overview.groups.into_iter().map(GroupSummaryView::from).collect(),
+            peers: overview.peers.into_iter().map(PeerView::from).collect(),
+        }
+    }
+}
+
+impl ConcernView {
+    /// Whether something is broken.
+    pub fn is_error(&self) -> bool {
+        self.severity == "error"
+    }
+}
+
+impl From<v1::Concern> for ConcernView {
+    fn from(concern: v1::Concern) -> Self {
+        Self {
+            since_at: wall(concern.since.as_ref()),
+            since_at_cluster_ms: cluster_ms(concern.since.as_ref()),
+            kind: concern.kind,
+            severity: concern.severity,
+            subject: concern.subject,
+            group: empty_as_none(concern.group),
+            rollout_id: empty_as_none(concern.rollout_id),
+            node: empty_as_none(concern.node),
+            summary: concern.summary,
+            cause: concern.cause,
+            advice_list: concern.advice.into_iter().map(AdviceView::from).collect(),
+        }
+    }
+}
+
+impl From<v1::GroupSummary> for GroupSummaryView {
+    fn from(group: v1::GroupSummary) -> Self {
+        let rollout = group.rollout.map(|rollout| RolloutSummaryView {
+            status: rollout.status().short_name(),
+            rollout_id: rollout.rollout_id,
+            waiting_on: WaitingOnView::from_wire(rollout.waiting_on),
+            steps_done: group.steps_done,
+            steps_total: group.steps_total,
+        });
+        Self {
+            name: group.name,
+            target: empty_as_none(group.target),
+            member_count: group.member_count,
+            standings: group.standings.into_iter().map(|standing| (standing.name, standing.count)).collect(),
+            needs: empty_as_none(group.needs),
+            rollout,
+        }
+    }
+}

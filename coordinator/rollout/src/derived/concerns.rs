@@ -1,0 +1,85 @@
+//! A concern in words: since when it is open, its cause, and what to do. The words are those of its message.
+
+use rollcall_ident::{GroupName, NodeName, RolloutId};
+
+use crate::derived::explain::{advice_on, wait_after_resume};
+use crate::derived::message::Message;
+use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
+use crate::model::log::Stamp;
+use crate::model::notify::{Notice, RolloutFacts};
+use crate::model::state::{PauseCause, Presence, Rollout, State};
+use crate::rules::notices::{group_facts, notice_of_concern};
+use crate::rules::waiting::waiting_on;
+
+/// What a person reads about a concern.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConcernText {
+    /// `group redis.default`, `rollout r42`, `node redis-1`.
+    pub subject: String,
+    /// The group that it is about, or whose rollout it is about.
+    pub group: Option<GroupName>,
+    /// The rollout that it is about.
+    pub rollout: Option<RolloutId>,
+    /// The node that it is about.
+    pub node: Option<NodeName>,
+    /// Below feature level 7, the cluster does not know this for the concerns of a group.
+    pub since: Option<Stamp>,
+    /// What needs a person, why, and what to do.
+    pub message: Message,
+}
+
+impl Concern {
+    /// Describes a concern that is open in `state`. This may read every step of a rollout.
+    #[must_use]
+    pub fn text(&self, state: &State) -> ConcernText {
+        let notice = notice_of_concern(state, self);
+        let (subject, group, rollout, node) = match &self.subject {
+            Subject::Group(name) => (format!("group {name}"), Some(name.clone()), None, None),
+            Subject::Rollout(id) => (format!("rollout {id}"), Some(state.rollouts[id].group.clone()), Some(*id), None),
+            Subject::Node(id) => (format!("node {}", state.name_of(*id)), None, None, Some(state.name_of(*id))),
+        };
+        let message = match notice.rollout() {
+            Some(facts) => self.message_of_rollout(state, &notice, facts),
+            None => notice.message(state),
+        };
+        ConcernText { subject, group, rollout, node, since: self.since(state), message }
+    }
+
+    fn since(&self, state: &State) -> Option<Stamp> {
+        let opened_at = state.concerns.get(&self.key()).map(|record| record.opened_at);
+        match &self.subject {
+            Subject::Group(_) => opened_at,
+            Subject::Rollout(id) => opened_at.or(state.rollouts[id].waiting.as_ref().map(|waiting| waiting.since)),
+            Subject::Node(id) => match (state.held_lock(*id), &state.nodes[id].presence) {
+                (Some(lock), _) => lock.grant.map(|(_, at)| at),
+                (None, Presence::Away { since } | Presence::Departed { since }) => Some(*since),
+                (None, Presence::Present(_)) => opened_at,
+            },
+        }
+    }
+
+    fn message_of_rollout(&self, state: &State, notice: &Notice, facts: &RolloutFacts) -> Message {
+        let rollout = &state.rollouts[&facts.id];
+        let mut cause = notice.cause_in(&with_pause_details(state, rollout, facts.clone()));
+        // The pause stands for the members that have caused it, so it must name them.
+        let is_trouble = (self.kind, self.severity) == (ConcernKind::Paused, ConcernSeverity::Error);
+        let down = is_trouble.then(|| group_facts(state, &state.groups[&rollout.group])).flatten();
+        if let Some(down) = down.filter(|it| it.down.named() != facts.node.as_slice()) {
+            cause += &format!("; {} are down: {}", down.share(), down.down);
+        }
+        let advice = advice_on(state, &waiting_on(state, rollout), rollout);
+        Message { summary: notice.summary(), cause, advice }
+    }
+}
+
+/// Adds what the message of a pause takes from the entry that has caused it.
+fn with_pause_details(state: &State, rollout: &Rollout, mut facts: RolloutFacts) -> RolloutFacts {
+    if facts.pause == Some(PauseCause::ProgressDeadline) {
+        facts.waiting = wait_after_resume(state, rollout);
+    }
+    if facts.pause == Some(PauseCause::ServiceKilled) {
+        let killed = rollout.steps.values().filter(|step| step.was_killed).max_by_key(|step| step.fence);
+        facts.node = killed.map(|step| state.name_of(step.node));
+    }
+    facts
+}

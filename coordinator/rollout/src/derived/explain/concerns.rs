@@ -1,0 +1,94 @@
+//! The links for a group's own concerns, and the opening of a chain whose subject is in trouble.
+
+use rollcall_ident::{Millis, NodeId};
+
+use super::member::{away_advice, health_advice, start_advice};
+use super::{Chain, MAX_STEPS, adoption_advice, undo_advice};
+use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::model::concern::{ConcernKind, Subject};
+use crate::model::log::Stamp;
+use crate::model::state::{Group, RolloutKind, State};
+use crate::rules::concerns::Assessment;
+use crate::rules::notices::group_facts;
+
+/// An update is the likely cause if a member fails within this time after it.
+const SOON_AFTER_UPDATE: Millis = Millis::from_secs(24 * 3600);
+
+/// What to do about a group's members that are down. `None` if there are none.
+pub(crate) fn down_advice(state: &State, group: &Group) -> Option<AdviceList> {
+    let node = state.node_named(&group_facts(state, group)?.node)?;
+    if node.is_departed() {
+        return Some(away_advice(state, node, None));
+    }
+    let undo = undo_of_recent_update(state, group, node.services[&group.name].health_since);
+    let log = Advice::shown_by(format!("rollcall logs {} {}", group.name, node.name), "its log");
+    // Waiting is no advice for a group that is down, and taking one member out does not help it.
+    let repair = health_advice(state, group, node).without(|it| matches!(it, Action::Wait | Action::Out { .. }));
+    Some(AdviceList::from(undo).or(repair).or(start_advice(state, group, node)).or(log).accepted_by(state))
+}
+
+fn undo_of_recent_update(state: &State, group: &Group, failed_at: Stamp) -> Option<Advice> {
+    let mut own = state.rollouts.values().rev().filter(|it| it.group == group.name);
+    let update = own.find(|it| it.kind != RolloutKind::CatchUp).filter(|it| it.kind == RolloutKind::Update)?;
+    let is_soon = failed_at.cluster_time.since(update.ended.as_ref()?.at.cluster_time) <= SOON_AFTER_UPDATE;
+    let undo = undo_advice(state, group).filter(|undo| is_soon && undo.action.is_accepted_by(state))?;
+    Some(undo.when(format!("if the update {} is the cause,", update.id)))
+}
+
+impl Chain<'_> {
+    /// Opens a group's chain if the group is down.
+    pub(super) fn group_down(&mut self, group: &Group) {
+        let state = self.state;
+        if !Assessment::new(state, state.clock()).is_down(group) {
+            return;
+        }
+        let Some((facts, advice)) = group_facts(state, group).zip(down_advice(state, group)) else { return };
+        let text = format!("{} are down; {}", facts.share(), facts.cause());
+        let since = self.opened_at(group, ConcernKind::GroupDown);
+        self.link(0, format!("group {}", group.name), "group_down", text, since, advice);
+    }
+
+    /// Adds an adoption that waits for its approval.
+    pub(super) fn adoption(&mut self, group: &Group, depth: u32) {
+        let Some(proposed) = &group.proposed_assignment else { return };
+        let text = format!("its adoption by {} waits for an approval", proposed.assigned_by.0);
+        let since = self.opened_at(group, ConcernKind::Adoption);
+        self.link(depth, format!("group {}", group.name), "adoption", text, since, adoption_advice(&group.name));
+        self.has_trouble = true;
+    }
+
+    /// Adds the members that are down or have a dead agent, unless the chain has them already.
+    pub(super) fn members_in_trouble(&mut self, group: &Group, depth: u32) {
+        let state = self.state;
+        let assessment = Assessment::new(state, state.clock());
+        let has_concern = |id: &&NodeId| !assessment.open_of(&Subject::Node(**id)).is_empty();
+        let down = state.down_members(group);
+        let others = group.unprovisioned.keys().filter(has_concern);
+        for node in down.keys().chain(others).take(MAX_STEPS).map(|id| &state.nodes[id]) {
+            let subject = format!("node {}", node.name);
+            if self.links.iter().any(|link| link.subject == subject) {
+                continue;
+            }
+            if down.contains_key(&node.id) {
+                self.health_of(node, &group.name, depth);
+            } else {
+                self.presence_of(node, depth);
+                self.disruption_of(node, depth + 1);
+            }
+            self.has_trouble = true;
+        }
+    }
+
+    /// Keeps the first link from saying that no action is needed, if a later one shows trouble.
+    pub(super) fn point_to_trouble(&mut self) {
+        if let Some(first) = self.links.first_mut().filter(|it| self.has_trouble && it.advice == Advice::none().into())
+        {
+            first.advice = Advice::new("see below", Action::None).into();
+        }
+    }
+
+    fn opened_at(&self, group: &Group, kind: ConcernKind) -> Stamp {
+        let record = self.state.concerns.get(&(Subject::Group(group.name.clone()), kind));
+        record.map_or(self.state.now, |record| record.opened_at)
+    }
+}

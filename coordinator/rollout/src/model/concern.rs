@@ -1,0 +1,88 @@
+//! Concerns: the things that need a person. `rules/concerns.rs` decides which are open.
+
+use std::collections::BTreeSet;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{GroupName, NodeId, RolloutId, UserName};
+
+use crate::model::log::Stamp;
+
+/// What a concern or an explanation is about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub enum Subject {
+    /// A group.
+    Group(GroupName),
+    /// A rollout.
+    Rollout(RolloutId),
+    /// A node.
+    Node(NodeId),
+}
+
+/// Why a person is needed. Concerns of one severity are listed in this order. The names are part of the API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum ConcernKind {
+    /// A group has more members down than its budget, or all of them.
+    GroupDown,
+    /// A rollout is paused.
+    Paused,
+    /// A rollout is not paused, but waiting will not help.
+    Blocked,
+    /// A lock is overdue, or has been held for an hour.
+    StuckLock,
+    /// A node has been away for `lost_after`.
+    AgentDead,
+    /// A rollout waits for its approval.
+    Approval,
+    /// An adoption waits for its approval.
+    Adoption,
+    /// A batch waits for its promotion.
+    Promotion,
+    /// A rollout in manual mode waits for `rollout next`.
+    Next,
+}
+
+/// How severe a concern is. The names are part of the API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum ConcernSeverity {
+    /// Something is broken, or a rollout can't go on.
+    Error,
+    /// Nothing is broken, and a person must decide what comes next.
+    Decision,
+}
+
+/// One thing that needs a person, without words.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Concern {
+    /// How severe it is.
+    pub severity: ConcernSeverity,
+    /// Why a person is needed.
+    pub kind: ConcernKind,
+    /// What it is about.
+    pub subject: Subject,
+}
+
+/// Names a concern from its start to its end. Its severity may change meanwhile.
+pub(crate) type ConcernKey = (Subject, ConcernKind);
+
+/// What the state remembers of an open concern.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ConcernRecord {
+    pub opened_at: Stamp,
+    /// False while another concern has stood for it from its start.
+    pub is_announced: bool,
+    /// The receivers that were told of it. They are told of its end too.
+    pub hearers: BTreeSet<UserName>,
+}
+
+impl ConcernKind {
+    /// The lowest kind, for ranges of keys.
+    pub(crate) const FIRST: Self = Self::GroupDown;
+}
+
+impl Concern {
+    pub(crate) fn key(&self) -> ConcernKey {
+        (self.subject.clone(), self.kind)
+    }
+}

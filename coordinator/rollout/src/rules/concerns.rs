@@ -1,0 +1,210 @@
+//! Decides what needs a person. `status`, the page, `doctor`, `explain`, the metrics and the messages all ask here.
+//!
+//! A concern is *open* while its condition holds. It is *listed* unless another one has the same cause and stands for it:
+//!
+//! | This concern | Stands for |
+//! | --- | --- |
+//! | A group that is down | The dead agents of its members |
+//! | A pause | The members that have caused it, be they dead agents or a group that is down |
+//! | A stuck lock | Its node's services and agent |
+//!
+//! Nothing here scans a group from feature level 7 on, because `apply` asks after each entry.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use rollcall_ident::{ClusterTime, GroupName, NodeId, natural_key};
+
+use crate::model::answer::WaitingOn;
+use crate::model::concern::{Concern, ConcernKey, ConcernKind, ConcernSeverity, Subject};
+use crate::model::map::Map;
+use crate::model::state::{
+    DeadlineKey, Group, LONG_LOCK, Node, PauseCause, Phase, Presence, Rollout, RolloutStatus, State, member_count,
+};
+use crate::rules::budget::provisioned_in;
+
+/// BOUND: a pause stands for a group that is down if it explains this many of the members that are down, or all of them.
+const MAX_COMPARED: usize = 16;
+
+/// Everything that needs a person, the most severe first. The caller passes `now` because an idle cluster's state has an
+/// old time.
+#[must_use]
+pub fn concerns(state: &State, now: ClusterTime) -> Vec<Concern> {
+    let assessment = Assessment::new(state, now);
+    let mut listed: Vec<Concern> = assessment.all_open().filter(|concern| assessment.is_listed(concern)).collect();
+    listed.sort_by_cached_key(|concern| {
+        let name = match &concern.subject {
+            Subject::Group(group) => group.as_str(),
+            Subject::Rollout(id) => state.rollouts[id].group.as_str(),
+            Subject::Node(id) => state.nodes[id].name.as_str(),
+        };
+        (concern.severity, concern.kind, natural_key(name))
+    });
+    listed
+}
+
+impl State {
+    /// The groups that the subject belongs to. Those of a rollout include the groups that must approve it.
+    #[must_use]
+    pub fn groups_behind(&self, subject: &Subject) -> Vec<GroupName> {
+        match subject {
+            Subject::Group(group) => vec![group.clone()],
+            Subject::Rollout(id) => {
+                let of_rollout = |it: &Rollout| [&it.group].into_iter().chain(&it.awaited_groups).cloned().collect();
+                self.rollouts.get(id).map(of_rollout).unwrap_or_default()
+            }
+            Subject::Node(id) => self.group_names_of(*id),
+        }
+    }
+}
+
+/// The concerns of one state.
+pub(crate) struct Assessment<'a> {
+    state: &'a State,
+    now: ClusterTime,
+    /// Below feature level 7, finding a group's members that are down takes a scan.
+    down: RefCell<BTreeMap<&'a GroupName, Map<NodeId, ()>>>,
+}
+
+impl<'a> Assessment<'a> {
+    pub fn new(state: &'a State, now: ClusterTime) -> Self {
+        Self { state, now, down: RefCell::default() }
+    }
+
+    /// The open concerns of all subjects.
+    pub fn all_open(&self) -> impl Iterator<Item = Concern> {
+        let groups = self.state.groups.values();
+        let rollouts = self.state.groups.values().filter_map(|group| group.active_rollout).map(Subject::Rollout);
+        let departed = self.state.nodes.values().filter(|node| node.is_departed()).map(|node| node.id);
+        let nodes = departed.filter(|id| !self.state.locks.contains_key(id)).chain(self.state.locks.keys().copied());
+        let subjects = groups.map(|group| Subject::Group(group.name.clone())).chain(rollouts);
+        subjects.chain(nodes.map(Subject::Node)).flat_map(|subject| self.open_of(&subject))
+    }
+
+    /// The open concerns of one subject. It need not exist.
+    pub fn open_of(&self, subject: &Subject) -> Vec<Concern> {
+        let state = self.state;
+        let found = match subject {
+            Subject::Group(name) => state.groups.get(name).map(|group| self.of_group(group)).unwrap_or_default(),
+            Subject::Rollout(id) => [state.rollouts.get(id).and_then(|rollout| self.of_rollout(rollout)), None],
+            Subject::Node(id) => [state.nodes.get(id).and_then(|node| self.of_node(node)), None],
+        };
+        let concern = |(kind, severity)| Concern { severity, kind, subject: subject.clone() };
+        found.into_iter().flatten().map(concern).collect()
+    }
+
+    /// Whether no other concern stands for this open one.
+    pub fn is_listed(&self, concern: &Concern) -> bool {
+        let state = self.state;
+        match (&concern.subject, concern.kind) {
+            (Subject::Group(name), ConcernKind::GroupDown) => {
+                let group = &state.groups[name];
+                let down = self.down_members(group);
+                !down.keys().take(MAX_COMPARED).all(|id| is_behind_pause(state, group, &state.nodes[id]))
+            }
+            (Subject::Node(id), ConcernKind::AgentDead) => {
+                let node = &state.nodes[id];
+                let is_named_by = |group: &'a Group| {
+                    is_behind_pause(state, group, node)
+                        || (self.is_down(group) && self.down_members(group).contains_key(id))
+                };
+                !state.groups_of(node).any(|(group, _)| is_named_by(group))
+            }
+            _ => true,
+        }
+    }
+
+    fn of_group(&self, group: &'a Group) -> [Option<(ConcernKind, ConcernSeverity)>; 2] {
+        [
+            self.is_down(group).then_some((ConcernKind::GroupDown, ConcernSeverity::Error)),
+            group.proposed_assignment.is_some().then_some((ConcernKind::Adoption, ConcernSeverity::Decision)),
+        ]
+    }
+
+    /// Whether more members are down than the budget allows, or all of them. One dead agent is a concern of its own.
+    pub fn is_down(&self, group: &'a Group) -> bool {
+        let down = self.down_members(group);
+        let Some((first, ())) = down.first() else { return false };
+        let budget = group.policy.max_unavailable.of(member_count(group)) as usize;
+        let is_all = down.len() + group.discounted.len() >= provisioned_in(group, None) as usize;
+        down.len() > budget || (is_all && (down.len() > 1 || !self.state.nodes[first].is_departed()))
+    }
+
+    fn down_members(&self, group: &'a Group) -> Map<NodeId, ()> {
+        if group.unavailable.is_empty() {
+            return Map::default();
+        }
+        self.down.borrow_mut().entry(&group.name).or_insert_with(|| self.state.down_members(group)).clone()
+    }
+
+    fn of_rollout(&self, rollout: &Rollout) -> Option<(ConcernKind, ConcernSeverity)> {
+        let decision = |kind| Some((kind, ConcernSeverity::Decision));
+        match rollout.status {
+            RolloutStatus::AwaitingApproval => decision(ConcernKind::Approval),
+            RolloutStatus::AwaitingPromotion => decision(ConcernKind::Promotion),
+            RolloutStatus::Paused if is_paused_by_trouble(rollout) => {
+                Some((ConcernKind::Paused, ConcernSeverity::Error))
+            }
+            RolloutStatus::Paused => decision(ConcernKind::Paused),
+            RolloutStatus::Running | RolloutStatus::RollingBack if rollout.awaits_next() => decision(ConcernKind::Next),
+            RolloutStatus::Running | RolloutStatus::RollingBack => {
+                rollout.is_blocked(self.state).then_some((ConcernKind::Blocked, ConcernSeverity::Error))
+            }
+            RolloutStatus::Succeeded
+            | RolloutStatus::Stopped
+            | RolloutStatus::RolledBack
+            | RolloutStatus::Superseded
+            | RolloutStatus::Denied => None,
+        }
+    }
+
+    /// A node that is out raises nothing. One in its turn may be away: for `reboot_timeout` in a step, and for an hour
+    /// under a lock.
+    fn of_node(&self, node: &Node) -> Option<(ConcernKind, ConcernSeverity)> {
+        if node.out.is_some() {
+            return None;
+        }
+        if let Some(lock) = self.state.held_lock(node.id) {
+            let is_long = lock.grant.is_some_and(|(_, at)| self.now.since(at.cluster_time) >= LONG_LOCK);
+            let is_broken = lock.is_overdue || node.is_departed();
+            let severity = if is_broken { ConcernSeverity::Error } else { ConcernSeverity::Decision };
+            return (lock.is_overdue || is_long).then_some((ConcernKind::StuckLock, severity));
+        }
+        let may_be_away = || {
+            let timeout = self.state.step_of(node.id).map(|(_, rollout)| DeadlineKey::RebootTimeout(rollout, node.id));
+            timeout.is_some_and(|key| self.state.deadline(&key).is_some())
+        };
+        (node.is_departed() && !may_be_away()).then_some((ConcernKind::AgentDead, ConcernSeverity::Error))
+    }
+}
+
+/// Whether a block is not open only because the nodes repeat the check that has failed. It has not ended then.
+pub(crate) fn is_checked_again(state: &State, (subject, kind): &ConcernKey) -> bool {
+    let (Subject::Rollout(id), ConcernKind::Blocked) = (subject, kind) else { return false };
+    let waiting = state.rollouts.get(id).filter(|it| it.status.is_moving()).and_then(|it| it.waiting.as_ref());
+    waiting.is_some_and(|waiting| matches!(waiting.on, WaitingOn::Prefetching { .. } | WaitingOn::Downloading { .. }))
+}
+
+fn is_paused_by_trouble(rollout: &Rollout) -> bool {
+    rollout.pause_causes.iter().any(|cause| *cause != PauseCause::Operator)
+}
+
+/// Whether the group's rollout has paused because this member is down. Trouble that begins later has its own cause.
+fn is_behind_pause(state: &State, group: &Group, node: &Node) -> bool {
+    let Some(rollout) = state.active_rollout(&group.name).filter(|it| is_paused_by_trouble(it)) else { return false };
+    let has_cause = |cause| rollout.pause_causes.contains(&cause);
+    let phase = rollout.steps.get(&node.id).map(|step| step.phase);
+    let was_down_before =
+        |since: ClusterTime| rollout.waiting.as_ref().is_some_and(|it| since <= it.since.cluster_time);
+    match node.presence {
+        Presence::Present(_) => {
+            matches!(phase, Some(Phase::Failed | Phase::Succeeded))
+                || (has_cause(PauseCause::ProgressDeadline)
+                    && was_down_before(node.services[&group.name].health_since.cluster_time))
+        }
+        Presence::Away { since } | Presence::Departed { since } => {
+            (has_cause(PauseCause::NodeAway) || has_cause(PauseCause::ProgressDeadline))
+                && (phase.is_some_and(Phase::holds_token) || was_down_before(since.cluster_time))
+        }
+    }
+}

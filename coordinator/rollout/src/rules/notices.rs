@@ -1,0 +1,139 @@
+//! The facts that a notice holds. `apply` stores them for the receivers, and the list of concerns shows the same ones.
+
+use rollcall_ident::{GroupName, NodeId};
+
+use crate::model::answer::{Cause, NameList, Reason};
+use crate::model::concern::{Concern, ConcernKind, Subject};
+use crate::model::notify::{GroupFacts, Notice, NoticeKind, RolloutFacts, Topic};
+use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, State, last_line_of, member_count};
+use crate::rules::waiting::{away_members, bad_members};
+
+/// The notice that tells of an open concern.
+pub(crate) fn notice_of_concern(state: &State, concern: &Concern) -> Notice {
+    let notice = |kind, topic| Notice { kind, groups: state.groups_behind(&concern.subject), topic };
+    match &concern.subject {
+        Subject::Rollout(id) => notice_of_waiting(state, &state.rollouts[id], concern.kind),
+        Subject::Group(name) if concern.kind == ConcernKind::Adoption => {
+            let proposed = state.groups[name].proposed_assignment.as_ref().expect("the concern is open");
+            notice(NoticeKind::NeedsApproval, Topic::Adoption { by: proposed.assigned_by.clone() })
+        }
+        Subject::Group(name) => {
+            let facts = group_facts(state, &state.groups[name]).expect("the concern is open");
+            notice(NoticeKind::GroupDown, Topic::Group(Box::new(facts)))
+        }
+        Subject::Node(id) => match state.held_lock(*id) {
+            Some(lock) => stuck_lock_notice(state, *id, &lock.claim.purpose, lock.is_overdue),
+            None => notice(NoticeKind::AgentDead, Topic::Agent { node: state.name_of(*id) }),
+        },
+    }
+}
+
+fn notice_of_waiting(state: &State, rollout: &Rollout, kind: ConcernKind) -> Notice {
+    // The operator's cause is the first, and says the least.
+    let cause = rollout.pause_causes.iter().find(|it| **it != PauseCause::Operator).or(rollout.pause_causes.first());
+    let (kind, facts) = match (cause, kind) {
+        (Some(cause), _) => (NoticeKind::Paused, pause_facts(state, rollout, *cause)),
+        (None, ConcernKind::Blocked) => (NoticeKind::Blocked, rollout_facts(rollout)),
+        (None, ConcernKind::Approval) => (NoticeKind::NeedsApproval, approval_facts(rollout)),
+        (None, _) => (NoticeKind::NeedsApproval, rollout_facts(rollout)),
+    };
+    rollout_notice(kind, rollout, facts)
+}
+
+pub(crate) fn rollout_notice(kind: NoticeKind, rollout: &Rollout, facts: RolloutFacts) -> Notice {
+    let approvers = rollout.awaited_groups.iter().filter(|_| kind == NoticeKind::NeedsApproval);
+    let groups = std::iter::once(&rollout.group).chain(approvers).cloned().collect();
+    Notice { kind, groups, topic: Topic::Rollout(Box::new(facts)) }
+}
+
+pub(crate) fn stuck_lock_notice(state: &State, node: NodeId, purpose: &str, is_overdue: bool) -> Notice {
+    let topic = Topic::Lock { node: state.name_of(node), purpose: purpose.to_owned(), is_overdue };
+    Notice { kind: NoticeKind::StuckLock, groups: state.group_names_of(node), topic }
+}
+
+pub(crate) fn rollout_facts(rollout: &Rollout) -> RolloutFacts {
+    RolloutFacts {
+        id: rollout.id,
+        kind: rollout.kind,
+        target: rollout.target.clone(),
+        status: rollout.status,
+        done_count: rollout.tally.of(Phase::Succeeded) as u64,
+        step_count: rollout.steps.len() as u64,
+        pause: None,
+        waiting: rollout.waiting.as_ref().map(|waiting| waiting.on.clone()),
+        node: None,
+        detail: Reason::default(),
+        by: None,
+        reason: None,
+    }
+}
+
+pub(crate) fn approval_facts(rollout: &Rollout) -> RolloutFacts {
+    RolloutFacts { by: Some(rollout.started_by.clone()), reason: rollout.reason.clone(), ..rollout_facts(rollout) }
+}
+
+/// The caller adds what the rollout has waited on, and the node of a kill. No index has those.
+pub(crate) fn pause_facts(state: &State, rollout: &Rollout, cause: PauseCause) -> RolloutFacts {
+    let of_failed =
+        |node: NodeId| Some(rollout.steps[&node].failure.as_ref()?).map(|it| coded(&it.reason, &it.detail, &it.output));
+    let (node, detail) = match cause {
+        PauseCause::StepFailed | PauseCause::FailureRatio | PauseCause::RollbackFailed => {
+            let node = rollout.failed.keys().next().copied();
+            (node, node.and_then(of_failed))
+        }
+        PauseCause::MemberUnhealthy => {
+            let node = bad_members(state, rollout.id).keys().next().copied();
+            (node, node.map(|node| health_detail(state, &rollout.group, node)))
+        }
+        PauseCause::NodeAway => (away_members(state, rollout).first().copied(), None),
+        PauseCause::NoWayBack => {
+            let node = rollout.copies.without_way_back.keys().next().copied();
+            let service = node.and_then(|node| state.nodes.get(&node)?.services.get(&rollout.group));
+            (node, service.map(|service| service.fetched.no_way_back.as_str().into()))
+        }
+        PauseCause::Operator | PauseCause::ProgressDeadline | PauseCause::ServiceKilled => (None, None),
+    };
+    let paused = rollout.paused_by.as_ref().filter(|_| cause == PauseCause::Operator);
+    RolloutFacts {
+        pause: Some(cause),
+        waiting: None,
+        node: node.map(|node| state.name_of(node)),
+        detail: detail.unwrap_or_default(),
+        by: paused.map(|paused| paused.by.clone()),
+        reason: paused.and_then(|paused| paused.reason.clone()),
+        ..rollout_facts(rollout)
+    }
+}
+
+/// `None` if no member is down.
+pub(crate) fn group_facts(state: &State, group: &Group) -> Option<GroupFacts> {
+    let down = state.down_members(group);
+    let mut named: Vec<&Node> = down.keys().take(NameList::MAX_NAMED).map(|id| &state.nodes[id]).collect();
+    named.sort_by_cached_key(|node| rollcall_ident::natural_key(node.name.as_str()));
+    // A failing check says more than a dead agent.
+    let example = named.iter().min_by_key(|node| node.is_departed())?;
+    let service = &example.services[&group.name];
+    let health = Cause::Health { health: example.health_of(service) }.because(service.health_detail.causes());
+    Some(GroupFacts {
+        down: NameList::of(named.iter().map(|node| &node.name), down.len()),
+        member_count: member_count(group),
+        budget: group.policy.max_unavailable.of(member_count(group)),
+        node: example.name.clone(),
+        health: (!example.is_departed()).then_some(health),
+    })
+}
+
+/// A member's reported health, and the message of its check.
+pub(crate) fn health_detail(state: &State, group: &GroupName, node: NodeId) -> Reason {
+    match state.nodes.get(&node).and_then(|node| node.services.get(group)) {
+        Some(service) => Cause::Health { health: service.health }.because(service.health_detail.causes()),
+        None => Cause::NotAMember.into(),
+    }
+}
+
+/// A failure's code, its detail, and the last line of the hook's output.
+pub(crate) fn coded(code: &str, detail: &Reason, output: &str) -> Reason {
+    let text = |text: &str| Cause::Text { text: text.to_owned() };
+    let last_line = last_line_of(output).map(text);
+    text(code).because(&detail.causes().iter().cloned().chain(last_line).collect::<Vec<_>>())
+}

@@ -1,0 +1,101 @@
+//! `rollcall status`, `doctor`, the metrics and the messages show the same concerns.
+
+use serde_json::{Value, json};
+
+use super::{add, await_empty_queue, kinds, open_cluster};
+use crate::support::{eventually, fails, get};
+use crate::traced_cluster::{TracedCluster, assert_mentions, ident};
+
+const FAILS_ON_DEMAND: &str = "[ ! -e $SHARED/broken ] || { echo cannot reach db; exit 2; }";
+
+/// The answer of `status` and its exit code.
+fn status(cluster: &TracedCluster, arguments: &[&str]) -> (Value, i32) {
+    let output = cluster.run(&[&["-o", "json", "status"], arguments].concat());
+    (serde_json::from_slice(&output.stdout).unwrap_or_default(), output.status.code().unwrap())
+}
+
+/// The kinds of the listed concerns.
+fn listed(cluster: &TracedCluster, arguments: &[&str]) -> Vec<String> {
+    let (status, _) = status(cluster, arguments);
+    status["concerns"].as_array().unwrap().iter().map(|it| it["kind"].as_str().unwrap().to_owned()).collect()
+}
+
+fn metrics(cluster: &TracedCluster) -> String {
+    get(&cluster.peers.machines[0], "/metrics")
+}
+
+#[test]
+fn group_that_is_down_a_dead_agent_and_a_block_show_everywhere_until_they_end() {
+    let mut cluster = open_cluster(1, &[]);
+    cluster.group("db", "stale_after = '4s'\nlost_after = '5s'");
+    cluster.release("db", 1, "", &[]);
+    cluster.release("db", 2, "", &[("health-check", FAILS_ON_DEMAND)]);
+    cluster.add_node(&["db"]);
+    cluster.add_node(&["db"]);
+    cluster.roll("db", 1);
+    cluster.roll("db", 2);
+    assert_mentions(&cluster.cli("status"), &["nothing needs a person", "db.default", "2 healthy", "leader"]);
+    let (all, _) = add(&cluster, "all --kinds group_down,agent_dead,blocked", &[]);
+    let (pager, _) = add(&cluster, "pager --kinds paused", &[]);
+
+    cluster.touch("broken");
+    cluster.until("the group is down", |cluster| listed(cluster, &[]) == ["group_down"]);
+    let (answer, code) = status(&cluster, &["db"]);
+    assert_eq!((&answer["concerns"][0]["advice_list"][0]["action"], code), (&json!("undo"), 1));
+    let table = String::from_utf8(cluster.run(&["status"]).stdout).unwrap();
+    assert_mentions(
+        &table,
+        &["1 thing needs a person", "2 of 2 members down", "cannot reach db", "rollout undo db.default"],
+    );
+    let (other, code) = status(&cluster, &["web"]);
+    assert_eq!((&other["concerns"], other["groups"].as_array().unwrap().len(), code), (&json!([]), 1, 0));
+    assert_mentions(&fails(&cluster.run(&["status", "wbe"]), 1), &["unknown_group"]);
+    assert_eq!(cluster.run(&["doctor"]).status.code(), Some(1));
+    assert_mentions(
+        &metrics(&cluster),
+        &[r#"rollcall_concern{kind="group_down",severity="error",group="db.default"} 1"#],
+    );
+    cluster.remove("broken");
+    (1..=2).for_each(|node| cluster.until_member(node, "db", 2, "healthy"));
+    assert_eq!(status(&cluster, &[]).1, 0);
+
+    cluster.agent(2).kill().unwrap();
+    eventually("the agent is dead", || (listed(&cluster, &["db"]) == ["agent_dead"]).then_some(()));
+    cluster.cli("node out node-2 --until 1h --reason repair --waive-majority");
+    assert_eq!(listed(&cluster, &[]), [""; 0]);
+    assert_mentions(&metrics(&cluster), &[r#"rollcall_members_down{group="db.default"} 0"#]);
+
+    cluster.cli("freeze create --reason audit");
+    let start = ["rollout", "start", "db", "--to", &ident("db", 1), "--watch", "--fail-on-pause", "--timeout", "1m"];
+    assert_mentions(&fails(&cluster.run(&start), 1), &["is blocked", "audit"]);
+    assert_eq!(listed(&cluster, &[]), ["blocked"]);
+    assert_mentions(&metrics(&cluster), &[r#"rollcall_rollout_blocked{group="db.default"} 1"#]);
+    cluster.cli("rollout stop db");
+
+    let got = all.await_requests(6);
+    assert_eq!(kinds(&got), ["group_down", "resolved", "agent_dead", "resolved", "blocked", "resolved"]);
+    assert_eq!(json!([got[3].body["data"]["concern"], got[3].body["data"]["node"]]), json!(["agent_dead", "node-2"]));
+    await_empty_queue(&cluster, "pager");
+    assert!(pager.requests().is_empty());
+}
+
+#[test]
+fn status_answers_without_a_quorum_and_receivers_hear_of_the_loss_afterwards() {
+    let mut cluster = open_cluster(3, &[]);
+    let (receiver, _) = add(&cluster, "ops", &[]);
+    let leader = cluster.leader();
+    let followers = [(leader + 1) % 3, (leader + 2) % 3];
+    followers.iter().for_each(|index| cluster.peers.machines[*index].kill());
+    eventually("no leader is known", || (status(&cluster, &[]).0["current"] == false).then_some(()));
+
+    // This watch also makes the loss last longer than an election.
+    let watch = cluster.run(&["status", "--watch", "--timeout", "7s"]);
+    assert_eq!(watch.status.code(), Some(3));
+    assert_mentions(
+        &String::from_utf8(watch.stdout).unwrap(),
+        &["no leader is known", "start the peers", "web.default"],
+    );
+
+    followers.iter().for_each(|index| cluster.peers.start(*index));
+    assert_eq!(kinds(&receiver.await_requests(1))[0], "quorum_lost");
+}
