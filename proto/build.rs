@@ -16,6 +16,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "event",
         "group",
         "inventory",
+        "log",
         "machine",
         "node",
         "notification",

@@ -131,6 +131,7 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Freeze(command) => commands::freeze::run(command, app).await,
         Command::Notify(command) => commands::notify::run(command, app).await,
         Command::Explain(args) => commands::explain::run(args, app).await,
+        Command::Logs(args) => commands::logs::run(args, app).await,
         Command::Events(args) => commands::events::run(args, app).await,
         Command::Audit(args) => commands::audit::run(args, app).await,
         Command::Cluster(command) => commands::cluster::run(command, app).await,

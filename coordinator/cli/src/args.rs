@@ -170,6 +170,7 @@ Examples:
     #[command(subcommand)]
     Notify(commands::notify::NotifyCommand),
     Explain(commands::explain::ExplainArgs),
+    Logs(commands::logs::LogsArgs),
     Events(commands::events::EventsArgs),
     Audit(commands::audit::AuditArgs),
     /// Create a cluster and manage its peers

@@ -50,13 +50,33 @@ impl FromStr for Since {
         if let Ok(revision) = text.parse() {
             return Ok(Self::Revision(revision));
         }
+        let expected = "expected a revision like 1042, a duration like 10m, or a time like 2026-12-01T02:00:00Z";
+        text.parse().map(|Past(time)| Self::Time(time)).map_err(|_| expected.to_owned())
+    }
+}
+
+/// A time, or a duration ago.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Past(Timestamp);
+
+impl Past {
+    /// Converts it for a request.
+    pub fn into_wire(self) -> prost_types::Timestamp {
+        When(self.0.max(Timestamp::UNIX_EPOCH)).into_wire()
+    }
+}
+
+impl FromStr for Past {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
         if let Ok(Millis(ms)) = text.trim_end_matches(" ago").parse() {
-            return Ok(Self::Time(Timestamp::now().checked_sub(Duration::from_millis(ms)).unwrap_or(Timestamp::MIN)));
+            return Ok(Self(Timestamp::now().checked_sub(Duration::from_millis(ms)).unwrap_or(Timestamp::MIN)));
         }
         // Tables print UTC without an offset, and such a time can be pasted here.
         let in_utc = |_| jiff::tz::Offset::UTC.to_timestamp(text.trim_end_matches(" UTC").parse()?);
-        let expected = "expected a revision like 1042, a duration like 10m, or a time like 2026-12-01T02:00:00Z";
-        text.parse().or_else(in_utc).map(Self::Time).map_err(|_| expected.to_owned())
+        let expected = "expected a duration like 10m, or a time like 2026-12-01T02:00:00Z";
+        text.parse().or_else(in_utc).map(Self).map_err(|_| expected.to_owned())
     }
 }
 

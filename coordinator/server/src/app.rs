@@ -12,10 +12,11 @@ use rollcall_proto::v1::{
     assignment_service_server::AssignmentServiceServer, channel_service_server::ChannelServiceServer,
     cluster_service_server::ClusterServiceServer, enrolment_service_server::EnrolmentServiceServer,
     event_service_server::EventServiceServer, group_service_server::GroupServiceServer,
-    node_service_server::NodeServiceServer, notification_service_server::NotificationServiceServer,
-    package_service_server::PackageServiceServer, rollout_service_server::RolloutServiceServer,
-    store_service_server::StoreServiceServer, token_service_server::TokenServiceServer,
-    view_service_server::ViewServiceServer, window_service_server::WindowServiceServer,
+    log_service_server::LogServiceServer, node_service_server::NodeServiceServer,
+    notification_service_server::NotificationServiceServer, package_service_server::PackageServiceServer,
+    rollout_service_server::RolloutServiceServer, store_service_server::StoreServiceServer,
+    token_service_server::TokenServiceServer, view_service_server::ViewServiceServer,
+    window_service_server::WindowServiceServer,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -42,7 +43,7 @@ use crate::open_files::{self, FileBudget};
 use crate::outbound;
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::services::{
-    AccessControl, Agents, Api, Assignments, Channels, ClusterClock, Clusters, Enrolments, Events, Groups,
+    AccessControl, Agents, Api, Assignments, Channels, ClusterClock, Clusters, Enrolments, Events, Groups, Logs,
     MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes, Notifications, Packages, Rollouts, Stores, Tokens, Views, Windows,
     report_health,
 };
@@ -337,6 +338,7 @@ fn services(
         .add_service(limited!(GroupServiceServer::new(Groups(api.clone()))))
         .add_service(limited!(RolloutServiceServer::new(Rollouts(api.clone()))))
         .add_service(limited!(NodeServiceServer::new(Nodes(api.clone()))))
+        .add_service(limited!(LogServiceServer::new(Logs { api: api.clone(), sessions: sessions.clone() })))
         .add_service(limited!(TokenServiceServer::new(Tokens(api.clone()))))
         .add_service(limited!(ChannelServiceServer::new(Channels(api.clone()))))
         .add_service(limited!(PackageServiceServer::new(Packages { api: api.clone(), sessions: sessions.clone() })))
@@ -374,6 +376,7 @@ fn names() -> Vec<&'static str> {
         StoreServiceServer::<Stores>::NAME,
         RolloutServiceServer::<Rollouts>::NAME,
         NodeServiceServer::<Nodes>::NAME,
+        LogServiceServer::<Logs>::NAME,
         TokenServiceServer::<Tokens>::NAME,
         ChannelServiceServer::<Channels>::NAME,
         WindowServiceServer::<Windows>::NAME,

@@ -19,6 +19,7 @@ mod facts;
 mod identity;
 mod kill_anything;
 mod locks;
+mod logs;
 mod notifications;
 mod packs;
 mod page;

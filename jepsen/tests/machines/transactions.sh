@@ -154,6 +154,7 @@ failed_dependency_is_taken_back() {
             1) install_shipped m1 fourth && adopt_unit fourth m1 fourth fourth ;;
             2)
                 answers 1 "previous packages are restored" upgrade fourth --yes
+                expect "*install.log*libfails*" rollcall logs fourth --hook install
                 expect_package m1 libfails 1
                 expect_running m1 fourth 1
                 rollcall rollout abort fourth

@@ -106,6 +106,8 @@ failure_shows_state_and_journal() {
     begin app bad
     shows 'unit failed*app.service is failed*exited with 7*unknown option' rollout status "$rollout"
     shows 'app.service is failed*unknown option' explain m1
+    shows 'm1*journal*unknown option' logs app m1 --since 1h
+    shows 'm1*journal*unknown option' logs app --follow --timeout 2s
     roll app 1
     started 'bad 1'
 }

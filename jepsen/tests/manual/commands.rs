@@ -25,6 +25,7 @@ pages! {
     budgets_page_works: "docs/budgets.md",
     groups_page_works: "docs/groups.md",
     locks_page_works: "docs/locks.md",
+    logs_page_works: "docs/logs.md",
     monitoring_page_works: "docs/monitoring.md",
     notifications_page_works: "docs/notifications.md",
     packs_page_works: "docs/packs.md",

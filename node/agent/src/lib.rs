@@ -22,6 +22,7 @@ pub mod inventory;
 pub mod join;
 mod leftover;
 pub mod lock;
+pub mod logs;
 pub mod metrics;
 pub mod package;
 pub mod process;

@@ -8,6 +8,8 @@ use rollcall_daemon::log::{self, Format};
 use rollcall_ident::normalize_log_filter;
 use rollcall_node::cli::{Args, Command, LogFormat};
 use rollcall_node::config::Config;
+use rollcall_node::contain::run_launcher_if_called;
+use rollcall_node::logs::run_log_reader_if_called;
 use rollcall_node::process::{raise_open_file_limit, withhold_inherited_files};
 use rollcall_node::transaction::run_worker_if_called;
 use rollcall_node::{app, check, init, join, lock, retire};
@@ -17,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
 
 fn main() -> ExitCode {
-    if let Some(code) = rollcall_node::contain::run_launcher_if_called().or_else(run_worker_if_called) {
+    if let Some(code) = run_launcher_if_called().or_else(run_worker_if_called).or_else(run_log_reader_if_called) {
         return code;
     }
     let args = Args::read();

@@ -114,6 +114,7 @@ fn service_context(
         preflight_turn: Arc::default(),
         fresh_checks: Default::default(),
         packages: Default::default(),
+        log_file: Default::default(),
         health_check_interval: rollcall_ident::Millis::from_secs(30),
         layout: service,
     })

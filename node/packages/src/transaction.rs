@@ -61,7 +61,8 @@ impl Folders {
     }
 
     /// The output of the package manager in the last installation and its way back.
-    fn log(&self) -> PathBuf {
+    #[must_use]
+    pub fn log(&self) -> PathBuf {
         self.records.join("install.log")
     }
 

@@ -59,6 +59,12 @@ healthy() { record_healthy; finish 0 "$1"; }
 critical() { finish 2 "$1"; }
 unknown() { finish 3 "$1"; }
 
+# report_log_file PATH: names the server's own log, for `rollcall logs` and for a failed step. It may have none.
+report_log_file() {
+    case $1 in /dev/* | /proc/*) set -- "" ;; esac
+    print_line "status log_file=$1"
+}
+
 # Hooks remember facts as files in the data folder. A full disk must not end the hook, as it would with `: >FILE`.
 remember() { true >"$data/$1"; }
 forget() { [ ! -e "$data/$1" ] || rm -f "$data/$1"; }

@@ -16,6 +16,8 @@ check_port=''
 check_host=''
 # Healthy if this command exits with 0
 check_command=''
+# The service's own log file, for `rollcall logs` and for a failed step
+log_file=''
 # Checks the service's configuration, before the stop and after the installation
 validate_command=''
 # Runs before the stop; exit code 75 means "not yet"

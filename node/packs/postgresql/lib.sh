@@ -48,6 +48,12 @@ if [ -z "$bin_dir" ]; then
     done
 fi
 
+# Debian's units send the server's output to a file.
+report_postgresql_log() {
+    instance=$(real_unit_name) && instance=${instance%.service}
+    case $instance in postgresql@*-*) report_log_file "/var/log/postgresql/postgresql-${instance#*@}.log" ;; esac
+}
+
 require_data() {
     [ -z "$unit" ] || [ -r "$data_dir/PG_VERSION" ] ||
         unknown "can't find the data of $unit: use a unit such as postgresql@15-main.service, or set data_dir"

@@ -103,6 +103,11 @@ guess_config_file() {
     [ -e "$path" ] || path=$folder/$flavor.conf
 }
 
+report_redis_log() {
+    resolve "$conf_log"
+    report_log_file "$path"
+}
+
 # print_quoted TEXT: prints it as one argument for redis.conf or redis-cli.
 print_quoted() {
     case $1 in

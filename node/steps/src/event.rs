@@ -218,7 +218,7 @@ pub struct Failure {
     pub reason: FailureReason,
     /// The failure in words.
     pub detail: String,
-    /// The last 4 KiB of what the hook printed.
+    /// The last 4 KiB of what the hook printed, or of the service's logs.
     pub output: String,
 }
 

@@ -1,6 +1,6 @@
 //! Converts the messages about the whole machine: its lock and its passive services.
 
-use rollcall_ident::Fence;
+use rollcall_ident::{Fence, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_steps::{
     LockClaim, LockOrder, LockPhase, LockProgress, MachineOrders, MachineReport, ServiceOrder, ServiceProgress, Stage,
@@ -66,7 +66,7 @@ fn service_progress(progress: ServiceProgress) -> v1::ServiceProgress {
         done: progress.is_done,
         // The cluster names the hook itself.
         says: setback
-            .map(|it| it.text.trim_start_matches(&format!("hook {} ", it.hook.name())).to_owned())
+            .map(|it| mask_secrets(it.text.trim_start_matches(&format!("hook {} ", it.hook.name()))))
             .unwrap_or_default(),
         failure: setback.and_then(|it| it.failure).map(|reason| reason.name().to_owned()).unwrap_or_default(),
     }
@@ -79,5 +79,10 @@ fn claim(LockClaim { turn, progress }: LockClaim) -> v1::LockClaim {
         LockProgress::Drained => v1::LockProgress::Drained,
         LockProgress::Ended => v1::LockProgress::Ended,
     };
-    v1::LockClaim { id: turn.id, purpose: turn.purpose, progress: progress.into(), detail: turn.detail }
+    v1::LockClaim {
+        id: turn.id,
+        purpose: mask_secrets(&turn.purpose),
+        progress: progress.into(),
+        detail: mask_secrets(&turn.detail),
+    }
 }

@@ -1,6 +1,6 @@
-//! Converts the agent's reports for sending.
+//! Converts the agent's reports for sending, and masks the secrets in their messages.
 
-use rollcall_ident::{GroupName, SetNames};
+use rollcall_ident::{GroupName, SetNames, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_steps::{
@@ -40,12 +40,12 @@ pub fn service_status(status: ServiceStatus) -> v1::ServiceStatus {
         release: text(status.release),
         instance: status.instance.map(instance),
         health: health.into(),
-        health_detail: status.detail,
+        health_detail: mask_secrets(&status.detail),
         primary: status.primary,
         priority: status.priority,
         prefetched: text(status.prefetched),
         confirmed: Some(status.confirmed),
-        hook_says: status.hook_says,
+        hook_says: mask_secrets(&status.hook_says),
         facts: (status.facts != ServiceFacts::default()).then(|| service_facts(status.facts)),
     }
 }
@@ -63,12 +63,13 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         is_one_way,
         cannot_drain,
         stale_units,
+        log_tail,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
     v1::ServiceFacts {
         version,
-        drift,
+        drift: mask_secrets(&drift),
         sole_primary_of,
         voters,
         pack_revision,
@@ -76,8 +77,9 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         dependent_groups,
         sets,
         one_way: is_one_way,
-        cannot_drain,
+        cannot_drain: mask_secrets(&cannot_drain),
         stale_units,
+        log_tail,
     }
 }
 
@@ -103,13 +105,13 @@ fn prefetch_report(outcome: PrefetchOutcome) -> v1::PrefetchReport {
         group: outcome.group.to_string(),
         release: outcome.release.to_string(),
         failure: outcome.failure,
-        detail: outcome.detail,
+        detail: mask_secrets(&outcome.detail),
         digest: text(outcome.digest),
         no_rollback: !outcome.rollback,
         reboots: outcome.reboots,
         rollout_id: text(outcome.rollout),
         contents: text(outcome.contents),
-        no_way_back: outcome.no_way_back,
+        no_way_back: mask_secrets(&outcome.no_way_back),
         before_approval: outcome.is_before_approval,
         plan: package_plan(outcome.plan),
     }
@@ -158,8 +160,8 @@ fn step_report(step: StepMilestone) -> v1::StepReport {
         Milestone::Failed { phase: failed, failure } => Event::Failed(v1::Failed {
             phase: phase(failed).into(),
             reason: failure.reason.name().to_owned(),
-            detail: failure.detail,
-            output: failure.output,
+            detail: mask_secrets(&failure.detail),
+            output: mask_secrets(&failure.output),
         }),
     };
     v1::StepReport {

@@ -160,6 +160,8 @@ features! {
         /// The state records what needs a person. Receivers also hear of its end, of trouble outside rollouts, and of a lost
         /// quorum.
         Concerns,
+        /// A step that fails because a service stays unhealthy carries the last lines of that service's logs.
+        LogTails,
     }
 }
 

@@ -15,6 +15,7 @@ mod feature;
 mod id;
 mod log_filter;
 mod machine;
+mod mask;
 mod name;
 mod node_pattern;
 mod order;
@@ -39,6 +40,7 @@ pub use id::{
 };
 pub use log_filter::normalize_log_filter;
 pub use machine::{MachineId, is_same_machine, public_machine_id};
+pub use mask::mask_secrets;
 pub use name::{ChannelName, GroupName, NodeName, RequestId};
 pub use node_pattern::NodePattern;
 pub use order::natural_key;

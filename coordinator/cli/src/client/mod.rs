@@ -24,7 +24,7 @@ use tonic::{Request, Response, Status};
 use tracing::debug;
 
 pub use services::{
-    access, assignments, authority, channels, clusters, events, groups, nodes, notifications, packages, rollouts,
+    access, assignments, authority, channels, clusters, events, groups, logs, nodes, notifications, packages, rollouts,
     stores, tokens, views, windows,
 };
 pub use transport::{Transport, TransportOptions, inline_secret};

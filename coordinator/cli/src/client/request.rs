@@ -56,7 +56,7 @@ macro_rules! membership_changes {
 
 reads! {
     ListAccessRequest, SecurityStatusRequest, StatusPageRequest, WhoAmIRequest,
-    InspectRequest,
+    InspectRequest, ReadLogsRequest,
     AuditRequest, ClusterStatusRequest, DoctorRequest, ExplainRequest, GetGroupRequest, GetNodeRequest,
     GetRolloutRequest, ListChannelsRequest, ListEventsRequest, ListFreezesRequest, ListGroupsRequest,
     ListNodesRequest, ListPackagesRequest, ListQuarantineRequest, ListRolloutsRequest, ListTokensRequest,

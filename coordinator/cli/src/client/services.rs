@@ -7,6 +7,7 @@ use rollcall_proto::v1::channel_service_client::ChannelServiceClient;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::event_service_client::EventServiceClient;
 use rollcall_proto::v1::group_service_client::GroupServiceClient;
+use rollcall_proto::v1::log_service_client::LogServiceClient;
 use rollcall_proto::v1::node_service_client::NodeServiceClient;
 use rollcall_proto::v1::notification_service_client::NotificationServiceClient;
 use rollcall_proto::v1::package_service_client::PackageServiceClient;
@@ -38,6 +39,8 @@ services! {
     rollouts: RolloutServiceClient,
     /// Nodes.
     nodes: NodeServiceClient,
+    /// The logs of services and hooks.
+    logs: LogServiceClient,
     /// Tokens.
     tokens: TokenServiceClient,
     /// Channels and what is in them.

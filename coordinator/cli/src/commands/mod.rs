@@ -16,6 +16,7 @@ pub mod group;
 mod group_apply;
 mod group_settings;
 pub mod local;
+pub mod logs;
 pub mod man;
 pub mod node;
 mod node_out;

@@ -9,6 +9,7 @@ mod event;
 mod explain;
 mod freeze;
 mod group;
+mod log;
 mod node;
 pub mod out;
 mod package;

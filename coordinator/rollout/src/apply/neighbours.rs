@@ -110,7 +110,7 @@ impl Transition<'_> {
             Cause::Health { health: member.health_of(service) }.because(service.health_detail.causes())
         };
         let detail = Cause::NeighbourBroken { group: group.clone() }.because(problem.causes());
-        self.fail_step_for(id, node, NEIGHBOUR_UNHEALTHY, detail);
+        self.fail_step_for_service(id, node, group, NEIGHBOUR_UNHEALTHY, detail);
     }
 
     /// Whether the node's service of `group` is healthy by that group's `on_warning`.

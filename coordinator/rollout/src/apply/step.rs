@@ -188,6 +188,21 @@ impl Transition<'_> {
         self.fail_step(id, node, StepFailure { phase, reason, detail, output: String::new() });
     }
 
+    /// Fails the attempt because the node's service of `group` has not become healthy.
+    pub(super) fn fail_step_for_service(
+        &mut self,
+        id: RolloutId,
+        node: NodeId,
+        group: &GroupName,
+        reason: &str,
+        detail: Reason,
+    ) {
+        let service = self.state.nodes[&node].services.get(group).filter(|_| self.state.has(Feature::LogTails));
+        let output = service.map(|service| service.facts.log_tail.clone()).unwrap_or_default();
+        let phase = self.step(id, node).phase;
+        self.fail_step(id, node, StepFailure { phase, reason: reason.to_owned(), detail, output });
+    }
+
     /// Fails the current attempt. Queues the step again if attempts remain, and otherwise applies `failure_action`.
     pub(super) fn fail_step(&mut self, id: RolloutId, node: NodeId, mut failure: StepFailure) {
         failure.detail = self.stored(failure.detail);

@@ -189,7 +189,7 @@ impl Transition<'_> {
                     said if said.is_empty() => Cause::SoakIncomplete.into(),
                     said => said,
                 };
-                self.fail_step_for(id, node, "healthy_deadline", detail);
+                self.fail_step_for_service(id, node, &late.clone(), "healthy_deadline", detail);
             }
             _ => self.state.deadlines.put(DeadlineKey::HealthyDeadline(id, node), due),
         }

@@ -87,6 +87,8 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Event", "List" | "Watch" | "Audit") => (Viewer, UntilFinished),
         ("Group", "Get" | "List") => (Viewer, UntilFinished),
         ("Group", "Apply" | "Replace" | "Preview" | "Delete") => (Operator, UntilFinished),
+        // The service requires an operator of the group.
+        ("Log", "Read") => (Operator, WhileOpen),
         ("Node", "List" | "Get") => (Viewer, UntilFinished),
         ("Node", "Hold" | "Release" | "TakeOut" | "BringIn" | "LetNodeGo" | "SetHealth") => (Operator, UntilFinished),
         ("Node", "Remove" | "Replace" | "ConfirmPeer") => (Admin, UntilFinished),

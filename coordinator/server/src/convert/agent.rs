@@ -8,13 +8,13 @@ use rollcall_rollout::{
 };
 
 use super::facts::{download_report, prefetch_report, service_facts};
-use super::field::{Keep, clipped};
+use super::field::{Keep, masked};
 use super::lock::{lock_claim, machine_orders, sequence_report};
 use super::node::phase;
 use super::{FieldError, optional, required};
 
 /// BOUND: hook output stored in the log.
-const MAX_OUTPUT_BYTES: usize = 4 << 10;
+pub(super) const MAX_OUTPUT_BYTES: usize = 4 << 10;
 /// BOUND: a one-line description.
 pub(super) const MAX_DETAIL_BYTES: usize = 1 << 10;
 /// BOUND: generated names, such as reasons, versions, machine ids and identity loci.
@@ -97,7 +97,7 @@ pub fn node_report(
     let report = match kind.ok_or_else(|| missing("kind"))? {
         v1::report::Kind::Status(mut status) if Feature::ConfirmedSoak.is_in(feature_level) => {
             let confirmed = status.confirmed.map(Revision);
-            let hook_says = clipped(status.hook_says.clone(), MAX_DETAIL_BYTES, Keep::Begin);
+            let hook_says = masked(&status.hook_says, MAX_DETAIL_BYTES, Keep::Begin);
             let facts = status.facts.take().filter(|_| Feature::Facts.is_in(feature_level));
             let checked = CheckedStatus { status: service_status(status)?, confirmed, hook_says };
             match facts {
@@ -108,6 +108,9 @@ pub fn node_report(
                     }
                     if !Feature::PackagePlans.is_in(feature_level) {
                         facts.stale_units.clear();
+                    }
+                    if !Feature::LogTails.is_in(feature_level) {
+                        facts.log_tail.clear();
                     }
                     Report::Described(checked, Box::new(service_facts(facts)?))
                 }
@@ -153,7 +156,7 @@ fn service_status(status: v1::ServiceStatus) -> Result<ServiceStatus, FieldError
         release: optional("release", &release)?,
         instance: process.map(instance).transpose()?,
         health,
-        health_detail: clipped(health_detail, MAX_DETAIL_BYTES, Keep::Begin),
+        health_detail: masked(&health_detail, MAX_DETAIL_BYTES, Keep::Begin),
         primary,
         priority,
     })
@@ -217,8 +220,8 @@ fn step_event(event: v1::step_report::Event, feature_level: u32) -> Result<StepE
             StepEvent::Failed {
                 phase,
                 reason: short("reason", &reason)?,
-                detail: clipped(detail, MAX_DETAIL_BYTES, Keep::Begin),
-                output: clipped(output, MAX_OUTPUT_BYTES, Keep::End),
+                detail: masked(&detail, MAX_DETAIL_BYTES, Keep::Begin),
+                output: masked(&output, MAX_OUTPUT_BYTES, Keep::End),
             }
         }
     })

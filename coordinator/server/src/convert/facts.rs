@@ -10,8 +10,8 @@ use rollcall_rollout::{
     ServiceFacts, SetReport,
 };
 
-use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_SERVICES, at_most, short};
-use super::field::{Keep, clipped};
+use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_OUTPUT_BYTES, MAX_SERVICES, at_most, short};
+use super::field::{Keep, clipped, masked};
 use super::{FieldError, optional, required};
 
 /// BOUND: the names of dependent units that the state keeps for display.
@@ -37,12 +37,13 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         one_way,
         cannot_drain,
         stale_units,
+        log_tail,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
     Ok(ServiceFacts {
         version: name(version),
-        drift: clipped(drift, MAX_DETAIL_BYTES, Keep::Begin),
+        drift: masked(&drift, MAX_DETAIL_BYTES, Keep::Begin),
         sole_primary_of: name(sole_primary_of),
         voters,
         pack_revision,
@@ -53,8 +54,9 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
             .collect::<Result<_, _>>()?,
         sets: sets.map_or(SetReport::Missing, set_report),
         is_one_way: one_way,
-        cannot_drain: clipped(cannot_drain, MAX_DETAIL_BYTES, Keep::Begin),
+        cannot_drain: masked(&cannot_drain, MAX_DETAIL_BYTES, Keep::Begin),
         stale_units: first_units(stale_units),
+        log_tail: masked(&log_tail, MAX_OUTPUT_BYTES, Keep::End),
     })
 }
 
@@ -92,7 +94,7 @@ fn package_plan(plan: v1::PackagePlan) -> Result<PackagePlan, FieldError> {
 /// A list past a limit makes the sets unknown. The rest of the status still counts.
 fn set_report(list: v1::SetList) -> SetReport {
     if !list.problem.is_empty() {
-        return SetReport::Unreadable(clipped(list.problem, MAX_DETAIL_BYTES, Keep::Begin));
+        return SetReport::Unreadable(masked(&list.problem, MAX_DETAIL_BYTES, Keep::Begin));
     }
     SetNames::new(list.names).map_or_else(|problem| SetReport::Unreadable(problem.to_string()), SetReport::Named)
 }
@@ -122,6 +124,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         one_way: facts.is_one_way,
         cannot_drain: facts.cannot_drain.clone(),
         stale_units: facts.stale_units.clone(),
+        log_tail: String::new(),
     })
 }
 
@@ -131,7 +134,7 @@ pub(super) fn prefetch_report(report: v1::PrefetchReport, feature_level: u32) ->
     let outcome = if failure.is_empty() {
         Ok(required::<Digest>("digest", &digest)?)
     } else {
-        Err((short("failure", &failure)?, clipped(detail, MAX_DETAIL_BYTES, Keep::Begin)))
+        Err((short("failure", &failure)?, masked(&detail, MAX_DETAIL_BYTES, Keep::Begin)))
     };
     let (group, release) = (required("group", &group)?, required("release", &release)?);
     let prefetch = PrefetchReport { group, release, outcome, rollback: !no_rollback };
@@ -139,7 +142,7 @@ pub(super) fn prefetch_report(report: v1::PrefetchReport, feature_level: u32) ->
     let facts = FetchFacts {
         rollout: optional("rollout_id", &report.rollout_id)?,
         contents: optional("contents", &report.contents)?,
-        no_way_back: clipped(report.no_way_back, MAX_DETAIL_BYTES, Keep::Begin),
+        no_way_back: masked(&report.no_way_back, MAX_DETAIL_BYTES, Keep::Begin),
         is_before_approval: report.before_approval,
         plan: plan.map(package_plan).transpose()?.map(Arc::new),
         ..FetchFacts::default()

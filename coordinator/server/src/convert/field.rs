@@ -58,6 +58,11 @@ pub(super) fn clipped(text: String, limit: usize, keep: Keep) -> String {
     }
 }
 
+/// Like [`clipped`], for what a hook or a service has printed. Agents before 0.4 mask no secrets themselves.
+pub(super) fn masked(text: &str, limit: usize, keep: Keep) -> String {
+    clipped(rollcall_ident::mask_secrets(text), limit, keep)
+}
+
 /// Which part of a long text to keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Keep {

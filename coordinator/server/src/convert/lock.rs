@@ -7,7 +7,7 @@ use rollcall_rollout::{
     Stage, State, lock_waits_for,
 };
 
-use super::field::{Keep, clipped, required};
+use super::field::{Keep, masked, required};
 use super::{FieldError, moment};
 
 /// BOUND: each text of a claim.
@@ -41,7 +41,7 @@ pub(super) fn lock_claim(claim: v1::LockClaim) -> Result<LockClaim, FieldError> 
         v1::LockProgress::Ended => LockProgress::Ended,
         v1::LockProgress::Unspecified => return Err(FieldError::new("progress", "is missing, or of a newer version")),
     };
-    let [purpose, detail] = [claim.purpose, claim.detail].map(|text| clipped(text, MAX_TEXT_BYTES, Keep::Begin));
+    let [purpose, detail] = [claim.purpose, claim.detail].map(|text| masked(&text, MAX_TEXT_BYTES, Keep::Begin));
     Ok(LockClaim { id: claim.id, purpose, progress, detail })
 }
 
@@ -87,7 +87,7 @@ pub(super) fn sequence_report(
 fn service_progress(progress: v1::ServiceProgress) -> Result<ServiceProgress, FieldError> {
     let known = STAGES.into_iter().find(|(_, wire)| *wire == progress.stage());
     let (stage, _) = known.ok_or_else(|| FieldError::new("stage", "is missing, or of a newer version"))?;
-    let [says, failure] = [progress.says, progress.failure].map(|text| clipped(text, MAX_TEXT_BYTES, Keep::Begin));
+    let [says, failure] = [progress.says, progress.failure].map(|text| masked(&text, MAX_TEXT_BYTES, Keep::Begin));
     let failure = Some(failure).filter(|name| !name.is_empty());
     Ok(ServiceProgress { group: required("group", &progress.group)?, stage, is_done: progress.done, says, failure })
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures::{StreamExt as _, stream};
+use futures::{Stream, StreamExt as _, stream};
 use rollcall_ident::{GroupName, PeerId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::assignment_service_client::AssignmentServiceClient;
@@ -69,17 +69,22 @@ pub(super) fn start(
         let channel = state.peers().get(&peer).and_then(|it| api.peer().security().channel(peer, &it.address).ok());
         streams.push(relay(peer, channel, v1::InspectRequest { local_only: true, ..request.clone() }, nodes, limit));
     }
-    Ok(stream::select_all(streams).take_until(api.stopping().clone().cancelled_owned()).chain(end(api)).boxed())
+    Ok(until_stopping(api, stream::select_all(streams)))
 }
 
-/// Ends the stream with an error if the peer is stopping, because answers may be missing.
-fn end(api: &Api) -> Answers {
+/// Ends the stream with an error when the peer stops, because answers may be missing.
+pub(super) fn until_stopping<T: Send + 'static>(
+    api: &Api,
+    answers: impl Stream<Item = Result<T, Status>> + Send + 'static,
+) -> ResponseStream<T> {
     let stopping = api.stopping().clone();
-    Box::pin(async_stream::stream! {
+    let answers = answers.take_until(stopping.clone().cancelled_owned());
+    let end = async_stream::stream! {
         if stopping.is_cancelled() {
             yield Err(convert::retry_later("stopping", "the peer is stopping; ask another"));
         }
-    })
+    };
+    answers.chain(end).boxed()
 }
 
 fn nodes_to_ask<'a>(

@@ -21,6 +21,7 @@ mod connectivity;
 mod dispatch;
 mod hosting;
 mod hub;
+mod log_reader;
 mod queries;
 mod registry;
 mod renewal;

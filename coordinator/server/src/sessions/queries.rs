@@ -1,4 +1,4 @@
-//! Asks connected agents about their releases, packages and units. Neither question nor answer enters the log.
+//! Asks connected agents about their releases, packages, units and logs. Neither question nor answer enters the log.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -14,13 +14,14 @@ use tokio::time::timeout;
 
 use super::session::message;
 use super::{Sessions, ToAgent};
+use crate::task::spawn;
 
 /// BOUND: the wait for an answer. Agents of version 0.1 never send one.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 const NOT_CONNECTED: &str = "its agent is not connected";
 
-type SessionKey = (NodeId, SessionEpoch);
+pub(super) type SessionKey = (NodeId, SessionEpoch);
 
 /// The sessions that can be asked, and the unanswered queries.
 #[derive(Default)]
@@ -60,8 +61,20 @@ impl Sessions {
         v1::Inventory { problem, ..v1::Inventory::default() }
     }
 
-    fn ask(&self, session: SessionKey, query: impl FnOnce(u64) -> Query) -> Option<oneshot::Receiver<Answer>> {
+    pub(super) fn ask(
+        &self,
+        session: SessionKey,
+        query: impl FnOnce(u64) -> Query,
+    ) -> Option<oneshot::Receiver<Answer>> {
         self.hub.borrow().as_ref()?.queries.send(session, query)
+    }
+
+    /// Sends a message that has no answer. Unlike a query, it waits for room in the session's channel.
+    pub(super) fn tell(&self, session: SessionKey, kind: Query) {
+        let messages = self.hub.borrow().as_ref().and_then(|hub| hub.queries.lock().sessions.get(&session).cloned());
+        if let Some(messages) = messages {
+            spawn(async move { drop(messages.send(Ok(message(kind))).await) });
+        }
     }
 }
 

@@ -330,7 +330,8 @@ impl Reader {
                 },
                 Some(
                     answer @ (agent_message::Kind::ReleaseList(v1::ReleaseList { number, .. })
-                    | agent_message::Kind::Inventory(v1::Inventory { number, .. })),
+                    | agent_message::Kind::Inventory(v1::Inventory { number, .. })
+                    | agent_message::Kind::LogChunk(v1::LogChunk { number, .. })),
                 ) => hub.queries.deliver((node, epoch), number, answer),
                 Some(agent_message::Kind::Heartbeat(v1::Heartbeat {})) => {}
                 Some(agent_message::Kind::ChainStored(stored)) => {

@@ -12,6 +12,7 @@ mod app_doctor;
 mod app_events;
 mod app_inspection;
 mod app_large_rollout;
+mod app_logs;
 mod app_process;
 mod app_quorum;
 mod app_recover;

@@ -206,7 +206,8 @@ fn receive(agent: &Agent, services: &[Rc<Service>], message: v1::PeerMessage, re
             }
         }
         Some(In::Refused(_)) => return Some(End::Refused),
-        Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_)) | None => {}
+        Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_) | In::LogQuery(_))
+        | None => {}
     }
     None
 }

@@ -155,7 +155,7 @@ impl Node {
                     Some(In::Orders(orders)) => self.handle_orders(&orders),
                     Some(In::Answer(answer)) => self.handle_answer(&answer)?,
                     Some(In::Refused(refused)) => bail!("refused: {}", refused.reason),
-                    Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_)) | None => {}
+                    Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_) | In::LogQuery(_)) | None => {}
                 },
                 Some(order) = orders.recv() => self.take(order),
                 _ = heartbeats.tick() => stream.send(Out::Heartbeat(v1::Heartbeat {}))?,

@@ -26,6 +26,7 @@
 //!     status.toml             written by the service: its role and replica sets
 //!     data/                   the service's data
 //!     logs/                   output of the hooks and the service
+//!     logs/named              the log file that a hook has named, and the user who reads it
 //! ```
 
 use std::fs;
@@ -206,6 +207,12 @@ impl ServiceLayout {
     #[must_use]
     pub fn log(&self, name: &str) -> PathBuf {
         self.logs().join(format!("{name}.log"))
+    }
+
+    /// The record of the log file that a hook has named.
+    #[must_use]
+    pub fn named_log(&self) -> PathBuf {
+        self.logs().join("named")
     }
 
     /// Version 0.2 writes this file while the service is drained for a reboot of the machine.

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
+use rollcall_ident::mask_secrets;
+
 use super::StatusLines;
 use crate::disk::append_private;
 
@@ -23,15 +25,20 @@ struct Tail(Vec<u8>);
 impl Tail {
     fn push(&mut self, bytes: &[u8]) {
         self.0.extend_from_slice(bytes);
-        // Trim only at twice the limit, to amortise the copying.
-        if self.0.len() > 2 * TAIL_BYTES {
-            self.0.drain(..self.0.len() - TAIL_BYTES);
+        // Keep more than is shown, so that a secret at the cut is still recognised. Trim rarely, to amortise the copying.
+        if self.0.len() > 4 * TAIL_BYTES {
+            self.0.drain(..self.0.len() - 2 * TAIL_BYTES);
         }
     }
 
     fn text(&self) -> String {
         let from = self.0.len().saturating_sub(TAIL_BYTES);
         String::from_utf8_lossy(&self.0[from..]).into_owned()
+    }
+
+    fn masked_text(&self) -> String {
+        let mut text = mask_secrets(&String::from_utf8_lossy(&self.0));
+        text.split_off(text.ceil_char_boundary(text.len().saturating_sub(TAIL_BYTES)))
     }
 }
 
@@ -56,7 +63,7 @@ pub(super) struct Collector {
 /// The output of one run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HookOutput {
-    /// The last 4 KiB of both streams, in order of arrival.
+    /// The last 4 KiB of both streams, in order of arrival. Secrets are masked.
     pub tail: String,
     /// The last 4 KiB of stdout.
     pub stdout: String,
@@ -122,7 +129,8 @@ impl Collector {
 
     pub(super) fn finish(mut self) -> HookOutput {
         self.status_lines.end_line();
-        let output = HookOutput { tail: self.both.text(), stdout: self.out.text(), status_lines: self.status_lines };
+        let output =
+            HookOutput { tail: self.both.masked_text(), stdout: self.out.text(), status_lines: self.status_lines };
         if let (Some(file), 1..) = (&mut self.log, self.skipped) {
             let _ = writeln!(file, "\n-- {} bytes left out, up to here:\n{}", self.skipped, output.tail);
         }
@@ -133,6 +141,13 @@ impl Collector {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_is_masked_before_the_tail_is_cut() {
+        let end = "sesame@db\n";
+        let printed = format!("postgres://app:open-{end}{}", "x".repeat(TAIL_BYTES - end.len()));
+        assert!(HookOutput::of(&printed).tail.starts_with("pp:***@db\n"));
+    }
 
     #[test]
     fn output_burst_is_bounded_and_its_tail_is_kept() {

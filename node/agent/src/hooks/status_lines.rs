@@ -6,8 +6,18 @@ use std::collections::BTreeMap;
 pub const STATUS_LINE_BYTES: usize = 512 << 10;
 
 /// The keys that the agent reads. BOUND: it keeps no others.
-const KEYS: [&str; 9] =
-    ["primary", "version", "drift", "sole_primary_of", "voters", "no_way_back", "sets", "set", "cannot_drain"];
+const KEYS: [&str; 10] = [
+    "primary",
+    "version",
+    "drift",
+    "sole_primary_of",
+    "voters",
+    "no_way_back",
+    "sets",
+    "set",
+    "cannot_drain",
+    "log_file",
+];
 
 /// The keys whose lines add up. If only the last one counted, a member would lose sets.
 const LIST_KEYS: [&str; 2] = ["sets", "set"];

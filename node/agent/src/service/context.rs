@@ -15,6 +15,7 @@ use crate::contain::Containers;
 use crate::disk::ServiceLayout;
 use crate::driver::ProcessView;
 use crate::hooks::{HookEnvironment, HookReason, HookRun, StepFacts};
+use crate::logs::NamedFile;
 use crate::metrics::Metrics;
 use crate::package::{Downloader, FetchError, PackageStore, Release, Source};
 use crate::process::Account;
@@ -167,6 +168,8 @@ pub struct ServiceContext {
     pub fresh_checks: FreshChecks,
     /// What is known about its system packages.
     pub packages: PackageState,
+    /// The log file that its hooks have named.
+    pub log_file: NamedFile,
 }
 
 impl ServiceContext {

@@ -15,6 +15,7 @@ use super::ServiceContext;
 
 use super::sample::{Sample, UP_IS_HEALTHY_AFTER, take_sample};
 use crate::driver::{Backoff, ProcessView};
+use crate::logs::Subject;
 
 /// The time between samples during a soak: short enough to see a brief outage, long enough to keep checks cheap.
 const SOAK_INTERVAL: Duration = Duration::from_secs(1);
@@ -116,6 +117,11 @@ impl HealthView {
         let detail = "not sampled yet".to_owned();
         Self { instance: Some(instance.clone()), health: Health::Unknown, detail, answered: 0, ..Self::default() }
     }
+
+    fn with_log_tail(mut self, log_tail: String) -> Self {
+        self.facts.log_tail = log_tail;
+        self
+    }
 }
 
 /// Counts consecutive good and bad samples.
@@ -149,15 +155,25 @@ pub(super) async fn watch_health(
         let seen = process.borrow_and_update().clone();
         match seen.instance {
             None => {
-                view.send_replace(gone(&seen));
-                if process.changed().await.is_err() {
-                    return;
+                let is_verifying = settings.borrow().mode == SamplingMode::Verifying;
+                let log_tail = if is_verifying { view.borrow().facts.log_tail.clone() } else { String::new() };
+                view.send_replace(gone(&seen).with_log_tail(log_tail));
+                let adding_log_tail = async {
+                    if is_verifying {
+                        publish(&view, gone(&seen).with_log_tail(context.log_tail(Subject::Service).await));
+                    }
+                    std::future::pending().await
+                };
+                tokio::select! {
+                    () = adding_log_tail => {}
+                    changed = process.changed() => if changed.is_err() { return },
                 }
             }
             Some(instance) => {
                 let since = seen.up_since.unwrap_or_else(Instant::now);
                 if !seen.is_adopted {
-                    view.send_replace(HealthView::unsampled(&instance));
+                    let log_tail = view.borrow().facts.log_tail.clone();
+                    view.send_replace(HealthView::unsampled(&instance).with_log_tail(log_tail));
                 }
                 let watching = watch_instance(&context, &instance, since, &mut settings, &view);
                 tokio::select! {
@@ -199,6 +215,8 @@ async fn watch_instance(
         let has_new_hooks = requested.last_with_new_hooks > view.borrow().answered;
         let Some(mut sample) = sample_detached(context, instance, since.elapsed()).await else { return };
         let sampled_at = Instant::now();
+        let settings_at_end = *settings.borrow();
+        sample.facts.log_tail = log_tail_after(context, sample.health, settings_at_end, view).await;
         let now = *settings.borrow_and_update();
         let HealthSettings { rules, mut mode, mut soak_request } = now;
         let (before, confirmed) = (view.borrow().health, view.borrow().confirmed);
@@ -230,6 +248,21 @@ async fn watch_instance(
             }
             (mode, soak_request) = (now.mode, now.soak_request);
         }
+    }
+}
+
+/// The cluster fails a step at `healthy_deadline` without asking the agent. So while the service is verified, its status
+/// carries the end of its logs as of the last bad sample.
+async fn log_tail_after(
+    context: &ServiceContext,
+    sample: Health,
+    settings: HealthSettings,
+    view: &watch::Sender<HealthView>,
+) -> String {
+    match settings.mode {
+        SamplingMode::Idle => String::new(),
+        SamplingMode::Verifying if sample.is_good(settings.rules) => view.borrow().facts.log_tail.clone(),
+        SamplingMode::Verifying => context.log_tail(Subject::Service).await,
     }
 }
 

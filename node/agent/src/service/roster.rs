@@ -23,6 +23,7 @@ use crate::config::{Config, ServiceConfig};
 use crate::disk::{DiskError, Layout};
 use crate::driver::Backoff;
 use crate::leftover;
+use crate::logs::NamedFile;
 use crate::package::{PackageStore, Source};
 
 /// The longest delay between attempts to take up an assignment.
@@ -246,6 +247,7 @@ impl Roster {
             node: Arc::clone(&self.node),
             group: config.group.clone(),
             configs: Configs::new(layout.root().to_owned(), config.config.clone()),
+            log_file: NamedFile::load(&layout),
             layout,
             store: if config.unit.is_some() { self.store.without_run_hook() } else { self.store.clone() },
             source: config.source.clone(),

@@ -68,7 +68,9 @@ pub(super) async fn take_sample(context: &Arc<ServiceContext>, instance: &Instan
 
 async fn run(context: &Arc<ServiceContext>, release: &Release, hook: Hook) -> Option<HookEnd> {
     let run = context.hook_run(release, hook, HookReason::Start, None, new_token())?;
-    Some(run.run().await)
+    let end = run.run().await;
+    context.note_log_file(release, hook, &end.output);
+    Some(end)
 }
 
 /// Maps a check's exit code to health and detail: 0 healthy, 1 warning, 2 critical, anything else unknown.
@@ -79,7 +81,8 @@ fn health_of(end: &HookEnd) -> (Health, String) {
         Exit::Code(2) => Health::Critical,
         Exit::Code(_) | Exit::Signal(_) | Exit::TimedOut(_) | Exit::CutOff | Exit::NotStarted(_) => Health::Unknown,
     };
-    let message = last_line(&end.output.tail);
+    // A check names its log file first, and may then hang.
+    let message = Some(last_line(&end.output.tail)).filter(|line| !line.starts_with("status log_file=")).unwrap_or("");
     let detail = match (&end.exit, message) {
         (Exit::Code(0), _) => String::new(),
         (Exit::Code(1 | 2), message) if !message.is_empty() => message.to_owned(),

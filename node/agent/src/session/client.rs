@@ -23,6 +23,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Streaming};
 
 use super::endpoints::Endpoints;
+use super::log_readers::LogReaders;
 use super::release_list::ReleaseLister;
 use super::security::{Reaction, Security};
 use crate::assignments::Assignments;
@@ -288,12 +289,13 @@ impl Session {
         let mut heartbeats = interval(Duration::from_millis(heartbeat_ms));
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut services, announced) = (self.router.services.clone(), self.router.announced);
+        let mut log_readers = LogReaders::default();
         loop {
             let has_changed = async { services.wait_for(|services| services.generation != announced).await.is_ok() };
             let sent = tokio::select! {
                 true = has_changed => return SessionEnd::ServicesChanged,
                 message = incoming.message() => match message.map_err(Box::new) {
-                    Ok(Some(message)) => match self.receive(message, outgoing).await {
+                    Ok(Some(message)) => match self.receive(message, outgoing, &mut log_readers).await {
                         Some(end) => return end,
                         None => Ok(()),
                     },
@@ -350,7 +352,12 @@ impl Session {
         }
     }
 
-    async fn receive(&mut self, message: PeerMessage, outgoing: &mpsc::Sender<AgentMessage>) -> Option<SessionEnd> {
+    async fn receive(
+        &mut self,
+        message: PeerMessage,
+        outgoing: &mpsc::Sender<AgentMessage>,
+        log_readers: &mut LogReaders,
+    ) -> Option<SessionEnd> {
         match message.kind {
             Some(In::Orders(orders)) => {
                 self.record_cluster_fence(Fence(orders.highest_fence));
@@ -373,6 +380,7 @@ impl Session {
             Some(In::InventoryQuery(query)) => {
                 self.router.inspector.answer(query, &self.router.services.borrow(), outgoing.clone());
             }
+            Some(In::LogQuery(query)) => log_readers.answer(query, &self.router.services.borrow(), outgoing),
             Some(In::Refused(refused)) => return Some(SessionEnd::Refused(refused)),
             Some(In::Security(message)) => return self.receive_security(&message, outgoing).await,
             // Ignore message kinds from newer versions.
@@ -414,9 +422,14 @@ async fn receive_welcome(incoming: &mut Streaming<PeerMessage>) -> Result<Welcom
     match message.map_err(Box::new)?.and_then(|message| message.kind) {
         Some(In::Welcome(welcome)) => Ok(welcome),
         Some(In::Refused(refused)) => Err(SessionEnd::Refused(refused)),
-        Some(In::Orders(_) | In::Answer(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_)) => {
-            Err(SessionEnd::Protocol)
-        }
+        Some(
+            In::Orders(_)
+            | In::Answer(_)
+            | In::ListReleases(_)
+            | In::Security(_)
+            | In::InventoryQuery(_)
+            | In::LogQuery(_),
+        ) => Err(SessionEnd::Protocol),
         None => Err(SessionEnd::Ended),
     }
 }

@@ -5,6 +5,7 @@ mod credential_store;
 mod dialer;
 mod endpoints;
 mod file_watch;
+mod log_readers;
 mod outbox;
 mod reconnect;
 mod release_list;

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use super::clock::StepClock;
 use crate::disk::{Journal, JournalError, seal_text, write_volatile};
 use crate::driver::{Backoff, ProcessView, Supervisor};
+use crate::logs::Subject;
 use crate::service::{HealthSettings, HealthView, SamplingMode, ServiceContext, ServiceError};
 
 /// The longest delay between retries on a full or read-only disk. The step waits meanwhile.
@@ -304,7 +305,10 @@ impl Engine {
     }
 
     /// Journals that the phase failed. `decide` then ends the step.
-    pub(super) async fn fail(&mut self, phase: Phase, failure: Failure) -> Result<(), JournalError> {
+    pub(super) async fn fail(&mut self, phase: Phase, mut failure: Failure) -> Result<(), JournalError> {
+        if failure.output.is_empty() && is_failure_of_service(phase, failure.reason) {
+            failure.output = self.context.log_tail(Subject::Service).await;
+        }
         let group = &self.context.group;
         tracing::error!(%group, phase = phase.name(), reason = failure.reason.name(), "{}", failure.detail);
         self.context.node.metrics.note_failure(group, failure.reason.name());
@@ -408,6 +412,12 @@ pub(super) async fn until_abandoned(
         // The agent is shutting down.
         std::future::pending::<()>().await;
     }
+}
+
+/// Whether the service's logs may explain a failure. Messages show their last line as its cause.
+fn is_failure_of_service(phase: Phase, reason: FailureReason) -> bool {
+    use FailureReason::{CrashLoop, StopFailed, UnitFailed};
+    matches!((phase, reason), (_, CrashLoop | StopFailed) | (Phase::Starting | Phase::Verifying, UnitFailed))
 }
 
 /// Builds a failure that has no hook output.

@@ -95,6 +95,7 @@ impl Engine {
         }
         let end = self.while_watching_orders(run.run_unless(cut)).await?;
         self.clock.add_hook(end.took);
+        self.context.note_log_file(release, hook, &end.output);
         Ok(Some(end))
     }
 

@@ -7,6 +7,7 @@ use super::engine::{Engine, failure, lock};
 use super::hooks::failure_of;
 use crate::disk::JournalError;
 use crate::driver::Backoff;
+use crate::logs::Subject;
 use crate::package::Release;
 use crate::service::fetch;
 
@@ -65,7 +66,7 @@ impl Engine {
             Installed::Failed(mut failure) => {
                 if let Some(outcome) = self.take_packages_back().await {
                     if failure.output.is_empty() {
-                        failure.output = self.context.package_folders().end_of_log();
+                        failure.output = self.context.log_tail(Subject::PackageManager).await;
                     }
                     failure.detail = format!("{}; {outcome}", failure.detail);
                 }

@@ -1,7 +1,5 @@
 //! The starting and verifying phases: starts the target and watches it until the orders finish the step.
 
-use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
 use std::sync::Arc;
 
 use rollcall_ident::ReleaseIdent;
@@ -14,7 +12,7 @@ use super::hooks::failure_of;
 use super::install::installs;
 use crate::disk::JournalError;
 use crate::driver::StartFailed;
-use crate::hooks::{Exit, HookReason, StepFacts, TAIL_BYTES};
+use crate::hooks::{Exit, HookReason, StepFacts};
 use crate::service::is_placeholder;
 
 /// The number of exits after which a new release counts as crash-looping.
@@ -63,8 +61,7 @@ impl Engine {
         match self.supervisor.start(release, HookReason::Step(step.opened.reason), facts).await {
             Ok(instance) => self.record_instance(instance).await,
             Err(StartFailed::Unit(detail)) => {
-                let failure = self.unit_failure(detail).await;
-                self.fail(Phase::Starting, failure).await
+                self.fail(Phase::Starting, failure(FailureReason::UnitFailed, detail)).await
             }
             Err(StartFailed::Spawn(error)) => {
                 self.fail(Phase::Starting, failure(FailureReason::HookNotExecutable, error)).await
@@ -90,11 +87,10 @@ impl Engine {
             self.update_sampling();
             let seen = self.process.borrow_and_update().clone();
             if seen.exit_count.saturating_sub(self.exits_before) >= CRASH_LOOP_EXITS {
-                let failure = self.crash_loop(seen.last_exit.as_deref()).await;
-                return self.fail(Phase::Verifying, failure).await;
+                return self.fail(Phase::Verifying, crash_loop(seen.last_exit.as_deref())).await;
             }
             if seen.stays_down {
-                let failure = self.unit_failure(seen.last_exit.unwrap_or_default()).await;
+                let failure = failure(FailureReason::UnitFailed, seen.last_exit.unwrap_or_default());
                 return self.fail(Phase::Verifying, failure).await;
             }
             if let Some(failure) = self.foreign_restart().await {
@@ -136,26 +132,10 @@ impl Engine {
             self.clock.note_good();
         }
     }
-
-    async fn crash_loop(&self, last_exit: Option<&str>) -> Failure {
-        let last = last_exit.unwrap_or("it has exited");
-        Failure {
-            reason: FailureReason::CrashLoop,
-            detail: format!("the service has ended {CRASH_LOOP_EXITS} times since its start; most recently, {last}"),
-            output: self.unit_journal().await.unwrap_or_else(|| last_output(&self.context.layout.log("run"))),
-        }
-    }
 }
 
-/// The tail of the service's log.
-fn last_output(log: &std::path::Path) -> String {
-    let read = || -> std::io::Result<Vec<u8>> {
-        let mut file = File::open(log)?;
-        let bytes = file.metadata()?.len();
-        file.seek(SeekFrom::Start(bytes.saturating_sub(TAIL_BYTES as u64)))?;
-        let mut tail = Vec::new();
-        file.take(TAIL_BYTES as u64).read_to_end(&mut tail)?;
-        Ok(tail)
-    };
-    read().map(|tail| String::from_utf8_lossy(&tail).into_owned()).unwrap_or_default()
+fn crash_loop(last_exit: Option<&str>) -> Failure {
+    let last = last_exit.unwrap_or("it has exited");
+    let detail = format!("the service has ended {CRASH_LOOP_EXITS} times since its start; most recently, {last}");
+    failure(FailureReason::CrashLoop, detail)
 }

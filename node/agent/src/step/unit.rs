@@ -8,12 +8,10 @@ use crate::disk::DiskError;
 use crate::driver::{
     Installation, SWITCHED_OFF, ServiceStartPolicy, StartBlock, UnitRecord, is_switched_off, prepare_unit,
 };
-use crate::hooks::{Exit, HookReason, StepFacts, TAIL_BYTES, wait_for_survivor};
+use crate::hooks::{Exit, HookReason, StepFacts, wait_for_survivor};
+use crate::logs::Subject;
 use crate::service::{is_placeholder, placeholder};
-use crate::systemd::{Bus, Companions, UnitState, check_with_companions, last_messages};
-
-/// BOUND: the journal lines in a failure.
-const FAILURE_LINES: u32 = 20;
+use crate::systemd::{Bus, Companions, UnitState, check_with_companions};
 
 impl Engine {
     /// Waits for orders between steps. Meanwhile, adopts a unit that runs without a release.
@@ -177,20 +175,7 @@ impl Engine {
             "{unit} was restarted by somebody else during the step. Find the cause with `journalctl -u {unit}`, then run \
              `rollcall rollout retry {rollout}`"
         );
-        Some(self.unit_failure(detail).await)
-    }
-
-    /// A failure with the unit's last journal lines.
-    pub(super) async fn unit_failure(&self, detail: String) -> Failure {
-        Failure { reason: FailureReason::UnitFailed, detail, output: self.unit_journal().await.unwrap_or_default() }
-    }
-
-    /// The unit's last journal lines.
-    pub(super) async fn unit_journal(&self) -> Option<String> {
-        let name = self.context.unit.as_ref()?.as_str();
-        // The journal does not know aliases.
-        let id = Bus::default().read(name).await.map_or_else(|_| name.to_owned(), |state| state.id);
-        let mut lines = last_messages(&id, FAILURE_LINES).await;
-        Some(lines.split_off(lines.ceil_char_boundary(lines.len().saturating_sub(TAIL_BYTES))))
+        let output = self.context.log_tail(Subject::Service).await;
+        Some(Failure { reason: FailureReason::UnitFailed, detail, output })
     }
 }

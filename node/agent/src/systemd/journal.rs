@@ -3,25 +3,24 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use rollcall_ident::mask_secrets;
 use tokio::process::Command;
 
 /// BOUND: a large or damaged journal must not delay the report of a failure for long.
 const READ_LIMIT: Duration = Duration::from_secs(3);
 
-/// The last lines that the unit's own processes wrote.
+/// The last lines that the unit's own processes wrote. Secrets are masked.
 pub async fn last_output(unit: &str, line_count: u32) -> String {
-    last_lines(&format!("_SYSTEMD_UNIT={unit}"), line_count).await
+    sync_journal().await;
+    let lines = format!("--lines={line_count}");
+    mask_secrets(
+        &journalctl(&["--quiet", "--no-pager", "--output=cat", &lines, &format!("_SYSTEMD_UNIT={unit}")]).await,
+    )
 }
 
-/// The last lines from the unit's processes, and from systemd about the unit.
-pub async fn last_messages(unit: &str, line_count: u32) -> String {
-    last_lines(&format!("--unit={unit}"), line_count).await
-}
-
-async fn last_lines(filter: &str, line_count: u32) -> String {
-    // The last lines of a process that just exited may still be queued.
+/// Waits for the lines that are still queued, such as the last ones of a process that has just exited.
+pub async fn sync_journal() {
     journalctl(&["--sync"]).await;
-    journalctl(&["--quiet", "--no-pager", "--output=cat", &format!("--lines={line_count}"), filter]).await
 }
 
 async fn journalctl(arguments: &[&str]) -> String {

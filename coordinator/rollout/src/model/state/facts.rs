@@ -35,6 +35,8 @@ pub struct ServiceFacts {
     pub cannot_drain: String,
     /// The machine's units that still use files which a package has replaced. Since feature level 7.
     pub stale_units: Vec<String>,
+    /// The last lines of its logs, from a failed check while it is verified. Since feature level 7.
+    pub log_tail: String,
 }
 
 impl ServiceFacts {

@@ -162,6 +162,12 @@ impl Node {
         !self.has_old_agent() && !self.agent_version.starts_with("0.3.")
     }
 
+    /// Whether its agent answers queries for logs. That came in the same version as those checks.
+    #[must_use]
+    pub fn serves_logs(&self) -> bool {
+        self.checks_past_hooks()
+    }
+
     /// Whether it is connected through an agent that knows restarts and locks.
     pub(crate) fn has_capable_agent(&self) -> bool {
         self.session().is_some_and(|session| self.capable_session == Some(session.epoch))

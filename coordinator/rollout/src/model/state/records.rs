@@ -106,7 +106,7 @@ record! { ServiceFacts {
     required: [],
     optional: [
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
-        9 is_one_way, 10 cannot_drain, 11 stale_units,
+        9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail,
     ],
 }}
 

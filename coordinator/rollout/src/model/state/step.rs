@@ -212,7 +212,7 @@ pub struct StepFailure {
     pub reason: String,
     /// A description for operators.
     pub detail: Reason,
-    /// The end of the hook's output.
+    /// The end of the hook's output, or of the service's logs.
     pub output: String,
 }
 

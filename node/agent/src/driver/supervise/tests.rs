@@ -54,6 +54,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         preflight_turn: Arc::default(),
         fresh_checks: Default::default(),
         packages: Default::default(),
+        log_file: Default::default(),
         health_check_interval: Millis::from_secs(1),
     })
 }

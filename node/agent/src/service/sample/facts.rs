@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use rollcall_ident::mask_secrets;
 use rollcall_steps::ServiceFacts;
 
 use crate::hooks::HookEnd;
@@ -15,16 +16,17 @@ const FACT_CHARS: usize = 200;
 pub(super) fn read_facts(check: Option<&HookEnd>, release: &Release) -> ServiceFacts {
     let status = |key| check.and_then(|end| end.output.status(key));
     let text = |key| status(key).unwrap_or_default().chars().take(FACT_CHARS).collect();
+    let message = |key| mask_secrets(status(key).unwrap_or_default()).chars().take(FACT_CHARS).collect();
     // Borrowed hooks describe a release that is not installed yet.
     let is_own = !is_placeholder(&release.ident);
     ServiceFacts {
         version: text("version"),
-        drift: if is_own { text("drift") } else { String::new() },
+        drift: if is_own { message("drift") } else { String::new() },
         sole_primary_of: text("sole_primary_of"),
         voters: read_voters(check, release),
         pack_revision: pack_revision(release).filter(|_| is_own),
         is_one_way: is_own && !release.manifest.rollback,
-        cannot_drain: text("cannot_drain"),
+        cannot_drain: message("cannot_drain"),
         ..ServiceFacts::default()
     }
 }

@@ -1,0 +1,217 @@
+//! Masks the secrets in the output of hooks and services, before it reaches an event, a message or another machine.
+//!
+//! It knows secrets only by the text around them. A password that a program prints alone stays visible.
+
+use std::ops::Range;
+
+const MASK: &str = "***";
+
+/// The endings of names whose values are secret, in lower case and without `_` and `-`.
+const SECRET_NAMES: [&str; 10] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "token",
+    "apikey",
+    "accesskey",
+    "secretkey",
+    "privatekey",
+    "authorization",
+];
+
+/// Redis's directives. Their value follows after a space.
+const DIRECTIVES: [&str; 2] = ["requirepass", "masterauth"];
+
+/// The words of an `Authorization` header that precede the secret.
+const SCHEMES: [&str; 3] = ["Basic ", "Bearer ", "Token "];
+
+/// A URL's user name of this length, without a password, is taken for a token.
+const SHORTEST_TOKEN_BYTES: usize = 20;
+
+const QUOTES: [char; 2] = ['"', '\''];
+
+/// Replaces passwords in URLs, and the values of names such as `password` and `api_key`, with `***`.
+///
+/// Mask a text before you cut it, because the cut may remove what marks a secret. Each line is masked on its own.
+#[must_use]
+pub fn mask_secrets(text: &str) -> String {
+    text.split_inclusive('\n').map(|line| mask_urls(&mask_named_values(line))).collect()
+}
+
+fn mask_urls(line: &str) -> String {
+    let mut parts = line.split_inclusive("://");
+    let mut masked = parts.next().unwrap_or_default().to_owned();
+    for after_scheme in parts {
+        match secret_in_url(after_scheme) {
+            Some(secret) => masked.extend([&after_scheme[..secret.start], MASK, &after_scheme[secret.end..]]),
+            None => masked.push_str(after_scheme),
+        }
+    }
+    masked
+}
+
+/// People rarely escape a password, so it reaches to the last `@` of the word.
+fn secret_in_url(after_scheme: &str) -> Option<Range<usize>> {
+    let word = after_scheme.split(char::is_whitespace).next()?;
+    let login = &word[..word.rfind('@')?];
+    let (user, password) = login.split_once(':').unwrap_or((login, ""));
+    if user.contains(['/', '?', '#', '[', ',', '"', '\'']) {
+        return None;
+    }
+    if password.is_empty() {
+        return (user.len() >= SHORTEST_TOKEN_BYTES).then_some(0..user.len());
+    }
+    let after_digits = password.trim_start_matches(|c: char| c.is_ascii_digit());
+    let is_port = after_digits.len() < password.len() && after_digits.starts_with(['/', '?', ',', '"', '\'']);
+    (!is_port).then_some(user.len() + 1..login.len())
+}
+
+fn mask_named_values(line: &str) -> String {
+    let is_in_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
+    let mut masked = String::with_capacity(line.len());
+    let mut rest = line;
+    while let Some(start) = rest.find(is_in_name) {
+        let (before, from_name) = rest.split_at(start);
+        let (name, after) = from_name.split_at(from_name.find(|c| !is_in_name(c)).unwrap_or(from_name.len()));
+        masked.push_str(before);
+        let secret = value_after(&masked, name, after).and_then(|value| secret_at(after, value));
+        masked.push_str(name);
+        rest = after;
+        if let Some(secret) = secret {
+            masked.extend([&after[..secret.start], MASK]);
+            rest = &after[secret.end..];
+        }
+    }
+    masked + rest
+}
+
+/// The end of `after` that begins with a secret value, if `name` announces one.
+fn value_after<'a>(before: &str, name: &str, after: &'a str) -> Option<&'a str> {
+    let word = name.replace(['_', '-'], "").to_ascii_lowercase();
+    let is_option = name.starts_with("--");
+    let after_space = after.strip_prefix([' ', '\t']).map(str::trim_start);
+    if name == "Bearer" {
+        return after_space;
+    }
+    if DIRECTIVES.contains(&word.as_str()) {
+        // A sentence may name the directive too.
+        let before = before.trim_end();
+        return after_space.filter(|_| is_option || before.is_empty() || before.ends_with(QUOTES));
+    }
+    // A path, such as /etc/passwd, often precedes a colon.
+    if !SECRET_NAMES.iter().any(|ending| word.ends_with(ending)) || before.ends_with('/') {
+        return None;
+    }
+    let after_quote = after.trim_start_matches('\\').strip_prefix(QUOTES);
+    let sign = after_quote.unwrap_or(after).trim_start();
+    if let Some(value) = sign.strip_prefix('=') {
+        // In `password= host=db`, the value is empty.
+        return Some(if after_space.is_some() { value.trim_start() } else { value });
+    }
+    if let Some(value) = sign.strip_prefix(':').filter(|value| after_quote.is_some() || value.starts_with(' ')) {
+        let value = value.trim_start();
+        return Some(SCHEMES.iter().find_map(|scheme| value.strip_prefix(scheme)).unwrap_or(value));
+    }
+    // An option's argument, or SQL's `PASSWORD '…'`.
+    after_space
+        .filter(|value| if is_option { !value.starts_with('-') } else { name == "PASSWORD" && value.starts_with('\'') })
+}
+
+/// Where in `text` the secret is with which its end `value` begins: inside quotes, or else up to the end of the word.
+fn secret_at(text: &str, value: &str) -> Option<Range<usize>> {
+    let quote = ["\"", "'", "\\\""].into_iter().find(|quote| value.starts_with(quote)).unwrap_or_default();
+    let secret = value[quote.len()..].trim_end_matches(['\r', '\n']);
+    let length = match quote {
+        "" => secret.find(char::is_whitespace),
+        _ => secret.match_indices(quote).map(|(at, _)| at).find(|at| !secret[..*at].ends_with('\\')),
+    };
+    let start = text.len() - value.len() + quote.len();
+    Some(start..start + length.unwrap_or(secret.len())).filter(|secret| !secret.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Texts in which `§` stands for a secret.
+    const FORMS: [&str; 20] = [
+        "postgres://app:§@db:5432/shop",
+        "(redis://:§@10.0.0.1)",
+        "amqp://a:§@mq1,amqp://b:§@mq2",
+        "https://me@example.com:§@git.example.com/x",
+        "https://api/v1?access_token=§",
+        "host=db password=§ user=app",
+        "PGPASSWORD=§",
+        "AWS_SECRET_ACCESS_KEY = §",
+        "spring.datasource.password: §",
+        "password = \"§\"",
+        "{\"apiKey\":\"§\",\"msg\":\"denied\"}",
+        "\"{\\\"client_secret\\\": \\\"§\\\"}\"",
+        "{'passwd': '§'}",
+        "--password §",
+        "--api-key=§",
+        "--requirepass §",
+        ">>> 'masterauth §",
+        "Authorization: Basic §",
+        "sent Bearer §",
+        "ALTER ROLE app PASSWORD '§';",
+    ];
+
+    #[test]
+    fn texts_without_a_secret_stay_as_they_are() {
+        for text in [
+            "FATAL: password authentication failed for user \"app\"",
+            "the password is wrong or missing: check password_file",
+            "password_file=/etc/redis/password",
+            "cat: /etc/passwd: No such file or directory",
+            "the server would not start: requirepass in line 3: wrong number of arguments",
+            "SyntaxError: Unexpected token '}'",
+            "password= host=db",
+            "psql --no-password -h db",
+            "ssh://git@example.com/repo",
+            "http://registry:5000/app@sha256:ab",
+            "http://[::1]:80/@me",
+            "{\"url\":\"http://db:80\",\"mail\":\"a@b\"}",
+        ] {
+            assert_eq!(mask_secrets(text), text);
+        }
+    }
+
+    #[test]
+    fn a_secret_is_masked_to_its_end() {
+        for (text, masked) in [
+            ("password='two words' user=app", "password='***' user=app"),
+            ("password=\"a\\\"b\" x", "password=\"***\" x"),
+            ("password=\"never closed\r\nnext", "password=\"***\r\nnext"),
+            ("requirepass sesame\n", "requirepass ***\n"),
+            ("mysql://root:123456@db", "mysql://root:***@db"),
+            ("https://ghp_0123456789abcdefghij@github.com", "https://***@github.com"),
+        ] {
+            assert_eq!(mask_secrets(text), masked);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn only_the_secret_changes(
+            form in prop::sample::select(&FORMS[..]),
+            secret in "[A-Zé][A-Z0-9é@:#%&!$*+,;.?]{0,30}[0-9]",
+            before in "([a-d0-9.,é]{0,8}[ \n]){0,4}",
+            after in "([ \n][a-d0-9.,é]{0,8}){0,4}",
+        ) {
+            let with = |value: &str| format!("{before}{}{after}", form.replace('§', value));
+            prop_assert_eq!(mask_secrets(&with(&secret)), with(MASK));
+            // The agent masks a report, and then the peer does.
+            prop_assert_eq!(mask_secrets(&with(MASK)), with(MASK));
+        }
+
+        #[test]
+        fn any_text_keeps_its_lines(text in "(password|--token|Bearer|://|[\"'\\\\:=@ \r\né]|\\PC){0,40}") {
+            let lines: Vec<String> = text.split('\n').map(mask_secrets).collect();
+            prop_assert_eq!(mask_secrets(&text), lines.join("\n"));
+        }
+    }
+}
