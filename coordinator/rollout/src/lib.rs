@@ -66,7 +66,8 @@ pub use model::log::{
 pub use model::map::Map;
 pub use model::notify::{
     EndedConcern, Ending, GroupFacts, MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand,
-    NotifyEvent, NotifyRejection, Queued, Receiver, Refusal, RolloutFacts, SealingKeyId, Subscription, SubscriptionPatch, Topic,
+    NotifyEvent, NotifyRejection, Queued, Receiver, Refusal, RolloutFacts, SealingKeyId, Subscription,
+    SubscriptionPatch, Topic,
 };
 pub use model::placement::SetReport;
 pub use model::policy::{

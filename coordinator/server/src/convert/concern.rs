@@ -19,5 +19,7 @@ pub fn concern(state: &State, concern: &Concern) -> v1::Concern {
         summary: message.summary,
         cause: message.cause,
         advice: advice_list(&message.advice),
+        // They depend on the caller, so the view adds them.
+        actions: Vec::new(),
     }
 }

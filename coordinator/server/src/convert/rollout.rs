@@ -3,8 +3,7 @@
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    AlarmKey, Phase, Rollout, RolloutStatus, Source, State, Step, StepFailure, StepTimings, WaitingOn,
-    changes, turns,
+    AlarmKey, Phase, Rollout, RolloutStatus, Source, State, Step, StepFailure, StepTimings, WaitingOn, changes, turns,
 };
 
 use super::node::phase;

@@ -4,8 +4,8 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rollcall_ident::{KeyId, Revision};
 use rollcall_rollout::{
-    Actor, Command, Event, HistoryRecord, LogEntry, MessageFormat, NoticeKind, NotifyCommand, Patterns, ProfilePatch, Proposal,
-    Refusal, RolloutStatus, RolloutVerb, SealingKeyId, State, Subscription, SubscriptionPatch,
+    Actor, Command, Event, HistoryRecord, LogEntry, MessageFormat, NoticeKind, NotifyCommand, Patterns, ProfilePatch,
+    Proposal, Refusal, RolloutStatus, RolloutVerb, SealingKeyId, State, Subscription, SubscriptionPatch,
 };
 
 use super::fleet::Fleet;
