@@ -32,7 +32,7 @@ await page.goto(`http://${setting.proxy}/peer/rollout?group=web.default`);
 await sees(page, "It has never had a rollout");
 await inspect(page, "rollout-empty");
 await rollcall(["rollout", "start", "web.default", "--to", "acme/web/1.0/20260101000000"], env);
-await sees(page, "approval of a second person");
+await sees(page, "needs an approval");
 assert.equal(await page.locator("form[method=post]").count(), 0);
 
 await killLeader();

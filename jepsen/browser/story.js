@@ -38,7 +38,7 @@ const home = ann.url();
 // The open overview shows the pause. The rollout's view has the cause.
 await sees(ann, "Nothing needs a person");
 const bad = await start(2);
-await sees(ann.locator(".needs"), "It is paused");
+await sees(ann.locator(".needs"), "is paused");
 await sees(ann.locator(".needs"), `rollcall rollout abort ${bad}`);
 assert.match(await ann.title(), /needs? a person/);
 await inspect(ann, "overview-failed");
@@ -50,7 +50,7 @@ await sees(ann.locator("table"), hostile);
 assert.deepEqual(await buttons(ann), ["Retry", "Abort", `Skip node-2 in ${bad}`, "Stop"]);
 
 // A viewer has no buttons, and the peers refuse what the viewer posts.
-await sees(vic.locator(".needs"), "It is paused");
+await sees(vic.locator(".needs"), "is paused");
 for (const view of [`rollout?id=${bad}`, "node?name=node-2", "nodes", "history", ""]) {
   await vic.goto(new URL(`./${view}`, vic.url()).href);
   assert.equal(await vic.locator("form[method=post]").count(), 0, view);

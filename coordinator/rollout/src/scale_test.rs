@@ -240,7 +240,7 @@ impl Fleet {
     fn read(&mut self) {
         self.stage("status", |fleet| drop(turns(&fleet.state, fleet.rollout())));
         self.stage("explain", |fleet| drop(explain(&fleet.state, &Subject::Group(group()))));
-        self.stage("concerns", |fleet| drop(crate::concerns(&fleet.state, fleet.state.clock())));
+        self.stage("concerns", |fleet| drop(crate::rules::concerns::concerns(&fleet.state, fleet.state.clock())));
         self.stage("doctor", |fleet| drop(diagnose(&fleet.state, fleet.state.now)));
         self.stage("plan", |fleet| drop(preview(&fleet.state, &group(), &release(9)).unwrap()));
     }

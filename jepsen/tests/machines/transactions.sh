@@ -84,12 +84,17 @@ frozen_group_keeps_its_process_and_is_drained() {
     local before freeze
     daemon frozen 1
     daemon bystander 1
-    daemon second 1 : frozen
+    # This unit is in no group. Its script stops it through the PATH, and starts it by the full path.
+    package outsider 1 && with_daemon && before_removal='systemctl stop outsider' && ship
+    daemon second 1 : frozen outsider
     install_shipped m1 second bystander
+    on m1 systemctl --quiet enable --now outsider
     for name in frozen bystander second; do adopt_unit $name m1 $name $name; done
     daemon frozen 2 'systemctl restart frozen'
     # No plan can foresee these.
-    daemon second 2 'systemctl restart bystander; /bin/systemctl stop bystander' frozen
+    package outsider 2 && with_daemon && before_removal='systemctl stop outsider'
+    after_install='/bin/systemctl start outsider' && ship
+    daemon second 2 'systemctl restart bystander; /bin/systemctl stop bystander' frozen outsider
     before=$(process_of frozen m1; process_of bystander m1)
     freeze=$(rollcall freeze create --group frozen.default --until 1h --reason test -o json | jq -r .freeze_id)
     answers 0 "frozen.default" upgrade second --yes --no-watch
@@ -101,6 +106,7 @@ frozen_group_keeps_its_process_and_is_drained() {
     expect_running m1 frozen 2
     expect_hooks frozen m1 "drain 1 undrain 2"
     expect_hooks bystander m1 ""
+    expect_running m1 outsider 2
     expect "${before#*$'\n'}" process_of bystander m1
 }
 
@@ -129,20 +135,32 @@ broken_neighbour_stops_the_rollout() {
     for version in 1 2; do
         package libapi $version && echo $version | with_file /usr/lib/api && ship
         daemon third $version : libapi
-        [ $version = 2 ] || { daemon client 1 : libapi && install_shipped "$MEMBERS" third client; }
+        daemon twin $version : libapi
+        [ $version = 2 ] || { daemon client 1 : libapi && install_shipped "$MEMBERS" third twin client; }
     done
     adopt_unit third "$MEMBERS" third third
+    adopt_unit twin "$MEMBERS" twin twin
     adopt_unit client "$MEMBERS" client client 'grep -x 1 /usr/lib/api'
     printf '[group]\nname = "client.default"\n[policy]\nhealthy_deadline = "3s"\n' | rollcall group apply -f -
     answers 1 "client.default" upgrade third --yes
     expect_package m1 libapi 2
-    expect_package "${MEMBERS##* }" libapi "$(wc -w <<<"$MEMBERS" | tr 12 21)"
-    rollcall rollout abort third
-    eventually expect "*rolled?back*" rollcall rollout status third
+    if [ "$MEMBERS" = m1 ]; then answers 0 "" rollout abort third --watch; else same_library_reaches_no_second_machine; fi
     for machine in $MEMBERS; do
         expect_package "$machine" libapi 1
         expect_running "$machine" third 1
     done
+}
+
+# `twin` needs the library that `third` has broken the client with. The library goes back with the second of them.
+same_library_reaches_no_second_machine() {
+    answers 0 "" upgrade twin --yes --no-watch
+    eventually expect "*client.default, which can't spare*" eval "rollcall explain twin.default | tr -s ' \n' ' '"
+    expect_running m1 twin 2
+    expect_package m2 libapi 1
+    rollcall rollout pause twin
+    answers 0 "" rollout abort third --watch
+    expect_package m1 libapi 2
+    answers 0 "" rollout abort twin --watch
 }
 
 failed_dependency_is_taken_back() {

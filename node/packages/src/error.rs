@@ -17,6 +17,10 @@ pub enum Error {
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
+/// What to do if the solver would remove a package.
+pub(crate) const ABOUT_A_REMOVAL: &str = "pin a version of it that fits in extra_packages, or remove it. If a new \
+                                          package replaces it, install that by hand under `rollcall-node lock`";
+
 /// Neither manager can wait for its locks with a time limit.
 const LOCK_RETRY: Duration = Duration::from_millis(500);
 

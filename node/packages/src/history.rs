@@ -60,6 +60,13 @@ impl History {
         self.entries.last().filter(|entry| !occasion.rollout.is_empty() && is_rollback(&entry.occasion))
     }
 
+    /// The installation that the last one has rolled back, if it has had to leave some of its changes.
+    pub fn partly_undone(&self) -> Option<&Entry> {
+        let [.., earlier, last] = &self.entries[..] else { return None };
+        let is_rollback = !last.occasion.rollout.is_empty() && earlier.occasion.rollout == last.occasion.rollout;
+        (is_rollback && last.is_complete).then_some(earlier)
+    }
+
     /// The last installation that has replaced one of these versions.
     pub fn replacing(&self, pins: &[Pin]) -> Option<&Entry> {
         let replaces =

@@ -11,6 +11,7 @@ mod apt;
 mod dnf;
 mod error;
 mod history;
+mod known_sources;
 mod manager;
 mod plan;
 mod planning;

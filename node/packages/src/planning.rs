@@ -69,10 +69,24 @@ impl Planner<'_> {
     }
 
     /// Solves the rollback of an installation. A dependency stays only if the rollback is impossible otherwise.
-    pub fn solve_way_back(&self, entry: &Entry, pins: &[Pin]) -> Result<Solved> {
+    pub fn solve_way_back(&self, entry: &Entry, pins: &[Pin], claims: &[Claim]) -> Result<Solved> {
         let undo = self.undo(entry);
         let own = undo.iter().filter(|change| pins.iter().any(|pin| self.is_of_source(&change.name, pin)));
-        self.solve_with(&Request::default().with(own), &undo)
+        let solved = self.solve_with(&Request::default().with(own), &undo)?;
+        let left = self.left_by_other_rollbacks(claims);
+        // A change that could go back without this rollback has stayed for another reason.
+        let is_held_up = || self.manager.solve(&Request::default().with(&left), self.installed, self.shelf).is_err();
+        if left.is_empty() || solved.changes.is_empty() || !is_held_up() {
+            return Ok(solved);
+        }
+        self.solve_with(&solved.request, &left)
+    }
+
+    /// The changes that other services' rollbacks could not take back, perhaps because this service needed them.
+    fn left_by_other_rollbacks(&self, claims: &[Claim]) -> Vec<Change> {
+        let entries = self.other_histories.iter().filter_map(History::partly_undone);
+        let is_claimed = |change: &Change| claims.iter().any(|claim| claim.package.names.contains(&change.name));
+        entries.flat_map(|entry| self.undo(entry)).filter(|change| !is_claimed(change)).collect()
     }
 
     fn is_of_source(&self, name: &str, pin: &Pin) -> bool {

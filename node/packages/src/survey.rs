@@ -71,7 +71,20 @@ pub fn survey(request: &SurveyRequest) -> Result<Survey> {
     let problems = request.refresh.map(|patience| refresh(manager, patience)).transpose()?.unwrap_or_default();
     let installed = manager.installed()?;
     let names = matching(&request.packages, &installed);
-    let mut holders = names.first().map(|first| unit_holders(manager, first, request)).unwrap_or_default();
+    let name = manager.name();
+    let mut survey = Survey {
+        manager: name.to_owned(),
+        warnings: problems.iter().map(|problem| format!("{name} can't refresh a repository: {problem}")).collect(),
+        ..Survey::default()
+    };
+    match names.first().filter(|_| request.units.is_empty()) {
+        Some(first) => find_units(&shipped_units(manager, first, &installed)?, &mut survey),
+        None => find_units(&request.units, &mut survey),
+    }
+    // A service that is being adopted has no unit of its own yet.
+    let only_unit = if let [(unit, _)] = &survey.units[..] { Some(unit) } else { None };
+    let unit = request.own_unit.as_ref().or(only_unit);
+    let mut holders = names.first().map(|first| unit_holders(manager, first, unit)).unwrap_or_default();
     holders.retain(|name| !names.iter().any(|own| own == name || installed.siblings_of(own).any(|it| it == name)));
     let mut offers = manager.offers(&[&names[..], &holders].concat(), &problems)?;
     let mut found = |names: &[String]| {
@@ -81,18 +94,8 @@ pub fn survey(request: &SurveyRequest) -> Result<Survey> {
         };
         names.iter().filter_map(package).collect()
     };
-    let name = manager.name();
-    let mut survey = Survey {
-        manager: name.to_owned(),
-        packages: found(&names),
-        unit_packages: found(&holders),
-        units: Vec::new(),
-        warnings: problems.iter().map(|problem| format!("{name} can't refresh a repository: {problem}")).collect(),
-    };
-    match names.first().filter(|_| request.units.is_empty()) {
-        Some(first) => find_units(&shipped_units(manager, first, &installed)?, &mut survey),
-        None => find_units(&request.units, &mut survey),
-    }
+    survey.packages = found(&names);
+    survey.unit_packages = found(&holders);
     Ok(survey)
 }
 
@@ -115,12 +118,12 @@ fn matching(patterns: &[String], installed: &Installed) -> Vec<String> {
 }
 
 /// If `package` has only documentation: the packages that have the service's unit file and its program.
-fn unit_holders(manager: &dyn Manager, package: &String, request: &SurveyRequest) -> Vec<String> {
+fn unit_holders(manager: &dyn Manager, package: &String, unit: Option<&String>) -> Vec<String> {
     let is_content = |file: &String| !file.starts_with("/usr/share/") && std::path::Path::new(file).is_file();
     if manager.files_of(std::slice::from_ref(package)).is_ok_and(|files| files.iter().any(is_content)) {
         return Vec::new();
     }
-    let units: Vec<String> = request.own_unit.iter().cloned().collect();
+    let units: Vec<String> = unit.into_iter().cloned().collect();
     let unit = systemd::show("FragmentPath,ExecStart", &units).unwrap_or_default().pop().unwrap_or_default();
     let program = unit.get("ExecStart").and_then(|command| command.split_once("path=")?.1.split(" ;").next());
     // A shell or an interpreter in a packaged unit is not the service.

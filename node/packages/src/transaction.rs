@@ -27,6 +27,9 @@ const LOG_END_BYTES: usize = 3000;
 /// BOUND: the wait for the lock after an interrupted installation. The service can't start on half of its files.
 const REPAIR_PATIENCE: Duration = Duration::from_secs(60);
 
+/// BOUND: how long a plan without a download waits for another program. Its caller waits a minute for the answer.
+const PLAN_PATIENCE: Duration = Duration::from_secs(45);
+
 /// Where a service keeps the records of its transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Folders {
@@ -129,8 +132,10 @@ impl Transactions {
     /// # Errors
     /// Why the packages can't be installed, or not yet.
     pub fn plan(&self, wish: &Wish) -> Result<Plan> {
-        self.with_fresh_lists_if_needed(|source_problems| {
-            self.with_planner(|planner| Ok(self.make_plan(planner, wish, source_problems)?.0))
+        retry_while_busy(PLAN_PATIENCE, || {
+            self.with_fresh_lists_if_needed(|source_problems| {
+                self.with_planner(|planner| Ok(self.make_plan(planner, wish, source_problems)?.0))
+            })
         })
     }
 
@@ -178,7 +183,7 @@ impl Transactions {
             self.manager.check_whole(planner.installed, &own, &self.manager.lock(None)?)?;
         }
         let solved = match left {
-            Some(entry) => planner.solve_way_back(entry, &pins)?,
+            Some(entry) => planner.solve_way_back(entry, &pins, &wish.claims)?,
             None => planner.solve(&pins, &wish.claims, source_problems)?,
         };
         if left.is_none() {
@@ -343,7 +348,11 @@ impl Transactions {
             is_systemd_offline: !units.kept_running.is_empty(),
             log: &self.folders.log(),
         };
-        self.manager.install(changes, pins, &self.shelf, &scripts)?;
+        let outcome = self.manager.install(changes, pins, &self.shelf, &scripts);
+        if scripts.is_systemd_offline {
+            guard.start_units_left_stopped();
+        }
+        outcome?;
         let installed = self.manager.installed()?;
         let undone: Vec<&Change> = changes.iter().filter(|change| !installed.is_done(change)).collect();
         if undone.is_empty() {

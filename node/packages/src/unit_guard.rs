@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::process::CommandExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,11 @@ use crate::error::{Error, Result};
 use crate::systemd;
 use crate::tool::find_program;
 
-const STARTING_VERBS: [&str; 4] = ["start", "restart", "reload-or-restart", "force-reload"];
+/// The stand-in notes the running units that it stops in this file, beside itself.
+const STOPPED_FILE: &str = "stopped";
+
+/// A reload of a stopped unit fails, and so would the script.
+const STARTING_VERBS: [&str; 5] = ["start", "restart", "reload", "reload-or-restart", "force-reload"];
 const STOPPING_VERBS: [&str; 9] = [
     "stop",
     "kill",
@@ -51,26 +55,53 @@ pub struct GuardedUnits {
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Guard {
     systemctl: String,
+    stopped_file: PathBuf,
     not_started: BTreeSet<String>,
     not_stopped: BTreeSet<String>,
 }
 
+/// The folder with the stand-in. It is removed when this is dropped.
+pub(crate) struct StandIn(TempDir);
+
+impl StandIn {
+    pub fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    /// Starts the enabled units that a script has stopped and that are still down. A script with its own `PATH` does not
+    /// reach the stand-in, so its start has had no effect while systemd counted as offline.
+    pub fn start_units_left_stopped(&self) {
+        let noted = fs::read_to_string(self.path().join(STOPPED_FILE)).unwrap_or_default();
+        let stopped: Vec<String> = noted.lines().map(str::to_owned).collect();
+        let units = systemd::show("Id,ActiveState,UnitFileState", &stopped).unwrap_or_default();
+        let is_owed = |unit: &systemd::Properties| {
+            let has = |property: &str, values: &[&str]| unit.get(property).is_some_and(|it| values.contains(&&**it));
+            has("ActiveState", &["inactive"]) && has("UnitFileState", &["enabled", "static", "generated"])
+        };
+        let owed: Vec<String> = units.into_iter().filter(is_owed).filter_map(|mut unit| unit.remove("Id")).collect();
+        if !owed.is_empty() {
+            systemd::start(&owed);
+        }
+    }
+}
+
 impl GuardedUnits {
     /// Writes the stand-in into a new folder. It calls this program with the argument `guarded-systemctl`.
-    pub(crate) fn install(&self, parent: &Path) -> Result<TempDir> {
+    pub(crate) fn install(&self, parent: &Path) -> Result<StandIn> {
         let folder = tempfile::Builder::new().prefix("guard-").tempdir_in(parent).map_err(Error::at(parent))?;
-        let Some(systemctl) = find_program("systemctl") else { return Ok(folder) };
+        let Some(systemctl) = find_program("systemctl") else { return Ok(StandIn(folder)) };
         let not_started = names_of(&[&self.held_down[..], &self.restarted].concat(), 0);
         let not_stopped = names_of(&self.kept_running, MAX_DEPTH);
-        let guard = Guard { systemctl: systemctl.to_string_lossy().into_owned(), not_started, not_stopped };
-        let json = serde_json::to_string(&guard).expect("strings always serialise");
+        let systemctl = systemctl.to_string_lossy().into_owned();
+        let guard = Guard { systemctl, stopped_file: folder.path().join(STOPPED_FILE), not_started, not_stopped };
+        let json = serde_json::to_string(&guard).expect("the agent's paths are text");
         let quoted = shlex::try_quote(&json).expect("JSON has no NUL");
         // The installation may replace the program's file.
         let script = format!("#!/bin/sh\nexec /proc/{}/exe guarded-systemctl {quoted} \"$@\"\n", std::process::id());
         let file = folder.path().join("systemctl");
         let written = fs::write(&file, script).and_then(|()| fs::set_permissions(&file, Permissions::from_mode(0o755)));
         written.map_err(Error::at(&file))?;
-        Ok(folder)
+        Ok(StandIn(folder))
     }
 }
 
@@ -97,36 +128,68 @@ fn names_of(units: &[String], depth: usize) -> BTreeSet<String> {
 #[must_use]
 pub fn run_guarded_systemctl(guard: &str, arguments: &[String]) -> ExitCode {
     let Ok(guard) = serde_json::from_str::<Guard>(guard) else { return ExitCode::FAILURE };
-    let expand = |pattern: &String| {
-        let mut command = Command::new(&guard.systemctl);
-        command.args(["list-units", "--plain", "--all", "--no-legend", "--full", "--", pattern]);
-        let rows = crate::tool::read(command.env_remove("SYSTEMD_OFFLINE")).unwrap_or_default();
-        rows.lines().filter_map(|row| row.split_whitespace().next()).map(str::to_owned).collect()
-    };
-    let (passed, left_out) = guard.filter(arguments, expand);
-    if !left_out.is_empty() {
-        eprintln!("Rollcall manages {}, so `systemctl {}` leaves it alone.", left_out.join(" "), arguments.join(" "));
+    let filtered = guard.filter(arguments, |pattern| guard.list_units("--all", std::slice::from_ref(pattern)));
+    if !filtered.left_out.is_empty() {
+        let units = filtered.left_out.join(" ");
+        eprintln!("Rollcall manages {units}, so `systemctl {}` leaves it alone.", arguments.join(" "));
     }
-    let Some(passed) = passed else { return ExitCode::SUCCESS };
-    eprintln!(
-        "{}: {}",
-        guard.systemctl,
-        Command::new(&guard.systemctl).args(passed).env_remove("SYSTEMD_OFFLINE").exec()
-    );
-    ExitCode::FAILURE
+    guard.note_stops(&filtered.stopped);
+    for call in &filtered.calls {
+        match guard.real_systemctl().args(call).status() {
+            Ok(status) if status.success() => {}
+            Ok(status) => return status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1).into(),
+            Err(error) => {
+                eprintln!("{}: {error}", guard.systemctl);
+                return ExitCode::FAILURE;
+            }
+        }
+    }
+    ExitCode::SUCCESS
+}
+
+/// What becomes of one command of a script.
+#[derive(Default)]
+struct Filtered {
+    /// The arguments of each call of the real `systemctl`.
+    calls: Vec<Vec<String>>,
+    /// The guarded units that the command has named.
+    left_out: Vec<String>,
+    /// The units that the calls stop, as the script has named them.
+    stopped: Vec<String>,
 }
 
 impl Guard {
-    /// Returns the arguments for the real `systemctl`, unless nothing is left to do, and the units that they lack.
-    fn filter(
-        &self,
-        arguments: &[String],
-        expand: impl Fn(&String) -> Vec<String>,
-    ) -> (Option<Vec<String>>, Vec<String>) {
+    fn real_systemctl(&self) -> Command {
+        let mut command = Command::new(&self.systemctl);
+        command.env_remove("SYSTEMD_OFFLINE");
+        command
+    }
+
+    fn list_units(&self, selection: &str, patterns: &[String]) -> Vec<String> {
+        let mut command = self.real_systemctl();
+        command.args(["list-units", "--plain", selection, "--no-legend", "--full", "--"]).args(patterns);
+        let rows = crate::tool::read(&mut command).unwrap_or_default();
+        rows.lines().filter_map(|row| row.split_whitespace().next()).map(str::to_owned).collect()
+    }
+
+    fn note_stops(&self, units: &[String]) {
+        if units.is_empty() {
+            return;
+        }
+        let patterns: Vec<String> = units.iter().flat_map(|unit| full_names(unit)).collect();
+        let lines: String = self.list_units("--state=active", &patterns).into_iter().map(|unit| unit + "\n").collect();
+        let file = fs::OpenOptions::new().create(true).append(true).open(&self.stopped_file);
+        // The script's command must run all the same.
+        let _ = file.and_then(|mut file| file.write_all(lines.as_bytes()));
+    }
+
+    fn filter(&self, arguments: &[String], expand: impl Fn(&String) -> Vec<String>) -> Filtered {
         let is_value = |index: usize| index > 0 && OPTIONS_WITH_VALUE.contains(&arguments[index - 1].as_str());
         let is_word = |index: &usize| !arguments[*index].starts_with('-') && !is_value(*index);
         let words: Vec<usize> = (0..arguments.len()).filter(is_word).collect();
-        let Some((verb, operands)) = words.split_first() else { return (Some(arguments.to_vec()), Vec::new()) };
+        let Some((verb, operands)) = words.split_first() else {
+            return Filtered { calls: vec![arguments.to_vec()], ..Filtered::default() };
+        };
         let verb = arguments[*verb].as_str();
         let has = |text: &str| arguments.iter().any(|argument| argument.contains(text));
         // rpm's macros mark a unit, and restart all marked units at the end.
@@ -135,11 +198,13 @@ impl Guard {
         let stops =
             STOPPING_VERBS.contains(&verb) || is_marking || (matches!(verb, "disable" | "mask") && has("--now"));
         let is_guarded = |unit: &String| {
-            let names = [unit.clone(), format!("{unit}.service")];
-            names.iter().any(|it| (starts && self.not_started.contains(it)) || (stops && self.not_stopped.contains(it)))
+            let guards =
+                |it: &String| (starts && self.not_started.contains(it)) || (stops && self.not_stopped.contains(it));
+            full_names(unit).iter().any(guards)
         };
-        let (mut passed, mut left_out) = (Vec::new(), Vec::new());
-        let mut has_unit = false;
+        let mut filtered = Filtered::default();
+        let mut passed = Vec::new();
+        let mut passed_units = Vec::new();
         for (index, argument) in arguments.iter().enumerate() {
             if !(starts || stops) || !operands.contains(&index) || argument.contains('=') {
                 passed.push(argument.clone());
@@ -147,15 +212,31 @@ impl Guard {
             }
             let matched = if argument.contains(['*', '?', '[']) { expand(argument) } else { Vec::new() };
             for unit in if matched.iter().any(is_guarded) { matched } else { vec![argument.clone()] } {
-                has_unit |= !is_guarded(&unit);
-                if is_guarded(&unit) { &mut left_out } else { &mut passed }.push(unit);
+                if is_guarded(&unit) {
+                    filtered.left_out.push(unit);
+                } else {
+                    passed.push(unit.clone());
+                    passed_units.push(unit);
+                }
             }
         }
-        if has("--now") && !left_out.is_empty() {
-            return (Some(arguments.iter().filter(|argument| *argument != "--now").cloned().collect()), left_out);
+        // A guarded unit is still enabled, disabled or masked.
+        if has("--now") && !filtered.left_out.is_empty() {
+            filtered.calls.push(arguments.iter().filter(|argument| *argument != "--now").cloned().collect());
         }
-        ((has_unit || left_out.is_empty()).then_some(passed), left_out)
+        if !passed_units.is_empty() || filtered.left_out.is_empty() {
+            filtered.calls.push(passed);
+        }
+        if verb == "stop" {
+            filtered.stopped = passed_units;
+        }
+        filtered
     }
+}
+
+/// The names that `systemctl` may mean by this one.
+fn full_names(unit: &str) -> [String; 2] {
+    [unit.to_owned(), format!("{unit}.service")]
 }
 
 #[cfg(test)]
@@ -170,7 +251,8 @@ mod tests {
         };
         let arguments: Vec<String> = command.split(' ').map(str::to_owned).collect();
         let expand = |_: &String| vec!["db@a.service".to_owned(), "db@b.service".to_owned()];
-        guard.filter(&arguments, expand).0.map(|passed| passed.join(" "))
+        let calls: Vec<String> = guard.filter(&arguments, expand).calls.iter().map(|call| call.join(" ")).collect();
+        (!calls.is_empty()).then(|| calls.join("; "))
     }
 
     #[test]
@@ -181,6 +263,8 @@ mod tests {
             ("kill -s HUP db@a", None),
             ("set-property db@a.service Markers=+needs-restart", None),
             ("start own", None),
+            ("reload own", None),
+            ("enable --now own helper", Some("enable own helper; enable --now helper")),
             ("restart own.service other.service", Some("restart other.service")),
             ("stop db@*", Some("stop db@b.service")),
             ("disable --now db@a", Some("disable db@a")),

@@ -67,8 +67,10 @@ fn concern_lines(concern: &ConcernView, now_ms: Option<u64>, page: &Page) -> Str
     let head = format!("{}  {}{lasts}", tone.paint(&concern.severity), escape_controls(&concern.summary));
     let mut lines = wrap(&head, page.width.max(20));
     lines.extend(indented(&concern.cause, page));
-    let (shown, more) = first_of(page, &concern.advice_list, MAX_ADVICE);
-    lines.extend(shown.iter().flat_map(|advice| indented(&format!("→ {}", advice.text), page)));
+    // A command that shows the cause comes before those that act.
+    let (looks, remedies): (Vec<_>, Vec<_>) = concern.advice_list.iter().partition(|advice| advice.action == "look");
+    let (shown, more) = first_of(page, &remedies, MAX_ADVICE);
+    lines.extend(looks.iter().chain(shown).flat_map(|advice| indented(&format!("→ {}", advice.text), page)));
     if more.is_some() {
         let subject = [&concern.rollout_id, &concern.node, &concern.group].into_iter().flatten().next();
         lines.extend(

@@ -143,6 +143,7 @@ impl Transition<'_> {
             worse_than_warning: Map::default(),
             worse_than_critical: Map::default(),
             down: Map::default(),
+            broken_by_packages: Map::default(),
             updated_while_out: Map::default(),
             voters: Map::default(),
             contents: None,

@@ -54,6 +54,9 @@ impl Transition<'_> {
             mark(&mut group.unprovisioned, now.is_unprovisioned);
             mark(&mut group.voters, now.is_voter);
             mark(&mut group.astray, now.is_astray);
+            if !now.is_unavailable {
+                group.broken_by_packages.put(id, None);
+            }
         }
         let condition = |sets: &MemberSets| (sets.is_worse_than_warning, sets.is_worse_than_critical);
         if condition(&now) != condition(&before) {

@@ -110,7 +110,18 @@ impl Transition<'_> {
             Cause::Health { health: member.health_of(service) }.because(service.health_detail.causes())
         };
         let detail = Cause::NeighbourBroken { group: group.clone() }.because(problem.causes());
+        self.note_breaking_changes(node, group);
         self.fail_step_for_service(id, node, group, NEIGHBOUR_UNHEALTHY, detail);
+    }
+
+    /// Until the member is well again, a step with one of these changes needs room in its group's budget.
+    fn note_breaking_changes(&mut self, node: NodeId, name: &GroupName) {
+        let Some(plan) = self.state.disruptions[&node].plan.clone() else { return };
+        let Some(group) = self.state.groups.get_mut(name).filter(|it| it.unavailable.contains_key(&node)) else {
+            return;
+        };
+        group.broken_by_packages.insert(node, plan.changes.clone());
+        self.touch(name);
     }
 
     /// Whether the node's service of `group` is healthy by that group's `on_warning`.

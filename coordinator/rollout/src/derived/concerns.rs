@@ -2,12 +2,13 @@
 
 use rollcall_ident::{GroupName, NodeName, RolloutId};
 
-use crate::derived::explain::{advice_on, wait_after_resume};
+use crate::derived::explain::{advice_on, log_advice, wait_after_resume};
 use crate::derived::message::Message;
 use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
 use crate::model::log::Stamp;
 use crate::model::notify::{Notice, RolloutFacts};
 use crate::model::state::{PauseCause, Presence, Rollout, State};
+use crate::rules::node_gates::is_present;
 use crate::rules::notices::{group_facts, notice_of_concern};
 use crate::rules::waiting::waiting_on;
 
@@ -67,7 +68,13 @@ impl Concern {
         if let Some(down) = down.filter(|it| it.down.named() != facts.node.as_slice()) {
             cause += &format!("; {} are down: {}", down.share(), down.down);
         }
-        let advice = advice_on(state, &waiting_on(state, rollout), rollout);
+        let member =
+            facts.node.as_ref().and_then(|name| state.node_named(name)).filter(|node| is_present(node).is_ok());
+        let log = member.filter(|_| is_trouble).map(|node| {
+            let failure = rollout.steps.get(&node.id).and_then(|step| step.failure.as_ref());
+            log_advice(&rollout.group, &node.name, failure)
+        });
+        let advice = advice_on(state, &waiting_on(state, rollout), rollout).or(log);
         Message { summary: notice.summary(), cause, advice }
     }
 }

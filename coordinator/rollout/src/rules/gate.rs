@@ -101,9 +101,18 @@ fn meets_conditions(state: &State, node: &Node, step: Option<&Candidate<'_>>, po
     if let Some(step) = step {
         is_within_limit(step)?;
     }
-    for (group, _) in state.groups_of(node).filter(|(group, _)| is_passive(group)) {
-        is_open(state.openness_of(group).closed).and_then(|()| has_room(group)).map_err(|on| {
-            WaitingOn::MachineNeeded { node: node.name.clone(), group: group.name.clone(), on: InnerWait(Box::new(on)) }
+    for (group, _) in state.groups_of(node) {
+        let verdict = if is_passive(group) {
+            is_open(state.openness_of(group).closed).and_then(|()| has_room(group))
+        } else if step.is_some_and(|step| point != Point::Widening && package_plans::may_break(step, group)) {
+            has_room(group)
+        } else {
+            Ok(())
+        };
+        verdict.map_err(|on| WaitingOn::MachineNeeded {
+            node: node.name.clone(),
+            group: group.name.clone(),
+            on: InnerWait(Box::new(on)),
         })?;
     }
     // The quorum has counted the machine as down since the grant.

@@ -1,12 +1,15 @@
-//! The rights and the approvals that a rollout needs for what its system packages do to other groups.
+//! The rights, the approvals and the budgets that a rollout needs for what its system packages do to other groups.
 
 use std::collections::BTreeSet;
 
 use rollcall_ident::{Feature, GroupName, NodeId};
 
 use crate::model::answer::WaitingOn;
-use crate::model::state::{Effect, IndexedPlan, Phase, Rollout, State, StepSet, Way};
+use crate::model::state::{Effect, Group, IndexedPlan, PackageChange, Phase, Rollout, State, StepSet, Way};
 use crate::rules::candidate::Candidate;
+
+/// BOUND: the broken members whose changes a plan is compared with. Each has paused a rollout.
+const MAX_COMPARED: usize = 16;
 
 /// What [`Rollout::plans`] should say of a node.
 pub(crate) fn indexed_plan(state: &State, rollout: &Rollout, node: NodeId) -> IndexedPlan {
@@ -43,6 +46,15 @@ pub(crate) fn moves_are_approved(step: &Candidate<'_>) -> Result<(), WaitingOn> 
     let moved = step.plan().filter(|_| step.step.way == Way::Forward).into_iter().flat_map(|plan| &plan.moved_groups);
     let groups: Vec<GroupName> = moved.filter(|it| lacks_approval(step.state, step.rollout, it)).cloned().collect();
     if groups.is_empty() { Ok(()) } else { Err(WaitingOn::ApprovalFor { groups }) }
+}
+
+/// Whether the step installs a package version that has broken a member of `neighbour` on another machine.
+pub(crate) fn may_break(step: &Candidate<'_>, neighbour: &Group) -> bool {
+    let is_exposed = step.step.way == Way::Forward && !neighbour.broken_by_packages.contains_key(&step.node.id);
+    let Some(plan) = step.plan().filter(|_| is_exposed && neighbour.name != step.group.name) else { return false };
+    let is_planned =
+        |change: &PackageChange| plan.changes.iter().any(|it| it.name == change.name && it.to == change.to);
+    neighbour.broken_by_packages.values().take(MAX_COMPARED).flatten().any(is_planned)
 }
 
 /// What [`Rollout::awaited_groups`] should be. A rollout that has not begun first waits for all plans, so that an

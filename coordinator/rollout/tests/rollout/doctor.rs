@@ -154,7 +154,7 @@ fn departed_members_are_reported_per_group_and_per_node() {
     world.disconnect("b", Millis(0));
     assert_eq!(names(&world, Millis(0)), Vec::<&str>::new(), "away isn't departed");
     world.advance(Policy::default().lost_after);
-    assert_eq!(names(&world, Millis(0)), ["budget_used_by_departed", "node_departed"]);
+    assert_eq!(names(&world, Millis(0)), ["node_departed", "budget_used_by_departed"]);
     let finding = the_one(&world, Millis(0), "budget_used_by_departed");
     assert_eq!((finding.severity, finding.subject.as_str()), (Severity::Warning, "group redis.default"));
     world.start("2").outcome.unwrap();

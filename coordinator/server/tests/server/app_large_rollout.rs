@@ -73,7 +73,7 @@ async fn add_members(peer: &TestPeer) {
             release: Some(R1.parse().unwrap()),
             instance: None,
             health: Health::Healthy,
-            health_detail: "x".repeat(350),
+            health_detail: "x".repeat(480),
             primary: false,
             priority: None,
         };

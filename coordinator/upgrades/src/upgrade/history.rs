@@ -75,6 +75,13 @@ pub struct Proven {
     pub younger: Option<(Pins, Millis)>,
 }
 
+/// The service's own package, whose version its releases have in their idents.
+#[derive(Clone, Copy)]
+struct Own<'a> {
+    package: &'a str,
+    manager: Manager,
+}
+
 impl History {
     /// Refuses what a timer must not decide: to replace a rollout, to finish one that was stopped, or to move to a version
     /// that has failed. The history holds `group` and the groups that it trusts.
@@ -95,9 +102,10 @@ impl History {
                 Status::Succeeded | Status::Stopped | Status::Ended(_) => {}
             }
         }
-        let is_new = |moved: &&Move| group.target.as_ref().is_none_or(|current| !self.has(current, moved, choice));
+        let own_package = Own { package: &choice.pins.own.package, manager: choice.manager };
+        let is_new = |moved: &&Move| group.target.as_ref().is_none_or(|current| !self.has(current, moved, own_package));
         for moved in choice.moves.iter().filter(is_new) {
-            if let Some((record, fate)) = self.failure_of(moved, &group.name, choice) {
+            if let Some((record, fate)) = self.failure_of(moved, &group.name, own_package) {
                 let other_group = Some(record.group.clone()).filter(|other| *other != name);
                 let rollout = record.id.clone();
                 return Err(Refusal::VersionFailed {
@@ -116,12 +124,26 @@ impl History {
         }
     }
 
+    /// Refuses to move another group on the same machines to a version that has failed there. The history holds only that
+    /// group. `moves` are all changes in the plans of `group`.
+    ///
+    /// # Errors
+    /// The refusal names the rollout.
+    pub fn check_moved(&self, group: &str, moves: &[Move], manager: Manager) -> Result<(), Refusal> {
+        let Some((latest, pins)) = self.records.first().zip(self.pins.values().next()) else { return Ok(()) };
+        let own = Own { package: &pins.own.package, manager };
+        let failure = |moved: &Move| Some((moved.version.clone(), self.failure_of(moved, &latest.group, own)?));
+        let Some((version, (record, fate))) = moves.iter().find_map(failure) else { return Ok(()) };
+        let other_group = Some(record.group.clone());
+        Err(Refusal::VersionFailed { group: group.to_owned(), version, rollout: record.id.clone(), other_group, fate })
+    }
+
     /// The latest attempt counts in each group.
-    fn failure_of(&self, moved: &Move, own_group: &str, choice: &Choice) -> Option<(&Record, Fate)> {
+    fn failure_of(&self, moved: &Move, own_group: &str, own: Own<'_>) -> Option<(&Record, Fate)> {
         let mut attempts = BTreeMap::new();
         for (index, record) in self.records.iter().enumerate().filter(|(_, record)| record.is_update) {
-            let is_reached = record.status == Status::Succeeded && self.has(&record.target, moved, choice);
-            if is_reached || self.is_to_blame(record, moved, choice) {
+            let is_reached = record.status == Status::Succeeded && self.has(&record.target, moved, own);
+            if is_reached || self.is_to_blame(record, moved, own) {
                 attempts.entry((record.group != own_group, &record.group)).or_insert(index);
             }
         }
@@ -129,7 +151,7 @@ impl History {
             let record = &self.records[index];
             let mut later = self.records[..index].iter().filter(|later| later.group == record.group && later.is_update);
             let fate = match &record.status {
-                Status::Succeeded => later.any(|later| self.goes_below(later, moved, choice)).then_some(Fate::Undone),
+                Status::Succeeded => later.any(|later| self.goes_below(later, moved, own)).then_some(Fate::Undone),
                 // Another group's operator may have had any reason to end a rollout.
                 _ if is_other_group && !record.has_failed => None,
                 Status::Active(_) => Some(Fate::Failing),
@@ -141,28 +163,28 @@ impl History {
     }
 
     /// Whether the rollout brought this version. If it also moved the service's own package, only that is to blame.
-    fn is_to_blame(&self, record: &Record, moved: &Move, choice: &Choice) -> bool {
-        let brings = self.has(&record.target, moved, choice)
-            && record.origins.iter().any(|origin| !self.has(origin, moved, choice));
+    fn is_to_blame(&self, record: &Record, moved: &Move, own: Own<'_>) -> bool {
+        let brings =
+            self.has(&record.target, moved, own) && record.origins.iter().any(|origin| !self.has(origin, moved, own));
         let keeps_own = record.origins.iter().all(|origin| origin.version() == record.target.version());
-        brings && (moved.package == choice.pins.own.package || keeps_own)
+        brings && (moved.package == own.package || keeps_own)
     }
 
-    fn has(&self, release: &ReleaseIdent, moved: &Move, choice: &Choice) -> bool {
+    fn has(&self, release: &ReleaseIdent, moved: &Move, own: Own<'_>) -> bool {
         match self.pins.get(release) {
             Some(pins) => pins.get(&moved.package).is_some_and(|pin| pin.version_on(&moved.platform) == moved.version),
-            None => moved.package == choice.pins.own.package && release.version() == ident_version(&moved.version),
+            None => moved.package == own.package && release.version() == ident_version(&moved.version),
         }
     }
 
-    fn goes_below(&self, record: &Record, moved: &Move, choice: &Choice) -> bool {
+    fn goes_below(&self, record: &Record, moved: &Move, own: Own<'_>) -> bool {
         let is_lower = match self.pins.get(&record.target) {
             // An adopted release may lack the pin of a package behind a meta package.
             Some(pins) => pins
                 .get(&moved.package)
-                .is_none_or(|pin| choice.manager.compare(pin.version_on(&moved.platform), &moved.version).is_lt()),
-            None if moved.package != choice.pins.own.package => false,
-            None => choice.manager.compare(record.target.version(), &ident_version(&moved.version)).is_lt(),
+                .is_none_or(|pin| own.manager.compare(pin.version_on(&moved.platform), &moved.version).is_lt()),
+            None if moved.package != own.package => false,
+            None => own.manager.compare(record.target.version(), &ident_version(&moved.version)).is_lt(),
         };
         is_lower && !matches!(record.status, Status::Ended(_))
     }

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{Millis, ReleaseIdent};
 use rollcall_upgrades::Manager;
-use rollcall_upgrades::upgrade::{History, Record, Status};
+use rollcall_upgrades::upgrade::{History, Move, Record, Status};
 
 use crate::support::{Case, pins, release};
 
@@ -62,6 +62,18 @@ fn own_version_that_did_not_stay_is_not_tried_again() {
     let undone = ["default; web=1; web=2; succeeded", "default; web=2; web=1; succeeded"];
     assert_eq!(refusal_of_2(&undone), format!("{refused} was undone"));
     assert_eq!(refusal_of_2(&["default; web=1; web=1.5; rolled back!"]), "");
+}
+
+#[test]
+fn group_that_shares_the_package_is_not_moved_to_a_version_that_failed_there() {
+    let check = |line: &str, version: &str| {
+        let moved = Move { package: "web".to_owned(), platform: String::new(), version: version.to_owned() };
+        history(&[line]).check_moved("web.left", &[moved], Manager::Apt).map_err(|refusal| refusal.to_string())
+    };
+    let refusal = check("right; web=1; web=2; rolled back!", "2").unwrap_err();
+    assert!(refusal.contains("r1 in web.right ended as rolled back"), "{refusal}");
+    assert_eq!(check("right; web=1; web=2; rolled back!", "3"), Ok(()));
+    assert_eq!(check("right; web=1; web=2; succeeded", "2"), Ok(()));
 }
 
 #[test]

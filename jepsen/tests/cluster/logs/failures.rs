@@ -1,5 +1,8 @@
 //! With the CLI alone, a person finds the causes of four failures.
 
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
 use crate::support::done;
 use crate::traced_cluster::{TracedCluster, assert_mentions, ident, steps};
 
@@ -9,7 +12,10 @@ const MASKED_URL: &str = "postgres://app:***@db/shop";
 fn pack_redis_with_a_wrong_address(cluster: &TracedCluster) {
     let depot = cluster.path("depot");
     let port = format!("port={}", rollcall_jepsen::ports::free_port().unwrap());
-    let options = "options=bind 192.0.2.1\nlogfile redis.log";
+    let logs = cluster.path("redis-logs");
+    fs::create_dir(&logs).unwrap();
+    fs::set_permissions(&logs, Permissions::from_mode(0o777)).unwrap();
+    let options = &format!("options=bind 192.0.2.1\nlogfile {}/redis.log", logs.display());
     let pack = ["pack", "redis-cluster", &ident("redis", 1), "--depot", depot.to_str().unwrap()];
     done(&cluster.run(&[&pack[..], &["--set", "host=127.0.0.1", "--set", &port, "--set", options]].concat()));
 }
@@ -37,12 +43,17 @@ fn status_and_logs_explain_four_failures() {
         cluster.start(service, 1);
     }
 
-    for (service, reason, options, last_line, in_log) in &failures {
+    for (index, (service, reason, options, last_line, in_log)) in failures.iter().enumerate() {
         let rollout = cluster.until_status(&format!("{service}.default"), "paused");
         let failure = &steps(&rollout, "failure")[0];
         assert_eq!(failure["reason"], *reason, "{failure}");
         assert_mentions(failure["output"].as_str().unwrap().lines().last().unwrap_or_default(), &[last_line]);
-        assert_mentions(&cluster.cli(&format!("logs {service}{options}")), &[last_line, in_log]);
+        let status = cluster.run(&["status", service]);
+        assert_eq!(status.status.code(), Some(1));
+        let screen = String::from_utf8(status.stdout).unwrap().split_whitespace().collect::<Vec<_>>().join(" ");
+        let logs = format!("logs {service}.default node-{}{options}", index + 1);
+        assert_mentions(&screen, &["1 thing needs a person", last_line, &format!("`rollcall {logs}`")]);
+        assert_mentions(&cluster.cli(&logs), &[last_line, in_log]);
     }
     let events = cluster.json("events --limit 1000").to_string();
     assert!(events.contains(MASKED_URL) && !events.contains("sesame"), "{events}");

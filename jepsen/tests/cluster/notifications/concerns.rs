@@ -41,7 +41,9 @@ fn group_that_is_down_a_dead_agent_and_a_block_show_everywhere_until_they_end() 
     cluster.touch("broken");
     cluster.until("the group is down", |cluster| listed(cluster, &[]) == ["group_down"]);
     let (answer, code) = status(&cluster, &["db"]);
-    assert_eq!((&answer["concerns"][0]["advice_list"][0]["action"], code), (&json!("undo"), 1));
+    // A downgrade gives up a guarantee, so it comes last.
+    let last_advice = answer["concerns"][0]["advice_list"].as_array().unwrap().last().unwrap();
+    assert_eq!((&last_advice["action"], code), (&json!("undo"), 1));
     let table = String::from_utf8(cluster.run(&["status"]).stdout).unwrap();
     assert_mentions(
         &table,

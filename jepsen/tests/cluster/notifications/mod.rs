@@ -84,8 +84,8 @@ fn dead_receivers_delay_nothing_and_an_idle_cluster_writes_nothing() {
     cluster.cli(&format!("rollout approve {id} --actor ben"));
     cluster.until_status(&id, "succeeded");
 
-    let got = good.await_requests(2);
-    assert_eq!(kinds(&got), ["needs_approval", "finished"]);
+    let got = good.await_requests(3);
+    assert_eq!(kinds(&got), ["needs_approval", "resolved", "finished"]);
     assert_eq!(got[0].body["data"]["command"], format!("rollcall rollout approve {id}"));
     assert_eq!(kinds(&finished.await_requests(1)), ["finished"]);
     assert!(silent.await_requests(1).iter().all(|request| request.id == got[0].id), "it is still at the first");
@@ -134,8 +134,10 @@ fn next_leader_repeats_an_unanswered_message_with_a_key_that_it_fetched_later() 
     receiver.await_requests(2);
     let leader = cluster.leader();
     cluster.peers.machines[leader].kill();
-    let got = receiver.await_requests(5);
-    assert_eq!(kinds(&got), ["needs_approval", "finished", "finished", "needs_approval", "finished"]);
+    let got = receiver.await_requests(7);
+    // A slow election adds a message about the quorum.
+    let expected = ["needs_approval", "resolved", "resolved", "finished", "needs_approval", "resolved", "finished"];
+    assert_eq!(kinds(&got)[..7], expected);
     assert_eq!((&got[1].id, &got[1].body), (&got[2].id, &got[2].body));
     let survivor = (leader + 1) % 3;
     cluster.peers.local(survivor, &["notify", "test", "ops"]);
@@ -197,5 +199,5 @@ fn doctor_names_the_messages_that_the_history_has_dropped() {
     receiver.recover();
     start_and_stop(&cluster);
     await_empty_queue(&cluster, "ops");
-    assert_eq!(cluster.items("notify list")[0]["delivered_count"], 2);
+    assert_eq!(cluster.items("notify list")[0]["delivered_count"], 3);
 }

@@ -56,6 +56,31 @@ fn two_people_run_a_bad_and_a_good_release_from_the_page() {
 
 #[test]
 #[ignore = "needs Chromium and Node.js"]
+fn person_behind_nginx_finds_a_group_that_went_down_after_its_update_and_undoes_it() {
+    let mut cluster = TracedCluster::secure();
+    cluster.group("web", "");
+    cluster.release("web", 1, "", &[]);
+    cluster.release(
+        "web",
+        2,
+        "",
+        &[("health-check", "[ -e $SHARED/db-down ] || exit 0; echo cannot reach db; exit 2")],
+    );
+    (0..3).for_each(|_| cluster.add_node(&["web"]));
+    cluster.roll("web", 1);
+    cluster.group("web", "canary = 1\nbatches = [1]");
+    let setting = json!({
+        "annsPort": free_port().unwrap().to_string(),
+        "cli": cluster.peers.programs.cli().unwrap(),
+        "folder": cluster.peers.path(),
+        "grpc": cluster.peers.machines[0].grpc,
+        "proxy": format!("127.0.0.1:{}", free_port().unwrap()),
+    });
+    run_script("proxy", &mut cluster, &setting);
+}
+
+#[test]
+#[ignore = "needs Chromium and Node.js"]
 fn peer_shows_an_empty_cluster_read_only_and_says_when_its_data_is_old() {
     let mut cluster = TracedCluster::with_peers(2);
     let follower = &cluster.peers.machines[1 - cluster.leader()];

@@ -1,10 +1,12 @@
 //! apt's package lists: refreshing them, and the versions in them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use super::FRESH_STATUS;
 use super::parse::{self, Listed, Source};
 use crate::error::{Error, Result};
+use crate::known_sources;
 use crate::manager::Offer;
 use crate::tool::{read, run, tool};
 
@@ -30,7 +32,12 @@ pub(super) fn refresh() -> Result<Vec<String>> {
     Err(Error::Failed(problems.last().cloned().unwrap_or_else(|| ended.quote(&[]))))
 }
 
-pub(super) fn offers(names: &[String], problems: &[String], architecture: &str) -> Result<BTreeMap<String, Offer>> {
+pub(super) fn offers(
+    names: &[String],
+    problems: &[String],
+    architecture: &str,
+    shelves: &Path,
+) -> Result<BTreeMap<String, Offer>> {
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -47,10 +54,11 @@ pub(super) fn offers(names: &[String], problems: &[String], architecture: &str) 
     } else {
         Vec::new()
     };
-    let sources = if problems.is_empty() { Vec::new() } else { sources()? };
+    let sources = sources()?;
     let offer = |(name, package): (String, Listed)| {
         let upgrade = upgrades.iter().find(|change| change.name == name).and_then(|change| change.to.as_deref());
-        let source_problem = problem_for(&package, &sources, problems).cloned();
+        let known = known_sources::remember(shelves, &name, sources_of(&package, &sources).cloned());
+        let source_problem = problem_for(&package, &sources, &known, problems).cloned();
         (name, Offer { source_problem, ..sort_versions(&package, upgrade) })
     };
     Ok(packages.into_iter().map(offer).collect())
@@ -85,18 +93,25 @@ fn sort_versions(package: &Listed, upgrade: Option<&str>) -> Offer {
     offer
 }
 
-/// The problem of a source that may have a newer version of the package: one that has the package, or has the same origin
-/// as one that has it, as Debian's security archive does. If no source has the package, any may be its own.
-fn problem_for<'a>(package: &Listed, sources: &[Source], problems: &'a [String]) -> Option<&'a String> {
-    let has_package =
-        |source: &&Source| package.versions.iter().any(|version| version.sources.contains(&source.description));
-    let own: Vec<&Source> = sources.iter().filter(has_package).collect();
-    let is_related = |source: &&Source| {
-        own.iter()
-            .any(|own| own.description == source.description || (own.origin.is_some() && own.origin == source.origin))
+fn sources_of<'a>(package: &Listed, sources: &'a [Source]) -> impl Iterator<Item = &'a Source> {
+    sources.iter().filter(|source| package.versions.iter().any(|version| version.sources.contains(&source.description)))
+}
+
+/// The problem of a source that may have a newer version of the package: one that is `known` to have had it, has the same
+/// origin as such a source, or is its security archive. If no source has the package now, any may be its own.
+fn problem_for<'a>(
+    package: &Listed,
+    sources: &[Source],
+    known: &BTreeSet<Source>,
+    problems: &'a [String],
+) -> Option<&'a String> {
+    let is_related = |source: &&Source| known.iter().any(|own| own.origin.is_some() && own.origin == source.origin);
+    let concerns = |problem: &String| {
+        known.iter().any(|own| own.is_named_in(problem) || own.has_security_archive_in(problem))
+            || sources.iter().filter(is_related).any(|source| source.is_named_in(problem))
     };
-    let concerns = |problem: &&String| sources.iter().filter(is_related).any(|source| source.is_named_in(problem));
-    problems.iter().find(|problem| own.is_empty() || concerns(problem))
+    let has_no_source = sources_of(package, sources).next().is_none();
+    problems.iter().find(|problem| has_no_source || concerns(problem))
 }
 
 #[cfg(test)]
@@ -135,15 +150,23 @@ server:
              http://mirror/debian-extra\t./\t$(ORIGIN)\thttp://mirror/debian-extra ./ Packages\n",
         );
         let package = &parse::policy(POLICY)["server"];
+        let vanished = parse::sources("file:/mnt/vendor\t./\t$(ORIGIN)\tfile:/mnt/vendor ./ Packages\n");
+        let known = sources_of(package, &sources).cloned().chain(vanished).collect();
         for (problem, is_related) in [
+            ("Failed to fetch file:/mnt/vendor/./Packages  File not found", true),
+            ("Failed to fetch http://never-read/dists/bookworm-security/InRelease  Connection refused", true),
             ("Release file for http://mirror/debian/dists/bookworm/InRelease is expired", true),
             ("Failed to fetch http://mirror/security/dists/bookworm-security/InRelease  Connection refused", true),
             ("The repository 'http://mirror/debian bookworm Release' no longer has a Release file.", true),
             ("The repository 'http://mirror/debian bookworm-old Release' does not have a Release file.", false),
             ("Failed to fetch http://mirror/debian-extra/./InRelease  Connection refused", false),
         ] {
-            assert_eq!(problem_for(package, &sources, &[problem.to_owned()]).is_some(), is_related, "{problem}");
+            assert_eq!(
+                problem_for(package, &sources, &known, &[problem.to_owned()]).is_some(),
+                is_related,
+                "{problem}"
+            );
         }
-        assert!(problem_for(&Listed::default(), &sources, &["any".to_owned()]).is_some());
+        assert!(problem_for(&Listed::default(), &sources, &known, &["any".to_owned()]).is_some());
     }
 }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use crate::error::{Error, Result};
+use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
@@ -169,7 +169,7 @@ impl Manager for Apt {
     }
 
     fn offers(&self, names: &[String], problems: &[String]) -> Result<BTreeMap<String, Offer>> {
-        lists::offers(names, problems, &self.architecture)
+        lists::offers(names, problems, &self.architecture, &self.shelves())
     }
 
     fn files_of(&self, names: &[String]) -> Result<Vec<String>> {
@@ -249,9 +249,7 @@ impl Manager for Apt {
         let removed =
             listed(changes.iter().filter(|it| it.to.is_none() && !request.names(&it.name)).map(|it| &it.name));
         if !removed.is_empty() {
-            return Err(Error::Failed(format!(
-                "apt asks whether to remove {removed}: remove it, or pin it in extra_packages"
-            )));
+            return Err(Error::Failed(format!("apt asks whether to remove {removed}: {ABOUT_A_REMOVAL}")));
         }
         held_in_the_way(&changes, request, installed).map_or(Ok(changes), Err)
     }

@@ -24,7 +24,7 @@ pub(super) struct ListedVersion {
 }
 
 /// A package list that apt has.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub(super) struct Source {
     site: String,
     suite: String,
@@ -140,6 +140,12 @@ impl Source {
             forms.extend(["InRelease", "Release", "Packages"].map(|file| format!("{site}/{folder}{file}")));
         }
         forms.iter().any(|form| message.contains(form))
+    }
+
+    /// Whether a message is about the security archive of this source's suite, on whatever site.
+    pub fn has_security_archive_in(&self, message: &str) -> bool {
+        let archive = format!("{}-security", self.suite.trim_end_matches("-updates"));
+        message.contains(&format!(" {archive} ")) || message.contains(&format!("/dists/{archive}/"))
     }
 }
 

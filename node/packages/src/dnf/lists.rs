@@ -1,10 +1,12 @@
 //! dnf's package lists: refreshing them, and the versions in them.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use super::parse::{self, Build};
 use super::{dnf, run_dnf};
 use crate::error::{Error, Result};
+use crate::known_sources;
 use crate::manager::Offer;
 use crate::tool::{read, run, tool};
 
@@ -49,7 +51,12 @@ pub(super) fn refresh() -> Result<Vec<String>> {
     Ok(failures.map(|line| line.trim_start_matches("Error: ").to_owned()).collect())
 }
 
-pub(super) fn offers(names: &[String], problems: &[String], native: &str) -> Result<BTreeMap<String, Offer>> {
+pub(super) fn offers(
+    names: &[String],
+    problems: &[String],
+    native: &str,
+    shelves: &Path,
+) -> Result<BTreeMap<String, Offer>> {
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -79,9 +86,9 @@ pub(super) fn offers(names: &[String], problems: &[String], native: &str) -> Res
         if found.is_empty() && installed.is_empty() {
             continue;
         }
-        let is_own = |problem: &&String| {
-            found.iter().chain(&installed).any(|it| problem.contains(&format!("'{}'", it.repository)))
-        };
+        let known = known_sources::remember(shelves, name, found.iter().map(|build| build.repository.clone()));
+        let repositories = || known.iter().chain(installed.iter().map(|build| &build.repository));
+        let is_own = |problem: &&String| repositories().any(|it| problem.contains(&format!("'{it}'")));
         let offer = Offer {
             source_problem: problems.iter().find(|problem| found.is_empty() || is_own(problem)).cloned(),
             successor: updates.successors.remove(name).filter(|successor| successor.name != *name),

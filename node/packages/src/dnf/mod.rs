@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-use crate::error::{Error, Result};
+use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
@@ -159,7 +159,7 @@ impl Manager for Dnf {
     }
 
     fn offers(&self, names: &[String], problems: &[String]) -> Result<BTreeMap<String, Offer>> {
-        lists::offers(names, problems, &self.architecture)
+        lists::offers(names, problems, &self.architecture, &self.shelves())
     }
 
     fn files_of(&self, names: &[String]) -> Result<Vec<String>> {
@@ -228,9 +228,7 @@ impl Manager for Dnf {
         }
         let unasked = listed(table.removals.iter().filter(|name| !request.names(name)));
         if !unasked.is_empty() {
-            return Err(Error::Failed(format!(
-                "dnf asks whether to remove {unasked}: remove it, or pin it in extra_packages"
-            )));
+            return Err(Error::Failed(format!("dnf asks whether to remove {unasked}: {ABOUT_A_REMOVAL}")));
         }
         let change = |name: &String, to: Option<&String>| Change {
             name: name.clone(),

@@ -68,8 +68,15 @@ impl Decision {
         let upgrade = v1::PackageUpgrade { version: package_version(&installed, &choice.pins.own.version), named };
         let verdict = verdict(&found.item, &choice, &wish);
         warn_of(&choice.phased, "", app);
+        warn_of(&unwell_members(&found.item), "warning: ", app);
         Ok((Self { group, choice, stored, base, recipe, form, query, upgrade, verdict }, view))
     }
+}
+
+/// "Up to date" is about versions, and must not read as "all is well".
+fn unwell_members(group: &GroupView) -> NodeTexts {
+    let critical = group.members.iter().filter(|member| member.health == "critical");
+    critical.map(|member| (member.node_name.as_str(), "its health is critical".to_owned())).collect()
 }
 
 /// Prints each line after `prefix`.

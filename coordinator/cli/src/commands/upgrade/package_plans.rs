@@ -1,6 +1,7 @@
 //! Asks the members what the installation would do to their machines.
 
 use rollcall_proto::v1;
+use rollcall_upgrades::upgrade::Move;
 use rollcall_upgrades::{NodeTexts, Refusal};
 use serde::Serialize;
 
@@ -84,6 +85,18 @@ impl PackagePlanView {
             moved_groups,
             stale_units,
         }
+    }
+
+    /// The other groups whose own packages change.
+    pub fn moved_groups(&self) -> &[String] {
+        &self.moved_groups
+    }
+
+    /// The versions that it installs.
+    pub fn moves(&self) -> impl Iterator<Item = Move> {
+        self.changes.iter().filter_map(|change| {
+            Some(Move { package: change.name.clone(), platform: String::new(), version: change.to.clone()? })
+        })
     }
 
     pub fn to_text(&self, page: &Page) -> String {

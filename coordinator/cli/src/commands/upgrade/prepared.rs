@@ -1,16 +1,20 @@
 //! The upgrade of one group, from its plan to its end.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
+use rollcall_upgrades::upgrade::Move;
 use rollcall_upgrades::{Form, NodeTexts};
 
 use super::decision::{Decision, warn_of};
+use super::package_plans::PackagePlanView;
 use super::view::{Ending, SummaryRow, UpgradeView};
 use super::{UpgradeArgs, history, members, package_plans};
 use crate::app::App;
+use crate::args::ReadArgs;
 use crate::commands::group;
-use crate::commands::pack::{Draft, warn_of_old_form};
+use crate::commands::pack::{Draft, Stored, warn_of_old_form};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::guided::{Roll, changes_text, say};
 use crate::store::upload;
@@ -52,6 +56,9 @@ impl Prepared {
                 prepared.check_history(name, app).await?;
             }
             prepared.plan(name, args, app).await?;
+            if args.to.is_none() {
+                prepared.check_history_of_moved_groups(name, app).await?;
+            }
         }
         prepared.view.roll.target = Some(prepared.target.to_string());
         Ok(prepared)
@@ -80,6 +87,20 @@ impl Prepared {
         let groups = [vec![name.clone()], group::fetch_trusted(name, app).await?].concat();
         let (history, _) = history::fetch(&groups, stored, &choice.pins.own.package, app).await?;
         Ok(history.check(group, choice, &self.target)?)
+    }
+
+    async fn check_history_of_moved_groups(&self, name: &GroupName, app: &App) -> Result<(), Failure> {
+        let (plans, choice) = (&self.view.package_plans, &self.decision.choice);
+        let moves: Vec<Move> = plans.iter().flat_map(PackagePlanView::moves).collect();
+        for moved in plans.iter().flat_map(PackagePlanView::moved_groups).collect::<BTreeSet<_>>() {
+            let (Ok(moved), Some(found)) = (moved.parse::<GroupName>(), group::find(moved, app).await?) else {
+                continue;
+            };
+            let stored = Stored::list(found.item.package.as_deref(), &ReadArgs::default(), app).await?;
+            let (history, _) = history::fetch(&[moved], &stored, &choice.pins.own.package, app).await?;
+            history.check_moved(name.as_str(), &moves, choice.manager)?;
+        }
+        Ok(())
     }
 
     async fn plan(&mut self, name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<(), Failure> {

@@ -2,6 +2,7 @@
 
 use rollcall_ident::{Millis, NodeId};
 
+use super::logs::log_advice;
 use super::member::{away_advice, health_advice, start_advice};
 use super::{Chain, MAX_STEPS, adoption_advice, undo_advice};
 use crate::derived::advice::{Action, Advice, AdviceList};
@@ -21,7 +22,7 @@ pub(crate) fn down_advice(state: &State, group: &Group) -> Option<AdviceList> {
         return Some(away_advice(state, node, None));
     }
     let undo = undo_of_recent_update(state, group, node.services[&group.name].health_since);
-    let log = Advice::shown_by(format!("rollcall logs {} {}", group.name, node.name), "its log");
+    let log = log_advice(&group.name, &node.name, None);
     // Waiting is no advice for a group that is down, and taking one member out does not help it.
     let repair = health_advice(state, group, node).without(|it| matches!(it, Action::Wait | Action::Out { .. }));
     Some(AdviceList::from(undo).or(repair).or(start_advice(state, group, node)).or(log).accepted_by(state))

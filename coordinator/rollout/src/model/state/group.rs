@@ -7,7 +7,7 @@ use rollcall_ident::{
     WindowId,
 };
 
-use super::ReleaseHistory;
+use super::{PackageChange, ReleaseHistory};
 use crate::model::access::Patterns;
 use crate::model::assignment::Assignment;
 use crate::model::map::Map;
@@ -59,6 +59,8 @@ pub struct Group {
     pub(crate) worse_than_critical: Map<NodeId, ()>,
     /// Members that are down without a turn or an operator's `node out` to explain it. Since feature level 7.
     pub(crate) down: Map<NodeId, ()>,
+    /// Unavailable members that another group's step has broken, with that step's changes. Since feature level 7.
+    pub(crate) broken_by_packages: Map<NodeId, Vec<PackageChange>>,
     /// Members that the active rollout has stopped while their node was out. They are not discounted.
     pub(crate) updated_while_out: Map<NodeId, ()>,
     /// Unavailable members without an open disruption whose node is out.
