@@ -65,7 +65,7 @@ impl Offers {
         self.offer(state, Command::StartRestart { group: group.name.clone(), reboots: false }, action, None)
     }
 
-    /// The actions that the concern advises, and then the others on its rollout.
+    /// The actions on the concern's rollout, and the others that it advises.
     pub fn of_concern(&self, state: &State, concern: &v1::Concern) -> Vec<v1::Action> {
         if self.actor.is_none() {
             return Vec::new();
@@ -83,7 +83,6 @@ impl Offers {
         let further: Vec<_> =
             of_nodes.filter(|action| place_of(action).is_some() && !actions.contains(action)).collect();
         actions.extend(further);
-        actions.sort_by_key(|action| place_of(action).unwrap_or(usize::MAX));
         actions
     }
 

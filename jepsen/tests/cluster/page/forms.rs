@@ -99,7 +99,7 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
     let id = start(&cluster);
     bob.act(GROUP, "approve");
     cluster.until_status(&id, "awaiting_promotion");
-    assert_eq!(ann.actions(GROUP), ["promote", "abort", "stop", "pause", "promote_full"]);
+    assert_eq!(ann.actions(GROUP), ["pause", "promote", "promote_full", "abort", "stop"]);
     let (old_pause, old_promote) = (ann.form(GROUP, "pause"), ann.form(GROUP, "promote"));
     bob.act(GROUP, "pause");
     bob.act(GROUP, "resume");
