@@ -107,7 +107,7 @@ await vic.goto(new URL("./node?name=node-1", vic.url()).href);
 const good = await start(3);
 await hasStatus(ann, "awaiting approval");
 assert.deepEqual(await buttons(ann), ["Deny", "Stop"]);
-await sees(bob.locator(".needs"), "approval of a second person");
+await sees(bob.locator(".needs"), "needs an approval");
 assert.deepEqual(await buttons(bob), ["Approve", "Deny"]);
 await sees(bob.locator(".needs .changes"), "1.1 → 1.3");
 await inspect(ann, "rollout-approval");
