@@ -4,11 +4,11 @@ use std::process::Command as Process;
 
 use futures::StreamExt as _;
 use prost::Message as _;
-use rollcall_ident::NodeId;
+use rollcall_ident::{NodeId, ReleaseIdent};
 use rollcall_proto::{ANSWER_LIMIT_HEADER, v1};
-use rollcall_rollout::{Command, Health, Hello, Proposal, ServiceStatus};
+use rollcall_rollout::{Command, Health, Hello, Instance, Proposal, ServiceStatus};
 
-use crate::app_support::agent::{R1, R2};
+use crate::app_support::agent::R2;
 use crate::app_support::cluster::{Cluster, TestPeer, declare, spec, start_rollout};
 
 const GROUP: &str = "web.default";
@@ -64,22 +64,24 @@ async fn default_client_steers_a_rollout_of_ten_thousand_steps() {
     assert_eq!(stopped.status(), v1::RolloutStatus::Stopped);
 }
 
-/// Registers members that have no agent, so that no step begins. A long message of the health check makes each large.
+/// Registers members that have no agent, so that no step begins. A long name and a long version make each large.
 async fn add_members(peer: &TestPeer) {
     let consensus = peer.consensus();
+    let release: ReleaseIdent = format!("acme/web/1.0.0-{}/20260101000000", "x".repeat(90)).parse().unwrap();
+    let instance = Instance { pid: 1, start_time: 1, boot_id: Default::default(), release: release.clone() };
     let join = async |number: usize| {
         let service = ServiceStatus {
             group: GROUP.parse().unwrap(),
-            release: Some(R1.parse().unwrap()),
-            instance: None,
+            release: Some(release.clone()),
+            instance: Some(instance.clone()),
             health: Health::Healthy,
-            health_detail: "x".repeat(480),
+            health_detail: String::new(),
             primary: false,
             priority: None,
         };
         let hello = Hello {
             node: NodeId((number as u128).to_be_bytes()),
-            name: format!("web-{number}").parse().unwrap(),
+            name: format!("web-{number:090}").parse().unwrap(),
             identity_locus: String::new(),
             machine_id: String::new(),
             hosts_peer: None,
