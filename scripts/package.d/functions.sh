@@ -87,10 +87,10 @@ set_up() {
 # Without an agent, a unit that was stopped in the middle of a step could never start again.
 release_units() {
     for folder in /etc/systemd/system/*.d; do
-        grep -qs '^# Written by rollcall-node' "$folder/rollcall.conf" || continue
-        [ ! -e "$folder/stopped-by-rollcall" ] ||
+        grep -qs '^# Written by rollcall-node' "$folder/rollcall.conf" "$folder/rollcall-packages.conf" || continue
+        { [ ! -e "$folder/stopped-by-rollcall" ] && [ ! -e "$folder/rollcall-packages.conf" ]; } ||
             echo "$(basename "$folder" .d) was stopped for an update that has not finished. Check it, and start it yourself."
-        rm -f "$folder/stopped-by-rollcall" "$folder/rollcall.conf"
+        rm -f "$folder/stopped-by-rollcall" "$folder/rollcall.conf" "$folder/rollcall-packages.conf"
         rmdir --ignore-fail-on-non-empty "$folder"
     done
     policy=/usr/sbin/policy-rc.d

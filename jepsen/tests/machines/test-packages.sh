@@ -4,7 +4,7 @@
 
 # package NAME VERSION [DEPENDENCY…]: each dependency is needed in at least this version.
 package() {
-    name=$1 version=$2 dependencies=("${@:3}") after_install='' before_removal='' obsoletes=''
+    name=$1 version=$2 dependencies=("${@:3}") before_install='' after_install='' before_removal='' obsoletes=''
     files=$SITE/package-files
     rm -rf "$files" && mkdir "$files"
 }
@@ -36,6 +36,7 @@ ship_for_apt() {
     printf '%s\n' "Package: $name" "Version: $version" "Architecture: all" "Maintainer: Test <root@localhost>" "Description: test" \
         "Depends: $(IFS=,; echo "${needs[*]}")" | grep -v ': $' | with_file /DEBIAN/control
     printf '#!/bin/sh -e\n[ "$1" = configure ] || exit 0\n%s\n' "$after_install" | with_file /DEBIAN/postinst 755
+    printf '#!/bin/sh -e\n%s\n' "$before_install" | with_file /DEBIAN/preinst 755
     printf '#!/bin/sh -e\n%s\n' "$before_removal" | with_file /DEBIAN/prerm 755
     dpkg-deb -Znone --build "$files" "$SITE/apt/${name}_${version}_all.deb" >/dev/null
 }
@@ -44,7 +45,8 @@ ship_for_apt() {
 ship_for_dnf() {
     printf '%s\n' "Name: $name" "Version: $version" "Release: 1" "Summary: test" "License: none" "BuildArch: noarch" "AutoReqProv: no" \
         "Provides: /bin/sh" ${obsoletes:+"Obsoletes: $obsoletes"} "$(for needed in "${dependencies[@]}"; do echo "Requires: $needed >= $version"; done)" \
-        %description %install "cp -a $files/. %{buildroot}" %pre "[ \$1 = 1 ] || { ${before_removal:-:}; }" %post "set -e" "$after_install" \
+        %description %install "cp -a $files/. %{buildroot}" %pre "${before_install:-:} || exit 1" \
+        "[ \$1 = 1 ] || { ${before_removal:-:}; }" %post "set -e" "$after_install" \
         %files "$(find "$files" -type f -printf '/%P\n')" >"$SITE/package.spec"
     rpmbuild --quiet -bb --define "_topdir $SITE/rpmbuild" --define "_rpmdir $SITE/shared/rpms" --define "__os_install_post %{nil}" \
         --define "_binaries_in_noarch_packages_terminate_build 0" --define "_build_id_links none" "$SITE/package.spec" 2>/dev/null

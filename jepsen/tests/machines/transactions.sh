@@ -185,6 +185,20 @@ failed_dependency_is_taken_back() {
     expect_package m1 libfails 3
 }
 
+# The package manager then calls version 2 installed, although its script has never succeeded.
+retry_runs_the_script_again_after_a_refused_way_back() {
+    package migrates 1 && with_daemon && before_install='[ ! -e /mnt/migrating ]' && ship
+    install_shipped m1 migrates
+    adopt_unit migrates m1 migrates migrates
+    daemon migrates 2 'touch /mnt/migrating; [ -e /mnt/repaired ] && touch /mnt/migrated'
+    answers 1 "NOT restored" upgrade migrates --yes
+    answers 1 "" rollout retry migrates --watch
+    touch "$SITE/shared/repaired"
+    answers 0 succeeded rollout retry migrates --watch
+    test -e "$SITE/shared/migrated"
+    expect_running m1 migrates 2
+}
+
 # Another installation begins while the service drains. It upgrades a dependency, so the plan shrinks.
 service_runs_while_another_program_has_the_lock() {
     local before
@@ -213,6 +227,9 @@ service_runs_while_another_program_has_the_lock() {
 installation_survives_the_agent_and_a_power_cut() {
     local waits='echo begin >>/mnt/script; while [ -e /mnt/hold-script ]; do sleep 0.1; done; echo end >>/mnt/script'
     start_alone sixth
+    daemon beside 2
+    install_shipped m1 beside
+    adopt_unit beside m1 beside beside
     daemon sixth 2 "$waits"
     touch "$SITE/shared/hold-script"
     answers 0 "" upgrade sixth --yes --no-watch
@@ -223,14 +240,19 @@ installation_survives_the_agent_and_a_power_cut() {
     finishes sixth
     expect $'begin\nend' cat "$SITE/shared/script"
 
-    daemon sixth 3 "$waits"
+    daemon beside 3
+    daemon sixth 3 "$waits" beside
     rm "$SITE/shared/script" && touch "$SITE/shared/hold-script"
     answers 0 "" upgrade sixth --yes --no-watch
     eventually expect begin cat "$SITE/shared/script"
     cut_power m1
-    rm "$SITE/shared/hold-script"
     boot m1
+    eventually expect $'begin\nbegin' cat "$SITE/shared/script"
+    # The drained neighbour has not started in this boot.
+    expect 0 on m1 systemctl show --value -p ExecMainStartTimestampMonotonic beside
+    rm "$SITE/shared/hold-script"
     eventually finishes sixth
+    expect_running m1 beside 3
     expect_package m1 sixth 3
     expect_running m1 sixth 3
 
@@ -254,5 +276,5 @@ successor_replaces_an_obsolete_package() {
 }
 
 ALL_CASES="unit_of_no_group_runs_afterwards frozen_group_keeps_its_process_and_is_drained instances_of_one_package_move_together
-    broken_neighbour_stops_the_rollout failed_dependency_is_taken_back service_runs_while_another_program_has_the_lock
-    installation_survives_the_agent_and_a_power_cut"
+    broken_neighbour_stops_the_rollout failed_dependency_is_taken_back retry_runs_the_script_again_after_a_refused_way_back
+    service_runs_while_another_program_has_the_lock installation_survives_the_agent_and_a_power_cut"

@@ -1,5 +1,6 @@
 //! The journal of a service's installations. It tells what to resume, and what to take back.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,9 @@ pub(crate) struct History {
     pub entries: Vec<Entry>,
     /// The other services' units that an installation has stopped, and not started again yet.
     pub stopped_units: Vec<String>,
+    /// The versions that a failed run has handled. The package manager may call one installed although its script failed:
+    /// rpm always does, and dpkg does after a refused downgrade.
+    pub doubtful: BTreeSet<Pin>,
 }
 
 impl History {
@@ -91,6 +95,7 @@ impl History {
     pub fn complete(&mut self) {
         let Some(mut last) = self.entries.pop() else { return };
         last.is_complete = true;
+        self.doubtful.clear();
         last.changes.retain(|change| change.from != change.to);
         let is_undone = |entry: &Entry| entry.changes.iter().all(|change| last.changes.contains(&change.reversed()));
         self.entries.retain(|entry| !is_undone(entry));

@@ -127,6 +127,9 @@ pub trait Manager {
     /// Makes exactly these changes from the shelf, and keeps the packages' marks. It also finishes an interrupted run.
     /// New packages other than `pins` count as dependencies.
     fn install(&self, changes: &[Change], pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()>;
+
+    /// Installs these installed versions again from the shelf, so that their scripts run.
+    fn reinstall(&self, pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()>;
 }
 
 /// The machine's package manager.

@@ -110,7 +110,8 @@ impl Planner<'_> {
         });
         let mut solved = self.solve_with(&own, &companions)?;
         // The solver finishes such a package without listing it.
-        for pin in own.install.iter().filter(|pin| !self.installed.has(pin)) {
+        let unfinished = own.install.iter().filter(|pin| !self.installed.has(pin));
+        for pin in unfinished.chain(self.history.doubtful.iter().filter(|pin| self.installed.has(pin))) {
             if !solved.changes.iter().any(|change| change.name == pin.name) {
                 let from = self.installed.version_of(&pin.name).cloned();
                 solved.changes.push(Change { name: pin.name.clone(), from, to: Some(pin.version.clone()) });

@@ -1,9 +1,14 @@
 //! What a transaction asks systemd. Without a running systemd there are no units.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::PathBuf;
 
 use crate::error::{Error, Result};
+use crate::store::store_text;
 use crate::tool::{read, run, tool};
+
+const HOLD_EXPLANATION: &str = "# Written by rollcall-node, which is changing this unit's packages. The unit does not start while this file exists.";
 
 /// A unit's properties, by name.
 pub(crate) type Properties = BTreeMap<String, String>;
@@ -57,9 +62,18 @@ pub(crate) fn show(properties: &str, units: &[String]) -> Result<Vec<Properties>
     Ok(text.split("\n\n").map(of_unit).filter(|unit: &Properties| !unit.is_empty()).collect())
 }
 
-pub(crate) fn stop(units: &[String]) -> Result<()> {
+fn hold_file(unit: &str) -> PathBuf {
+    format!("/etc/systemd/system/{unit}.d/rollcall-packages.conf").into()
+}
+
+/// Stops the units, and keeps a boot from starting them on half of their files. [`release`] ends that.
+pub(crate) fn hold_down(units: &[String]) -> Result<()> {
     if units.is_empty() {
         return Ok(());
+    }
+    for file in units.iter().map(|unit| hold_file(unit)) {
+        let drop_in = format!("{HOLD_EXPLANATION}\n[Unit]\nConditionPathExists=!{}\n", file.display());
+        store_text(&file, &drop_in)?;
     }
     let ended = run(tool("systemctl", ["stop", "--"]).args(units))?;
     if ended.is_ok() {
@@ -67,6 +81,18 @@ pub(crate) fn stop(units: &[String]) -> Result<()> {
     } else {
         Err(Error::Failed(format!("can't stop {}: {}", units.join(" "), ended.quote(&[]))))
     }
+}
+
+/// Starts the units that [`hold_down`] has stopped.
+pub(crate) fn release(units: &[String]) -> Result<()> {
+    for file in units.iter().map(|unit| hold_file(unit)).filter(|file| file.exists()) {
+        fs::remove_file(&file).map_err(Error::at(&file))?;
+        // The folder stays if it has other drop-ins.
+        let _ = fs::remove_dir(file.with_file_name(""));
+    }
+    rustix::fs::sync();
+    start(units);
+    Ok(())
 }
 
 /// Queues the starts. A unit that fails then shows in its own health check.

@@ -325,9 +325,16 @@ impl Transactions {
             history.stopped_units.dedup();
             // CRASH: from here on, the next call resumes or takes back, and starts the units.
             history.store(records)?;
-            let outcome = systemd::stop(&running).and_then(|()| self.run_manager(changes, pins, units));
+            let before = self.manager.installed()?;
+            let is_repeated = |pin: &Pin| history.doubtful.contains(pin) && before.has(pin);
+            let repeated: Vec<Pin> = changes.iter().filter_map(Change::new_pin).filter(is_repeated).collect();
+            let outcome = systemd::hold_down(&running).and_then(|()| self.run_manager(changes, pins, &repeated, units));
             rustix::fs::sync();
-            outcome?;
+            if outcome.is_err() {
+                let unfinished = changes.iter().filter_map(Change::old_pin).filter(|pin| !before.has(pin));
+                history.doubtful.extend(changes.iter().filter_map(Change::new_pin).chain(unfinished));
+                return history.store(records).and(outcome);
+            }
         }
         history.complete();
         history.store(records)?;
@@ -341,14 +348,17 @@ impl Transactions {
         Ok(())
     }
 
-    fn run_manager(&self, changes: &[Change], pins: &[Pin], units: &GuardedUnits) -> Result<()> {
+    fn run_manager(&self, changes: &[Change], pins: &[Pin], repeated: &[Pin], units: &GuardedUnits) -> Result<()> {
         let guard = units.install(&self.folders.records)?;
         let scripts = Scripts {
             first_in_path: guard.path(),
             is_systemd_offline: !units.kept_running.is_empty(),
             log: &self.folders.log(),
         };
-        let outcome = self.manager.install(changes, pins, &self.shelf, &scripts);
+        let mut outcome = self.manager.install(changes, pins, &self.shelf, &scripts);
+        if !repeated.is_empty() {
+            outcome = outcome.and_then(|()| self.manager.reinstall(repeated, &self.shelf, &scripts));
+        }
         if scripts.is_systemd_offline {
             guard.start_units_left_stopped();
         }
@@ -373,7 +383,7 @@ impl Transactions {
         if history.stopped_units.is_empty() {
             return Ok(());
         }
-        systemd::start(&std::mem::take(&mut history.stopped_units));
+        systemd::release(&std::mem::take(&mut history.stopped_units))?;
         history.store(&self.folders.records)
     }
 }

@@ -86,6 +86,7 @@ fn bad_input_is_named_and_writes_nothing() {
         ("etcd", IDENT, &["version=$(s3cr3t)"], "a version"),
         ("generic", IDENT, &["check_port=http"], "port number"),
         ("etcd", IDENT, &["install_timeout=long"], "duration"),
+        ("etcd", IDENT, &["install_timeout=0s"], "above zero"),
         ("etcd", IDENT, &["extra_packages=etcd-client"], "NAME=VERSION"),
         ("generic", IDENT, &["version=1"], "needs the setting package"),
     ] {

@@ -72,6 +72,8 @@ pub struct Choice {
     pub doubts: NodeTexts,
     /// The newer versions that phased updates hold back.
     pub phased: NodeTexts,
+    /// The members whose platform lacks the version that the command names.
+    pub passed_over: NodeTexts,
     /// The manager whose rules order the versions.
     pub manager: Manager,
 }
@@ -104,7 +106,8 @@ impl Choice {
         let is_up_to_date = !is_changed && outdated.is_empty() && is_settled(request.group, &pins, keeps_release);
         let manager = request.survey.manager();
         let phased = phased(request.survey, &pins);
-        Ok(Self { pins, moves, keeps_release, is_up_to_date, outdated, doubts, phased, manager })
+        let passed_over = platforms.passed_over(&pins.own);
+        Ok(Self { pins, moves, keeps_release, is_up_to_date, outdated, doubts, phased, passed_over, manager })
     }
 
     /// For a group that the cluster would give no step.

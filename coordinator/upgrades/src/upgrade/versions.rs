@@ -139,6 +139,22 @@ impl<'a> Platforms<'a> {
         Ok(Pin { package: package.to_owned(), version, platforms })
     }
 
+    /// The members that keep their version, because only another platform has the named one.
+    pub fn passed_over(&self, pin: &Pin) -> NodeTexts {
+        let (package, mut texts) = (&pin.package, NodeTexts::default());
+        let Wish::Named { version: wanted, .. } = self.request.wish else { return texts };
+        for (platform, machines) in
+            self.machines.iter().filter(|_| self.is_named_somewhere(package, wanted) == Ok(true))
+        {
+            let Ok(offers) = Offers::of(package, machines) else { continue };
+            for (node, _) in offers.each().filter(|_| offers.named(wanted).is_none()) {
+                let kept = pin.version_on(platform);
+                texts.add(node, format!("{platform} has no {package} {wanted}, so it stays at {kept}"));
+            }
+        }
+        texts
+    }
+
     /// Adds why a machine may lack a version that is newer than the pin.
     pub fn add_doubts(&self, pin: &Pin, doubts: &mut NodeTexts) {
         let package = &pin.package;

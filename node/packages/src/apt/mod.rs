@@ -289,7 +289,26 @@ impl Manager for Apt {
         let installed = self.installed()?;
         let request = Request::default().with(changes.iter().filter(|change| !installed.is_done(change)));
         marks::save(self, &request, pins, &installed)?;
-        let mut command = locked(self.install_command(&request, shelf));
+        self.run_installation(&request, None, shelf, scripts)
+    }
+
+    fn reinstall(&self, pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()> {
+        let request = Request { install: pins.to_vec(), remove: Vec::new() };
+        marks::save(self, &request, &[], &self.installed()?)?;
+        self.run_installation(&request, Some("--reinstall"), shelf, scripts)
+    }
+}
+
+impl Apt {
+    fn run_installation(
+        &self,
+        request: &Request,
+        option: Option<&str>,
+        shelf: &Shelf,
+        scripts: &Scripts<'_>,
+    ) -> Result<()> {
+        let mut command = locked(self.install_command(request, shelf));
+        command.args(option);
         command.args(WITHOUT_SOURCES).args(["-oDebug::NoLocking=true", "-oDpkg::Use-Pty=0"]);
         command.args([
             "-oDpkg::Options::=--force-confdef,confold,downgrade",
@@ -307,9 +326,7 @@ impl Manager for Apt {
         let what = if cause.contains("script") { "a package script failed or asked a question: " } else { "" };
         Err(Error::Failed(format!("apt can't install {}: {what}{cause}", listed(&request.install))))
     }
-}
 
-impl Apt {
     /// The name under which dpkg knows a package that is installed for several architectures.
     fn qualified(&self, name: &str) -> String {
         let native = format!("{name}:{}", self.architecture);

@@ -280,33 +280,12 @@ impl Manager for Dnf {
     fn install(&self, changes: &[Change], pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()> {
         let before = self.installed()?;
         let request = Request::default().with(changes.iter().filter(|change| !before.is_done(change)));
-        // rpm takes its scripts' PATH from this macro, and reads the file from the home folder.
-        let macros = scripts.first_in_path.join(".rpmmacros");
-        // Debian's rpm has its database in the home folder.
-        let database = read(&mut tool("rpm", ["--eval", "%{_dbpath}"]))?;
-        let path =
-            format!("%_install_script_path {}:{SYSTEM_PATH}\n%_dbpath {database}", scripts.first_in_path.display());
-        let own = std::env::home_dir().and_then(|home| fs::read_to_string(home.join(".rpmmacros")).ok());
-        fs::write(&macros, own.unwrap_or_default() + "\n" + &path).map_err(Error::at(&macros))?;
-        let change = |mut command: Command| {
-            command
-                .env("HOME", scripts.first_in_path)
-                .envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
-            let ended = run_logged(&mut command, scripts.log)?;
-            // rpm counts a package as installed although its last script has failed.
-            if ended.is_ok() && !ended.says("Error in POSTIN scriptlet") {
-                return Ok(());
-            }
-            let cause = ended.quote(&["Error", "error:", "Problem", "scriptlet failed"]);
-            Err(Error::Failed(format!("dnf can't install {}: {cause}", listed(changes))))
-        };
+        let change = |command: Command| run_with_scripts(command, &listed(changes), scripts);
         let is_interrupted =
             changes.iter().any(|it| before.0.get(&it.name).is_some_and(|package| !package.is_complete));
         if is_interrupted {
             // dnf takes either of two installed versions for the result. rpm replaces both.
-            let mut command = tool("rpm", ["--upgrade", "--oldpackage", "--replacepkgs", "--replacefiles"]);
-            command.args(changes.iter().filter_map(|it| shelf.find(&self.file_names(&it.new_pin()?))));
-            change(command)?;
+            self.reinstall(&changes.iter().filter_map(Change::new_pin).collect::<Vec<_>>(), shelf, scripts)?;
         } else if !request.install.is_empty() {
             let mut command = self.install_command(&request, shelf);
             command.args(["-y", "--cacheonly", "--setopt=clean_requirements_on_remove=False"]);
@@ -326,4 +305,29 @@ impl Manager for Dnf {
         }
         Ok(())
     }
+
+    fn reinstall(&self, pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()> {
+        let mut command = tool("rpm", ["--upgrade", "--oldpackage", "--replacepkgs", "--replacefiles"]);
+        command.args(pins.iter().filter_map(|pin| shelf.find(&self.file_names(pin))));
+        run_with_scripts(command, &listed(pins), scripts)
+    }
+}
+
+/// Runs a command of dnf or rpm that changes `packages`.
+fn run_with_scripts(mut command: Command, packages: &str, scripts: &Scripts<'_>) -> Result<()> {
+    // rpm takes its scripts' PATH from this macro, and reads the file from the home folder.
+    let macros = scripts.first_in_path.join(".rpmmacros");
+    // Debian's rpm has its database in the home folder.
+    let database = read(&mut tool("rpm", ["--eval", "%{_dbpath}"]))?;
+    let path = format!("%_install_script_path {}:{SYSTEM_PATH}\n%_dbpath {database}", scripts.first_in_path.display());
+    let own = std::env::home_dir().and_then(|home| fs::read_to_string(home.join(".rpmmacros")).ok());
+    fs::write(&macros, own.unwrap_or_default() + "\n" + &path).map_err(Error::at(&macros))?;
+    command.env("HOME", scripts.first_in_path).envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
+    let ended = run_logged(&mut command, scripts.log)?;
+    // rpm counts a package as installed although its last script has failed.
+    if ended.is_ok() && !ended.says("Error in POSTIN scriptlet") && !ended.says("warning: %post(") {
+        return Ok(());
+    }
+    let cause = ended.quote(&["Error", "error:", "Problem", "scriptlet failed"]);
+    Err(Error::Failed(format!("dnf can't install {packages}: {cause}")))
 }

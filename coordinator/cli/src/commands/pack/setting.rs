@@ -42,10 +42,14 @@ impl Setting {
     /// The value as a hook gets it. The error says what the value must be.
     pub fn check(&self, value: &str, expected: ValueType) -> Result<String, String> {
         let value = expected.text_of(&value.into()).ok_or_else(|| expected.to_string())?;
-        let is_duration = value.parse::<Millis>().is_ok();
+        let duration = value.parse::<Millis>().ok();
         match self.key {
-            "stop_timeout" if !is_duration && value != "infinity" => Err("a duration like 10m, or infinity".to_owned()),
-            "install_timeout" if !is_duration => Err("a duration like 30m".to_owned()),
+            "stop_timeout" if duration.is_none() && value != "infinity" => {
+                Err("a duration like 10m, or infinity".to_owned())
+            }
+            "install_timeout" if duration.is_none_or(|limit| limit == Millis::default()) => {
+                Err("a duration above zero, like 30m".to_owned())
+            }
             _ => Ok(value),
         }
     }

@@ -68,6 +68,7 @@ impl Decision {
         let upgrade = v1::PackageUpgrade { version: package_version(&installed, &choice.pins.own.version), named };
         let verdict = verdict(&found.item, &choice, &wish);
         warn_of(&choice.phased, "", app);
+        warn_of(&choice.passed_over, "warning: ", app);
         warn_of(&unwell_members(&found.item), "warning: ", app);
         Ok((Self { group, choice, stored, base, recipe, form, query, upgrade, verdict }, view))
     }
