@@ -192,7 +192,7 @@ retry_runs_the_script_again_after_a_refused_way_back() {
     adopt_unit migrates m1 migrates migrates
     daemon migrates 2 'touch /mnt/migrating; [ -e /mnt/repaired ] && touch /mnt/migrated'
     answers 1 "NOT restored" upgrade migrates --yes
-    answers 1 "" rollout retry migrates --watch
+    answers 1 "" rollout retry migrates --watch --fail-on-pause
     touch "$SITE/shared/repaired"
     answers 0 succeeded rollout retry migrates --watch
     test -e "$SITE/shared/migrated"
