@@ -7,7 +7,7 @@ use std::ops::Range;
 const MASK: &str = "***";
 
 /// The endings of names whose values are secret, in lower case and without `_` and `-`.
-const SECRET_NAMES: [&str; 10] = [
+const SECRET_NAMES: [&str; 11] = [
     "password",
     "passwd",
     "passphrase",
@@ -16,9 +16,16 @@ const SECRET_NAMES: [&str; 10] = [
     "apikey",
     "accesskey",
     "secretkey",
+    "secretkeybase",
     "privatekey",
     "authorization",
 ];
+
+/// These endings count only as a part of their own, as in `DB_PASS`. Many words end in them.
+const SECRET_LAST_PARTS: [&str; 3] = ["pass", "pwd", "auth"];
+
+/// Programs, and the short option with which each takes a password.
+const PASSWORD_OPTIONS: [(&str, &str); 3] = [("redis-cli", "-a"), ("valkey-cli", "-a"), ("curl", "-u")];
 
 /// Redis's directives. Their value follows after a space.
 const DIRECTIVES: [&str; 2] = ["requirepass", "masterauth"];
@@ -36,11 +43,16 @@ const QUOTES: [char; 2] = ['"', '\''];
 /// Mask a text before you cut it, because the cut may remove what marks a secret. Each line is masked on its own.
 #[must_use]
 pub fn mask_secrets(text: &str) -> String {
-    text.split_inclusive('\n').map(|line| mask_urls(&mask_named_values(line))).collect()
+    text.split_inclusive('\n').map(mask_line).collect()
 }
 
-fn mask_urls(line: &str) -> String {
-    let mut parts = line.split_inclusive("://");
+fn mask_line(line: &str) -> String {
+    // PHP escapes the slashes in JSON.
+    ["://", ":\\/\\/"].into_iter().fold(mask_mysql_addresses(&mask_named_values(line)), |line, it| mask_urls(&line, it))
+}
+
+fn mask_urls(line: &str, separator: &str) -> String {
+    let mut parts = line.split_inclusive(separator);
     let mut masked = parts.next().unwrap_or_default().to_owned();
     for after_scheme in parts {
         match secret_in_url(after_scheme) {
@@ -70,12 +82,14 @@ fn secret_in_url(after_scheme: &str) -> Option<Range<usize>> {
 fn mask_named_values(line: &str) -> String {
     let is_in_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     let mut masked = String::with_capacity(line.len());
+    let mut context = Context::default();
     let mut rest = line;
     while let Some(start) = rest.find(is_in_name) {
         let (before, from_name) = rest.split_at(start);
         let (name, after) = from_name.split_at(from_name.find(|c| !is_in_name(c)).unwrap_or(from_name.len()));
         masked.push_str(before);
-        let secret = value_after(&masked, name, after).and_then(|value| secret_at(after, value));
+        let secret = value_after(&masked, name, after, &context).and_then(|value| secret_at(after, value));
+        context.note(name);
         masked.push_str(name);
         rest = after;
         if let Some(secret) = secret {
@@ -86,36 +100,98 @@ fn mask_named_values(line: &str) -> String {
     masked + rest
 }
 
+/// The earlier words of a line that give a later one its meaning.
+#[derive(Default)]
+struct Context<'a> {
+    previous: &'a str,
+    /// The option with which a program that the line has named takes a password.
+    password_option: Option<&'static str>,
+}
+
+impl<'a> Context<'a> {
+    fn note(&mut self, word: &'a str) {
+        self.previous = word;
+        let option = PASSWORD_OPTIONS.iter().find(|(program, _)| *program == word).map(|(_, option)| *option);
+        self.password_option = option.or(self.password_option);
+    }
+
+    fn follows(&self, word: &str) -> bool {
+        self.previous.eq_ignore_ascii_case(word)
+    }
+}
+
 /// The end of `after` that begins with a secret value, if `name` announces one.
-fn value_after<'a>(before: &str, name: &str, after: &'a str) -> Option<&'a str> {
+fn value_after<'a>(before: &str, name: &str, after: &'a str, context: &Context<'_>) -> Option<&'a str> {
     let word = name.replace(['_', '-'], "").to_ascii_lowercase();
-    let is_option = name.starts_with("--");
+    let is_option = name.starts_with('-');
+    let after = without_colours(after);
+    let after_quote = after.trim_start_matches('\\').strip_prefix(QUOTES);
     let after_space = after.strip_prefix([' ', '\t']).map(str::trim_start);
+    // A command may be printed as a list of words.
+    let argument = after_space.or_else(|| Some(after_quote?.strip_prefix(',')?.trim_start()));
     if name == "Bearer" {
         return after_space;
+    }
+    if context.password_option == Some(name) {
+        return argument;
+    }
+    if word == "by" && context.follows("identified") {
+        return after_space.filter(|value| value.starts_with(QUOTES));
     }
     if DIRECTIVES.contains(&word.as_str()) {
         // A sentence may name the directive too.
         let before = before.trim_end();
-        return after_space.filter(|_| is_option || before.is_empty() || before.ends_with(QUOTES));
+        return after_space.filter(|_| is_option || before.is_empty() || before.ends_with(QUOTES) || context.follows("set"));
     }
     // A path, such as /etc/passwd, often precedes a colon.
-    if !SECRET_NAMES.iter().any(|ending| word.ends_with(ending)) || before.ends_with('/') {
+    if !is_secret_name(name, &word) || before.ends_with('/') {
         return None;
     }
-    let after_quote = after.trim_start_matches('\\').strip_prefix(QUOTES);
     let sign = after_quote.unwrap_or(after).trim_start();
-    if let Some(value) = sign.strip_prefix('=') {
+    if let Some(value) = sign.strip_prefix("=>") {
+        return Some(value.trim_start());
+    }
+    if let Some(value) = sign.strip_prefix('=').map(without_colours) {
         // In `password= host=db`, the value is empty.
         return Some(if after_space.is_some() { value.trim_start() } else { value });
     }
-    if let Some(value) = sign.strip_prefix(':').filter(|value| after_quote.is_some() || value.starts_with(' ')) {
+    // `token::Error` is a path in a program.
+    if let Some(value) = sign.strip_prefix(':').filter(|value| !value.starts_with(':')) {
         let value = value.trim_start();
-        return Some(SCHEMES.iter().find_map(|scheme| value.strip_prefix(scheme)).unwrap_or(value));
+        let has_scheme = |scheme: &&&str| value.get(..scheme.len()).is_some_and(|it| it.eq_ignore_ascii_case(scheme));
+        return Some(&value[SCHEMES.iter().find(has_scheme).map_or(0, |scheme| scheme.len())..]);
     }
     // An option's argument, or SQL's `PASSWORD '…'`.
-    after_space
-        .filter(|value| if is_option { !value.starts_with('-') } else { name == "PASSWORD" && value.starts_with('\'') })
+    let is_sql = word == "password" && after_space.is_some_and(|value| value.starts_with('\''));
+    argument.filter(|value| is_sql || (is_option && !value.trim_start_matches(QUOTES).starts_with('-')))
+}
+
+/// `word` is `name` in lower case and without `_` and `-`.
+fn is_secret_name(name: &str, word: &str) -> bool {
+    let last_part = name.rsplit_once(['_', '-']).map(|(_, last)| last.to_ascii_lowercase());
+    SECRET_NAMES.iter().any(|ending| word.ends_with(ending))
+        || last_part.is_some_and(|last| SECRET_LAST_PARTS.contains(&last.as_str()))
+        // A connection string of ODBC. The shell's `PWD` is a folder.
+        || name == "Pwd"
+}
+
+/// Skips the sequences with which a logger colours a name and its sign.
+fn without_colours(mut text: &str) -> &str {
+    let is_parameter = |c: char| c.is_ascii_digit() || c == ';';
+    while let Some(rest) = text.strip_prefix("\x1b[").and_then(|it| it.trim_start_matches(is_parameter).strip_prefix('m')) {
+        text = rest;
+    }
+    text
+}
+
+/// Go's driver for MySQL writes `user:password@tcp(host)`.
+fn mask_mysql_addresses(line: &str) -> String {
+    let mask_word = |word: &str| {
+        let login = &word[..word.rfind("@tcp(").or_else(|| word.rfind("@unix("))?];
+        let user = login.split_once(':').filter(|(_, password)| !password.is_empty() && !password.starts_with("//"))?.0;
+        Some(format!("{user}:{MASK}{}", &word[login.len()..]))
+    };
+    line.split_inclusive(char::is_whitespace).map(|word| mask_word(word).unwrap_or_else(|| word.to_owned())).collect()
 }
 
 /// Where in `text` the secret is with which its end `value` begins: inside quotes, or else up to the end of the word.
@@ -137,7 +213,7 @@ mod tests {
     use super::*;
 
     /// Texts in which `§` stands for a secret.
-    const FORMS: [&str; 20] = [
+    const FORMS: [&str; 36] = [
         "postgres://app:§@db:5432/shop",
         "(redis://:§@10.0.0.1)",
         "amqp://a:§@mq1,amqp://b:§@mq2",
@@ -158,6 +234,22 @@ mod tests {
         "Authorization: Basic §",
         "sent Bearer §",
         "ALTER ROLE app PASSWORD '§';",
+        "alter role app password '§';",
+        "CREATE USER app IDENTIFIED BY '§';",
+        "{User:app Password:§ Host:db}",
+        "'password' => '§',",
+        "authorization: bearer §",
+        "['psql', '--password', '§']",
+        "-password §",
+        "\x1b[36mpassword\x1b[0m=§",
+        "config set requirepass §",
+        "postgres:\\/\\/app:§@db",
+        "app:§@tcp(db:3306)/shop",
+        "DB_PASS=§",
+        "MYSQL_PWD=§",
+        "REDISCLI_AUTH=§",
+        "SECRET_KEY_BASE=§",
+        "redis-cli -p 7000 -a §",
     ];
 
     #[test]
@@ -170,6 +262,9 @@ mod tests {
             "the server would not start: requirepass in line 3: wrong number of arguments",
             "SyntaxError: Unexpected token '}'",
             "password= host=db",
+            "PWD=/srv bypass=on PASS: all",
+            "at auth::token::verify",
+            "ls -a /srv",
             "psql --no-password -h db",
             "ssh://git@example.com/repo",
             "http://registry:5000/app@sha256:ab",

@@ -190,15 +190,20 @@ fn is_paused_by_trouble(rollout: &Rollout) -> bool {
 }
 
 /// Whether the group's rollout has paused because this member is down. Trouble that begins later has its own cause.
+///
+/// Once more than half of the group is unavailable, a pause no longer stands for updated members. Such an outage must also
+/// reach the receivers and the alert rules that only want outages.
 fn is_behind_pause(state: &State, group: &Group, node: &Node) -> bool {
     let Some(rollout) = state.active_rollout(&group.name).filter(|it| is_paused_by_trouble(it)) else { return false };
     let has_cause = |cause| rollout.pause_causes.contains(&cause);
     let phase = rollout.steps.get(&node.id).map(|step| step.phase);
     let was_down_before =
         |since: ClusterTime| rollout.waiting.as_ref().is_some_and(|it| since <= it.since.cluster_time);
+    let is_half_up = || group.unavailable.len() * 2 <= provisioned_in(group, None) as usize;
     match node.presence {
         Presence::Present(_) => {
-            matches!(phase, Some(Phase::Failed | Phase::Succeeded))
+            phase == Some(Phase::Failed)
+                || (phase == Some(Phase::Succeeded) && is_half_up())
                 || (has_cause(PauseCause::ProgressDeadline)
                     && was_down_before(node.services[&group.name].health_since.cluster_time))
         }

@@ -30,7 +30,8 @@ pub(crate) fn down_advice(state: &State, group: &Group) -> Option<AdviceList> {
 
 fn undo_of_recent_update(state: &State, group: &Group, failed_at: Stamp) -> Option<Advice> {
     let mut own = state.rollouts.values().rev().filter(|it| it.group == group.name);
-    let update = own.find(|it| it.kind != RolloutKind::CatchUp).filter(|it| it.kind == RolloutKind::Update)?;
+    let update = own.find(|it| it.kind != RolloutKind::CatchUp && !it.kind.is_restart());
+    let update = update.filter(|it| it.kind == RolloutKind::Update)?;
     let is_soon = failed_at.cluster_time.since(update.ended.as_ref()?.at.cluster_time) <= SOON_AFTER_UPDATE;
     let undo = undo_advice(state, group).filter(|undo| is_soon && undo.action.is_accepted_by(state))?;
     Some(undo.when(format!("if the update {} is the cause,", update.id)))
