@@ -126,6 +126,7 @@ pub enum LogFormat {
 /// The command families. Each has a place in [`crate::help`]'s headings.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    #[command(aliases = ["health", "ps"])]
     Status(commands::status::StatusArgs),
     Adopt(Box<commands::adopt::AdoptArgs>),
     Upgrade(Box<commands::upgrade::UpgradeArgs>),
@@ -170,6 +171,7 @@ Examples:
     #[command(subcommand)]
     Notify(commands::notify::NotifyCommand),
     Explain(commands::explain::ExplainArgs),
+    #[command(alias = "tail")]
     Logs(commands::logs::LogsArgs),
     Events(commands::events::EventsArgs),
     Audit(commands::audit::AuditArgs),
@@ -177,7 +179,7 @@ Examples:
     #[command(subcommand)]
     Cluster(commands::cluster::ClusterCommand),
     /// Save, inspect and restore snapshots of the cluster
-    #[command(subcommand)]
+    #[command(subcommand, alias = "backup")]
     Snapshot(commands::snapshot::SnapshotCommand),
     Login(commands::access::login::LoginArgs),
     /// Show your name and roles in the cluster

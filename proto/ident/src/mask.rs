@@ -141,7 +141,8 @@ fn value_after<'a>(before: &str, name: &str, after: &'a str, context: &Context<'
     if DIRECTIVES.contains(&word.as_str()) {
         // A sentence may name the directive too.
         let before = before.trim_end();
-        return after_space.filter(|_| is_option || before.is_empty() || before.ends_with(QUOTES) || context.follows("set"));
+        return after_space
+            .filter(|_| is_option || before.is_empty() || before.ends_with(QUOTES) || context.follows("set"));
     }
     // A path, such as /etc/passwd, often precedes a colon.
     if !is_secret_name(name, &word) || before.ends_with('/') {
@@ -178,7 +179,9 @@ fn is_secret_name(name: &str, word: &str) -> bool {
 /// Skips the sequences with which a logger colours a name and its sign.
 fn without_colours(mut text: &str) -> &str {
     let is_parameter = |c: char| c.is_ascii_digit() || c == ';';
-    while let Some(rest) = text.strip_prefix("\x1b[").and_then(|it| it.trim_start_matches(is_parameter).strip_prefix('m')) {
+    while let Some(rest) =
+        text.strip_prefix("\x1b[").and_then(|it| it.trim_start_matches(is_parameter).strip_prefix('m'))
+    {
         text = rest;
     }
     text

@@ -113,7 +113,9 @@ impl<'a> Lines<'a> {
         now: Option<&str>,
         waiting: Option<&WaitingOnView>,
     ) -> Result<(), Failure> {
-        let waiting = waiting.filter(|waiting| waiting.is_informative());
+        // The lines of the phases and of the status already tell of a failure and of a pause.
+        let is_told = |waiting: &WaitingOnView| matches!(waiting.reason.as_str(), "step_failed" | "paused");
+        let waiting = waiting.filter(|waiting| waiting.is_informative() && !is_told(waiting));
         // Compare reasons only, because the detail may contain a counter.
         let reason =
             waiting.map(|waiting| format!("{} {}", waiting.reason, waiting.nodes.join(" "))).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Replaces the codes in a peer's sentences with words. The API and the CLI keep them, because scripts match them.
 //!
-//! Policy keys, such as `healthy_deadline`, stay: a person needs their exact names.
+//! Policy keys, such as `healthy_deadline`, stay: a person needs their exact names. As the reason of a failure, they
+//! follow its words in brackets.
 
 use super::words::plain;
 
@@ -39,22 +40,39 @@ const CODES: [(&str, &str); 31] = [
     ("wrong_version", "it runs the wrong version"),
 ];
 
+/// The policy keys that can be the reason of a failure.
+const LIMITS: [(&str, &str); 6] = [
+    ("drain_timeout", "the drain took too long"),
+    ("healthy_deadline", "it was not healthy in time"),
+    ("max_reboots", "it rebooted too often"),
+    ("progress_deadline", "nothing has moved for too long"),
+    ("ready_timeout", "it was not ready in time"),
+    ("reboot_timeout", "the machine did not come back in time"),
+];
+
 /// What stands before the number of a fence.
 const FENCES: [&str; 2] = [" with fence ", " under fence "];
 
 /// One code in words.
 pub fn meaning(code: &str) -> String {
-    known(code).map_or_else(|| code.replace('_', " "), str::to_owned)
+    known(code).map(str::to_owned).or_else(|| passed_limit(code)).unwrap_or_else(|| code.replace('_', " "))
 }
 
 /// A peer's sentence without codes and fences, and without control characters.
 pub fn in_words(sentence: &str) -> String {
     let text = FENCES.into_iter().fold(plain(sentence).into_owned(), |text, lead| without_number(&text, lead));
+    let mut follows_colon = false;
     let words = text.split(' ').map(|word| {
         let code = word.trim_end_matches([':', ',', ';']);
-        format!("{}{}", known(code).unwrap_or(code), &word[code.len()..])
+        let is_reason = std::mem::replace(&mut follows_colon, word.ends_with(':')) && word != code;
+        let limit = passed_limit(code).filter(|_| is_reason);
+        format!("{}{}", limit.as_deref().or(known(code)).unwrap_or(code), &word[code.len()..])
     });
     words.collect::<Vec<_>>().join(" ")
+}
+
+fn passed_limit(code: &str) -> Option<String> {
+    LIMITS.into_iter().find(|(key, _)| *key == code).map(|(key, words)| format!("{words} ({key})"))
 }
 
 fn known(code: &str) -> Option<&'static str> {
@@ -81,6 +99,10 @@ mod tests {
             (
                 "n1 failed while installing: hook_failed: disk full",
                 "n1 failed while installing: a hook failed: disk full",
+            ),
+            (
+                "n1 has failed: healthy_deadline: critical; raise healthy_deadline, or retry",
+                "n1 has failed: it was not healthy in time (healthy_deadline): critical; raise healthy_deadline, or retry",
             ),
             ("n1 got the token of r7 with fence 275", "n1 got the token of r7"),
             ("has been draining under fence 9 for 2h", "has been draining for 2h"),

@@ -19,6 +19,8 @@ struct Span {
     phase: Phase,
     from_ms: u64,
     to_ms: u64,
+    /// The step failed in this phase.
+    has_failed: bool,
 }
 
 fn is_working(phase: Phase) -> bool {
@@ -27,19 +29,22 @@ fn is_working(phase: Phase) -> bool {
 
 fn spans(step: &v1::Step, now_ms: u64) -> Vec<Span> {
     let at = |entered: &v1::PhaseTime| entered.entered_at.map_or(0, |at| at.cluster_time_ms);
-    let ends = step.history.iter().skip(1).map(at).chain([now_ms]);
-    let all = step.history.iter().zip(ends).map(|(it, to_ms)| Span {
+    let ends =
+        step.history.iter().skip(1).map(|next| (at(next), next.phase() == Phase::Failed)).chain([(now_ms, false)]);
+    let all = step.history.iter().zip(ends).map(|(it, (to_ms, ends_failed))| Span {
         phase: it.phase(),
         from_ms: at(it),
         to_ms: to_ms.max(at(it)),
+        has_failed: ends_failed && !was_cancelled(step),
     });
     let mut spans: Vec<Span> = all.filter(|span| is_working(span.phase)).collect();
     spans.split_off(spans.len().saturating_sub(MAX_SPANS))
 }
 
 /// The colour of a phase. The text below each bar says the same.
-fn stage_of(phase: Phase) -> &'static str {
-    match phase {
+fn stage_of(span: &Span) -> &'static str {
+    match span.phase {
+        _ if span.has_failed => "bad",
         Phase::Granted | Phase::Preparing | Phase::Draining => "before",
         Phase::Verifying => "after",
         _ => "down",
@@ -59,6 +64,9 @@ pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
             @for (stage, meaning) in [("before", "ready and drain"), ("down", "stop, install and start"), ("after", "verify")] {
                 li { span.key.(stage) aria-hidden="true" {} (meaning) }
             }
+            @if rows.iter().flat_map(|(_, spans)| spans).any(|span| span.has_failed) {
+                li { span.key.bad aria-hidden="true" {} "failed" }
+            }
             li.soft { "The axis spans " (duration(axis.length_ms())) @if !cuts.is_empty() { ". A dashed line shortens a long wait." } }
         }
         ol.timeline {
@@ -69,7 +77,7 @@ pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
                         @for span in spans {
                             @let x = percent(axis.position(span.from_ms));
                             @let width = percent(axis.position(span.to_ms)) - x;
-                            rect.(stage_of(span.phase)) x=(format!("{x:.2}")) width=(format!("{:.2}", width.max(LEAST_WIDTH))) height="1" {}
+                            rect.(stage_of(span)) x=(format!("{x:.2}")) width=(format!("{:.2}", width.max(LEAST_WIDTH))) height="1" {}
                         }
                         @if !cuts.is_empty() { path.cuts d=(cuts) {} }
                     }
@@ -108,7 +116,11 @@ pub fn was_cancelled(step: &v1::Step) -> bool {
 }
 
 pub fn step_badge(step: &v1::Step) -> Markup {
-    if step.phase() == Phase::Failed && was_cancelled(step) { badge("cancelled") } else { phase_badge(step.phase()) }
+    match step.phase() {
+        Phase::Failed if was_cancelled(step) => badge("cancelled"),
+        Phase::Succeeded if step.way == "back" => badge("went_back"),
+        phase => phase_badge(phase),
+    }
 }
 
 pub fn phase_badge(phase: Phase) -> Markup {

@@ -90,7 +90,7 @@ pub fn counted(count: u32, noun: &str) -> String {
 /// The tone of a status, a standing, a health or a severity, and a sign that says the same without colour.
 pub fn tone_of(word: &str) -> (&'static str, &'static str) {
     match word {
-        "healthy" | "succeeded" | "present" | "leader" => ("good", "✓"),
+        "healthy" | "succeeded" | "went_back" | "present" | "leader" => ("good", "✓"),
         "updating" | "running" | "rolling_back" => ("busy", "▸"),
         "failed" | "unhealthy" | "critical" | "error" | "blocked" | "blocking" | "departed" | "unreachable" => {
             ("bad", "✕")

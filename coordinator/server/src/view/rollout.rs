@@ -119,7 +119,9 @@ impl Context<'_> {
             steps.select_nth_unstable_by_key(TIMELINE_STEPS, |step| std::cmp::Reverse(weight(step)));
             steps.truncate(TIMELINE_STEPS);
         }
-        steps.sort_by_key(|step| step.history.first().map(|(.., at)| at.cluster_time));
+        let first_grant =
+            |step: &Step| step.history.iter().find(|(phase, ..)| phase.holds_token()).map(|it| it.2.cluster_time);
+        steps.sort_by_key(|step| (first_grant(step), step.fence));
         let without_texts = |step: v1::Step| {
             let kind_of =
                 |v1::StepFailure { phase, reason, .. }| v1::StepFailure { phase, reason, ..Default::default() };
