@@ -52,7 +52,7 @@ start_alone() {
 }
 
 finishes() {
-    answers 0 succeeded rollout status "$1" --watch
+    answers 0 succeeded rollout status "$1" --watch --fail-on-pause
 }
 
 # The neighbour's script stops it before the installation, and starts it afterwards.
@@ -262,6 +262,19 @@ installation_survives_the_agent_and_a_power_cut() {
     expect_running m1 sixth 3
 }
 
+# Only the unit's group may read the file.
+output_in_a_file_is_read_with_the_groups_of_the_unit() {
+    start_alone filed
+    on m1 install -m 640 -g adm /dev/null /var/log/filed.log
+    on m1 sh -c 'echo "a line in the file" >/var/log/filed.log; chmod 666 /run/filed.version'
+    printf '[Service]\nUser=daemon\nGroup=adm\nStandardOutput=append:/var/log/filed.log\n' |
+        install -D -m 644 /dev/stdin "$SITE/m1/etc/systemd/system/filed.service.d/output.conf"
+    on m1 systemctl daemon-reload
+    answers 0 "StandardOutput= is a file*log_file" logs filed
+    answers 0 succeeded upgrade filed --set log_file=/var/log/filed.log --yes
+    answers 0 "a line in the file" logs filed
+}
+
 successor_replaces_an_obsolete_package() {
     start_alone former
     package successor 2 && name=former && with_daemon && name=successor obsoletes=former && ship && index_packages
@@ -277,4 +290,5 @@ successor_replaces_an_obsolete_package() {
 
 ALL_CASES="unit_of_no_group_runs_afterwards frozen_group_keeps_its_process_and_is_drained instances_of_one_package_move_together
     broken_neighbour_stops_the_rollout failed_dependency_is_taken_back retry_runs_the_script_again_after_a_refused_way_back
-    service_runs_while_another_program_has_the_lock installation_survives_the_agent_and_a_power_cut"
+    output_in_a_file_is_read_with_the_groups_of_the_unit service_runs_while_another_program_has_the_lock
+    installation_survives_the_agent_and_a_power_cut"

@@ -27,6 +27,9 @@ impl Sessions {
 impl LogReader {
     /// Waits for the next entries. There are none at the end, and `None` means that the session is gone.
     pub async fn next(&mut self) -> Option<Vec<v1::LogEntry>> {
+        if self.number.is_none() {
+            self.sessions.await_registration(self.session).await;
+        }
         let action = self.number.map_or_else(|| Action::Open(self.selection.clone()), Action::Next);
         let answer = self.sessions.ask(self.session, |number| {
             self.number.get_or_insert(number);

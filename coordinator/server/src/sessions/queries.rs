@@ -9,7 +9,7 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::agent_message::Kind as Answer;
 use rollcall_proto::v1::peer_message::Kind as Query;
 use rollcall_rollout::Group;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::session::message;
@@ -25,7 +25,10 @@ pub(super) type SessionKey = (NodeId, SessionEpoch);
 
 /// The sessions that can be asked, and the unanswered queries.
 #[derive(Default)]
-pub(super) struct Queries(Mutex<Inner>);
+pub(super) struct Queries {
+    inner: Mutex<Inner>,
+    has_new_session: Notify,
+}
 
 #[derive(Default)]
 struct Inner {
@@ -61,6 +64,22 @@ impl Sessions {
         v1::Inventory { problem, ..v1::Inventory::default() }
     }
 
+    /// Waits briefly until a local session can be asked. The state has a session a moment earlier.
+    pub(super) async fn await_registration(&self, session: SessionKey) {
+        let Some(hub) = self.hub.borrow().clone() else { return };
+        let registered = async {
+            loop {
+                let next_session = hub.queries.has_new_session.notified();
+                if hub.queries.lock().sessions.contains_key(&session) {
+                    return;
+                }
+                next_session.await;
+            }
+        };
+        // It may have ended instead.
+        let _ = timeout(ANSWER_TIMEOUT, registered).await;
+    }
+
     pub(super) fn ask(
         &self,
         session: SessionKey,
@@ -82,6 +101,7 @@ impl Queries {
     /// ORDER: call this after sending the welcome, which must be the first message.
     pub fn register(&self, session: SessionKey, messages: mpsc::Sender<ToAgent>) {
         self.lock().sessions.insert(session, messages);
+        self.has_new_session.notify_waiters();
     }
 
     pub fn unregister(&self, session: SessionKey) {
@@ -110,6 +130,6 @@ impl Queries {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

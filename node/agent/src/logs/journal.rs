@@ -7,21 +7,33 @@ use tokio::process::Command;
 use super::{Entry, Extent};
 use crate::systemd::{Bus, UnitName, sync_journal};
 
-/// The command that prints the unit's records, each as one line of JSON.
-pub(super) async fn command(unit: &UnitName, extent: Extent) -> Command {
+/// The command that prints the unit's records, each as one line of JSON, and a remark if they lack its output.
+pub(super) async fn command(unit: &UnitName, extent: Extent) -> (Command, Option<Entry>) {
+    let state = Bus::default().read(unit.as_str()).await.ok();
     // The journal does not know aliases.
-    let id = Bus::default().read(unit.as_str()).await.map_or_else(|_| unit.as_str().to_owned(), |state| state.id);
+    let (id, settings) =
+        state.map_or_else(|| (unit.to_string(), Default::default()), |state| (state.id, state.command));
     sync_journal().await;
     let mut command = Command::new("journalctl");
     command.args(["--quiet", "--no-pager", "--all", "--output=json", "--output-fields=MESSAGE,_PID"]);
     command.arg(format!("--unit={id}")).args(extent.follows.then_some("--follow"));
+    if !settings.log_namespace.is_empty() {
+        command.arg(format!("--namespace=+{}", settings.log_namespace));
+    }
     // Versions of journalctl differ in how they combine the two limits, so `parse` applies `since` too.
     match (extent.line_count, extent.since) {
         (Some(count), _) => command.arg(format!("--lines={count}")),
         (None, Some(since)) => command.arg("--no-tail").arg(format!("--since=@{}", since.as_second().max(0))),
         (None, None) => command.arg("--no-tail"),
     };
-    command
+    let remark = match settings.output.as_str() {
+        "file" | "append" | "truncate" => {
+            Some("the unit's StandardOutput= is a file; name it with the setting log_file")
+        }
+        "null" => Some("the unit's StandardOutput= discards its output"),
+        _ => None,
+    };
+    (command, remark.map(|text| Entry::Note(text.to_owned())))
 }
 
 /// The entries of one record, or `None` if it is not valid.

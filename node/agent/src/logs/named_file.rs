@@ -19,6 +19,9 @@ pub(crate) struct LogFile {
     pub path: PathBuf,
     /// The service's user when the file was named, so that a later release lends it no rights. `None`: the agent's.
     pub user: Option<String>,
+    /// The groups that the service's unit gives that user.
+    #[serde(default)]
+    pub groups: Vec<String>,
 }
 
 /// The file that a service's hooks have named last.
@@ -44,9 +47,11 @@ impl ServiceContext {
         let Some(path) = output.status("log_file").filter(|_| matches!(hook, Hook::Init | Hook::HealthCheck)) else {
             return;
         };
-        let unit_user = Some(self.process.borrow().unit_command.user.clone()).filter(|user| !user.is_empty());
-        let user = release.manifest.service.user.clone().or(unit_user);
-        let file = (!path.is_empty()).then(|| LogFile { path: self.layout.root().join(path), user });
+        let unit = self.process.borrow().unit_command.clone();
+        let unit_user = Some(unit.user).filter(|user| !user.is_empty());
+        let user = release.manifest.service.user.clone().or(unit_user.clone());
+        let groups = if user == unit_user { unit.groups } else { Vec::new() };
+        let file = (!path.is_empty()).then(|| LogFile { path: self.layout.root().join(path), user, groups });
         if *self.log_file.0.borrow() == file {
             return;
         }

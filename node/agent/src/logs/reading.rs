@@ -61,7 +61,10 @@ impl Sink {
     async fn read(&self, source: Source) {
         match source {
             Source::Journal(unit) => {
-                let command = journal::command(&unit, self.extent).await;
+                let (command, remark) = journal::command(&unit, self.extent).await;
+                if let Some(remark) = remark {
+                    self.send(&"journal".into(), remark).await;
+                }
                 self.run("journal".into(), command, |record| journal::parse(record, self.extent.since)).await;
             }
             Source::Own(path) => self.read_file(Job { path, named_by: None, extent: self.extent }).await,
@@ -74,8 +77,8 @@ impl Sink {
         loop {
             let file = named.borrow_and_update().clone();
             let reading = async {
-                if let Some(LogFile { path, user }) = file {
-                    self.read_file(Job::of_named_file(path, user, self.extent)).await;
+                if let Some(file) = file {
+                    self.read_file(Job::of_named_file(file, self.extent)).await;
                 }
                 if self.extent.follows {
                     std::future::pending::<()>().await;

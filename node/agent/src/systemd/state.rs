@@ -30,6 +30,12 @@ pub struct UnitCommand {
     pub folder: String,
     /// `User=`, or empty.
     pub user: String,
+    /// `Group=` and `SupplementaryGroups=`.
+    pub groups: Vec<String>,
+    /// The kind of `StandardOutput=`, such as `journal` or `append`.
+    pub output: String,
+    /// `LogNamespace=`, or empty.
+    pub log_namespace: String,
 }
 
 /// A consistent reading of a unit's properties.
@@ -92,7 +98,10 @@ impl Properties {
         // The first argument is the name under which the program runs. `!` marks a folder that may be missing.
         let words = std::iter::once(program).chain(arguments.into_iter().skip(1)).collect();
         let folder = self.take::<String>("WorkingDirectory").trim_start_matches('!').to_owned();
-        UnitCommand { words, folder, user: self.take("User") }
+        let mut groups: Vec<String> = self.take("SupplementaryGroups");
+        groups.extend(Some(self.take::<String>("Group")).filter(|group| !group.is_empty()));
+        let (output, log_namespace) = (self.take("StandardOutput"), self.take("LogNamespace"));
+        UnitCommand { words, folder, user: self.take("User"), groups, output, log_namespace }
     }
 }
 

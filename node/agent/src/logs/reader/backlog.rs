@@ -53,6 +53,8 @@ impl Search {
         let limit = length.saturating_sub(SEARCH_BYTES);
         // A line without a time belongs to the one above it.
         let mut oldest_timed = length;
+        // A message may mention an old date, so a line that is too old ends the search only if the one above it is too.
+        let mut is_after_old_line = false;
         let mut end = length;
         while end > limit && self.lines_left > 0 {
             let start = end.saturating_sub(BLOCK_BYTES as u64).max(limit);
@@ -65,12 +67,14 @@ impl Search {
                     && let Some(time) = time_of_line(&block[at..], zone)
                 {
                     self.has_time = true;
-                    if time < *since {
-                        file.offset = oldest_timed;
+                    if time < *since && is_after_old_line {
                         self.lines_left = 0;
                         break;
                     }
-                    oldest_timed = start + at as u64;
+                    is_after_old_line = time < *since;
+                    if !is_after_old_line {
+                        oldest_timed = start + at as u64;
+                    }
                 }
                 self.has_line = true;
                 file.offset = start + at as u64;
@@ -80,6 +84,9 @@ impl Search {
                 }
             }
             end = start;
+        }
+        if is_after_old_line {
+            (file.offset, self.lines_left) = (oldest_timed, 0);
         }
         let is_complete = limit == 0 || self.lines_left == 0;
         if !is_complete {

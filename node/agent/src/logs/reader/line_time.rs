@@ -23,8 +23,16 @@ const LATEST_START: usize = 64;
 pub(super) fn time_of_line(text: &[u8], zone: &TimeZone) -> Option<Timestamp> {
     let line = text[..text.len().min(HEAD_BYTES)].split(|byte| *byte == b'\n').next()?;
     let begins_number = |at: &usize| line[*at].is_ascii_digit() && (*at == 0 || !line[at - 1].is_ascii_alphanumeric());
-    let mut numbers = (0..line.len().min(LATEST_START)).filter(begins_number).map(|at| &line[at..]);
+    let starts = (0..line.len().min(LATEST_START)).filter(begins_number);
+    let mut numbers = starts.take_while(|at| !is_message(&line[..*at])).map(|at| &line[at..]);
     time_of_heading(line).or_else(|| numbers.find_map(|text| time_at_start(text, zone)))
+}
+
+/// Whether the beginning of a line is indented, or has more words than a level or a user's name.
+fn is_message(beginning: &[u8]) -> bool {
+    let is_word = |part: &&[u8]| part.first().is_some_and(u8::is_ascii_alphabetic) && !part.contains(&b'=');
+    beginning.first().is_some_and(u8::is_ascii_whitespace)
+        || beginning.split(|byte| *byte == b' ').filter(is_word).count() > 1
 }
 
 /// The agent writes such a line before each run of a hook.
@@ -65,6 +73,10 @@ mod tests {
         ] {
             assert_eq!(time(line).as_deref(), Some("2026-03-01T10:00:00Z"), "{line}");
         }
-        assert_eq!(time("at line 12\n2026-03-01T10:00:00Z"), None);
+        for line in
+            ["at line 12\n2026-03-01T10:00:00Z", "it expired at 2026-03-01T10:00:00Z", "\t'2026-03-01 10:00:00',"]
+        {
+            assert_eq!(time(line), None, "{line}");
+        }
     }
 }

@@ -9,10 +9,11 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
+use nix::unistd::{Gid, Group, Uid, geteuid, setgid, setgroups, setuid};
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
+use super::named_file::LogFile;
 use super::{Entry, Extent};
 use crate::process::Account;
 use backlog::skip_to_extent;
@@ -35,7 +36,7 @@ pub(super) struct Job {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum ServiceUser {
     OfAgent,
-    Other(String),
+    Other { name: String, groups: Vec<String> },
 }
 
 /// Takes the entries.
@@ -58,8 +59,9 @@ fn print(output: &mut impl Write, entry: &Entry) -> io::Result<()> {
 }
 
 impl Job {
-    pub(super) fn of_named_file(path: PathBuf, user: Option<String>, extent: Extent) -> Self {
-        Self { path, named_by: Some(user.map_or(ServiceUser::OfAgent, ServiceUser::Other)), extent }
+    pub(super) fn of_named_file(LogFile { path, user, groups }: LogFile, extent: Extent) -> Self {
+        let user = user.map_or(ServiceUser::OfAgent, |name| ServiceUser::Other { name, groups });
+        Self { path, named_by: Some(user), extent }
     }
 
     /// The command that starts the process. It inherits only the time zone.
@@ -71,8 +73,8 @@ impl Job {
     }
 
     fn run(&self, output: &mut impl Write) -> io::Result<()> {
-        if let Some(ServiceUser::Other(name)) = &self.named_by {
-            become_user(name)?;
+        if let Some(ServiceUser::Other { name, groups }) = &self.named_by {
+            become_user(name, groups)?;
         }
         // A service that runs as root may share its log folder with other users.
         let links = if self.named_by.is_some() && geteuid().is_root() { Links::Refuse } else { Links::Follow };
@@ -95,16 +97,19 @@ impl Job {
 
     fn explain(&self, error: &io::Error) -> String {
         match &self.named_by {
-            Some(ServiceUser::Other(name)) => format!("can't read it as user {name}: {error}"),
+            Some(ServiceUser::Other { name, .. }) => format!("can't read it as user {name}: {error}"),
             Some(ServiceUser::OfAgent) | None => format!("can't read it: {error}"),
         }
     }
 }
 
-fn become_user(name: &str) -> io::Result<()> {
+fn become_user(name: &str, unit_groups: &[String]) -> io::Result<()> {
     let account = Account::find_by_name_or_id(name).ok_or_else(|| io::Error::other("there is no such user"))?;
     if !account.is_own() {
-        setgroups(&account.groups()?.into_iter().map(Gid::from_raw).collect::<Vec<_>>())?;
+        let id_of =
+            |group: &String| group.parse().map(Gid::from_raw).ok().or_else(|| Some(Group::from_name(group).ok()??.gid));
+        let groups = account.groups()?.into_iter().map(Gid::from_raw).chain(unit_groups.iter().filter_map(id_of));
+        setgroups(&groups.collect::<Vec<_>>())?;
         setgid(Gid::from_raw(account.gid))?;
         setuid(Uid::from_raw(account.uid))?;
     }

@@ -57,6 +57,13 @@ fn since_keeps_a_line_without_a_time_with_the_one_above_it() {
 }
 
 #[test]
+fn since_passes_an_old_date_between_new_lines() {
+    let new = ["2020-01-03T00:00:00Z one", "expired: 2019-01-01T00:00:00Z", "2020-01-03T00:00:01Z two"];
+    let current = format!("2020-01-01T00:00:00Z old\n2020-01-01T00:00:01Z old\n{}\n", new.join("\n"));
+    assert_eq!(backlog("", &current, since("2020-01-02T00:00:00Z")), new);
+}
+
+#[test]
 fn since_judges_a_file_without_times_by_its_last_change() {
     let expected = ["(its lines carry no time, so some may be older)", "one"];
     assert_eq!(backlog("", "one\n", since("2020-01-01T00:00:00Z")), expected);
