@@ -149,6 +149,8 @@ broken_neighbour_stops_the_rollout() {
         expect_package "$machine" libapi 1
         expect_running "$machine" third 1
     done
+    # The client is a neighbour in the later cases too, and its check may take longer after a boot.
+    printf '[group]\nname = "client.default"\n[policy]\nhealthy_deadline = "5m"\n' | rollcall group apply -f -
 }
 
 # `twin` needs the library that `third` has broken the client with. The library goes back with the second of them.

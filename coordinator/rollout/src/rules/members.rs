@@ -39,6 +39,7 @@ impl State {
     /// Whether the member's check fails or its agent is dead, and neither a turn nor `node out` explains that.
     ///
     /// A member that only warns still serves. A turn that takes too long pauses its rollout or makes its lock stuck.
+    /// While its agent is briefly away or has no result yet, a member stays what it was.
     fn is_down_unplanned(&self, group: &GroupName, node: &Node, service: &Service) -> bool {
         if node.out.is_some() || service.release.is_none() {
             return false;
@@ -51,9 +52,13 @@ impl State {
             node.health_of(service) == Health::Unknown
                 && matches!(service.health_detail.causes(), [Cause::Text { text }] if text == NOT_CHECKED_YET)
         };
-        node.is_broken(group, WarningPolicy::Pass)
-            && !awaits_check()
-            && !turn().is_some_and(|open| open.scope.contains(group))
+        let was_down = || self.groups.get(group).is_some_and(|group| group.down.contains_key(&node.id));
+        let is_down = if node.session().is_none() || awaits_check() {
+            was_down()
+        } else {
+            node.is_broken(group, WarningPolicy::Pass)
+        };
+        is_down && !turn().is_some_and(|open| open.scope.contains(group))
     }
 
     /// The members whose check fails or whose agent is dead, except those that are out or in a turn.

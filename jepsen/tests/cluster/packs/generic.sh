@@ -56,7 +56,7 @@ checks_judge_the_service() {
 
     use check_port=8080 'check_command=echo status primary=true; cat "$SITE_FILE"'
     says 2 "check_command exited with 1: .*missing: No such file" 1 health-check SITE_FILE=missing
-    prints $'^status primary=true\n.*check_command passes$' hook 1 health-check SITE_FILE=/dev/null
+    prints $'^status log_file=\nstatus primary=true\n.*check_command passes$' hook 1 health-check SITE_FILE=/dev/null
 
     stop 1
     serve ::1 80
@@ -99,7 +99,7 @@ commands_run_around_the_installation() {
     says 0 downloaded 1 preflight
     says 1 "after the installation of server 1:2, validate_command exited with 1" 1 install
     assert_installed 2
-    prints $'^status version=1:2\nserver.service runs$' hook 1 health-check
+    prints $'^status log_file=\nstatus version=1:2\nserver.service runs$' hook 1 health-check
     release=3 prints "status drift=server 1:2 is installed, but the release has 1:1" hook 1 health-check
     rm -r repository
     release=3 says 0 "" 1 install

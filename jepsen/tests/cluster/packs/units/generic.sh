@@ -131,7 +131,7 @@ test_generic_and_query_with_dnf() {
         pack $version package=$name version=$version-1 "validate_command=rpm -q --qf '%{VERSION} ' $name >>/mnt/validated"
         prints downloaded hook_on_m1 $version preflight ROLLCALL_PID=1
         prints installed hook_on_m1 $version install
-        prints "^status version=$version-1.etcd.service runs\$" hook_on_m1 $version health-check ROLLCALL_PID=1
+        prints "^status log_file=.status version=$version-1.etcd.service runs\$" hook_on_m1 $version health-check ROLLCALL_PID=1
     done
     prints '^1 10 10 1 $' cat validated
     prints "status drift=$name 1-1 is installed" hook_on_m1 10 health-check ROLLCALL_PID=1
