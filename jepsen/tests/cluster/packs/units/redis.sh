@@ -115,11 +115,11 @@ test_redis_package_changed_by_hand_shows_as_drift() {
     install_redis m1
     echo "cluster-enabled yes" >>"$SITE/m1/etc/redis/redis.conf"
     on m1 systemctl restart redis-server
-    prints "^status version=7.0.15.status sets" redis_health_on_m1 1 redis-server.service
+    prints "^status log_file=[^=]*status version=7.0.15.status sets" redis_health_on_m1 1 redis-server.service
     on m1 apt-get -qq install {redis-server,redis-tools}="${redis_pins[1]}" >>install.log
     eventually prints "status drift=redis-server ${redis_pins[1]} is installed, but the release has ${redis_pins[0]}" \
         redis_health_on_m1 1 redis-server.service
-    prints "^status version=7.0.15.status sets" redis_health_on_m1 2 redis-server.service
+    prints "^status log_file=[^=]*status version=7.0.15.status sets" redis_health_on_m1 2 redis-server.service
 }
 
 # A package with Redis 6.2.6 stands for a new version that lacks a directive.
