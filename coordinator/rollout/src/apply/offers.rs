@@ -36,10 +36,10 @@ impl State {
         }
     }
 
-    /// The release to which `rollout undo` returns, if the group's last rollout has changed its release and has ended.
+    /// The release to which `rollout undo` returns, if the last rollout that changed the group's release has ended.
     #[must_use]
     pub fn undo_target(&self, name: &GroupName) -> Option<&ReleaseIdent> {
-        let last = self.latest_rollout(name).filter(|last| !last.kind.is_restart())?;
+        let last = self.rollouts.values().rev().find(|it| it.group == *name && !it.kind.is_restart())?;
         let group = self.groups.get(name)?;
         let target = self.earlier_target(group)?;
         let has_way_back = if downgrade::is_enforced(self) {

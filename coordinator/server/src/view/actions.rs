@@ -112,7 +112,9 @@ impl Offers {
 
     fn undo(&self, state: &State, rollout: &Rollout) -> Option<v1::Action> {
         let is_latest = state.latest_rollout(&rollout.group).is_some_and(|latest| latest.id == rollout.id);
-        let target = (is_latest && self.actor.is_some()).then(|| state.undo_target(&rollout.group))??.to_string();
+        let target = (is_latest && !rollout.kind.is_restart() && self.actor.is_some())
+            .then(|| state.undo_target(&rollout.group))??
+            .to_string();
         let action = v1::Action { name: "undo".to_owned(), target, ..about(rollout) };
         self.offer(state, Command::UndoRollout { group: rollout.group.clone(), to: None }, action, Some(rollout))
     }
