@@ -49,6 +49,11 @@ fn copies_are_compared_before_the_first_step() {
     fs::write(cluster.path("depot").join(ident("web", 2)).join("hotfix"), "").unwrap();
     serve_archive(&mut cluster, 3, 2);
     let id = cluster.start("web", 2);
+    // The comparison does not wait for an agent that is still restarting.
+    cluster.until("all three copies are compared", |cluster| {
+        let explanation = cluster.explain(&id);
+        ["of node-1, node-3", "of node-3, node-1"].iter().any(|others| explanation.contains(others))
+    });
     // The others are listed in the order of their random ids.
     let phrases = ["by node-2, whose copy of the release differs from that of", "node-1", "node-3"];
     assert_mentions(&fail_on_pause(&cluster, &id), &phrases);

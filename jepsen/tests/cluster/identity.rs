@@ -6,7 +6,7 @@ use std::process::Command;
 use rollcall_jepsen::agent::{Agent, AgentConfig};
 use serde_json::Value;
 
-use crate::support::{Peers, done, eventually};
+use crate::support::{Peers, eventually};
 use crate::traced_cluster::TracedCluster;
 
 /// Waits until the node has this presence, and returns it.
@@ -24,9 +24,12 @@ fn twin_of(peers: &Peers, name: &str) -> Agent {
     let config = AgentConfig { name: name.to_owned(), endpoints, ..AgentConfig::default() };
     let folder = peers.path().join(format!("twin-of-{name}"));
     let twin = Agent::create(folder.clone(), peers.programs.node.clone(), config).unwrap();
-    fs::remove_dir_all(folder.join("data")).unwrap();
-    let copy = Command::new("cp").arg("-a").arg(peers.path().join(name).join("data")).arg(&folder).output();
-    done(&copy.unwrap());
+    // The copy fails if the running agent renames a file meanwhile.
+    eventually("the folder is copied", || {
+        fs::remove_dir_all(folder.join("data")).unwrap();
+        let copy = Command::new("cp").arg("-a").arg(peers.path().join(name).join("data")).arg(&folder).status();
+        copy.unwrap().success().then_some(())
+    });
     twin
 }
 
