@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt as _, stream};
-use rollcall_ident::{GroupName, PeerId};
+use rollcall_ident::{GroupName, NodeId, PeerId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::assignment_service_client::AssignmentServiceClient;
 use rollcall_rollout::{Node, Rejection, Stamp, State};
@@ -17,7 +17,8 @@ use tonic::transport::Channel;
 use super::ResponseStream;
 use super::api::{Api, Caller};
 use crate::convert;
-use crate::sessions::Sessions;
+use crate::raft::Consensus;
+use crate::sessions::{NOT_CONNECTED, Sessions};
 
 /// BOUND: the agents that one peer asks at a time. A refresh makes each of them call its repositories.
 const MAX_ASKED_AT_ONCE: usize = 128;
@@ -29,7 +30,22 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(310);
 /// BOUND: the wait for another peer to take the request, and its extra time for each answer.
 const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// BOUND: the wait for agents to connect again. An agent opens a new session whenever it takes up a service.
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+const LEFT_OUT_BY_PEER: &str = "to which it was connected, did not answer for it";
+
 type Answers = ResponseStream<v1::InspectResponse>;
+
+/// A checked request.
+struct Inspection {
+    api: Api,
+    consensus: Consensus,
+    sessions: Sessions,
+    request: v1::InspectRequest,
+    query: v1::InventoryQuery,
+    group: GroupName,
+}
 
 /// Checks the caller's rights, and begins to ask the nodes that the request selects.
 pub(super) fn start(
@@ -42,34 +58,79 @@ pub(super) fn start(
     let query = request.query.clone().ok_or_else(|| convert::FieldError::new("query", "is missing"))?;
     convert::check_inventory_query(&query)?;
     let group: GroupName = convert::required("query.group", &query.group)?;
-    let limit = if query.refresh { REFRESH_TIMEOUT } else { QUERY_TIMEOUT };
-    let me = api.consensus()?.peer_id();
-    let (mut unasked, mut local, mut remote) = (Vec::new(), Vec::new(), BTreeMap::<PeerId, Vec<_>>::new());
-    for node in nodes_to_ask(caller, state, &request, &group)? {
-        let answer =
-            v1::InspectResponse { node_id: node.id.to_string(), node_name: node.name.to_string(), inventory: None };
-        match (obstacle(state, node, &group), node.session()) {
-            (None, Some(session)) if session.host == me => local.push((answer, (node.id, session.epoch))),
-            _ if request.local_only => {}
-            (None, Some(session)) => remote.entry(session.host).or_default().push(answer),
-            (obstacle, _) => unasked.push(Ok(with_problem(answer, obstacle.unwrap_or("its agent is not connected")))),
+    let nodes = nodes_to_ask(caller, state, &request, &group)?;
+    let inspection =
+        Inspection { api: api.clone(), consensus: api.consensus()?, sessions: sessions.clone(), request, query, group };
+    let (mut first_answers, asked_in) = (inspection.ask(state, nodes), state.clone());
+    let answers = async_stream::stream! {
+        let mut unreached = Vec::new();
+        while let Some(answer) = first_answers.next().await {
+            match answer.as_ref().ok().and_then(unreached_node).filter(|_| !inspection.request.local_only) {
+                Some(node) => unreached.push(node),
+                None => yield answer,
+            }
         }
-    }
-    let sessions = sessions.clone();
-    let of_agents =
-        stream::iter(local).map(move |(answer, session)| {
+        let state = inspection.await_new_sessions(&asked_in, &unreached).await;
+        let nodes = unreached.iter().filter_map(|id| state.nodes().get(id)).collect();
+        let mut second_answers = inspection.ask(&state, nodes);
+        while let Some(answer) = second_answers.next().await {
+            yield answer;
+        }
+    };
+    Ok(until_stopping(api, answers))
+}
+
+/// The node of an answer that its agent could give in another session.
+fn unreached_node(answer: &v1::InspectResponse) -> Option<NodeId> {
+    let problem = &answer.inventory.as_ref()?.problem;
+    answer.node_id.parse().ok().filter(|_| problem == NOT_CONNECTED || problem.ends_with(LEFT_OUT_BY_PEER))
+}
+
+impl Inspection {
+    fn ask(&self, state: &State, nodes: Vec<&Node>) -> Answers {
+        let limit = if self.query.refresh { REFRESH_TIMEOUT } else { QUERY_TIMEOUT };
+        let me = self.consensus.peer_id();
+        let (mut unasked, mut local, mut remote) = (Vec::new(), Vec::new(), BTreeMap::<PeerId, Vec<_>>::new());
+        for node in nodes {
+            let answer =
+                v1::InspectResponse { node_id: node.id.to_string(), node_name: node.name.to_string(), inventory: None };
+            match (obstacle(state, node, &self.group), node.session()) {
+                (None, Some(session)) if session.host == me => local.push((answer, (node.id, session.epoch))),
+                _ if self.request.local_only => {}
+                (None, Some(session)) => remote.entry(session.host).or_default().push(answer),
+                (obstacle, _) => unasked.push(Ok(with_problem(answer, obstacle.unwrap_or(NOT_CONNECTED)))),
+            }
+        }
+        let (sessions, query) = (self.sessions.clone(), self.query.clone());
+        let of_agents = stream::iter(local).map(move |(answer, session)| {
             let (sessions, query) = (sessions.clone(), query.clone());
             async move {
                 Ok(v1::InspectResponse { inventory: Some(sessions.inventory(session, query, limit).await), ..answer })
             }
         });
-    let mut streams: Vec<Answers> =
-        vec![stream::iter(unasked).boxed(), of_agents.buffer_unordered(MAX_ASKED_AT_ONCE).boxed()];
-    for (peer, nodes) in remote {
-        let channel = state.peers().get(&peer).and_then(|it| api.peer().security().channel(peer, &it.address).ok());
-        streams.push(relay(peer, channel, v1::InspectRequest { local_only: true, ..request.clone() }, nodes, limit));
+        let mut streams: Vec<Answers> =
+            vec![stream::iter(unasked).boxed(), of_agents.buffer_unordered(MAX_ASKED_AT_ONCE).boxed()];
+        let security = self.api.peer().security();
+        for (peer, nodes) in remote {
+            let channel = state.peers().get(&peer).and_then(|it| security.channel(peer, &it.address).ok());
+            let request = v1::InspectRequest { local_only: true, ..self.request.clone() };
+            streams.push(relay(peer, channel, request, nodes, limit));
+        }
+        stream::select_all(streams).boxed()
     }
-    Ok(until_stopping(api, stream::select_all(streams)))
+
+    /// Returns the state once each of `nodes` has another session than in `before`, or has had time to open one.
+    async fn await_new_sessions(&self, before: &State, nodes: &[NodeId]) -> State {
+        let is_settled = |state: &State, id: &NodeId| {
+            state.nodes().get(id).is_none_or(|node| {
+                node.is_departed() || node.session().is_some_and(|now| Some(now) != before.nodes()[id].session())
+            })
+        };
+        let mut applied = self.consensus.applied();
+        let all_settled = applied.wait_until(|state| nodes.iter().all(|id| is_settled(state, id)));
+        let _ = timeout(RECONNECT_TIMEOUT, all_settled).await;
+        State::clone(&applied.current().state)
+    }
 }
 
 /// Ends the stream with an error when the peer stops, because answers may be missing.
@@ -136,7 +197,7 @@ fn relay(
             }
         }
         for node in open.into_values() {
-            yield Ok(with_problem(node, &format!("peer {peer}, to which it was connected, did not answer for it")));
+            yield Ok(with_problem(node, &format!("peer {peer}, {LEFT_OUT_BY_PEER}")));
         }
     })
 }

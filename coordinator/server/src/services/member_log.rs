@@ -16,15 +16,13 @@ use super::ResponseStream;
 use super::api::Api;
 use crate::convert;
 use crate::raft::Consensus;
-use crate::sessions::Sessions;
+use crate::sessions::{NOT_CONNECTED, Sessions};
 
 /// BOUND: the wait for another peer to take the request, and the pause before the same session is tried again.
 const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The lines that a follower gets again after an interruption. They show why a service has just ended or started.
 const RESUMED_LINES: u32 = 10;
-
-const NOT_CONNECTED: &str = "its agent is not connected";
 
 /// Why a log ends early.
 enum Break {

@@ -46,6 +46,7 @@ use crate::security::ConnectionInfo;
 use crate::task::spawn;
 pub use connectivity::LeaderContact;
 use hub::Hub;
+pub use queries::NOT_CONNECTED;
 use session::{AgentConnection, AgentSenders};
 
 /// How often an agent sends a heartbeat.

@@ -19,7 +19,8 @@ use crate::task::spawn;
 /// BOUND: the wait for an answer. Agents of version 0.1 never send one.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-const NOT_CONNECTED: &str = "its agent is not connected";
+/// Why an agent can't be asked.
+pub const NOT_CONNECTED: &str = "its agent is not connected";
 
 pub(super) type SessionKey = (NodeId, SessionEpoch);
 
@@ -55,6 +56,7 @@ impl Sessions {
 
     /// Returns the answer of a local session's agent, or an inventory that says why there is none after `limit`.
     pub async fn inventory(&self, session: SessionKey, query: v1::InventoryQuery, limit: Duration) -> v1::Inventory {
+        self.await_registration(session).await;
         let answer = self.ask(session, |number| Query::InventoryQuery(v1::InventoryQuery { number, ..query }));
         let problem = match timeout(limit, async { answer?.await.ok() }).await {
             Ok(Some(Answer::Inventory(inventory))) => return inventory,

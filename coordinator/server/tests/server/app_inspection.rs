@@ -62,3 +62,29 @@ async fn each_node_gets_its_inventory_or_the_reason_why_it_has_none() {
         expected.map(|(name, managed, problem)| (name.to_owned(), (managed, problem.to_owned()))).into()
     );
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn agent_that_reconnects_during_a_query_is_asked_again() {
+    let cluster = Cluster::steady(1).await;
+    let peer = &cluster.peers[0];
+    eventually("the cluster has level 6", || async { (peer.status().await.feature_level >= 6).then_some(()) }).await;
+    let hello = v1::Hello { agent_version: "0.3.0".to_owned(), ..Identity::new(1, GROUP).hello() };
+    let mut first = Session::open(&peer.address, hello.clone()).await.unwrap();
+
+    let query = Some(v1::InventoryQuery { group: GROUP.to_owned(), ..Default::default() });
+    let request = v1::InspectRequest { nodes: vec!["web-1".to_owned()], query, ..Default::default() };
+    let mut stream = AssignmentServiceClient::new(peer.channel().await).inspect(request).await.unwrap().into_inner();
+    next_query(&mut first).await;
+    drop(first);
+    let answer_in_next_session = async {
+        let mut second = Session::open(&peer.address, hello).await.unwrap();
+        let number = next_query(&mut second).await.number;
+        let inventory = v1::Inventory { number, managed: true, ..Default::default() };
+        second.send(to_peer(agent_message::Kind::Inventory(inventory))).await;
+        std::future::pending().await
+    };
+
+    let answer = tokio::select! { answer = stream.message() => answer, never = answer_in_next_session => never };
+    let inventory = answer.unwrap().unwrap().inventory.unwrap();
+    assert_eq!((inventory.managed, inventory.problem.as_str()), (true, ""));
+}
