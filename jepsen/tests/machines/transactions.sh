@@ -155,6 +155,8 @@ broken_neighbour_stops_the_rollout() {
 
 # `twin` needs the library that `third` has broken the client with. The library goes back with the second of them.
 same_library_reaches_no_second_machine() {
+    # A slow check can end after the deadline that has failed the step.
+    eventually expect "*client.default is critical*" rollcall explain m1
     answers 0 "" upgrade twin --yes --no-watch
     eventually expect "*client.default, which can't spare*" eval "rollcall explain twin.default | tr -s ' \n' ' '"
     expect_running m1 twin 2

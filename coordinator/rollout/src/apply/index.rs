@@ -54,7 +54,7 @@ impl Transition<'_> {
             mark(&mut group.unprovisioned, now.is_unprovisioned);
             mark(&mut group.voters, now.is_voter);
             mark(&mut group.astray, now.is_astray);
-            if !now.is_unavailable {
+            if before.is_unavailable && !now.is_unavailable {
                 group.broken_by_packages.put(id, None);
             }
         }

@@ -39,6 +39,7 @@ impl Transition<'_> {
             found.left_out.remove(&id);
             found.updated_while_out.remove(&id);
             found.releases.chosen.remove(&id);
+            found.broken_by_packages.remove(&id);
         }
         self.touch_member(group, id);
         self.emit(Event::MemberLeft { node: id, name, group: group.clone() });

@@ -83,7 +83,9 @@ impl Transition<'_> {
     pub(super) fn conclude_neighbours(&mut self, id: RolloutId, node: NodeId) {
         match self.step(id, node).awaited_neighbour().map(|(group, check)| (group.clone(), check.due)) {
             None => {
-                self.step_mut(id, node).neighbours.clear();
+                for name in std::mem::take(&mut self.step_mut(id, node).neighbours).keys() {
+                    self.state.groups.get_mut(name).into_iter().for_each(|it| it.broken_by_packages.put(node, None));
+                }
                 self.enter(id, node, Phase::Succeeded);
                 self.apply_kill_action(id, node);
             }
@@ -114,12 +116,11 @@ impl Transition<'_> {
         self.fail_step_for_service(id, node, group, NEIGHBOUR_UNHEALTHY, detail);
     }
 
-    /// Until the member is well again, a step with one of these changes needs room in its group's budget.
+    /// Until the member is well again, a step with one of these changes needs room in its group's budget. The member may
+    /// still count as healthy, because its check is slow or `failure_threshold` tolerates its failures.
     fn note_breaking_changes(&mut self, node: NodeId, name: &GroupName) {
         let Some(plan) = self.state.disruptions[&node].plan.clone() else { return };
-        let Some(group) = self.state.groups.get_mut(name).filter(|it| it.unavailable.contains_key(&node)) else {
-            return;
-        };
+        let Some(group) = self.state.groups.get_mut(name) else { return };
         group.broken_by_packages.insert(node, plan.changes.clone());
         self.touch(name);
     }

@@ -59,7 +59,7 @@ pub struct Group {
     pub(crate) worse_than_critical: Map<NodeId, ()>,
     /// Members that are down without a turn or an operator's `node out` to explain it. Since feature level 7.
     pub(crate) down: Map<NodeId, ()>,
-    /// Unavailable members that another group's step has broken, with that step's changes. Since feature level 7.
+    /// Members whose check another group's step has broken, with that step's changes. Since feature level 7.
     pub(crate) broken_by_packages: Map<NodeId, Vec<PackageChange>>,
     /// Members that the active rollout has stopped while their node was out. They are not discounted.
     pub(crate) updated_while_out: Map<NodeId, ()>,
