@@ -4,14 +4,19 @@ use rollcall_ident::{GroupName, NodeName, ReleaseIdent};
 
 use super::notes::PlanNote;
 use crate::derived::remarks::by_commonest_remark;
-use crate::model::state::{Group, PackageChange, PackagePlan, Rollout, State};
+use crate::model::state::{Group, PackageChange, PackagePlan, Phase, Rollout, State, Step, Way};
 use crate::rules::candidate::Candidate;
 
 /// The notes on the steps of an active rollout that have not ended.
 #[must_use]
 pub fn package_notes(state: &State, rollout: &Rollout) -> Vec<PlanNote> {
     let open = rollout.steps.values().take_while(|_| rollout.is_active()).filter(|step| !step.phase.is_settled());
-    let steps = open.filter_map(|step| Candidate::with_step(state, rollout, step));
+    // Reading a node costs much more than reading its step, and the index knows most queued steps.
+    let is_indexed = |step: &Step| {
+        step.phase == Phase::Queued && step.way == Way::Forward && step.rank.as_ref().is_some_and(|it| !it.goes_last())
+    };
+    let may_have_plan = |step: &&Step| !is_indexed(step) || rollout.plans.has_plan_of(step.node);
+    let steps = open.filter(may_have_plan).filter_map(|step| Candidate::with_step(state, rollout, step));
     notes_on(&steps.filter_map(|step| Some((&**step.plan()?, &step.node.name))).collect::<Vec<_>>())
 }
 

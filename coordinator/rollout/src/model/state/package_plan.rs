@@ -71,6 +71,10 @@ impl PlanIndex {
         }
     }
 
+    pub fn has_plan_of(&self, node: NodeId) -> bool {
+        self.by_node.contains_key(&node)
+    }
+
     pub fn put(&mut self, node: NodeId, plan: IndexedPlan) {
         for (effect, group) in self.by_node.remove(&node).unwrap_or_default() {
             self.by_group.remove(&(group, effect, node));
