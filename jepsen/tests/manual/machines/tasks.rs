@@ -22,6 +22,8 @@ pub const POSTGRESQL_PAGE: &str = "docs/postgresql.md";
 pub const NIGHTLY_PAGE: &str = "docs/nightly.md";
 pub const PROVISIONING_PAGE: &str = "docs/provisioning.md";
 
+const DNF: &[&str] = &["dnf", "rpm", "createrepo-c"];
+
 /// BOUND: the commands from six machines without Rollcall to an upgraded Redis, counted once for each machine.
 const MAX_EXECUTIONS: usize = 18;
 
@@ -62,11 +64,11 @@ fn apt_transactions_respect_the_other_services_and_survive_faults() {
     SystemdMachines::start().run(". transactions.sh; run_cases apt 'm1 m2' $ALL_CASES");
 }
 
+/// Each call of dnf takes seconds, so the cases that it shares with apt are in a full run.
 #[test]
 #[ignore = "needs root and machines with systemd"]
-fn dnf_transactions_respect_the_other_services_and_survive_faults() {
-    machines_offering(&["dnf", "rpm", "createrepo-c"])
-        .run(". transactions.sh; run_cases dnf m1 $ALL_CASES successor_replaces_an_obsolete_package");
+fn dnf_upgrade_follows_an_obsolete_package_and_is_undone() {
+    machines_offering(DNF).run(". transactions.sh; run_cases dnf m1 successor_replaces_an_obsolete_package");
 }
 
 fn install_and_follow_redis_page(machines: &SystemdMachines) {
@@ -152,6 +154,12 @@ mod deep {
         machines.run("boot_with_packages $ALL");
         reader::follow(&machines, &Page::load(INSTALL_PAGE));
         machines
+    }
+
+    #[test]
+    #[ignore = "needs root and machines with systemd"]
+    fn dnf_transactions_respect_the_other_services_and_survive_faults() {
+        machines_offering(DNF).run(". transactions.sh; run_cases dnf m1 $ALL_CASES");
     }
 
     #[test]
