@@ -305,6 +305,8 @@ check_other_shards_restart() {
 # The other two primaries are down during the election, so they never vote in it.
 check_lost_election() {
     says 0 "" 1 undrain
+    # The primary learns from the cluster bus that member 1 follows it, which can be later than member 1 is in sync.
+    eventually says 0 "2 replica" 4 health-check
     for node in 5 6; do stop $node; done
     says 75 "7001 has not won the election" 4 drain
     start 5 6
