@@ -49,6 +49,12 @@ pub struct Transactions {
 }
 
 impl Folders {
+    /// Those of the machine's patches. No group's name has a leading dot.
+    #[must_use]
+    pub fn for_patches(records: PathBuf) -> Self {
+        Self { group: ".patch".to_owned(), records, other_records: Vec::new() }
+    }
+
     /// The plan that [`Transactions::prepare`] has stored.
     #[must_use]
     pub fn prepared_plan(&self) -> Option<Plan> {

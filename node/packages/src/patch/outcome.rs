@@ -1,0 +1,148 @@
+//! What a patch tells its caller.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::plan::Plan;
+
+/// Everything that a patch does to the machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PatchPlan {
+    /// The changes by name, and the running units that ship or use their files. It has no pins.
+    pub plan: Plan,
+    /// The urgency of each change, by name.
+    pub urgencies: BTreeMap<String, Urgency>,
+    /// The updates that it does not install.
+    pub left_out: Vec<LeftOut>,
+    /// The units that use replaced files already, or that an earlier patch still owes a restart.
+    pub stale_units: Vec<String>,
+    /// The units that need a restart afterwards, and those that restart with them. The caller's own units are among them.
+    pub restarted_units: Vec<String>,
+    /// The units that would need a restart, but must not get one.
+    pub listed_units: Vec<String>,
+    /// The processes that use changed or replaced files. They tell about services without a unit of their own.
+    pub processes: Vec<u32>,
+    /// PID 1 uses replaced files already.
+    pub is_init_stale: bool,
+    /// Why the machine needs a reboot afterwards. A package's script may still ask for one.
+    pub reboot: Option<RebootCause>,
+    /// The release of the kernel that runs after a reboot. `None` in a container, or if the boot loader's choice is unknown.
+    pub expected_kernel: Option<String>,
+}
+
+/// Whether an update fixes a vulnerability.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Urgency {
+    /// The distribution does not call it a security update.
+    Other,
+    /// Its repository publishes no advisories.
+    Unclassified,
+    /// It or a version that it skips is a security update.
+    Security,
+}
+
+/// An update that a patch does not install.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeftOut {
+    /// The package.
+    pub name: String,
+    /// The installed version.
+    pub from: String,
+    /// The version that it does not get.
+    pub to: String,
+    /// The urgency of that version.
+    pub urgency: Urgency,
+    /// Why.
+    pub reason: Omission,
+}
+
+/// Why an update is left out.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Omission {
+    /// A hold, a version lock or a priority on this machine forbids it.
+    Held,
+    /// A pattern of the wish matches it.
+    Excluded,
+    /// A phased update has not reached this machine.
+    Phased,
+    /// Its dependencies can't be met, for this cause.
+    Blocked(String),
+    /// It would remove these packages.
+    Removes(Vec<String>),
+    /// It belongs to this group, or would move a package that does.
+    Adopted(String),
+    /// Only security updates are wanted.
+    NotSecurity,
+    /// The exact list does not have it.
+    NotListed,
+}
+
+/// Why a machine needs a reboot.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RebootCause {
+    /// The kernel with this release is new.
+    Kernel(String),
+    /// The distribution asks for it, because of these packages if it names any.
+    Signal(Vec<String>),
+}
+
+/// What is left to do on a machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PatchCheck {
+    /// The units that a patch restarts, and that use replaced files or are still owed a restart.
+    pub stale_units: Vec<String>,
+    /// The protected units in that state.
+    pub protected_units: Vec<String>,
+    /// The units in that state that must not be restarted.
+    pub listed_units: Vec<String>,
+    /// The processes that use replaced files.
+    pub processes: Vec<u32>,
+    /// PID 1 is one of them.
+    pub is_init_stale: bool,
+    /// Why a reboot is due. A kernel that a boot has passed over is no cause.
+    pub reboot: Option<RebootCause>,
+    /// The release of the running kernel.
+    pub running_kernel: String,
+    /// As in [`PatchPlan`].
+    pub expected_kernel: Option<String>,
+}
+
+impl PatchPlan {
+    /// Whether there is nothing to install or restart. A reboot may be due all the same.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.plan.changes.is_empty() && self.restarted_units.is_empty() && !self.is_init_stale
+    }
+}
+
+impl fmt::Display for Omission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Held => f.write_str("held"),
+            Self::Excluded => f.write_str("excluded"),
+            Self::Phased => f.write_str("phased"),
+            Self::Blocked(cause) => write!(f, "blocked: {cause}"),
+            Self::Removes(names) => write!(f, "would remove {}", names.join(" ")),
+            Self::Adopted(group) => write!(f, "adopted by {group}"),
+            Self::NotSecurity => f.write_str("not a security update"),
+            Self::NotListed => f.write_str("not in the list"),
+        }
+    }
+}
+
+impl fmt::Display for RebootCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Kernel(release) => write!(f, "new kernel {release}"),
+            Self::Signal(packages) if packages.is_empty() => f.write_str("the distribution asks for it"),
+            Self::Signal(packages) => write!(f, "the distribution asks for it, because of {}", packages.join(" ")),
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! What the caller of a patch asks for.
+
+use serde::{Deserialize, Serialize};
+
+use crate::history::Occasion;
+use crate::plan::Pin;
+
+/// What a patch's plan is made for.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PatchWish {
+    /// Take only security updates, and what they need. An exact list is not filtered again.
+    pub is_security_only: bool,
+    /// Shell patterns of the packages to leave alone.
+    pub exclude: Vec<String>,
+    /// The packages that are left to `upgrade`, with those from the same sources.
+    pub adopted: Vec<Adopted>,
+    /// The only versions to which installed packages may move. Without a list, each takes its newest version.
+    pub versions: Option<Vec<Pin>>,
+    /// Shell patterns of further units that must not be restarted. `.service` may be left out.
+    pub no_restart: Vec<String>,
+    /// Plan with the package lists as they are. Otherwise each source must answer a refresh first.
+    pub keeps_lists: bool,
+    /// The rollout that asks. Its `release` may be empty.
+    pub occasion: Occasion,
+}
+
+/// A package that a group pins.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Adopted {
+    /// The group.
+    pub group: String,
+    /// The names that the package may have.
+    pub names: Vec<String>,
+}
+
+/// The units that a patch does not restart, beside those that no patch does.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RestartRules {
+    /// The units that the caller restarts itself, such as those of its groups. The unit of this process is always one.
+    pub protected: Vec<String>,
+    /// As in [`PatchWish`].
+    pub no_restart: Vec<String>,
+}
