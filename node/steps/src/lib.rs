@@ -4,7 +4,8 @@
 //! A step moves one service on one node to one release. The service's journal records it as a sequence of [`Event`]s.
 //! [`ServiceState::apply`] folds the events and rejects impossible sequences. [`wanted`] interprets the orders, and
 //! [`decide()`] chooses the next action. The agent executes it and reports through a [`ReportQueue`].
-//! [`Sequence`] takes all services of a lock or a reboot through the same steps.
+//! [`Sequence`] takes all services of a lock, a reboot or a task through the same steps. [`Tasks`] has the rules of
+//! the tasks' jobs.
 //!
 //! # Invariants
 //! - An intent is durable before its phase begins, and an outcome before it is reported. After any crash, the journal
@@ -34,6 +35,7 @@ mod sequence;
 mod service;
 mod status;
 mod step;
+mod task;
 
 pub use decide::{Action, Facts, Wanted, decide, end_to_record, resumes_without_orders};
 pub use event::{Baseline, Drain, Event, Failure, FailureReason, Instance, Outcome, RunToken, StepOpened, Timings};
@@ -59,3 +61,8 @@ pub use sequence::{
 pub use service::{OpenRefusal, ServiceState, check_open};
 pub use status::{Impossible, Status, StatusKind, TRANSITIONS};
 pub use step::{HookMark, StepState, lost_step_events};
+pub use task::{
+    Job, JobKind, LeftOutPackage, OwedRestart, PatchChange, PatchJob, PatchPlan, PatchRules, Progress, RebootRule,
+    RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskJournal, TaskNews, TaskOrder, TaskOutcome,
+    TaskRecord, TaskReport, TaskSupport, TaskTurn, Tasks, VersionSet,
+};

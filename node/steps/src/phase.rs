@@ -194,13 +194,19 @@ pub enum Reason {
     Lock,
     /// The service only drains, because another service's step reboots the machine.
     OtherReboot,
+    /// The service only drains, for a patch of the machine.
+    Patch,
+    /// The service only drains, for the command of a run.
+    Run,
+    /// The service only drains, because its node is taken out.
+    Drain,
 }
 
 impl Reason {
     /// Whether the step ends after `drain`, and leaves the service running and drained.
     #[must_use]
     pub fn is_passive(self) -> bool {
-        matches!(self, Self::Lock | Self::OtherReboot)
+        matches!(self, Self::Lock | Self::OtherReboot | Self::Patch | Self::Run | Self::Drain)
     }
 
     /// The value of `ROLLCALL_REASON`.
@@ -213,6 +219,9 @@ impl Reason {
             Self::Restart => "restart",
             Self::Reboot | Self::OtherReboot => "reboot",
             Self::Lock => "lock",
+            Self::Patch => "patch",
+            Self::Run => "run",
+            Self::Drain => "drain",
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{Digest, Fence, GroupName, ReleaseIdent, RolloutId, SetNames};
 
-use crate::{FailureReason, Health, Hook, Instance, LockClaim, Milestone, Stage, StepOpened};
+use crate::{FailureReason, Health, Hook, Instance, LockClaim, Milestone, Stage, StepOpened, TaskReport, TaskSupport};
 
 /// A message from the agent to the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +17,10 @@ pub enum Report {
     Download(Box<DownloadReport>),
     /// The node's side of its lock and its disruption. Also shows which feature levels the agent knows.
     Machine(Box<MachineReport>),
+    /// Whether the node takes part in tasks.
+    TaskSupport(TaskSupport),
+    /// An answer to the order of a task.
+    Task(Box<TaskReport>),
 }
 
 /// The node's side of its lock and its disruption.

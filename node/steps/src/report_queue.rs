@@ -16,7 +16,7 @@ const STALE_SESSION: &str = "stale_session";
 
 /// The reports that have no reply yet. Each can carry a `T`, which the caller gets back with the reply.
 ///
-/// BOUND: per service, two statuses, one report on the prefetch and the milestones of one step.
+/// BOUND: per service, two statuses, one report on the prefetch and the milestones of one step. One report per task.
 #[derive(Debug)]
 pub struct ReportQueue<T> {
     last_number: u64,
@@ -49,6 +49,10 @@ impl<T> ReportQueue<T> {
             Report::Status(status) => self.drop_statuses_before(status),
             Report::Prefetch(_) | Report::Download(_) => self.entries.retain(|entry| !is_replaced(entry)),
             Report::Machine(_) => self.entries.retain(|entry| !matches!(entry.report, Report::Machine(_))),
+            Report::TaskSupport(_) => self.entries.retain(|entry| !matches!(entry.report, Report::TaskSupport(_))),
+            Report::Task(new) => self
+                .entries
+                .retain(|entry| !matches!(&entry.report, Report::Task(old) if old.id.rollout == new.id.rollout)),
             Report::Step(_) => {}
         }
         self.last_number += 1;
@@ -114,7 +118,9 @@ fn asks_for_b(report: &Report) -> bool {
                 |claim: &LockClaim| claim.progress == LockProgress::Drained && claim.turn.state == TurnState::Asking;
             has_drained || machine.claim.as_ref().is_some_and(asks)
         }
-        Report::Status(_) | Report::Prefetch(_) | Report::Download(_) => false,
+        Report::Status(_) | Report::Prefetch(_) | Report::Download(_) | Report::TaskSupport(_) | Report::Task(_) => {
+            false
+        }
     }
 }
 
@@ -123,7 +129,7 @@ fn fetches_for(report: &Report) -> Option<&GroupName> {
     match report {
         Report::Prefetch(outcome) => Some(&outcome.group),
         Report::Download(download) => Some(&download.group),
-        Report::Status(_) | Report::Step(_) | Report::Machine(_) => None,
+        Report::Status(_) | Report::Step(_) | Report::Machine(_) | Report::TaskSupport(_) | Report::Task(_) => None,
     }
 }
 

@@ -20,14 +20,17 @@ pub fn machine_orders(wire: Option<&v1::MachineOrders>) -> MachineOrders {
     let Some(wire) = wire else { return MachineOrders::default() };
     let services = wire.sequence.as_ref().map(|sequence| {
         let services = sequence.services.iter().filter_map(|order| {
-            let stage =
-                STAGES.iter().find(|(_, wire, _)| *wire == order.stage()).map_or(Stage::Act, |(stage, ..)| *stage);
+            let stage = stage(order.stage()).unwrap_or(Stage::Act);
             let (fence, skips_hook, soak_request) = (Fence(sequence.fence), order.skip_hook, order.confirm);
             Some((order.group.parse().ok()?, ServiceOrder { fence, stage, skips_hook, soak_request }))
         });
         services.collect()
     });
     MachineOrders { has_locks: true, lock: wire.lock.as_ref().map(lock_order), services }
+}
+
+pub(crate) fn stage(wire: v1::Stage) -> Option<Stage> {
+    STAGES.iter().find(|(_, known, _)| *known == wire).map(|(stage, ..)| *stage)
 }
 
 fn lock_order(wire: &v1::LockOrder) -> LockOrder {

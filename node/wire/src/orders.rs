@@ -19,6 +19,15 @@ pub enum OrderError {
     /// The step has an unknown `go`.
     #[error("{0} is not a `go` that this agent knows")]
     Go(i32),
+    /// A task has an unknown job.
+    #[error("the task's job is none that this agent knows: patch, run, drain")]
+    Job,
+    /// A task's turn has an unknown stage.
+    #[error("{0} is not a stage that this agent knows")]
+    Stage(i32),
+    /// A patch has an unknown rule for reboots.
+    #[error("{0:?} is not a rule for reboots that this agent knows: if-needed, never, always")]
+    Reboot(String),
 }
 
 /// Converts one group's orders.
@@ -124,7 +133,7 @@ fn reason(text: &str) -> Result<Reason, OrderError> {
         .ok_or_else(|| OrderError::Reason(text.to_owned()))
 }
 
-fn optional<T: std::str::FromStr<Err = ParseError>>(text: &str) -> Result<Option<T>, ParseError> {
+pub(crate) fn optional<T: std::str::FromStr<Err = ParseError>>(text: &str) -> Result<Option<T>, ParseError> {
     if text.is_empty() { Ok(None) } else { text.parse().map(Some) }
 }
 

@@ -20,6 +20,10 @@ pub fn report(number: u64, report: Report) -> v1::AgentMessage {
         Report::Prefetch(outcome) => v1::report::Kind::Prefetch(prefetch_report(*outcome)),
         Report::Download(download) => v1::report::Kind::Download(download_report(*download)),
         Report::Machine(machine) => v1::report::Kind::Machine(crate::machine::machine_report(number, *machine)),
+        Report::TaskSupport(support) => {
+            v1::report::Kind::TaskSupport(v1::TaskSupport { managed: support.is_managed, platform: support.platform })
+        }
+        Report::Task(task) => v1::report::Kind::Task(crate::task::task_report(*task)),
     };
     let report = v1::Report { number, kind: Some(kind) };
     v1::AgentMessage { kind: Some(v1::agent_message::Kind::Report(report)) }

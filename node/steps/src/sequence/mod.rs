@@ -1,7 +1,7 @@
 //! Takes all services of a disruption through its stages: ready, drain, act, verify, undrain.
 //!
-//! Each service runs `ready-to-update` and `drain` in a journalled step. A *passive* service, which a lock or another
-//! service's reboot disrupts, gets a step that ends after the drain. Its journal then says that it is drained until
+//! Each service runs `ready-to-update` and `drain` in a journalled step. A *passive* service, which a lock, a task or
+//! another service's reboot disrupts, gets a step that ends after the drain. Its journal then says that it is drained until
 //! `undrain` has succeeded. [`Sequence`] derives these steps and the reports from the orders and the journals, so it has
 //! nothing to recover.
 //!
@@ -21,8 +21,8 @@ use rollcall_ident::{BootId, Fence, GroupName, RolloutId};
 pub use turn::{LockAnswer, LockClaim, LockProgress, Turn, TurnState};
 
 use crate::{
-    Direction, Go, GroupOrders, Health, Hook, MachineReport, Milestone, OrderedStep, Phase, Reason, RebootPermission,
-    ServiceProgress, ServiceState, Setback, StepOpened, StepState,
+    Direction, Fences, Go, GroupOrders, Health, Hook, MachineReport, Milestone, OrderedStep, Phase, Reason,
+    RebootPermission, ServiceProgress, ServiceState, Setback, StepOpened, StepState, TaskAction, Tasks,
 };
 
 /// Everything that decides what the node's services do next.
@@ -36,6 +36,8 @@ pub struct Sequence {
     pub members: Vec<Member>,
     /// The caller of `rollcall-node lock` that the agent serves.
     pub turn: Option<Turn>,
+    /// The node's patches, runs and drains.
+    pub tasks: Tasks,
 }
 
 /// One service of the node.
@@ -155,7 +157,7 @@ impl Sequence {
     /// A node without orders.
     #[must_use]
     pub fn new(boot_id: BootId) -> Self {
-        Self { boot_id, machine: None, members: Vec::new(), turn: None }
+        Self { boot_id, machine: None, members: Vec::new(), turn: None, tasks: Tasks::default() }
     }
 
     /// The orders that the step machine of service `index` follows now.
@@ -167,7 +169,7 @@ impl Sequence {
         orders.is_checked = self.is_checked();
         let mut before = &self.members[..];
         if let Some(order) = orders.passive.as_mut() {
-            let reason = if self.held_lock().is_some() { Reason::Lock } else { Reason::OtherReboot };
+            let reason = self.passive_reason(order.fence);
             (orders.step, before) = (member.step_for(*order, reason), &self.members[..index]);
             let undrains = |(it, order): (&Member, ServiceOrder)| {
                 order.stage == Stage::Undrain && !it.is_done(order) && it.is_up && it.setback.is_none()
@@ -189,6 +191,22 @@ impl Sequence {
         Some(orders)
     }
 
+    fn passive_reason(&self, fence: Fence) -> Reason {
+        match self.tasks.turn().filter(|(_, turn)| turn.fence == fence) {
+            Some((order, _)) => order.job.kind().reason(),
+            None if self.held_lock().is_some() => Reason::Lock,
+            None => Reason::OtherReboot,
+        }
+    }
+
+    /// What the node does next for its tasks, or `None` while it has nothing to do.
+    #[must_use]
+    pub fn task_action(&self, fences: Fences) -> Option<TaskAction> {
+        let action = self.tasks.action(self.boot_id, fences)?;
+        let disturbs = matches!(action, TaskAction::Start(_) | TaskAction::Finish(_));
+        (!disturbs || !self.has_late_drain()).then_some(action)
+    }
+
     /// What the cluster must know, if it is at a level that reads it.
     #[must_use]
     pub fn report(&self) -> Option<MachineReport> {
@@ -208,18 +226,22 @@ impl Sequence {
             pending_reboot: pending
                 .filter(|(_, boot_id)| *boot_id == self.boot_id)
                 .map(|(fence, _)| fence)
+                .chain(self.tasks.pending_reboot(self.boot_id))
                 .max()
                 .unwrap_or_default(),
         })
     }
 
-    /// Whether no service is in a step or drained, and none is ordered to be.
+    /// Whether no service is in a step or drained, none is ordered to be, and no task has a turn.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
-        self.held_lock().is_none() && !self.members.iter().any(|member| self.is_busy(member))
+        self.held_lock().is_none()
+            && self.tasks.turn().is_none()
+            && !self.tasks.is_working(self.boot_id)
+            && !self.members.iter().any(|member| self.is_busy(member))
     }
 
-    /// Whether a step, a lock or a reboot covers the service of `group`, from the grant until it is verified and undrained.
+    /// Whether a step, a lock, a task or a reboot covers the service of `group`, from the grant until it is verified and undrained.
     #[must_use]
     pub fn is_in_turn(&self, group: &GroupName) -> bool {
         // A restarted agent knows of the command before it has orders.

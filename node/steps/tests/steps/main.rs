@@ -6,3 +6,4 @@ mod format;
 mod properties;
 mod sequence;
 mod tables;
+mod tasks;

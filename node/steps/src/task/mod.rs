@@ -1,0 +1,99 @@
+//! The agent's side of tasks: patches, runs and drains.
+//!
+//! [`Tasks`] holds the orders and the node's task journal. [`crate::Sequence::task_action`] derives what to do next, and
+//! [`Tasks::reports`] what the cluster lacks. The caller performs the action, and passes the result to [`Tasks::record`].
+//! It stores the journal before it acts on the change or reports it. [`crate::Sequence`] drains the services.
+//!
+//! | Progress | Action | Its events |
+//! | --- | --- | --- |
+//! | no turn, a patch lacks its plan | `Plan` | none: [`Tasks::note_plan`] |
+//! | a new grant | `Accept`, `Replan` or `Refuse` | `Accepted`, `Refused` |
+//! | `Open`, at the stage `Act` | `Start` | `Begun`, `Ended` |
+//! | `Working` | `Await` | `Worked`, `RebootBegun`, `Interrupted`, `Ended` |
+//! | `Interrupted`, unless the turn is gone | `Resume` | `Begun`, `Ended` |
+//! | `Worked`, at the stage `Act` | `Finish` | `RebootBegun`, `Ended` |
+//! | `Rebooting`, in the same boot | `Reboot` or `AwaitReboot` | `RebootCancelled`, `Ended` |
+//! | `Rebooting`, in a later boot | `Confirm` | `Ended` |
+//!
+//! # Invariants
+//! - A run's command starts at most once for each [`TaskId`], whatever the later grants and stages are.
+//! - Nothing starts, restarts or reboots outside the stage `Act` of the node's newest grant. Only an interrupted
+//!   installation continues before there are orders.
+
+mod action;
+mod journal;
+mod order;
+mod plan;
+mod report;
+
+pub use action::TaskAction;
+pub use journal::{OwedRestart, Progress, TaskEvent, TaskJournal, TaskRecord};
+pub use order::{Job, JobKind, PatchJob, PatchRules, RebootRule, RunJob, TaskId, TaskOrder, TaskTurn, VersionSet};
+pub use plan::{LeftOutPackage, PatchChange, PatchPlan};
+pub use report::{TaskFailure, TaskFault, TaskNews, TaskOutcome, TaskReport, TaskSupport};
+use rollcall_ident::{BootId, Fence, Revision};
+
+/// Everything that decides what the node does for its tasks.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Tasks {
+    /// What the node has done.
+    pub journal: TaskJournal,
+    orders: Vec<TaskOrder>,
+    /// That of the orders, or `None` until the first ones arrive.
+    revision: Option<Revision>,
+    /// The results of `Plan` that the cluster still wants.
+    plans: Vec<(TaskId, Result<PatchPlan, TaskFailure>)>,
+}
+
+impl Tasks {
+    /// Replaces the orders with those of `revision`.
+    pub fn receive(&mut self, orders: Vec<TaskOrder>, revision: Revision) {
+        self.plans.retain(|(id, _)| orders.iter().any(|order| order.id == *id && order.lacks_plan()));
+        self.orders = orders;
+        self.revision = Some(revision);
+    }
+
+    /// The node's open steps in tasks, oldest first.
+    #[must_use]
+    pub fn orders(&self) -> &[TaskOrder] {
+        &self.orders
+    }
+
+    /// Keeps the result of [`TaskAction::Plan`]. It is not journalled, so a restarted agent plans again.
+    pub fn note_plan(&mut self, id: TaskId, result: Result<PatchPlan, TaskFailure>) {
+        if self.orders.iter().any(|order| order.id == id && order.lacks_plan()) && self.plan_of(id).is_none() {
+            self.plans.push((id, result));
+        }
+    }
+
+    /// The journal after `event`. Store it, raise the node's fence to its own, and then put it into [`Self::journal`].
+    #[must_use]
+    pub fn record(&self, id: TaskId, event: TaskEvent) -> TaskJournal {
+        let mut journal = self.journal.clone();
+        journal.apply(id, event);
+        journal.forget_old(|rollout| self.orders.iter().any(|order| order.id.rollout == rollout));
+        journal
+    }
+
+    /// The order that has a turn.
+    #[must_use]
+    pub fn turn(&self) -> Option<(&TaskOrder, &TaskTurn)> {
+        self.orders.iter().find_map(|order| Some((order, order.turn.as_ref()?)))
+    }
+
+    /// Whether a job's process may run, or its reboot is pending. A restarted agent knows that before it has orders.
+    #[must_use]
+    pub fn is_working(&self, boot_id: BootId) -> bool {
+        self.journal.records.iter().any(|record| matches!(record.progress, Progress::Working { .. }))
+            || self.pending_reboot(boot_id).is_some()
+    }
+
+    /// The grant under which a job has ordered a reboot in this boot.
+    pub(crate) fn pending_reboot(&self, boot_id: BootId) -> Option<Fence> {
+        self.journal.records.iter().find(|record| record.is_rebooting_from(boot_id)).map(|record| record.fence)
+    }
+
+    fn plan_of(&self, id: TaskId) -> Option<&Result<PatchPlan, TaskFailure>> {
+        self.plans.iter().find(|(planned, _)| *planned == id).map(|(_, result)| result)
+    }
+}

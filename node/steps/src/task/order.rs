@@ -1,0 +1,176 @@
+//! The cluster's order for a node's step in one task.
+
+use std::collections::BTreeMap;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{Fence, GroupName, Millis, RolloutId};
+
+use super::PatchPlan;
+use crate::{Reason, Stage};
+
+/// A node's step in one task.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskOrder {
+    /// The task, and the try.
+    pub id: TaskId,
+    /// What to do.
+    pub job: Job,
+    /// The cluster lacks a patch's plan for this try.
+    pub wants_plan: bool,
+    /// `None` while the step has no turn.
+    pub turn: Option<TaskTurn>,
+}
+
+/// One try of a node's step in a task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct TaskId {
+    /// The task.
+    pub rollout: RolloutId,
+    /// How often an operator has repeated the step.
+    pub retries: u32,
+}
+
+/// A step's turn, as the cluster sees it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskTurn {
+    /// The grant.
+    pub fence: Fence,
+    /// The job runs in [`Stage::Act`].
+    pub stage: Stage,
+    /// The cluster has the acceptance of this grant.
+    pub is_accepted: bool,
+    /// The cluster has heard of the reboot.
+    pub is_rebooting: bool,
+    /// The turn takes the whole machine down.
+    pub is_whole_machine: bool,
+    /// Otherwise it covers these groups.
+    pub groups: Vec<GroupName>,
+}
+
+/// What a task does on each machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Job {
+    /// Installs updates, and restarts what uses them.
+    Patch(PatchJob),
+    /// Runs a command.
+    Run(RunJob),
+    /// Only drains the services.
+    Drain,
+}
+
+/// The kinds of [`Job`]. Released variants are stored on disks, so never edit or reorder them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub enum JobKind {
+    /// [`Job::Patch`]
+    Patch,
+    /// [`Job::Run`]
+    Run,
+    /// [`Job::Drain`]
+    Drain,
+}
+
+/// A patch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PatchJob {
+    /// What it installs, and what it may disturb.
+    pub rules: PatchRules,
+    /// The only versions that it installs, for each platform.
+    pub sets: Vec<VersionSet>,
+    /// The limit for the installation.
+    pub timeout: Millis,
+}
+
+/// Which updates a patch installs, and what it may disturb.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PatchRules {
+    /// Only security updates.
+    pub is_security_only: bool,
+    /// Shell patterns of packages to leave out.
+    pub exclude: Vec<String>,
+    /// When it reboots.
+    pub reboot: RebootRule,
+    /// Shell patterns of units that are only listed.
+    pub no_restart: Vec<String>,
+}
+
+/// When a patch reboots a machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum RebootRule {
+    /// For a new kernel, or the distribution's signal.
+    #[default]
+    IfNeeded,
+    /// Never.
+    Never,
+    /// In each patch.
+    Always,
+}
+
+/// The versions that a patch installs on one platform.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VersionSet {
+    /// Such as `debian-12/amd64`.
+    pub platform: String,
+    /// By package name.
+    pub versions: BTreeMap<String, String>,
+}
+
+/// A command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RunJob {
+    /// The program and its arguments, or with a script only the arguments.
+    pub arguments: Vec<String>,
+    /// A file to run, or empty.
+    pub script: Vec<u8>,
+    /// The name of that file.
+    pub script_name: String,
+    /// The only service that drains.
+    pub group: Option<GroupName>,
+    /// Restart that service after the command has succeeded.
+    pub restarts: bool,
+    /// The limit for the command.
+    pub timeout: Millis,
+}
+
+impl TaskOrder {
+    pub(super) fn lacks_plan(&self) -> bool {
+        self.wants_plan && self.turn.is_none() && self.job.kind() == JobKind::Patch
+    }
+}
+
+impl TaskTurn {
+    /// Whether the service of `group` may go down.
+    #[must_use]
+    pub fn covers_group(&self, group: &GroupName) -> bool {
+        self.is_whole_machine || self.groups.contains(group)
+    }
+
+    /// Whether everything that `plan` disturbs may go down.
+    #[must_use]
+    pub fn covers(&self, plan: &PatchPlan) -> bool {
+        self.is_whole_machine || (plan.reboot.is_empty() && plan.groups.iter().all(|group| self.covers_group(group)))
+    }
+}
+
+impl Job {
+    /// Its kind.
+    #[must_use]
+    pub fn kind(&self) -> JobKind {
+        match self {
+            Self::Patch(_) => JobKind::Patch,
+            Self::Run(_) => JobKind::Run,
+            Self::Drain => JobKind::Drain,
+        }
+    }
+}
+
+impl JobKind {
+    /// What the hooks of its turn are told.
+    #[must_use]
+    pub fn reason(self) -> Reason {
+        match self {
+            Self::Patch => Reason::Patch,
+            Self::Run => Reason::Run,
+            Self::Drain => Reason::Drain,
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! What a patch does to one machine, as the cluster is told. These types are stored on disks.
+
+use bincode::{Decode, Encode};
+use rollcall_ident::GroupName;
+
+use super::RebootRule;
+
+/// BOUND: the changes, and the packages left out, that a report names.
+const MAX_REPORTED: usize = 50;
+
+/// What a patch does to one machine.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+pub struct PatchPlan {
+    /// Such as `debian-12/amd64`.
+    pub platform: String,
+    /// The packages that it installs.
+    pub changes: Vec<PatchChange>,
+    /// The number of further ones.
+    pub more_changes: u32,
+    /// The updates that it does not install.
+    pub left_out: Vec<LeftOutPackage>,
+    /// The number of further ones.
+    pub more_left_out: u32,
+    /// The groups whose services are drained, restarted and verified.
+    pub groups: Vec<GroupName>,
+    /// The other units that it restarts.
+    pub restarted_units: Vec<String>,
+    /// The units that keep replaced files, because they must not be restarted.
+    pub listed_units: Vec<String>,
+    /// Why the machine reboots, or empty.
+    pub reboot: String,
+    /// Why the machine needs a reboot that the rules forbid, or empty.
+    pub reboot_left_out: String,
+}
+
+/// One package that a patch installs.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct PatchChange {
+    /// Its name.
+    pub name: String,
+    /// The installed version, or empty for a new package.
+    pub from: String,
+    /// The new version.
+    pub to: String,
+    /// `security`, `other` or `unclassified`.
+    pub class: String,
+}
+
+/// An update that a patch does not install.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct LeftOutPackage {
+    /// Its name.
+    pub name: String,
+    /// The version that the sources offer.
+    pub version: String,
+    /// The name of the reason, such as `held`.
+    pub reason: String,
+    /// Such as the group that has adopted it.
+    pub detail: String,
+}
+
+impl PatchPlan {
+    /// The plan with as many packages as a report names.
+    #[must_use]
+    pub fn cut(mut self) -> Self {
+        let rest = |count: usize| u32::try_from(count.saturating_sub(MAX_REPORTED)).unwrap_or(u32::MAX);
+        self.more_changes = self.more_changes.saturating_add(rest(self.changes.len()));
+        self.more_left_out = self.more_left_out.saturating_add(rest(self.left_out.len()));
+        self.changes.truncate(MAX_REPORTED);
+        self.left_out.truncate(MAX_REPORTED);
+        self
+    }
+
+    /// The plan for a machine that needs a reboot for `cause`, if for any.
+    #[must_use]
+    pub fn with_reboot(self, rule: RebootRule, cause: Option<String>) -> Self {
+        let (reboot, reboot_left_out) = match rule {
+            RebootRule::IfNeeded => (cause.unwrap_or_default(), String::new()),
+            RebootRule::Never => (String::new(), cause.unwrap_or_default()),
+            RebootRule::Always => (cause.unwrap_or_else(|| "--reboot always".to_owned()), String::new()),
+        };
+        Self { reboot, reboot_left_out, ..self }
+    }
+}

@@ -1,0 +1,143 @@
+//! What the node tells the cluster about its tasks.
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{BootId, Fence};
+
+use super::{PatchPlan, Progress, TaskId, TaskOrder, Tasks};
+use crate::Stage;
+
+/// Whether and how the node takes part in tasks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskSupport {
+    /// The node accepts tasks.
+    pub is_managed: bool,
+    /// Such as `debian-12/amd64`. Empty without apt and dnf.
+    pub platform: String,
+}
+
+/// An answer to a [`TaskOrder`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskReport {
+    /// As in the order.
+    pub id: TaskId,
+    /// That of the turn, or zero.
+    pub fence: Fence,
+    /// What the cluster lacks.
+    pub news: TaskNews,
+}
+
+/// The content of a [`TaskReport`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TaskNews {
+    /// The patch is planned and downloaded.
+    Planned(PatchPlan),
+    /// The fence is stored, and a patch is planned again.
+    Accepted(Option<PatchPlan>),
+    /// The job has ordered a reboot.
+    Rebooting,
+    /// The job is over, or a patch can't be prepared.
+    Ended(TaskOutcome),
+}
+
+/// How a job has ended. Released variants are stored on disks, so never edit or reorder them.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub enum TaskOutcome {
+    /// It has succeeded. A patch says what it has done.
+    Done(Option<PatchPlan>),
+    /// It has failed.
+    Failed(TaskFailure),
+    /// The patch needs a turn that covers this plan.
+    NeedsTurn(PatchPlan),
+}
+
+/// Why a job has failed.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct TaskFailure {
+    /// The kind of failure.
+    pub fault: TaskFault,
+    /// The failure in words.
+    pub detail: String,
+    /// The end of the package manager's output. Empty for a run.
+    pub output: String,
+    /// That of a run's command.
+    pub exit_code: Option<i32>,
+}
+
+/// The kinds of failure. Released variants are stored on disks, so never edit or reorder them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub enum TaskFault {
+    /// The patch can't be planned or downloaded.
+    NotPrepared,
+    /// The installation has failed, or has taken too long.
+    InstallFailed,
+    /// A service or a unit has not restarted.
+    RestartFailed,
+    /// Something that should have restarted uses a replaced file.
+    StaleFiles,
+    /// The machine has booted another kernel than the expected one.
+    WrongKernel,
+    /// The machine has not rebooted.
+    RebootFailed,
+    /// The command could not start, or has not exited with 0.
+    CommandFailed,
+    /// The command has taken too long.
+    CommandTimeout,
+    /// The job may or may not have run.
+    UnknownOutcome,
+}
+
+impl TaskFailure {
+    /// A failure without output and exit code.
+    #[must_use]
+    pub fn new(fault: TaskFault, detail: impl Into<String>) -> Self {
+        Self { fault, detail: detail.into(), output: String::new(), exit_code: None }
+    }
+}
+
+impl TaskFault {
+    /// Its name in the API.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::NotPrepared => "not_prepared",
+            Self::InstallFailed => "install_failed",
+            Self::RestartFailed => "restart_failed",
+            Self::StaleFiles => "stale_files",
+            Self::WrongKernel => "wrong_kernel",
+            Self::RebootFailed => "reboot_failed",
+            Self::CommandFailed => "command_failed",
+            Self::CommandTimeout => "command_timeout",
+            Self::UnknownOutcome => "unknown_outcome",
+        }
+    }
+}
+
+impl Tasks {
+    /// What the orders show that the cluster lacks. Send each report when it appears here, and again in each session.
+    #[must_use]
+    pub fn reports(&self, boot_id: BootId) -> Vec<TaskReport> {
+        self.orders.iter().filter_map(|order| self.report_for(order, boot_id)).collect()
+    }
+
+    fn report_for(&self, order: &TaskOrder, boot_id: BootId) -> Option<TaskReport> {
+        let Some(turn) = &order.turn else {
+            let news = match self.plan_of(order.id)?.clone() {
+                Ok(plan) => TaskNews::Planned(plan),
+                Err(failure) => TaskNews::Ended(TaskOutcome::Failed(failure)),
+            };
+            return Some(TaskReport { id: order.id, fence: Fence::default(), news });
+        };
+        let record = self.journal.get(order.id).filter(|record| record.fence == turn.fence)?;
+        let news = match &record.progress {
+            _ if turn.stage > Stage::Act => return None,
+            // No service need drain for a job that has failed.
+            Progress::Ended(failed @ TaskOutcome::Failed(_)) => TaskNews::Ended(failed.clone()),
+            _ if !turn.is_accepted => TaskNews::Accepted(record.plan.clone()),
+            _ if turn.stage < Stage::Act => return None,
+            Progress::Ended(outcome) => TaskNews::Ended(outcome.clone()),
+            _ if record.is_rebooting_from(boot_id) && !turn.is_rebooting => TaskNews::Rebooting,
+            _ => return None,
+        };
+        Some(TaskReport { id: order.id, fence: turn.fence, news })
+    }
+}

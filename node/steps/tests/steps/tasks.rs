@@ -1,0 +1,228 @@
+//! The actions and reports that [`Tasks`](rollcall_steps::Tasks) derives.
+
+use proptest::prelude::*;
+use rollcall_ident::{BootId, Fence, Millis, Revision, RolloutId};
+use rollcall_steps::{
+    Fences, Job, PatchJob, PatchPlan, PatchRules, RunJob, Sequence, Stage, TaskAction, TaskEvent, TaskFault, TaskId,
+    TaskNews, TaskOrder, TaskOutcome, TaskTurn,
+};
+
+const ID: TaskId = TaskId { rollout: RolloutId(3), retries: 0 };
+const DONE: TaskOutcome = TaskOutcome::Done(None);
+
+fn run() -> Job {
+    let arguments = vec!["true".to_owned()];
+    let (script, script_name) = Default::default();
+    Job::Run(RunJob { arguments, script, script_name, group: None, restarts: false, timeout: Millis(1) })
+}
+
+fn patch() -> Job {
+    Job::Patch(PatchJob { rules: PatchRules::default(), sets: Vec::new(), timeout: Millis(1) })
+}
+
+fn turn(fence: u64, stage: Stage) -> TaskTurn {
+    let is_accepted = stage > Stage::Ready;
+    TaskTurn { fence: Fence(fence), stage, is_accepted, is_rebooting: false, is_whole_machine: true, groups: vec![] }
+}
+
+struct Node {
+    sequence: Sequence,
+    fences: Fences,
+    job: Job,
+}
+
+impl Node {
+    fn new(job: Job) -> Self {
+        Self { sequence: Sequence::new(BootId([0; 16])), fences: Fences::default(), job }
+    }
+
+    /// A node whose process has started under the grant 7.
+    fn working(job: Job) -> Self {
+        let mut node = Self::new(job);
+        node.order(ID, Some(turn(7, Stage::Act)));
+        node.record(ID, TaskEvent::Accepted(node.job.kind(), Fence(7), None));
+        assert_eq!(node.action(), Some(TaskAction::Start(ID)));
+        node.record(ID, TaskEvent::Begun(node.sequence.boot_id, None));
+        node
+    }
+
+    fn order(&mut self, id: TaskId, turn: Option<TaskTurn>) {
+        let order = TaskOrder { id, job: self.job.clone(), wants_plan: turn.is_none(), turn };
+        self.sequence.tasks.receive(vec![order], Revision(100));
+    }
+
+    fn record(&mut self, id: TaskId, event: TaskEvent) {
+        self.sequence.tasks.journal = self.sequence.tasks.record(id, event);
+        self.fences.raise(self.sequence.tasks.journal.fence);
+    }
+
+    fn action(&self) -> Option<TaskAction> {
+        self.sequence.task_action(self.fences)
+    }
+
+    fn news(&self) -> Option<TaskNews> {
+        self.sequence.tasks.reports(self.sequence.boot_id).pop().map(|report| report.news)
+    }
+
+    fn fault(&self) -> Option<TaskFault> {
+        let Some(TaskNews::Ended(TaskOutcome::Failed(failure))) = self.news() else { return None };
+        Some(failure.fault)
+    }
+
+    fn reboot(&mut self) {
+        let journal = self.sequence.tasks.journal.clone();
+        self.sequence = Sequence::new(BootId([self.sequence.boot_id.0[0].wrapping_add(1); 16]));
+        self.sequence.tasks.journal = journal;
+    }
+
+    fn begin_reboot(&mut self) {
+        let from = self.sequence.boot_id;
+        self.record(ID, TaskEvent::RebootBegun { from, kernel: None, failure: None, plan: None });
+    }
+}
+
+#[test]
+fn a_patch_is_planned_without_a_turn_and_again_for_each_grant() {
+    let mut node = Node::new(patch());
+    node.order(ID, None);
+    assert_eq!((node.action(), node.sequence.is_at_rest()), (Some(TaskAction::Plan(ID)), true));
+    node.sequence.tasks.note_plan(ID, Ok(PatchPlan::default()));
+    assert_eq!((node.action(), node.news()), (None, Some(TaskNews::Planned(PatchPlan::default()))));
+
+    node.order(ID, Some(turn(7, Stage::Ready)));
+    assert_eq!((node.action(), node.news()), (Some(TaskAction::Replan(ID, Fence(7))), None));
+    node.record(ID, TaskEvent::Accepted(node.job.kind(), Fence(7), Some(PatchPlan::default())));
+    assert_eq!((node.action(), node.news()), (None, Some(TaskNews::Accepted(Some(PatchPlan::default())))));
+    assert!(!node.sequence.is_at_rest());
+
+    node.record(ID, TaskEvent::Ended(TaskOutcome::NeedsTurn(PatchPlan::default())));
+    node.order(ID, Some(turn(9, Stage::Act)));
+    assert_eq!(node.action(), Some(TaskAction::Replan(ID, Fence(9))));
+    node.record(ID, TaskEvent::Accepted(node.job.kind(), Fence(9), Some(PatchPlan::default())));
+    assert_eq!(node.action(), Some(TaskAction::Start(ID)));
+}
+
+#[test]
+fn a_restored_cluster_hears_each_answer_again() {
+    let mut node = Node::working(run());
+    node.record(ID, TaskEvent::Ended(DONE));
+    for (stage, news) in [
+        (Stage::Verify, None),
+        (Stage::Ready, Some(TaskNews::Accepted(None))),
+        (Stage::Drain, None),
+        (Stage::Act, Some(TaskNews::Ended(DONE))),
+    ] {
+        node.order(ID, Some(turn(7, stage)));
+        assert_eq!((node.action(), node.news()), (None, news), "{stage:?}");
+    }
+}
+
+#[test]
+fn an_interrupted_command_has_an_unknown_outcome() {
+    let mut node = Node::working(run());
+    node.record(ID, TaskEvent::Interrupted);
+    assert_eq!((node.action(), node.fault()), (None, Some(TaskFault::UnknownOutcome)));
+}
+
+#[test]
+fn an_interrupted_installation_resumes_three_times_unless_its_turn_is_gone() {
+    let mut node = Node::working(patch());
+    for _ in 0..3 {
+        node.reboot();
+        node.record(ID, TaskEvent::Interrupted);
+        assert_eq!(node.action(), Some(TaskAction::Resume(ID)), "without orders");
+        node.sequence.tasks.receive(Vec::new(), Revision(100));
+        assert_eq!(node.action(), None);
+        node.record(ID, TaskEvent::Begun(node.sequence.boot_id, None));
+    }
+    node.record(ID, TaskEvent::Interrupted);
+    node.order(ID, Some(turn(7, Stage::Act)));
+    assert_eq!(node.fault(), Some(TaskFault::InstallFailed));
+}
+
+#[test]
+fn a_patch_reboots_once_and_only_after_the_cluster_has_heard_of_it() {
+    let mut node = Node::working(patch());
+    node.begin_reboot();
+    assert_eq!((node.action(), node.news()), (None, Some(TaskNews::Rebooting)));
+    let heard = Some(TaskTurn { is_rebooting: true, ..turn(7, Stage::Act) });
+    node.order(ID, heard.clone());
+    assert_eq!((node.action(), node.news()), (Some(TaskAction::Reboot(ID)), None));
+    node.order(ID, None);
+    assert_eq!(node.action(), Some(TaskAction::AwaitReboot(ID)), "the turn is revoked");
+    node.reboot();
+    node.order(ID, heard);
+    assert_eq!(node.action(), Some(TaskAction::Confirm(ID)));
+}
+
+#[test]
+fn a_command_of_a_grant_that_the_journal_has_lost_does_not_start() {
+    let mut node = Node::new(run());
+    node.fences.merge_cluster_fence(Fence(7));
+    node.order(ID, Some(turn(7, Stage::Act)));
+    let Some(TaskAction::Refuse(ID, fence, failure)) = node.action() else { panic!("{:?}", node.action()) };
+    node.record(ID, TaskEvent::Refused(node.job.kind(), fence, failure));
+    assert_eq!((node.action(), node.fault()), (None, Some(TaskFault::UnknownOutcome)));
+}
+
+/// What happens to a node that is ordered to run a command.
+#[derive(Debug, Clone)]
+enum Happening {
+    Order {
+        retries: u32,
+        fence: u64,
+        stage: Stage,
+    },
+    Reboot,
+    /// The node performs its action. The number chooses among the results.
+    Act(u8),
+}
+
+fn happening() -> impl Strategy<Value = Happening> {
+    let stages = prop::sample::select(vec![Stage::Ready, Stage::Drain, Stage::Act, Stage::Act, Stage::Verify]);
+    // A grant belongs to one try.
+    let order = |(fence, stage)| Happening::Order { retries: u32::from(fence % 2 == 0), fence, stage };
+    prop_oneof![3 => (1..7u64, stages).prop_map(order), 1 => Just(Happening::Reboot), 6 => (0..3u8).prop_map(Happening::Act)]
+}
+
+proptest! {
+    #[test]
+    fn a_command_starts_at_most_once_and_only_under_the_newest_grant(happenings in prop::collection::vec(happening(), 0..80)) {
+        let mut node = Node::new(run());
+        let mut started = Vec::new();
+        for happening in happenings {
+            let from = node.sequence.boot_id;
+            let (id, event) = match (happening, node.action()) {
+                (Happening::Order { retries, fence, stage }, _) => {
+                    node.order(TaskId { retries, ..ID }, Some(turn(fence, stage)));
+                    continue;
+                }
+                (Happening::Reboot, _) => {
+                    node.reboot();
+                    continue;
+                }
+                (_, None) => continue,
+                (_, Some(TaskAction::Accept(id, fence))) => (id, TaskEvent::Accepted(node.job.kind(), fence, None)),
+                (_, Some(TaskAction::Start(id))) => {
+                    let (_, turn) = node.sequence.tasks.turn().unwrap();
+                    prop_assert_eq!((turn.stage, turn.fence), (Stage::Act, node.sequence.tasks.journal.fence));
+                    prop_assert!(!started.contains(&id));
+                    started.push(id);
+                    (id, TaskEvent::Begun(from, None))
+                }
+                (Happening::Act(0), Some(TaskAction::Await(id))) => (id, TaskEvent::Interrupted),
+                (Happening::Act(1), Some(TaskAction::Await(id))) => (id, TaskEvent::Worked(Vec::new())),
+                (_, Some(TaskAction::Await(id))) => {
+                    (id, TaskEvent::RebootBegun { from, kernel: None, failure: None, plan: None })
+                }
+                (_, Some(TaskAction::AwaitReboot(id))) => (id, TaskEvent::RebootCancelled),
+                (_, Some(TaskAction::Finish(id) | TaskAction::Confirm(id))) => {
+                    prop_assert!(started.contains(&id));
+                    (id, TaskEvent::Ended(DONE))
+                }
+                (_, Some(other)) => panic!("a run has no {other:?}"),
+            };
+            node.record(id, event);
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! Converts the messages about tasks.
+
+use rollcall_ident::{Fence, Millis, mask_secrets};
+use rollcall_proto::v1;
+use rollcall_proto::v1::task_report::Event;
+use rollcall_steps::{
+    Job, PatchJob, PatchPlan, PatchRules, RebootRule, RunJob, TaskFailure, TaskId, TaskNews, TaskOrder, TaskOutcome,
+    TaskReport, TaskTurn, VersionSet,
+};
+
+use crate::OrderError;
+use crate::machine::stage;
+use crate::orders::optional;
+
+/// The limits of a job that names none.
+const PATCH_TIMEOUT: Millis = Millis(2 * 3_600_000);
+const RUN_TIMEOUT: Millis = Millis(3_600_000);
+
+/// Converts the order for one task.
+///
+/// # Errors
+/// [`OrderError`] names the invalid value.
+pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
+    let job = match wire.job.as_ref().and_then(|job| job.kind.as_ref()).ok_or(OrderError::Job)? {
+        v1::job::Kind::Patch(patch) => Job::Patch(PatchJob {
+            rules: patch_rules(patch.rules.as_ref())?,
+            sets: version_sets(&patch.sets),
+            timeout: timeout_or(patch.timeout_ms, PATCH_TIMEOUT),
+        }),
+        v1::job::Kind::Run(run) => Job::Run(RunJob {
+            arguments: run.arguments.clone(),
+            script: run.script.clone(),
+            script_name: run.script_name.clone(),
+            group: optional(&run.group)?,
+            restarts: run.restart,
+            timeout: timeout_or(run.timeout_ms, RUN_TIMEOUT),
+        }),
+        v1::job::Kind::Drain(_) => Job::Drain,
+    };
+    Ok(TaskOrder {
+        id: TaskId { rollout: wire.rollout_id.parse()?, retries: wire.retries },
+        job,
+        wants_plan: wire.wants_plan,
+        turn: (wire.fence != 0).then(|| task_turn(wire)).transpose()?,
+    })
+}
+
+fn task_turn(wire: &v1::TaskOrder) -> Result<TaskTurn, OrderError> {
+    Ok(TaskTurn {
+        fence: Fence(wire.fence),
+        stage: stage(wire.stage()).ok_or(OrderError::Stage(wire.stage))?,
+        is_accepted: wire.accepted,
+        is_rebooting: wire.rebooting,
+        is_whole_machine: wire.whole_machine,
+        groups: wire.groups.iter().map(|group| group.parse()).collect::<Result<_, _>>()?,
+    })
+}
+
+fn timeout_or(timeout_ms: u64, default: Millis) -> Millis {
+    if timeout_ms == 0 { default } else { Millis(timeout_ms) }
+}
+
+/// Converts the rules of a patch.
+///
+/// # Errors
+/// [`OrderError::Reboot`]
+pub fn patch_rules(wire: Option<&v1::PatchRules>) -> Result<PatchRules, OrderError> {
+    let Some(wire) = wire else { return Ok(PatchRules::default()) };
+    let reboot = match wire.reboot.as_str() {
+        "" | "if-needed" => RebootRule::IfNeeded,
+        "never" => RebootRule::Never,
+        "always" => RebootRule::Always,
+        other => return Err(OrderError::Reboot(other.to_owned())),
+    };
+    Ok(PatchRules {
+        is_security_only: wire.security,
+        exclude: wire.exclude.clone(),
+        reboot,
+        no_restart: wire.no_restart.clone(),
+    })
+}
+
+/// Converts the versions of a patch.
+#[must_use]
+pub fn version_sets(wire: &[v1::VersionSet]) -> Vec<VersionSet> {
+    let set = |set: &v1::VersionSet| VersionSet {
+        platform: set.platform.clone(),
+        versions: set.versions.clone().into_iter().collect(),
+    };
+    wire.iter().map(set).collect()
+}
+
+/// Converts a plan with all its packages.
+#[must_use]
+pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
+    let changes = plan.changes.into_iter().map(|change| v1::PatchChange {
+        name: change.name,
+        from: change.from,
+        to: change.to,
+        class: change.class,
+    });
+    let left_out = plan.left_out.into_iter().map(|package| v1::LeftOutPackage {
+        name: package.name,
+        version: package.version,
+        reason: package.reason,
+        detail: mask_secrets(&package.detail),
+    });
+    v1::PatchPlan {
+        platform: plan.platform,
+        changes: changes.collect(),
+        more_changes: plan.more_changes,
+        left_out: left_out.collect(),
+        more_left_out: plan.more_left_out,
+        groups: plan.groups.iter().map(ToString::to_string).collect(),
+        restarted_units: plan.restarted_units,
+        listed_units: plan.listed_units,
+        reboot: plan.reboot,
+        reboot_left_out: plan.reboot_left_out,
+    }
+}
+
+pub(crate) fn task_report(report: TaskReport) -> v1::TaskReport {
+    let cut = |plan: PatchPlan| patch_plan(plan.cut());
+    let event = match report.news {
+        TaskNews::Planned(plan) => Event::Planned(cut(plan)),
+        TaskNews::Accepted(plan) => Event::Accepted(v1::TaskAccepted { plan: plan.map(cut) }),
+        TaskNews::Rebooting => Event::Rebooting(v1::TaskRebooting {}),
+        TaskNews::Ended(TaskOutcome::Done(plan)) => Event::Done(v1::TaskDone { plan: plan.map(cut) }),
+        TaskNews::Ended(TaskOutcome::Failed(failure)) => Event::Failed(task_failure(&failure)),
+        TaskNews::Ended(TaskOutcome::NeedsTurn(plan)) => Event::NeedsTurn(cut(plan)),
+    };
+    v1::TaskReport {
+        rollout_id: report.id.rollout.to_string(),
+        retries: report.id.retries,
+        fence: report.fence.0,
+        event: Some(event),
+    }
+}
+
+fn task_failure(failure: &TaskFailure) -> v1::TaskFailure {
+    v1::TaskFailure {
+        reason: failure.fault.name().to_owned(),
+        detail: mask_secrets(&failure.detail),
+        output: mask_secrets(&failure.output),
+        exit_code: failure.exit_code,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rollcall_ident::RolloutId;
+    use rollcall_steps::{PatchChange, Stage};
+
+    use super::*;
+
+    fn patch(reboot: &str) -> v1::TaskOrder {
+        let rules = Some(v1::PatchRules { reboot: reboot.to_owned(), ..Default::default() });
+        let kind = Some(v1::job::Kind::Patch(v1::PatchJob { rules, ..Default::default() }));
+        v1::TaskOrder { rollout_id: "r3".to_owned(), job: Some(v1::Job { kind }), ..Default::default() }
+    }
+
+    #[test]
+    fn an_order_has_a_turn_only_with_a_fence() {
+        let order = task_order(&patch("")).unwrap();
+        assert_eq!(order.turn, None);
+        assert!(matches!(order.job, Job::Patch(PatchJob { timeout: PATCH_TIMEOUT, .. })));
+        let granted = v1::TaskOrder { fence: 7, stage: v1::Stage::Drain.into(), ..patch("never") };
+        assert_eq!(task_order(&granted).unwrap().turn.map(|it| (it.fence, it.stage)), Some((Fence(7), Stage::Drain)));
+    }
+
+    #[test]
+    fn an_unknown_job_stage_or_rule_permits_nothing() {
+        for wire in [
+            v1::TaskOrder { job: Some(v1::Job::default()), ..patch("") },
+            v1::TaskOrder { fence: 7, stage: 99, ..patch("") },
+            patch("sometimes"),
+        ] {
+            assert!(task_order(&wire).is_err(), "{wire:?}");
+        }
+    }
+
+    #[test]
+    fn a_report_names_fifty_changes_and_counts_the_rest() {
+        let change = PatchChange { name: "a".into(), from: "1".into(), to: "2".into(), class: "other".into() };
+        let plan = PatchPlan { changes: vec![change; 53], ..PatchPlan::default() };
+        assert_eq!(patch_plan(plan.clone()).changes.len(), 53);
+        let id = TaskId { rollout: RolloutId(3), retries: 0 };
+        let report = task_report(TaskReport { id, fence: Fence(0), news: TaskNews::Planned(plan.cut()) });
+        let Some(Event::Planned(plan)) = report.event else { panic!("{report:?}") };
+        assert_eq!((plan.changes.len(), plan.more_changes), (50, 3));
+    }
+}
