@@ -1,5 +1,7 @@
 //! Plans, downloads, installs and takes back system packages. apt or dnf does the solving, behind [`Manager`].
 //!
+//! The `patch` module upgrades a whole machine in the same way.
+//!
 //! Everything here blocks. The crate knows nothing of the cluster: the agent tells it the pins and the units to protect.
 //!
 //! # Invariants
@@ -14,6 +16,7 @@ mod history;
 mod known_sources;
 mod manager;
 mod patch;
+mod patterns;
 mod plan;
 mod planning;
 mod platform;
@@ -25,11 +28,15 @@ mod systemd;
 mod tool;
 mod transaction;
 mod unit_guard;
+mod updates;
 
 pub use error::Error;
 pub use history::Occasion;
 pub use manager::{Lock, Manager, Offer};
-pub use patch::{Adopted, LeftOut, Omission, PatchCheck, PatchPlan, PatchWish, RebootCause, RestartRules, Urgency};
+pub use patch::{
+    Adopted, LeftOut, Omission, PatchCheck, PatchPlan, PatchWish, Pending, RebootCause, RestartRules, Updater, Urgency,
+    pending, pending_inputs,
+};
 pub use plan::{Change, Claim, Pin, Plan, Wanted, Wish};
 pub use platform::platform;
 pub use processes::StaleUnit;

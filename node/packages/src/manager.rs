@@ -13,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::plan::{Change, Pin, Request};
 use crate::shelf::Shelf;
 use crate::tool::find_program;
+use crate::updates::{Asker, Updates};
 
 /// A package that has files on the machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,6 +62,8 @@ pub struct Scripts<'a> {
     pub first_in_path: &'a Path,
     /// A `systemctl` that they call by its full path does nothing.
     pub is_systemd_offline: bool,
+    /// needrestart does nothing after the installation.
+    pub suspends_needrestart: bool,
     /// Gets the package manager's output.
     pub log: &'a Path,
 }
@@ -88,6 +91,24 @@ pub trait Manager {
     /// Lists the versions of packages. `problems` is the result of a refresh. Leaves out unknown names.
     fn offers(&self, names: &[String], problems: &[String]) -> Result<BTreeMap<String, Offer>>;
 
+    /// The newer versions of all installed packages, in the present lists.
+    fn updates(&self, installed: &Installed, asker: Asker) -> Result<Updates>;
+
+    /// When the lists were last refreshed, by anybody.
+    fn refreshed_at(&self) -> Option<SystemTime>;
+
+    /// The files and folders that change with the installed packages, the lists and the signal for a reboot.
+    fn state_paths(&self) -> Vec<PathBuf>;
+
+    /// The packages for which the distribution asks for a reboot, now or foreseeably after these changes.
+    fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>>;
+
+    /// The release of the kernel in this package, if it has one.
+    fn kernel_in(&self, pin: &Pin) -> Option<String>;
+
+    /// Whether an upgraded package counts as installed although its script has failed.
+    fn hides_failed_scripts(&self) -> bool;
+
     /// The files of installed packages.
     fn files_of(&self, names: &[String]) -> Result<Vec<String>>;
 
@@ -114,6 +135,9 @@ pub trait Manager {
 
     /// Asks the solver. It prefers kept files, and removes nothing that the request does not name or replace.
     fn solve(&self, request: &Request, installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>>;
+
+    /// All that the solver would do for these pins, removals too. Without pins, it checks the installed packages.
+    fn simulate_upgrade(&self, pins: &[Pin], installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>>;
 
     /// Puts these packages of a solved request on the shelf. The manager checks their signatures.
     fn download(&self, pins: &[Pin], request: &Request, shelf: &Shelf) -> Result<()>;

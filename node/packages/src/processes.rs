@@ -42,34 +42,58 @@ impl Mapped {
     }
 }
 
-/// The services that use one of these files.
-pub(crate) fn units_using(files: &[String]) -> Vec<String> {
-    let files: BTreeSet<&str> = files.iter().map(|file| without_usr(file)).collect();
-    if files.is_empty() {
-        return Vec::new();
+/// The processes that use some files.
+#[derive(Debug, Default)]
+pub(crate) struct Users {
+    /// Also those of no service.
+    pub pids: Vec<u32>,
+    pub by_unit: BTreeMap<String, Vec<u32>>,
+}
+
+impl Users {
+    pub fn of(files: &[String]) -> Self {
+        if files.is_empty() { Self::default() } else { Self::find(files, false) }
     }
-    units_with(|mapped| files.contains(without_usr(&mapped.path))).into_keys().collect()
+
+    pub fn of_replaced_files() -> Self {
+        Self::find(&[], true)
+    }
+
+    pub fn of_these_or_replaced(files: &[String]) -> Self {
+        Self::find(files, true)
+    }
+
+    pub fn has_init(&self) -> bool {
+        self.pids.contains(&1)
+    }
+
+    fn find(files: &[String], with_replaced: bool) -> Self {
+        let files: BTreeSet<&str> = files.iter().map(|file| without_usr(file)).collect();
+        let is_wanted = |it: &Mapped| (with_replaced && it.is_replaced) || files.contains(without_usr(&it.path));
+        let root_of = |process: &str| fs::metadata(format!("/proc/{process}/root")).map(|it| (it.dev(), it.ino())).ok();
+        let own_root = root_of("self");
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let mut users = Self::default();
+        for pid in entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok()) {
+            let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
+            if root_of(&pid.to_string()) == own_root && mapped_by(pid).iter().any(is_wanted) {
+                users.pids.push(pid);
+                if let Some(unit) = unit_of(&cgroups) {
+                    users.by_unit.entry(unit.to_owned()).or_default().push(pid);
+                }
+            }
+        }
+        users
+    }
 }
 
 pub(crate) fn stale_units() -> Vec<StaleUnit> {
-    units_with(|mapped| mapped.is_replaced).into_iter().map(|(unit, pid)| StaleUnit { unit, pid }).collect()
+    Users::of_replaced_files().by_unit.into_iter().map(|(unit, pids)| StaleUnit { unit, pid: pids[0] }).collect()
 }
 
-fn units_with(is_wanted: impl Fn(&Mapped) -> bool) -> BTreeMap<String, u32> {
-    let root_of = |process: &str| fs::metadata(format!("/proc/{process}/root")).map(|it| (it.dev(), it.ino())).ok();
-    let own_root = root_of("self");
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut units = BTreeMap::new();
-    for pid in entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok()) {
-        let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
-        if let Some(unit) = unit_of(&cgroups).filter(|unit| !units.contains_key(*unit))
-            && root_of(&pid.to_string()) == own_root
-            && mapped_by(pid).iter().any(&is_wanted)
-        {
-            units.insert(unit.to_owned(), pid);
-        }
-    }
-    units
+/// The service that this process belongs to.
+pub(crate) fn own_unit() -> Option<String> {
+    unit_of(&fs::read_to_string("/proc/self/cgroup").ok()?).map(str::to_owned)
 }
 
 fn unit_of(cgroups: &str) -> Option<&str> {

@@ -86,7 +86,8 @@ pub fn survey(request: &SurveyRequest) -> Result<Survey> {
     let unit = request.own_unit.as_ref().or(only_unit);
     let mut holders = names.first().map(|first| unit_holders(manager, first, unit)).unwrap_or_default();
     holders.retain(|name| !names.iter().any(|own| own == name || installed.siblings_of(own).any(|it| it == name)));
-    let mut offers = manager.offers(&[&names[..], &holders].concat(), &problems)?;
+    let all = [&names[..], &holders].concat();
+    let mut offers = retry_while_busy(request.refresh.unwrap_or_default(), || manager.offers(&all, &problems))?;
     let mut found = |names: &[String]| {
         let package = |name: &String| {
             let version = installed.version_of(name)?.clone();

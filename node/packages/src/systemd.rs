@@ -62,6 +62,16 @@ pub(crate) fn show(properties: &str, units: &[String]) -> Result<Vec<Properties>
     Ok(text.split("\n\n").map(of_unit).filter(|unit: &Properties| !unit.is_empty()).collect())
 }
 
+pub(crate) fn is_running() -> bool {
+    std::path::Path::new("/run/systemd/system").exists()
+}
+
+/// Runs a verb of `systemctl`, and waits for its jobs.
+pub(crate) fn order(verb: &str, units: &[&str]) -> Result<()> {
+    let ended = run(tool("systemctl", [verb, "--"]).args(units))?;
+    if ended.is_ok() { Ok(()) } else { Err(Error::Failed(format!("systemctl {verb} failed: {}", ended.quote(&[])))) }
+}
+
 fn hold_file(unit: &str) -> PathBuf {
     format!("/etc/systemd/system/{unit}.d/rollcall-packages.conf").into()
 }

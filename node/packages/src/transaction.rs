@@ -11,15 +11,15 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result, retry_while_busy};
 use crate::history::{History, Occasion};
 use crate::manager::{Installed, Lock, Manager, Scripts, detect};
-use crate::plan::{Change, Pin, Plan, Wanted, Wish, listed};
+use crate::plan::{Change, Pin, Plan, Request, Wanted, Wish, listed};
 use crate::planning::{Planner, Solved, moved_groups};
-use crate::processes::units_using;
+use crate::processes::Users;
 use crate::shelf::Shelf;
 use crate::store::{digest_of, load_json, store_json};
 use crate::systemd;
 use crate::unit_guard::GuardedUnits;
 
-const PLAN_FILE: &str = "plan.json";
+pub(crate) const PLAN_FILE: &str = "plan.json";
 
 /// BOUND: the part of the log that is shown. It fits into a pipe that nobody reads.
 const LOG_END_BYTES: usize = 3000;
@@ -28,7 +28,7 @@ const LOG_END_BYTES: usize = 3000;
 const REPAIR_PATIENCE: Duration = Duration::from_secs(60);
 
 /// BOUND: how long a plan without a download waits for another program. Its caller waits a minute for the answer.
-const PLAN_PATIENCE: Duration = Duration::from_secs(45);
+pub(crate) const PLAN_PATIENCE: Duration = Duration::from_secs(45);
 
 /// Where a service keeps the records of its transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,11 +41,11 @@ pub struct Folders {
     pub other_records: Vec<PathBuf>,
 }
 
-/// The transactions of one service.
+/// The transactions of one service, or the machine's patches.
 pub struct Transactions {
-    manager: Box<dyn Manager>,
-    shelf: Shelf,
-    folders: Folders,
+    pub(crate) manager: Box<dyn Manager>,
+    pub(crate) shelf: Shelf,
+    pub(crate) folders: Folders,
 }
 
 impl Folders {
@@ -207,7 +207,7 @@ impl Transactions {
             pins,
             changes: solved.changes.clone(),
             shipped_units: systemd::running_among(&systemd::units_in(&files)),
-            using_units: units_using(&files),
+            using_units: Users::of(&files).by_unit.into_keys().collect(),
             moved_groups: moved_groups(&wish.claims, &solved.changes),
             fingerprint: planner.installed.fingerprint(),
             ..Plan::default()
@@ -216,41 +216,55 @@ impl Transactions {
     }
 
     fn download(&self, plan: &mut Plan, solved: &Solved, installed: &Installed) -> Result<()> {
+        let new: Vec<Pin> = plan.changes.iter().filter_map(Change::new_pin).collect();
+        self.download_missing(&new, &solved.request)?;
+        let replaced: Vec<Pin> =
+            plan.changes.iter().filter(|it| it.from != it.to).filter_map(Change::old_pin).collect();
+        for pin in self.without_own_copy(&replaced)? {
+            match self.manager.keep_installed(&pin, installed, &self.shelf) {
+                Err(Error::Failed(cause)) => plan.no_way_back = plan.no_way_back.take().or(Some(cause)),
+                kept => kept?,
+            }
+        }
+        let old: Vec<Pin> = plan.changes.iter().filter_map(Change::old_pin).collect();
+        self.note_downloads(plan, &new, &old)?;
+        plan.own_files = self.own_files(&plan.pins, installed);
+        Ok(())
+    }
+
+    pub(crate) fn download_missing(&self, pins: &[Pin], request: &Request) -> Result<()> {
+        let missing = self.without_own_copy(pins)?;
+        if missing.is_empty() { Ok(()) } else { self.manager.download(&missing, request, &self.shelf) }
+    }
+
+    /// The pins that no shelf has whole. It copies the others to the own shelf, because another group may remove its copy.
+    fn without_own_copy(&self, pins: &[Pin]) -> Result<Vec<Pin>> {
         let known = self.folders.prepared_plan().unwrap_or_default().downloads;
         let is_known = |file: &Path| known.get(file).is_some_and(|digest| digest_of(file).as_ref() == Ok(digest));
-        // Another group may remove its copy.
-        let own_copy = |pin: &Pin| -> Result<Option<PathBuf>> {
-            let Some(file) = self.shelf.find(&self.manager.file_names(pin)) else { return Ok(None) };
-            if !is_known(&file) && !self.manager.is_intact(&file) {
-                return fs::remove_file(&file).map(|()| None).map_err(Error::at(&file));
-            }
-            self.shelf.keep(&file, &file.file_name().unwrap_or_default().to_string_lossy()).map(Some)
-        };
-        let new: Vec<Pin> = plan.changes.iter().filter_map(Change::new_pin).collect();
         let mut missing = Vec::new();
-        for pin in &new {
-            missing.extend(own_copy(pin)?.is_none().then(|| pin.clone()));
-        }
-        if !missing.is_empty() {
-            self.manager.download(&missing, &solved.request, &self.shelf)?;
-        }
-        for pin in plan.changes.iter().filter(|change| change.from != change.to).filter_map(Change::old_pin) {
-            if own_copy(&pin)?.is_none() {
-                match self.manager.keep_installed(&pin, installed, &self.shelf) {
-                    Err(Error::Failed(cause)) => plan.no_way_back = plan.no_way_back.take().or(Some(cause)),
-                    kept => kept?,
+        for pin in pins {
+            match self.shelf.find(&self.manager.file_names(pin)) {
+                Some(file) if is_known(&file) || self.manager.is_intact(&file) => {
+                    self.shelf.keep(&file, &file.file_name().unwrap_or_default().to_string_lossy())?;
+                }
+                damaged => {
+                    damaged.map_or(Ok(()), |file| fs::remove_file(&file).map_err(Error::at(&file)))?;
+                    missing.push(pin.clone());
                 }
             }
         }
-        let old = plan.changes.iter().filter_map(Change::old_pin);
-        for pin in new.iter().cloned().chain(old) {
-            match self.shelf.find(&self.manager.file_names(&pin)) {
+        Ok(missing)
+    }
+
+    /// Records the digests of the kept files. Those of the `new` packages must be there.
+    pub(crate) fn note_downloads(&self, plan: &mut Plan, new: &[Pin], old: &[Pin]) -> Result<()> {
+        for pin in new.iter().chain(old) {
+            match self.shelf.find(&self.manager.file_names(pin)) {
                 Some(file) => drop(plan.downloads.insert(file.clone(), digest_of(&file)?)),
-                None if new.contains(&pin) => return Err(Error::Failed(format!("{pin} was not downloaded"))),
+                None if new.contains(pin) => return Err(Error::Failed(format!("{pin} was not downloaded"))),
                 None => {}
             }
         }
-        plan.own_files = self.own_files(&plan.pins, installed);
         Ok(())
     }
 
@@ -358,7 +372,8 @@ impl Transactions {
         let guard = units.install(&self.folders.records)?;
         let scripts = Scripts {
             first_in_path: guard.path(),
-            is_systemd_offline: !units.kept_running.is_empty(),
+            is_systemd_offline: !units.kept_running.is_empty() || units.deferred_in.is_some(),
+            suspends_needrestart: units.deferred_in.is_some(),
             log: &self.folders.log(),
         };
         let mut outcome = self.manager.install(changes, pins, &self.shelf, &scripts);

@@ -49,6 +49,10 @@ pub struct GuardedUnits {
     pub restarted: Vec<String>,
     /// Those of the services that are not drained.
     pub kept_running: Vec<String>,
+    /// With this file, every running unit keeps running, and the stand-in notes there which ones a script would have stopped.
+    /// A patch sets it itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deferred_in: Option<PathBuf>,
 }
 
 /// What the stand-in for `systemctl` knows. The sets have all names of each unit.
@@ -58,6 +62,7 @@ struct Guard {
     stopped_file: PathBuf,
     not_started: BTreeSet<String>,
     not_stopped: BTreeSet<String>,
+    deferred_in: Option<PathBuf>,
 }
 
 /// The folder with the stand-in. It is removed when this is dropped.
@@ -93,7 +98,8 @@ impl GuardedUnits {
         let not_started = names_of(&[&self.held_down[..], &self.restarted].concat(), 0);
         let not_stopped = names_of(&self.kept_running, MAX_DEPTH);
         let systemctl = systemctl.to_string_lossy().into_owned();
-        let guard = Guard { systemctl, stopped_file: folder.path().join(STOPPED_FILE), not_started, not_stopped };
+        let stopped_file = folder.path().join(STOPPED_FILE);
+        let guard = Guard { systemctl, stopped_file, not_started, not_stopped, deferred_in: self.deferred_in.clone() };
         let json = serde_json::to_string(&guard).expect("the agent's paths are text");
         let quoted = shlex::try_quote(&json).expect("JSON has no NUL");
         // The installation may replace the program's file.
@@ -128,7 +134,12 @@ fn names_of(units: &[String], depth: usize) -> BTreeSet<String> {
 #[must_use]
 pub fn run_guarded_systemctl(guard: &str, arguments: &[String]) -> ExitCode {
     let Ok(guard) = serde_json::from_str::<Guard>(guard) else { return ExitCode::FAILURE };
-    let filtered = guard.filter(arguments, |pattern| guard.list_units("--all", std::slice::from_ref(pattern)));
+    let expand = |pattern: &String| guard.list_units("--all", std::slice::from_ref(pattern));
+    let filtered = guard.filter(arguments, expand, |unit| guard.running_as(unit));
+    if let Err(error) = guard.note_deferred(&filtered.deferred) {
+        eprintln!("Rollcall can't note the restart of {}: {error}", filtered.deferred.join(" "));
+        return ExitCode::FAILURE;
+    }
     if !filtered.left_out.is_empty() {
         let units = filtered.left_out.join(" ");
         eprintln!("Rollcall manages {units}, so `systemctl {}` leaves it alone.", arguments.join(" "));
@@ -156,6 +167,8 @@ struct Filtered {
     left_out: Vec<String>,
     /// The units that the calls stop, as the script has named them.
     stopped: Vec<String>,
+    /// The units that are owed a restart instead, by their real names.
+    deferred: Vec<String>,
 }
 
 impl Guard {
@@ -183,7 +196,30 @@ impl Guard {
         let _ = file.and_then(|mut file| file.write_all(lines.as_bytes()));
     }
 
-    fn filter(&self, arguments: &[String], expand: impl Fn(&String) -> Vec<String>) -> Filtered {
+    /// The real name of a service, socket or target that is up.
+    fn running_as(&self, unit: &str) -> Option<String> {
+        let mut command = self.real_systemctl();
+        let shown = crate::tool::read(command.args(["show", "--property=Id,ActiveState", "--", unit])).ok()?;
+        let value = |key: &str| shown.lines().find_map(|line| line.strip_prefix(key));
+        let id = value("Id=").filter(|id| [".service", ".socket", ".target"].iter().any(|kind| id.ends_with(kind)))?;
+        matches!(value("ActiveState=")?, "active" | "activating" | "reloading").then(|| id.to_owned())
+    }
+
+    /// CRASH: the note is on disk before the script goes on.
+    fn note_deferred(&self, units: &[String]) -> std::io::Result<()> {
+        let Some(path) = self.deferred_in.as_ref().filter(|_| !units.is_empty()) else { return Ok(()) };
+        let mut file = fs::OpenOptions::new().create(true).append(true).open(path)?;
+        file.write_all((units.join("\n") + "\n").as_bytes())?;
+        file.sync_all()?;
+        fs::File::open(path.with_file_name(""))?.sync_all()
+    }
+
+    fn filter(
+        &self,
+        arguments: &[String],
+        expand: impl Fn(&String) -> Vec<String>,
+        running_as: impl Fn(&str) -> Option<String>,
+    ) -> Filtered {
         let is_value = |index: usize| index > 0 && OPTIONS_WITH_VALUE.contains(&arguments[index - 1].as_str());
         let is_word = |index: &usize| !arguments[*index].starts_with('-') && !is_value(*index);
         let words: Vec<usize> = (0..arguments.len()).filter(is_word).collect();
@@ -197,6 +233,9 @@ impl Guard {
         let starts = STARTING_VERBS.contains(&verb) || (verb == "enable" && has("--now"));
         let stops =
             STOPPING_VERBS.contains(&verb) || is_marking || (matches!(verb, "disable" | "mask") && has("--now"));
+        // A unit that is disabled for good needs no restart.
+        let defers = self.deferred_in.is_some() && (STOPPING_VERBS.contains(&verb) || is_marking);
+        let deferred = |unit: &String| defers.then(|| running_as(unit)).flatten();
         let is_guarded = |unit: &String| {
             let guards =
                 |it: &String| (starts && self.not_started.contains(it)) || (stops && self.not_stopped.contains(it));
@@ -211,8 +250,12 @@ impl Guard {
                 continue;
             }
             let matched = if argument.contains(['*', '?', '[']) { expand(argument) } else { Vec::new() };
-            for unit in if matched.iter().any(is_guarded) { matched } else { vec![argument.clone()] } {
-                if is_guarded(&unit) {
+            let is_split = matched.iter().any(|unit| defers || is_guarded(unit));
+            for unit in if is_split { matched } else { vec![argument.clone()] } {
+                if let Some(id) = deferred(&unit) {
+                    filtered.deferred.push(id);
+                    filtered.left_out.push(unit);
+                } else if is_guarded(&unit) {
                     filtered.left_out.push(unit);
                 } else {
                     passed.push(unit.clone());
@@ -251,7 +294,8 @@ mod tests {
         };
         let arguments: Vec<String> = command.split(' ').map(str::to_owned).collect();
         let expand = |_: &String| vec!["db@a.service".to_owned(), "db@b.service".to_owned()];
-        let calls: Vec<String> = guard.filter(&arguments, expand).calls.iter().map(|call| call.join(" ")).collect();
+        let calls: Vec<String> =
+            guard.filter(&arguments, expand, |_| None).calls.iter().map(|call| call.join(" ")).collect();
         (!calls.is_empty()).then(|| calls.join("; "))
     }
 
@@ -270,6 +314,23 @@ mod tests {
             ("disable --now db@a", Some("disable db@a")),
         ] {
             assert_eq!(passed(command).as_deref(), expected, "{command}");
+        }
+    }
+
+    #[test]
+    fn a_patch_defers_the_restarts_of_running_units() {
+        let guard = Guard { deferred_in: Some(PathBuf::new()), ..Guard::default() };
+        for (command, calls, deferred) in [
+            ("restart up down", "restart down", "up.service"),
+            ("stop u*", "", "up.service"),
+            ("set-property up Markers=+needs-restart", "", "up.service"),
+            ("reload up", "reload up", ""),
+            ("disable --now up", "disable --now up", ""),
+        ] {
+            let arguments: Vec<String> = command.split(' ').map(str::to_owned).collect();
+            let running_as = |unit: &str| (unit == "up").then(|| "up.service".to_owned());
+            let filtered = guard.filter(&arguments, |_| vec!["up".to_owned()], running_as);
+            assert_eq!((&*filtered.calls.concat().join(" "), &*filtered.deferred.join(" ")), (calls, deferred));
         }
     }
 

@@ -97,6 +97,7 @@ impl ServiceContext {
             kept_running: others.map(|(unit, _)| unit).filter(|unit| !held_down.contains(unit)).collect(),
             restarted: restarts.of_groups.into_iter().filter(|unit| !held_down.contains(unit)).collect(),
             held_down,
+            deferred_in: None,
         }
     }
 }

@@ -8,10 +8,11 @@ use super::parse::{self, Listed, Source};
 use crate::error::{Error, Result};
 use crate::known_sources;
 use crate::manager::Offer;
+use crate::plan::Change;
 use crate::tool::{read, run, tool};
 
 /// The priority of an ordinary source. Backports and versions that are pinned down have less.
-const USUAL_PRIORITY: i32 = 500;
+pub(super) const USUAL_PRIORITY: i32 = 500;
 
 const SOURCE_FORMAT: &str = "$(SITE)\t$(RELEASE)\t$(ORIGIN)\t$(DESCRIPTION)";
 
@@ -46,14 +47,7 @@ pub(super) fn offers(
     let mut packages = parse::policy(&policy);
     // apt takes an unknown name with a dot or a plus for a regular expression.
     packages.retain(|name, _| names.contains(name));
-    let has_phased = packages.values().flat_map(|package| &package.versions).any(|version| version.is_phased);
-    // Only an upgrade asks whether this machine is in the phase.
-    let upgrades = if has_phased {
-        let simulation = run(&mut tool("apt-get", ["--simulate", "--ignore-hold", "dist-upgrade"]))?;
-        parse::simulation(&simulation.text, architecture)
-    } else {
-        Vec::new()
-    };
+    let upgrades = upgrades_in_phase(&packages, architecture)?;
     let sources = sources()?;
     let offer = |(name, package): (String, Listed)| {
         let upgrade = upgrades.iter().find(|change| change.name == name).and_then(|change| change.to.as_deref());
@@ -64,13 +58,22 @@ pub(super) fn offers(
     Ok(packages.into_iter().map(offer).collect())
 }
 
+/// What apt's own upgrade would do, if a version is phased. Only an upgrade asks whether this machine is in the phase.
+pub(super) fn upgrades_in_phase(packages: &BTreeMap<String, Listed>, architecture: &str) -> Result<Vec<Change>> {
+    if !packages.values().flat_map(|package| &package.versions).any(|version| version.is_phased) {
+        return Ok(Vec::new());
+    }
+    let simulation = run(&mut tool("apt-get", ["--simulate", "--ignore-hold", "dist-upgrade"]))?;
+    Ok(parse::simulation(&simulation.text, architecture))
+}
+
 fn sources() -> Result<Vec<Source>> {
     let table = read(&mut tool("apt-get", ["indextargets", "--format", SOURCE_FORMAT, "Created-By: Packages"]))?;
     Ok(parse::sources(&table))
 }
 
 /// `upgrade` is the version that apt's own upgrade would install.
-fn sort_versions(package: &Listed, upgrade: Option<&str>) -> Offer {
+pub(super) fn sort_versions(package: &Listed, upgrade: Option<&str>) -> Offer {
     let mut offer = Offer::default();
     let mut least_priority = None;
     let mut is_newer = true;

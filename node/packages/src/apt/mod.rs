@@ -5,6 +5,7 @@ mod lock;
 mod marks;
 mod parse;
 mod rebuild;
+mod updates;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -16,7 +17,9 @@ use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
+use crate::store::store_text;
 use crate::tool::{Ended, read, run, run_logged, tool};
+use crate::updates::{Asker, Updates};
 
 /// With these options apt knows only the installed packages and the files on its command line. It also starts faster.
 const WITHOUT_SOURCES: [&str; 4] = [
@@ -36,6 +39,7 @@ const INSTALLED_FORMAT: &str =
 pub(crate) struct Apt {
     cache: PathBuf,
     archives: PathBuf,
+    lists: PathBuf,
     /// dpkg's database.
     admin: PathBuf,
     architecture: String,
@@ -45,9 +49,15 @@ pub(crate) struct Apt {
 
 impl Apt {
     pub fn new() -> Result<Self> {
-        let keys =
-            ["Dir::Cache/d", "Dir::Cache::Archives/d", "Dir::State::status/f", "APT::Architecture", "DPkg::Path"];
-        let names = ["cache", "archives", "status", "architecture", "path"];
+        let keys = [
+            "Dir::Cache/d",
+            "Dir::Cache::Archives/d",
+            "Dir::State::status/f",
+            "APT::Architecture",
+            "DPkg::Path",
+            "Dir::State::lists/d",
+        ];
+        let names = ["cache", "archives", "status", "architecture", "path", "lists"];
         let text = read(tool("apt-config", ["shell"]).args(names.into_iter().zip(keys).flat_map(<[_; 2]>::from)))?;
         let assignments = shlex::split(&text).unwrap_or_default();
         let value = |name: &str| {
@@ -57,6 +67,7 @@ impl Apt {
         Ok(Self {
             cache: value("cache").into(),
             archives: value("archives").into(),
+            lists: value("lists").into(),
             admin: PathBuf::from(value("status")).with_file_name(""),
             architecture: value("architecture"),
             script_path: script_path.unwrap_or_else(|| crate::tool::SYSTEM_PATH.to_owned()),
@@ -161,7 +172,12 @@ impl Manager for Apt {
     }
 
     fn refresh(&self) -> Result<Vec<String>> {
-        lists::refresh()
+        let problems = lists::refresh()?;
+        if problems.is_empty() {
+            // Without the stamp, the lists only look older.
+            let _ = store_text(&self.refresh_stamp(), "");
+        }
+        Ok(problems)
     }
 
     fn installed(&self) -> Result<Installed> {
@@ -170,6 +186,32 @@ impl Manager for Apt {
 
     fn offers(&self, names: &[String], problems: &[String]) -> Result<BTreeMap<String, Offer>> {
         lists::offers(names, problems, &self.architecture, &self.shelves())
+    }
+
+    fn updates(&self, installed: &Installed, _: Asker) -> Result<Updates> {
+        updates::updates(installed, &self.architecture)
+    }
+
+    fn refreshed_at(&self) -> Option<SystemTime> {
+        self.last_refresh()
+    }
+
+    fn state_paths(&self) -> Vec<PathBuf> {
+        let others = [updates::REBOOT_FILE, "/etc/apt/preferences", "/etc/apt/preferences.d"].map(PathBuf::from);
+        [self.admin.join("status"), self.lists.clone()].into_iter().chain(others).collect()
+    }
+
+    /// Only a package's script knows whether it will ask.
+    fn reboot_signal(&self, _: &[Change]) -> Result<Option<Vec<String>>> {
+        Ok(updates::reboot_signal())
+    }
+
+    fn kernel_in(&self, pin: &Pin) -> Option<String> {
+        updates::kernel_in(&pin.name).map(str::to_owned)
+    }
+
+    fn hides_failed_scripts(&self) -> bool {
+        false
     }
 
     fn files_of(&self, names: &[String]) -> Result<Vec<String>> {
@@ -254,6 +296,18 @@ impl Manager for Apt {
         held_in_the_way(&changes, request, installed).map_or(Ok(changes), Err)
     }
 
+    fn simulate_upgrade(&self, pins: &[Pin], installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>> {
+        // apt must not leave a held dependency out of the answer.
+        let request = Request { install: pins.to_vec(), remove: Vec::new() };
+        let ended = self.simulate(&request, shelf, Some("-oAPT::Ignore-Hold=true"))?;
+        if !ended.is_ok() && !ended.says("E: Conf Broken") {
+            return Err(Error::Failed(ended.quote(&["Depends:", "Breaks:", "Conflicts:", "E: "])));
+        }
+        let mut changes = parse::simulation(&ended.text, &self.architecture);
+        changes.retain(|change| !installed.is_done(change));
+        Ok(changes)
+    }
+
     fn download(&self, pins: &[Pin], _: &Request, shelf: &Shelf) -> Result<()> {
         let ended = self.fetch(pins, shelf)?;
         let names = listed(pins.iter().map(|pin| &pin.name));
@@ -317,6 +371,7 @@ impl Apt {
         command.arg(format!("-oDPkg::Path={}:{}", scripts.first_in_path.display(), self.script_path));
         command.args(request.remove.is_empty().then_some("--no-remove"));
         command.envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
+        command.envs(scripts.suspends_needrestart.then_some(("NEEDRESTART_SUSPEND", "1")));
         let ended = run_logged(&mut command, scripts.log)?;
         let restored = self.settle_journal().and_then(|()| marks::restore(self));
         if ended.is_ok() {

@@ -11,7 +11,7 @@ use crate::manager::Offer;
 use crate::tool::{read, run, tool};
 
 /// The exit code of `check-update` if it has found upgrades.
-const HAS_UPDATES: i32 = 100;
+pub(super) const HAS_UPDATES: i32 = 100;
 
 /// Prints the rank of each word `EPOCH:VERSION-RELEASE` in `$VERSIONS`: the number of lower ones, by rpm's own order.
 const RANKS: &str = r#"%{lua:

@@ -2,6 +2,9 @@
 
 mod lists;
 mod parse;
+mod side_by_side;
+mod turn;
+mod updates;
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -15,10 +18,11 @@ use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
 use crate::tool::{Ended, SYSTEM_PATH, read, run, run_logged, tool};
+use crate::updates::{Asker, Updates};
 
 /// The files in which dnf 4 names the process that uses it.
-const LOCK_FILES: [&str; 3] =
-    ["/var/lib/dnf/rpmdb_lock.pid", "/var/cache/dnf/metadata_lock.pid", "/var/cache/dnf/download_lock.pid"];
+const LOCK_FILES: [&str; 3] = ["/var/lib/dnf/rpmdb_lock.pid", QUERY_LOCK_FILE, "/var/cache/dnf/download_lock.pid"];
+const QUERY_LOCK_FILE: &str = "/var/cache/dnf/metadata_lock.pid";
 
 const CACHES: [&str; 2] = ["/var/cache/dnf", "/var/cache/libdnf5"];
 const FILE_NAME_FORMAT: &str = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm";
@@ -39,6 +43,7 @@ fn dnf<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> Command {
 }
 
 fn run_dnf(command: &mut Command) -> Result<Ended> {
+    let _turn = turn::take();
     let ended = run(command)?;
     if !ended.is_ok() && ended.says("already locked") {
         return Err(Error::Busy(format!("dnf is locked: {}", ended.quote(&["already locked"]))));
@@ -47,7 +52,7 @@ fn run_dnf(command: &mut Command) -> Result<Ended> {
 }
 
 /// The name and any foreign architecture.
-fn split_name(name: &str) -> (&str, Option<&str>) {
+pub(crate) fn split_name(name: &str) -> (&str, Option<&str>) {
     let foreign = name.rsplit_once('.').filter(|(_, suffix)| FOREIGN_ARCHITECTURES.contains(suffix));
     foreign.map_or((name, None), |(name, architecture)| (name, Some(architecture)))
 }
@@ -81,7 +86,8 @@ impl Dnf {
 
     /// `dnf install`, which also downgrades. The repositories stay enabled, because modular packages need their metadata.
     fn install_command(&self, request: &Request, shelf: &Shelf) -> Command {
-        let mut command = dnf(["install"]);
+        // With a limit, a new kernel would remove the oldest.
+        let mut command = dnf(["--setopt=installonly_limit=0", "install"]);
         // The way back from a successor installs the obsolete package in its place.
         command.args(["--allowerasing", "--setopt=obsoletes=False"].into_iter().filter(|_| !request.remove.is_empty()));
         for pin in &request.install {
@@ -139,7 +145,9 @@ impl Manager for Dnf {
     }
 
     fn lock(&self, _: Option<File>) -> Result<Lock> {
-        let holder = LOCK_FILES.iter().find_map(|file| {
+        // An installation takes its turn after the agent's own query.
+        let mut files = LOCK_FILES.iter().filter(|file| **file != QUERY_LOCK_FILE || !turn::is_taken());
+        let holder = files.find_map(|file| {
             let pid: u32 = fs::read_to_string(file).ok()?.trim().parse().ok()?;
             Some(format!("process {pid} ({})", fs::read_to_string(format!("/proc/{pid}/comm")).ok()?.trim()))
         });
@@ -155,11 +163,41 @@ impl Manager for Dnf {
     fn installed(&self) -> Result<Installed> {
         let format = "%{NAME} %{ARCH} %{VERSION}-%{RELEASE} %{SOURCERPM}/%{VERSION}\n";
         let table = read(&mut tool("rpm", ["-qa", "--nodigest", "--nosignature", "--qf", format]))?;
-        Ok(parse::installed(&table, &self.architecture))
+        let mut installed = parse::installed(&table, &self.architecture);
+        side_by_side::settle(&mut installed, &table, &self.architecture)?;
+        Ok(installed)
     }
 
     fn offers(&self, names: &[String], problems: &[String]) -> Result<BTreeMap<String, Offer>> {
         lists::offers(names, problems, &self.architecture, &self.shelves())
+    }
+
+    fn updates(&self, _: &Installed, asker: Asker) -> Result<Updates> {
+        updates::updates(&self.architecture, asker)
+    }
+
+    fn refreshed_at(&self) -> Option<SystemTime> {
+        updates::last_refresh()
+    }
+
+    /// A query changes the other files in the folder of rpm's database.
+    fn state_paths(&self) -> Vec<PathBuf> {
+        let database = PathBuf::from(read(&mut tool("rpm", ["--eval", "%{_dbpath}"])).unwrap_or_default().trim());
+        let files = ["rpmdb.sqlite", "Packages"].map(|file| database.join(file));
+        let others = CACHES.into_iter().chain(["/etc/dnf/dnf.conf", "/etc/dnf/plugins"]).map(PathBuf::from);
+        files.into_iter().filter(|file| file.is_absolute()).chain(others).collect()
+    }
+
+    fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>> {
+        updates::reboot_signal(changes)
+    }
+
+    fn kernel_in(&self, pin: &Pin) -> Option<String> {
+        updates::kernel_in(&pin.name, &pin.version, &self.architecture)
+    }
+
+    fn hides_failed_scripts(&self) -> bool {
+        true
     }
 
     fn files_of(&self, names: &[String]) -> Result<Vec<String>> {
@@ -249,6 +287,23 @@ impl Manager for Dnf {
         Ok(changes)
     }
 
+    fn simulate_upgrade(&self, pins: &[Pin], installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>> {
+        if pins.is_empty() {
+            return Ok(Vec::new());
+        }
+        let request = Request { install: pins.to_vec(), remove: Vec::new() };
+        let mut command = self.install_command(&request, shelf);
+        let ended = run_dnf(command.args(["--allowerasing", "--cacheonly", "--assumeno"]))?;
+        if !ended.is_ok() && !ended.says("Operation aborted") {
+            return Err(Error::Failed(ended.quote(&["Error", "Problem", " - "])));
+        }
+        let table = parse::transaction(&ended.text, &self.architecture);
+        let change = |name: &String, to| Change { name: name.clone(), from: installed.version_of(name).cloned(), to };
+        let is_gone = |name: &&String| !table.installs.iter().any(|pin| pin.name == **name);
+        let removals = table.replaced.iter().chain(&table.removals).filter(is_gone).map(|name| change(name, None));
+        Ok(table.installs.iter().map(|pin| change(&pin.name, Some(pin.version.clone()))).chain(removals).collect())
+    }
+
     fn download(&self, _: &[Pin], request: &Request, shelf: &Shelf) -> Result<()> {
         let ended = self.fetch(self.install_command(request, shelf), shelf)?;
         if ended.is_ok() { Ok(()) } else { Err(refusal(request, &ended)) }
@@ -301,15 +356,24 @@ impl Manager for Dnf {
             |name: &&String| !before.0.contains_key(*name) && !pins.iter().any(|pin| pin.name == **name);
         let dependencies: Vec<&String> = request.install.iter().map(|pin| &pin.name).filter(is_dependency).collect();
         if !dependencies.is_empty() {
+            let _turn = turn::take();
             run(dnf(["-qy", "--cacheonly", "--disablerepo=*", "mark", "remove"]).args(dependencies))?;
         }
         Ok(())
     }
 
     fn reinstall(&self, pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()> {
-        let mut command = tool("rpm", ["--upgrade", "--oldpackage", "--replacepkgs", "--replacefiles"]);
-        command.args(pins.iter().filter_map(|pin| shelf.find(&self.file_names(pin))));
-        run_with_scripts(command, &listed(pins), scripts)
+        let files = pins.iter().filter_map(|pin| shelf.find(&self.file_names(pin)));
+        // An upgrade would remove the other kernels.
+        let (kernels, others): (Vec<PathBuf>, Vec<PathBuf>) = files.partition(|it| side_by_side::is_such_a_file(it));
+        for (mode, files) in [("--upgrade", others), ("--install", kernels)] {
+            if !files.is_empty() {
+                let mut command = tool("rpm", [mode, "--oldpackage", "--replacepkgs", "--replacefiles"]);
+                command.args(files);
+                run_with_scripts(command, &listed(pins), scripts)?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -323,6 +387,7 @@ fn run_with_scripts(mut command: Command, packages: &str, scripts: &Scripts<'_>)
     let own = std::env::home_dir().and_then(|home| fs::read_to_string(home.join(".rpmmacros")).ok());
     fs::write(&macros, own.unwrap_or_default() + "\n" + &path).map_err(Error::at(&macros))?;
     command.env("HOME", scripts.first_in_path).envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
+    let _turn = turn::take();
     let ended = run_logged(&mut command, scripts.log)?;
     // rpm counts a package as installed although its last script has failed.
     if ended.is_ok() && !ended.says("Error in POSTIN scriptlet") && !ended.says("warning: %post(") {

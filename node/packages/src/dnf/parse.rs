@@ -79,6 +79,21 @@ pub(super) fn builds(output: &str, native: &str) -> Vec<Build> {
     output.lines().filter_map(found).collect()
 }
 
+/// The builds that the security advisories in `dnf updateinfo list` name, as `NAME-[EPOCH:]VERSION-RELEASE.ARCHITECTURE`.
+pub(super) fn security_fixes(output: &str, native: &str) -> Vec<Build> {
+    let named = |word: &str| {
+        let (rest, architecture) = word.rsplit_once('.')?;
+        let (name, version) = rest.split_at(rest.rmatch_indices('-').nth(1)?.0);
+        build(name, architecture, &version[1..], "", native)
+    };
+    let fix = |line: &str| {
+        let mut words = line.split_whitespace().skip(1);
+        words.next().filter(|kind| *kind == "security" || kind.ends_with("/Sec."))?;
+        words.find_map(named)
+    };
+    output.lines().filter_map(fix).collect()
+}
+
 /// The rows of a table, each with the indentation of its first line. dnf breaks a row after a long value.
 fn rows(text: &str, columns: usize) -> Vec<(usize, Vec<&str>)> {
     let mut rows: Vec<(usize, Vec<&str>)> = Vec::new();
@@ -192,16 +207,24 @@ mod tests {
         }
 
         #[test]
+        fn only_security_advisories_name_fixes(fixed in pins(), others in pins(), kind in "Important/Sec\\.|security  Low", epoch in "([1-9]:)?") {
+            let row = |kind: &str, pin: &Pin| format!("RHSA-2026:1.2 {kind}  {}-{epoch}{}.x86_64\n", pin.name, pin.version);
+            let output: String = fixed.iter().map(|pin| row(&kind, pin)).chain(others.iter().map(|pin| row("bugfix", pin))).collect();
+            prop_assert_eq!(security_fixes(&output, "x86_64").into_iter().map(|build| build.pin).collect::<Vec<_>>(), fixed);
+        }
+
+        #[test]
         fn a_package_in_two_versions_is_unfinished(name in NAME, versions in prop::collection::btree_set(VERSION, 1..3)) {
             let table: String = versions.iter().map(|version| format!("{name} noarch {version} source.rpm\n")).collect();
             prop_assert_eq!(installed(&table, "x86_64").0[&name].is_complete, versions.len() == 1);
         }
 
         #[test]
-        fn no_output_makes_a_parser_panic(output in "((Installing:\n| replacing |found |Obsoleting| )?\\PC{0,30}\n){0,8}") {
+        fn no_output_makes_a_parser_panic(output in "((Installing:\n| replacing |found |id security |Obsoleting| )?\\PC{0,30}\n){0,8}") {
             transaction(&output, "x86_64");
             updates(&output, "x86_64");
             builds(&output, "x86_64");
+            security_fixes(&output, "x86_64");
             installed(&output, "x86_64");
         }
     }

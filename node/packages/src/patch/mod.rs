@@ -15,8 +15,19 @@
 //!
 //! A patch only upgrades and adds packages, and keeps no way back.
 
+mod installation;
+mod kernels;
 mod outcome;
+mod owed;
+mod pending;
+mod planning;
+mod restarts;
+mod selection;
+mod units;
+mod updaters;
 mod wish;
 
 pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency};
+pub use pending::{Pending, pending, pending_inputs};
+pub use updaters::Updater;
 pub use wish::{Adopted, PatchWish, RestartRules};

@@ -1,0 +1,150 @@
+//! The updates in apt's package lists.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use super::lists::{USUAL_PRIORITY, sort_versions, upgrades_in_phase};
+use super::parse::{self, Listed};
+use super::{Apt, FRESH_STATUS};
+use crate::error::{Error, Result};
+use crate::manager::{Installed, Manager as _};
+use crate::patch::Urgency;
+use crate::tool::{read, tool};
+use crate::updates::{Newer, Standing, Updates, inherit_security};
+
+/// Debian's and Ubuntu's packages create it when they need a reboot.
+pub(super) const REBOOT_FILE: &str = "/run/reboot-required";
+
+pub(super) fn updates(installed: &Installed, architecture: &str) -> Result<Updates> {
+    let policy = read(tool("apt-cache", [FRESH_STATUS, "policy", "--"]).args(installed.0.keys()))
+        .map_err(|_| Error::Failed("apt can't read its package lists: run apt-get update".to_owned()))?;
+    let mut packages = parse::policy(&policy);
+    packages.retain(|name, package| {
+        installed.0.contains_key(name) && package.versions.first().is_some_and(|newest| !newest.is_installed)
+    });
+    let in_phase = upgrades_in_phase(&packages, architecture)?;
+    let newer = packages.into_iter().map(|(name, package)| {
+        let upgrade = in_phase.iter().find(|change| change.name == name).and_then(|change| change.to.as_deref());
+        (name, newer_versions(&package, upgrade))
+    });
+    Ok(newer.filter(|(_, versions)| !versions.is_empty()).collect())
+}
+
+/// `upgrade` is the version that apt's own upgrade would install.
+fn newer_versions(package: &Listed, upgrade: Option<&str>) -> Vec<Newer> {
+    let offer = sort_versions(package, upgrade);
+    let mut versions = Vec::new();
+    for listed in package.versions.iter().take_while(|it| !it.is_installed).filter(|it| !it.sources.is_empty()) {
+        let is_security = listed.sources.iter().any(|source| is_security_archive(source));
+        let standing = if offer.offered.contains(&listed.version) {
+            Standing::Offered
+        } else if offer.phased.as_ref() == Some(&listed.version) && listed.priority > 0 {
+            Standing::Phased
+        } else if (1..USUAL_PRIORITY).contains(&listed.priority) {
+            Standing::Optional
+        } else {
+            Standing::Held
+        };
+        let urgency = if is_security { Urgency::Security } else { Urgency::Other };
+        versions.push(Newer { version: listed.version.clone(), urgency, standing });
+    }
+    inherit_security(&mut versions);
+    versions
+}
+
+/// Judges a description such as `http://mirror/debian bookworm-security/main amd64 Packages` by its suite.
+fn is_security_archive(source: &str) -> bool {
+    source.split(' ').nth(1).is_some_and(|suite| suite.split('/').any(|part| part.ends_with("-security")))
+}
+
+/// The packages that have asked for a reboot, if any has.
+pub(super) fn reboot_signal() -> Option<Vec<String>> {
+    fs::metadata(REBOOT_FILE).ok()?;
+    let names = fs::read_to_string(format!("{REBOOT_FILE}.pkgs")).unwrap_or_default();
+    let mut names: Vec<String> = names.split_whitespace().map(str::to_owned).collect();
+    names.sort();
+    names.dedup();
+    Some(names)
+}
+
+/// The release of the kernel in a package such as `linux-image-6.1.0-28-amd64`.
+pub(super) fn kernel_in(name: &str) -> Option<&str> {
+    let release = name.strip_prefix("linux-image-")?.trim_start_matches("unsigned-").trim_end_matches("-unsigned");
+    let is_image = release.starts_with(|first: char| first.is_ascii_digit()) && !release.contains("-dbg");
+    is_image.then_some(release)
+}
+
+impl Apt {
+    /// A refresh that finds nothing new may leave no other trace.
+    pub(super) fn refresh_stamp(&self) -> PathBuf {
+        self.shelves().join(".refreshed")
+    }
+
+    /// A list's time of modification is that on its server, so its last change of status counts.
+    pub(super) fn last_refresh(&self) -> Option<SystemTime> {
+        use std::os::unix::fs::MetadataExt as _;
+        let lists = fs::read_dir(&self.lists).into_iter().flatten().flatten().map(|entry| entry.path());
+        let mut files: Vec<PathBuf> = lists.filter(|file| file.to_string_lossy().contains('_')).collect();
+        if !files.is_empty() {
+            files.extend([self.refresh_stamp(), self.lists.with_file_name("periodic/update-success-stamp")]);
+        }
+        let seconds = files.iter().filter_map(|file| file.symlink_metadata().ok()?.ctime().try_into().ok()).max()?;
+        Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const POLICY: &str = "\
+server:
+  Installed: 1.0
+  Candidate: 1.4
+  Version table:
+     3.0 -1
+        500 http://vendor/apt stable/main amd64 Packages
+     2.0 100
+        100 http://mirror/debian bookworm-backports/main amd64 Packages
+     1.4 500 (phased 10%)
+        500 http://mirror/debian bookworm-updates/main amd64 Packages
+     1.3 500
+        500 http://mirror/debian bookworm/main amd64 Packages
+     1.2 500
+        500 http://mirror/security bookworm-security/main amd64 Packages
+     1.1 500
+        500 http://mirror/debian-security bookworm/main amd64 Packages
+ *** 1.0 500
+        500 http://mirror/security bookworm-security/main amd64 Packages
+        100 /var/lib/dpkg/status
+";
+
+    #[test]
+    fn a_version_that_skips_a_security_update_is_one() {
+        let versions = newer_versions(&parse::policy(POLICY)["server"], None);
+        let lines = versions.iter().map(|it| format!("{} {:?} {:?}", it.version, it.standing, it.urgency));
+        let expected = [
+            "3.0 Held Security",
+            "2.0 Optional Security",
+            "1.4 Phased Security",
+            "1.3 Offered Security",
+            "1.2 Offered Security",
+            "1.1 Offered Other",
+        ];
+        assert_eq!(lines.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn only_an_image_is_a_kernel() {
+        for (name, expected) in [
+            ("linux-image-6.1.0-28-amd64", Some("6.1.0-28-amd64")),
+            ("linux-image-6.1.0-28-amd64-unsigned", Some("6.1.0-28-amd64")),
+            ("linux-image-unsigned-6.8.0-51-generic", Some("6.8.0-51-generic")),
+            ("linux-image-6.1.0-28-amd64-dbg", None),
+            ("linux-image-amd64", None),
+        ] {
+            assert_eq!(kernel_in(name), expected);
+        }
+    }
+}

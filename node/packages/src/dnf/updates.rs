@@ -1,0 +1,165 @@
+//! The updates in dnf's package lists, and its signal for a reboot.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use super::lists::{HAS_UPDATES, ranks};
+use super::parse::{self, Build};
+use super::turn::OwnCache;
+use super::{CACHES, dnf, run_dnf};
+use crate::error::{Error, Result};
+use crate::patch::Urgency;
+use crate::plan::Change;
+use crate::tool::{Ended, run};
+use crate::updates::{Asker, Newer, Standing, Updates};
+
+/// After a change of one of these, `dnf needs-restarting` asks for a reboot.
+const CORE_PACKAGES: [&str; 6] = ["glibc", "linux-firmware", "systemd", "dbus", "dbus-broker", "dbus-daemon"];
+
+/// Runs a query on the present lists.
+fn query(arguments: &[&str], asker: Asker) -> Result<Ended> {
+    let arguments = [&["-q", "--cacheonly"], arguments].concat();
+    match (asker == Asker::Look).then(OwnCache::new).flatten() {
+        Some(cache) => run(&mut cache.dnf(&arguments)),
+        None => run_dnf(&mut dnf(arguments)),
+    }
+}
+
+pub(super) fn updates(native: &str, asker: Asker) -> Result<Updates> {
+    let output = |arguments: &[&str]| {
+        let ended = query(arguments, asker)?;
+        if ended.is_ok() || ended.code == Some(HAS_UPDATES) {
+            return Ok(ended.text);
+        }
+        Err(Error::Failed(format!("dnf can't list upgrades: {}", ended.quote(&[]))))
+    };
+    let format = "found %{name} %{arch} %{epoch}:%{version}-%{release} %{repoid}\n";
+    let found = output(&["--setopt=disable_excludes=all", "repoquery", "--upgrades", "--qf", format])?;
+    let found = parse::builds(&found, native);
+    if found.is_empty() {
+        return Ok(Updates::new());
+    }
+    // Unlike repoquery, this obeys versionlock and the repositories' priorities. A successor would hide an upgrade.
+    let candidates = parse::updates(&output(&["--setopt=obsoletes=False", "check-update"])?, native).candidates;
+    let classified = repositories_with_advisories();
+    let advisories = if classified.is_empty() { String::new() } else { output(&["updateinfo", "list"])? };
+    let fixes = parse::security_fixes(&advisories, native);
+    let names: BTreeSet<&String> = found.iter().map(|build| &build.pin.name).collect();
+    let mut updates = Updates::new();
+    for name in names {
+        let [found, candidates, fixes] = [&found, &candidates, &fixes]
+            .map(|builds| builds.iter().filter(|build| build.pin.name == *name).collect::<Vec<_>>());
+        let order = order_of(&[&found[..], &candidates, &fixes].concat())?;
+        updates.insert(name.clone(), newer_versions(&found, &candidates, &fixes, &classified, &order));
+    }
+    Ok(updates)
+}
+
+fn full_version(build: &Build) -> String {
+    format!("{}:{}", build.epoch, build.pin.version)
+}
+
+/// The rank of each full version.
+fn order_of(builds: &[&Build]) -> Result<BTreeMap<String, usize>> {
+    let versions = Vec::from_iter(builds.iter().map(|build| full_version(build)).collect::<BTreeSet<_>>());
+    let ranks = if versions.len() == 1 { vec![0] } else { ranks(&versions)? };
+    Ok(versions.into_iter().zip(ranks).collect())
+}
+
+fn newer_versions(
+    found: &[&Build],
+    candidates: &[&Build],
+    fixes: &[&Build],
+    classified: &BTreeSet<String>,
+    order: &BTreeMap<String, usize>,
+) -> Vec<Newer> {
+    let rank = |build: &&Build| order[&full_version(build)];
+    let mut versions: BTreeMap<usize, Newer> = BTreeMap::new();
+    for build in found {
+        let urgency = if fixes.iter().any(|fix| rank(fix) <= rank(build)) {
+            Urgency::Security
+        } else if found.iter().any(|same| rank(same) == rank(build) && classified.contains(&same.repository)) {
+            Urgency::Other
+        } else {
+            Urgency::Unclassified
+        };
+        let is_offered = candidates.iter().any(|candidate| rank(build) <= rank(candidate));
+        let standing = if is_offered { Standing::Offered } else { Standing::Held };
+        versions.insert(rank(build), Newer { version: build.pin.version.clone(), urgency, standing });
+    }
+    versions.into_values().rev().collect()
+}
+
+/// Each repository with its folder of lists. dnf calls the folder above that `REPOSITORY-HASH`.
+fn cached_repositories() -> impl Iterator<Item = (String, PathBuf)> {
+    CACHES.iter().flat_map(fs::read_dir).flatten().flatten().filter_map(|entry| {
+        let repository = entry.file_name().to_str()?.rsplit_once('-')?.0.to_owned();
+        Some((repository, entry.path().join("repodata")))
+    })
+}
+
+fn repositories_with_advisories() -> BTreeSet<String> {
+    let has_advisories = |lists: &PathBuf| {
+        fs::read_to_string(lists.join("repomd.xml")).is_ok_and(|index| index.contains("type=\"updateinfo\""))
+    };
+    cached_repositories().filter(|(_, lists)| has_advisories(lists)).map(|(repository, _)| repository).collect()
+}
+
+/// dnf touches a list that it finds unchanged.
+pub(super) fn last_refresh() -> Option<SystemTime> {
+    let files = cached_repositories().flat_map(|(_, lists)| fs::read_dir(lists)).flatten().flatten();
+    files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()
+}
+
+/// The packages for which dnf asks for a reboot, now or after these changes. Without its plugin, there is no signal.
+pub(super) fn reboot_signal(changes: &[Change]) -> Result<Option<Vec<String>>> {
+    let ended = query(&["--disablerepo=*", "needs-restarting", "-r"], Asker::Look)?;
+    // It exits with 1 for a reboot and for a failure.
+    let is_due = ended.says("Reboot is required");
+    if !is_due && !ended.is_ok() {
+        let is_absent = ended.says("No such command") || ended.says("Unknown argument");
+        let failure = || Error::Failed(format!("dnf can't tell whether a reboot is due: {}", ended.quote(&[])));
+        return if is_absent { Ok(None) } else { Err(failure()) };
+    }
+    let named = ended.text.lines().filter_map(|line| line.trim().strip_prefix("* "));
+    let coming = changes.iter().map(|change| change.name.as_str()).filter(|name| CORE_PACKAGES.contains(name));
+    let names: BTreeSet<String> = named.chain(coming).map(str::to_owned).collect();
+    Ok((is_due || !names.is_empty()).then(|| names.into_iter().collect()))
+}
+
+/// The release of the kernel in a package such as `kernel-core`.
+pub(super) fn kernel_in(name: &str, version: &str, architecture: &str) -> Option<String> {
+    let variant = match name.strip_suffix("-core").unwrap_or(name) {
+        "kernel" | "kernel-uek" => "",
+        "kernel-rt" => "+rt",
+        "kernel-64k" => "+64k",
+        _ => return None,
+    };
+    Some(format!("{version}.{architecture}{variant}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::Pin;
+
+    #[test]
+    fn a_repository_without_advisories_leaves_its_updates_unclassified() {
+        let build = |version: &str, repository: &str| Build {
+            pin: Pin::new("server", version),
+            epoch: 0,
+            repository: repository.to_owned(),
+        };
+        let found = [build("1-1", "base"), build("2-1", "vendor"), build("4-1", "vendor"), build("5-1", "base")];
+        let order = (1..=5).map(|rank| (format!("0:{rank}-1"), rank)).collect();
+        let versions =
+            newer_versions(&found.each_ref(), &[&found[2]], &[&build("3-1", "")], &["base".to_owned()].into(), &order);
+        let lines = versions.iter().map(|it| format!("{} {:?} {:?}", it.version, it.standing, it.urgency));
+        assert_eq!(
+            lines.collect::<Vec<_>>(),
+            ["5-1 Held Security", "4-1 Offered Security", "2-1 Offered Unclassified", "1-1 Offered Other"]
+        );
+    }
+}

@@ -1,0 +1,238 @@
+//! Which kernel runs, which one the next boot takes, and whether `/boot` has room for another.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use crate::error::{Error, Result};
+
+pub(super) const BOOT: &str = "/boot";
+
+/// systemd, Podman and Docker leave these in a container.
+const CONTAINER_SIGNS: [&str; 3] = ["/run/systemd/container", "/run/.containerenv", "/.dockerenv"];
+
+/// The room for a kernel with its initial file system, if the machine has none to compare with.
+const USUAL_KERNEL_BYTES: u64 = 100 << 20;
+
+/// The kernel that the boot loader takes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+enum Choice {
+    #[default]
+    Newest,
+    /// That of this menu entry, until the next kernel is installed.
+    LastInstalled(String),
+    /// That of this menu entry.
+    Pinned(String),
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Image {
+    /// The image was written after the boot.
+    is_new: bool,
+    /// Its initial file system was.
+    has_new_initrd: bool,
+    bytes: u64,
+}
+
+/// The machine's kernels, by release.
+#[derive(Debug, Default)]
+pub(super) struct Kernels {
+    pub running: String,
+    images: BTreeMap<String, Image>,
+    choice: Choice,
+    is_container: bool,
+}
+
+impl Kernels {
+    pub fn load() -> Self {
+        let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
+        let booted_at = read("/proc/stat").lines().find_map(|line| line.strip_prefix("btime ")?.parse().ok());
+        let mut parts: Vec<_> = fs::read_dir("/etc/default/grub.d").into_iter().flatten().flatten().collect();
+        parts.sort_by_key(fs::DirEntry::file_name);
+        let parts = parts.iter().filter_map(|part| part.path().to_str().filter(|it| it.ends_with(".cfg")).map(read));
+        let state = ["/boot/grub/grubenv", "/boot/grub2/grubenv", "/etc/sysconfig/kernel"].map(read);
+        let settings: Vec<String> = [read("/etc/default/grub")].into_iter().chain(parts).chain(state).collect();
+        Self {
+            running: rustix::system::uname().release().to_string_lossy().into_owned(),
+            images: images_in(Path::new(BOOT), booted_at.unwrap_or(i64::MAX)),
+            choice: choice_in(&settings.join("\n")),
+            is_container: CONTAINER_SIGNS.iter().any(|sign| Path::new(sign).exists()),
+        }
+    }
+
+    /// The state after the installation of these releases.
+    pub fn with(mut self, releases: &[String]) -> Self {
+        for release in releases {
+            self.images.entry(release.clone()).or_default().is_new = true;
+            if let Choice::LastInstalled(entry) = &mut self.choice {
+                entry.clone_from(release);
+            }
+        }
+        self
+    }
+
+    /// The release that runs after a reboot. A machine whose kernel is not in `/boot` gets it from its host.
+    pub fn expected(&self) -> Option<&String> {
+        if self.is_container || !self.images.contains_key(&self.running) {
+            return None;
+        }
+        let releases = self.images.keys();
+        match &self.choice {
+            Choice::Newest => releases.max_by_key(|it| (numbers_in(it), flavour_of(it) == flavour_of(&self.running))),
+            Choice::LastInstalled(entry) | Choice::Pinned(entry) => {
+                releases.filter(|release| entry.contains(*release)).max_by_key(|release| release.len())
+            }
+        }
+    }
+
+    /// The expected release, if it is worth a reboot. One that the last boot has passed over would fail again.
+    pub fn awaiting_boot(&self) -> Option<&String> {
+        self.expected().filter(|release| {
+            let image = self.images[*release];
+            let is_higher = numbers_in(release) > numbers_in(&self.running);
+            if is_higher { image.is_new || image.has_new_initrd } else { **release == self.running && image.is_new }
+        })
+    }
+
+    /// Refuses `count` new kernels that do not fit.
+    pub fn check_room(&self, count: usize) -> Result<()> {
+        let Some(space) = rustix::fs::statvfs(BOOT).ok().filter(|_| count > 0) else { return Ok(()) };
+        let largest = self.images.values().map(|image| image.bytes).max().unwrap_or(USUAL_KERNEL_BYTES);
+        // A kernel grows, and an initial file system is written beside the one that it replaces.
+        let needed = largest * count as u64 + largest / 2;
+        let free = space.f_bavail.saturating_mul(space.f_frsize);
+        if free >= needed {
+            return Ok(());
+        }
+        Err(Error::Failed(format!(
+            "{BOOT} has {} MiB free, but the new kernel needs about {} MiB: remove an old kernel",
+            free >> 20,
+            needed.div_ceil(1 << 20)
+        )))
+    }
+}
+
+fn images_in(boot: &Path, booted_at: i64) -> BTreeMap<String, Image> {
+    let names = fs::read_dir(boot).into_iter().flatten().flatten().filter_map(|it| it.file_name().into_string().ok());
+    let image = |name: String| {
+        let release = release_of(&name)?;
+        let kernel = boot.join(&name).metadata().ok()?;
+        let initrds = [format!("initrd.img-{release}"), format!("initramfs-{release}.img")];
+        let initrd = initrds.iter().find_map(|name| boot.join(name).metadata().ok());
+        // A file's time of modification is that of its build.
+        let image = Image {
+            is_new: kernel.ctime() > booted_at,
+            has_new_initrd: initrd.as_ref().is_some_and(|initrd| initrd.ctime() > booted_at),
+            bytes: kernel.len() + initrd.map_or(0, |initrd| initrd.len()),
+        };
+        Some((release.to_owned(), image))
+    };
+    names.filter_map(image).collect()
+}
+
+fn release_of(file: &str) -> Option<&str> {
+    let release = file.strip_prefix("vmlinuz-").or(file.strip_prefix("vmlinux-"))?;
+    let is_other = ["rescue", ".dpkg-", ".old", ".bak", ".sig", ".rpm", ";"].iter().any(|it| release.contains(it));
+    (release.starts_with(|first: char| first.is_ascii_digit()) && !is_other).then_some(release)
+}
+
+/// These order the releases of one distribution.
+fn numbers_in(release: &str) -> Vec<u64> {
+    release.split(['.', '-', '+', '~']).filter_map(|part| part.parse().ok()).collect()
+}
+
+fn flavour_of(release: &str) -> String {
+    release.chars().filter(char::is_ascii_alphabetic).collect()
+}
+
+/// Reads GRUB's settings and its saved state. The last assignment of a name counts.
+fn choice_in(settings: &str) -> Choice {
+    let value = |key: &str| {
+        let assigned = |line: &str| {
+            let value = line.trim().trim_start_matches("export ").strip_prefix(key)?.strip_prefix('=')?;
+            Some(shlex::split(value).map_or_else(|| value.to_owned(), |words| words.join(" ")))
+        };
+        settings.lines().rev().find_map(assigned).unwrap_or_default()
+    };
+    let is_saved = value("GRUB_DEFAULT") == "saved";
+    let entry = value(if is_saved { "saved_entry" } else { "GRUB_DEFAULT" });
+    if entry.is_empty() || entry == "0" || entry.starts_with("gnulinux-simple-") {
+        Some(value("GRUB_TOP_LEVEL")).filter(|first| !first.is_empty()).map_or(Choice::Newest, Choice::Pinned)
+    } else if is_saved && value("UPDATEDEFAULT") == "yes" {
+        Choice::LastInstalled(entry)
+    } else {
+        Choice::Pinned(entry)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const OLD: &str = "6.1.0-9-cloud-amd64";
+    const NEW: &str = "6.1.0-28-cloud-amd64";
+
+    /// It runs `OLD`, and has had these files since before its boot.
+    fn machine(files: &[&str], settings: &str) -> Kernels {
+        let boot = tempfile::tempdir().unwrap();
+        files.iter().for_each(|release| fs::write(boot.path().join(format!("vmlinuz-{release}")), "").unwrap());
+        let images = images_in(boot.path(), i64::MAX);
+        Kernels { running: OLD.to_owned(), images, choice: choice_in(settings), is_container: false }
+    }
+
+    fn outlook(kernels: &Kernels) -> (Option<&str>, bool) {
+        (kernels.expected().map(String::as_str), kernels.awaiting_boot().is_some())
+    }
+
+    #[test]
+    fn the_boot_loader_decides_whether_a_new_kernel_is_expected() {
+        let saved = format!("GRUB_DEFAULT=saved\nsaved_entry=4f2a-{OLD}\n");
+        for (settings, expected) in [
+            ("GRUB_DEFAULT=0\n#GRUB_DEFAULT=2", (Some(NEW), true)),
+            ("GRUB_DEFAULT=saved", (Some(NEW), true)),
+            (&format!("GRUB_DEFAULT=0\nGRUB_DEFAULT=\"Advanced>Debian, with Linux {OLD}\""), (Some(OLD), false)),
+            (&format!("GRUB_TOP_LEVEL=/boot/vmlinuz-{OLD}"), (Some(OLD), false)),
+            ("GRUB_DEFAULT='1>2'", (None, false)),
+            (&saved, (Some(OLD), false)),
+            (&format!("{saved}UPDATEDEFAULT=yes"), (Some(NEW), true)),
+        ] {
+            let kernels = machine(&[OLD, "6.1.0-28-rt-amd64", "9-rescue-4f2a", "7.0.0.dpkg-new"], settings);
+            assert_eq!(outlook(&kernels.with(&[NEW.to_owned()])), expected, "{settings}");
+        }
+    }
+
+    #[test]
+    fn a_kernel_that_a_boot_has_passed_over_causes_no_second_reboot() {
+        assert_eq!(outlook(&machine(&[OLD, NEW], "")), (Some(NEW), false));
+    }
+
+    #[test]
+    fn a_new_build_of_the_running_release_needs_a_reboot() {
+        assert_eq!(outlook(&machine(&[OLD], "")), (Some(OLD), false));
+        assert_eq!(outlook(&machine(&[OLD], "").with(&[OLD.to_owned()])), (Some(OLD), true));
+    }
+
+    #[test]
+    fn no_kernel_is_expected_where_the_host_supplies_it() {
+        let container = Kernels { is_container: true, ..machine(&[OLD], "") };
+        assert_eq!(outlook(&container.with(&[NEW.to_owned()])), (None, false));
+        assert_eq!(outlook(&machine(&[], "").with(&[NEW.to_owned()])), (None, false));
+    }
+
+    proptest! {
+        #[test]
+        fn releases_are_ordered_by_their_numbers(left in any::<[u16; 4]>(), right in any::<[u16; 4]>(), rest in "-amd64|\\.el9_3\\.x86_64") {
+            let numbers = |[a, b, c, d]: [u16; 4]| numbers_in(&format!("{a}.{b}.{c}-{d}{rest}"));
+            prop_assert_eq!(numbers(left).cmp(&numbers(right)), left.cmp(&right));
+        }
+
+        #[test]
+        fn the_last_default_counts(noise in "(\\PC{0,30}\n){0,4}", entry in "[A-Z][a-z0-9>,.-]{1,20}", quote in "['\"]") {
+            let settings = format!("{noise}GRUB_DEFAULT={quote}{entry}{quote} # comment\n");
+            prop_assert_eq!(choice_in(&settings), Choice::Pinned(entry));
+        }
+    }
+}

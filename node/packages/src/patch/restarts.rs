@@ -1,0 +1,165 @@
+//! Restarts what a patch has left on old files, and checks what remains.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use super::kernels::Kernels;
+use super::outcome::{PatchCheck, RebootCause};
+use super::owed::Owed;
+use super::units::Units;
+use super::wish::RestartRules;
+use crate::error::{Error, Result};
+use crate::manager::Manager;
+use crate::plan::{Change, listed};
+use crate::processes::{Users, own_unit};
+use crate::systemd;
+use crate::transaction::{Folders, Transactions};
+
+/// The units that need a restart, by what happens to them.
+pub(super) struct Needs {
+    pub units: Units,
+    pub owed: Owed,
+    pub restarted: BTreeSet<String>,
+    pub protected: BTreeSet<String>,
+    pub listed: BTreeSet<String>,
+}
+
+impl Needs {
+    /// `users` are the processes of each unit that use old files. `shipped` are units that get new files.
+    pub fn find(
+        mut owed: Owed,
+        rollout: Option<&str>,
+        users: &BTreeMap<String, Vec<u32>>,
+        shipped: &[String],
+        rules: &RestartRules,
+    ) -> Result<Self> {
+        let units = Units::load(owed.units.keys().chain(users.keys()).chain(shipped), &rules.no_restart)?;
+        owed.forget_settled(&units, rollout);
+        // A unit without a process has done its work, and a restart would repeat that.
+        let shipped = shipped.iter().filter(|unit| units.get(unit, "SubState") == "running");
+        let certain: BTreeSet<&String> = owed.units.keys().chain(shipped).collect();
+        let (mut restarted, mut protected, mut listed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        for unit in certain.iter().copied().chain(users.keys()) {
+            let is_futile = !certain.contains(unit) && units.outlive_a_restart(unit, &users[unit]);
+            let class = if is_futile {
+                &mut listed
+            } else if units.is_among(unit, &rules.protected) {
+                &mut protected
+            } else if units.is_only_listed(unit, &rules.protected) {
+                &mut listed
+            } else {
+                &mut restarted
+            };
+            class.insert(unit.clone());
+        }
+        Ok(Self { units, owed, restarted, protected, listed })
+    }
+
+    fn at_present(folders: &Folders, stale: &Users, rules: &RestartRules) -> Result<Self> {
+        let mut rules = rules.clone();
+        rules.protected.extend(own_unit());
+        let rollout = folders.prepared_patch().map(|patch| patch.plan.occasion.rollout);
+        Self::find(Owed::load(&folders.records), rollout.as_deref(), &stale.by_unit, &[], &rules)
+    }
+}
+
+impl Transactions {
+    /// Re-executes PID 1 if it uses replaced files. Restarts each unit that does, or that is owed a restart, unless the
+    /// rules spare it. A unit that a running protected unit depends on is spared too. Returns the restarted units.
+    ///
+    /// # Errors
+    /// Names the units that are not active afterwards. The next call tries them again, and only them.
+    pub fn restart_after_patch(&self, rules: &RestartRules) -> Result<Vec<String>> {
+        let records = &self.folders.records;
+        if !systemd::is_running() {
+            return Ok(Vec::new());
+        }
+        let stale = Users::of_replaced_files();
+        // A script's own reload may have been suppressed.
+        systemd::order(if stale.has_init() { "daemon-reexec" } else { "daemon-reload" }, &[])?;
+        let Needs { units, mut owed, restarted, .. } = Needs::at_present(&self.folders, &stale, rules)?;
+        let is_gone = |unit: &&str| matches!(units.get(unit, "LoadState"), "not-found" | "masked");
+        let (gone, roots): (Vec<&str>, Vec<&str>) = units.roots_among(&restarted).into_iter().partition(is_gone);
+        // The new version has dropped these units, and its script was denied their stop.
+        let dropped: Vec<&str> = gone.into_iter().filter(|unit| is_dropped(&owed, &units, unit)).collect();
+        let reach: BTreeSet<&str> = roots.iter().flat_map(|unit| units.reach_of(unit)).collect();
+        owed.add(reach.iter().copied());
+        owed.fix_invocations(&units);
+        let rollout = self.folders.prepared_patch().unwrap_or_default().plan.occasion.rollout;
+        for (_, debt) in owed.units.iter_mut().filter(|(unit, _)| reach.contains(unit.as_str())) {
+            debt.tried_by = Some(rollout.clone());
+        }
+        // CRASH: a unit that does not come back has no process any more, so only the journal knows it.
+        owed.store(records)?;
+        if !dropped.is_empty() {
+            systemd::order("stop", &dropped)?;
+        }
+        let reach: Vec<String> = reach.into_iter().map(str::to_owned).collect();
+        restart(&roots, &reach);
+        settle(owed, records, &reach, &rollout).map(|()| reach)
+    }
+
+    /// Tells what is left to do. It changes nothing.
+    ///
+    /// # Errors
+    /// A pattern is bad, or systemd or the package manager can't be asked.
+    pub fn check_patch(&self, rules: &RestartRules) -> Result<PatchCheck> {
+        let stale = Users::of_replaced_files();
+        let needs = Needs::at_present(&self.folders, &stale, rules)?;
+        let kernels = Kernels::load();
+        Ok(PatchCheck {
+            stale_units: needs.restarted.into_iter().collect(),
+            protected_units: needs.protected.into_iter().collect(),
+            listed_units: needs.listed.into_iter().collect(),
+            is_init_stale: stale.has_init(),
+            processes: stale.pids,
+            reboot: reboot_cause(self.manager(), &kernels, &[])?,
+            expected_kernel: kernels.expected().cloned(),
+            running_kernel: kernels.running,
+        })
+    }
+}
+
+fn is_dropped(owed: &Owed, units: &Units, unit: &str) -> bool {
+    owed.units.contains_key(unit) && units.get(unit, "LoadState") == "not-found"
+}
+
+/// Returns when systemd has done its jobs. The units' states tell the result.
+fn restart(roots: &[&str], reach: &[String]) {
+    if roots.is_empty() {
+        return;
+    }
+    let reach: Vec<&str> = reach.iter().map(String::as_str).collect();
+    // A unit may have used up its starts.
+    let _ = systemd::order("reset-failed", &reach);
+    if systemd::order("restart", roots).is_ok() && reach.len() > roots.len() {
+        // This joins the jobs of the units that restart with the others.
+        let others: Vec<&str> = reach.into_iter().filter(|unit| !roots.contains(unit)).collect();
+        let _ = systemd::order("start", &others);
+    }
+}
+
+fn settle(mut owed: Owed, records: &Path, restarted: &[String], rollout: &str) -> Result<()> {
+    let units = Units::load(owed.units.keys(), &[])?;
+    owed.forget_settled(&units, Some(rollout));
+    owed.store(records)?;
+    let dead = listed(restarted.iter().filter(|unit| owed.units.contains_key(*unit)));
+    if dead.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Failed(format!(
+        "{dead} did not come back after the restart: see `systemctl status {dead}`, and repair or mask it"
+    )))
+}
+
+/// Why a reboot is due after these changes. `kernels` has their kernels already.
+pub(super) fn reboot_cause(
+    manager: &dyn Manager,
+    kernels: &Kernels,
+    changes: &[Change],
+) -> Result<Option<RebootCause>> {
+    match kernels.awaiting_boot() {
+        Some(release) => Ok(Some(RebootCause::Kernel(release.clone()))),
+        None => Ok(manager.reboot_signal(changes)?.map(RebootCause::Signal)),
+    }
+}

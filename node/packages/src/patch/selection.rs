@@ -1,0 +1,263 @@
+//! Chooses the updates of a patch. It runs no program: the solver is a function that the caller passes.
+
+use std::collections::BTreeMap;
+
+use super::outcome::{LeftOut, Omission, Urgency};
+use super::wish::PatchWish;
+use crate::error::{Error, Result};
+use crate::manager::Installed;
+use crate::patterns::Patterns;
+use crate::plan::{Change, Pin, listed};
+use crate::updates::{Newer, Standing, Updates};
+
+/// The changes that the pins need, or [`Error::Failed`] with the cause if they are impossible.
+pub(super) type Solver<'a> = &'a dyn Fn(&[Pin]) -> Result<Vec<Change>>;
+
+/// What a patch's changes are chosen from.
+pub(super) struct Selector<'a> {
+    pub wish: &'a PatchWish,
+    pub excluded: Patterns,
+    pub installed: &'a Installed,
+    pub updates: &'a Updates,
+    pub solve: Solver<'a>,
+    pub is_lower: &'a dyn Fn(&str, &str) -> bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Selection {
+    pub changes: Vec<Change>,
+    pub left_out: Vec<LeftOut>,
+}
+
+/// The pins that the solver has accepted together, and the others with their reasons.
+#[derive(Default)]
+struct Search {
+    accepted: Vec<Pin>,
+    changes: Vec<Change>,
+    refused: Vec<(Pin, Omission)>,
+}
+
+impl Selector<'_> {
+    /// `unfinished` are the packages that an earlier run has left half installed. Every installation finishes them.
+    pub fn select(&self, unfinished: &[Pin]) -> Result<Selection> {
+        let mut wanted = self.wanted()?;
+        let unmoved = unfinished.iter().filter(|pin| !wanted.iter().any(|it| it.name == pin.name));
+        let mut search = Search { accepted: unmoved.cloned().collect(), ..Search::default() };
+        // Packages from one source mostly need each other.
+        wanted.sort_by_key(|pin| self.source_of(pin));
+        while !wanted.is_empty() {
+            let count_before = search.accepted.len();
+            search.refused.clear();
+            self.accept_what_fits(&wanted, &mut search)?;
+            // A package may have been refused for want of one that was accepted later.
+            let has_grown = search.accepted.len() > count_before;
+            wanted = search.refused.iter().filter(|_| has_grown).map(|(pin, _)| pin.clone()).collect();
+        }
+        if search.changes.is_empty() && !search.accepted.is_empty() {
+            let failure = |reason| Error::Failed(format!("can't finish installing {}: {reason}", listed(unfinished)));
+            search.changes = self.attempt(&search.accepted)?.map_err(failure)?;
+        }
+        search.changes.sort_by(|left, right| left.name.cmp(&right.name));
+        Ok(Selection { left_out: self.left_out(&search), changes: search.changes })
+    }
+
+    fn source_of(&self, pin: &Pin) -> Option<&String> {
+        self.installed.0.get(&pin.name).map(|package| &package.source)
+    }
+
+    fn listed_version(&self, name: &str) -> Option<&String> {
+        self.wish.versions.iter().flatten().find(|pin| pin.name == name).map(|pin| &pin.version)
+    }
+
+    fn newer(&self, name: &str, version: &str) -> Option<&Newer> {
+        self.updates.get(name)?.iter().find(|newer| newer.version == version)
+    }
+
+    /// A new package has no urgency of its own.
+    pub fn urgency_of(&self, change: &Change) -> Urgency {
+        change.to.as_ref().and_then(|to| self.newer(&change.name, to)).map_or(Urgency::Other, |newer| newer.urgency)
+    }
+
+    /// Why no version of the package may be installed.
+    fn ban_on(&self, name: &str) -> Option<Omission> {
+        let source = |name: &str| self.installed.0.get(name).map(|package| &package.source);
+        let is_related = |own: &String| source(own).is_some() && source(own) == source(name);
+        let adopted = &self.wish.adopted;
+        let named = adopted.iter().find(|it| it.names.iter().any(|own| own == name));
+        if let Some(owner) = named.or_else(|| adopted.iter().find(|it| it.names.iter().any(is_related))) {
+            Some(Omission::Adopted(owner.group.clone()))
+        } else if self.excluded.matches(name) || self.excluded.matches(without_architecture(name)) {
+            Some(Omission::Excluded)
+        } else {
+            self.installed.0.get(name).filter(|package| package.is_held).map(|_| Omission::Held)
+        }
+    }
+
+    /// The version that the wish asks for, or why it asks for none.
+    fn choose<'v>(&self, name: &str, versions: &'v [Newer]) -> std::result::Result<&'v Newer, Omission> {
+        if let Some(ban) = self.ban_on(name) {
+            return Err(ban);
+        }
+        if self.wish.versions.is_some() {
+            let listed = versions.iter().find(|newer| Some(&newer.version) == self.listed_version(name));
+            return match listed.map(|newer| (newer, newer.standing)) {
+                Some((newer, Standing::Offered | Standing::Phased)) => Ok(newer),
+                Some((_, Standing::Held | Standing::Optional)) => Err(Omission::Held),
+                None => Err(Omission::NotListed),
+            };
+        }
+        match versions.iter().find(|newer| newer.standing == Standing::Offered) {
+            Some(newer) if self.wish.is_security_only && newer.urgency != Urgency::Security => {
+                Err(Omission::NotSecurity)
+            }
+            Some(newer) => Ok(newer),
+            None if versions.iter().any(|newer| newer.standing == Standing::Phased) => Err(Omission::Phased),
+            None => Err(Omission::Held),
+        }
+    }
+
+    fn wanted(&self) -> Result<Vec<Pin>> {
+        let is_withdrawn = |pin: &&Pin| {
+            let is_ahead = |now: &String| *now != pin.version && (self.is_lower)(now, &pin.version);
+            self.newer(&pin.name, &pin.version).is_none()
+                && self.installed.version_of(&pin.name).is_some_and(is_ahead)
+                && self.ban_on(&pin.name).is_none()
+        };
+        let withdrawn = listed(self.wish.versions.iter().flatten().filter(is_withdrawn));
+        if !withdrawn.is_empty() {
+            return Err(Error::Failed(format!(
+                "no source of this machine offers {withdrawn} any more: start a new patch, or exclude it"
+            )));
+        }
+        let chosen = self.updates.iter().filter_map(|(name, all)| Some((name, self.choose(name, all).ok()?)));
+        Ok(chosen.map(|(name, newer)| Pin::new(name, &newer.version)).collect())
+    }
+
+    /// Halves the pins until a part fits. BOUND: two runs of the solver for each pin.
+    fn accept_what_fits(&self, pins: &[Pin], search: &mut Search) -> Result<()> {
+        match (self.attempt(&[&search.accepted, pins].concat())?, pins) {
+            (Ok(changes), _) => {
+                search.accepted.extend_from_slice(pins);
+                search.changes = changes;
+            }
+            (Err(reason), [only]) => search.refused.push((only.clone(), reason)),
+            (Err(_), _) => {
+                let borders = (1..pins.len()).filter(|&at| self.source_of(&pins[at - 1]) != self.source_of(&pins[at]));
+                let middle = pins.len() / 2;
+                let (first, second) = pins.split_at(borders.min_by_key(|at| at.abs_diff(middle)).unwrap_or(middle));
+                self.accept_what_fits(first, search)?;
+                self.accept_what_fits(second, search)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Solves the pins. Where the solver picks another version of a dependency than the list, it is told the list's.
+    fn attempt(&self, pins: &[Pin]) -> Result<std::result::Result<Vec<Change>, Omission>> {
+        let mut pins = pins.to_vec();
+        let asked_count = pins.len();
+        loop {
+            let changes = match (self.solve)(&pins) {
+                Err(Error::Failed(cause)) => {
+                    self.check_offered(&pins[asked_count..])?;
+                    return Ok(Err(Omission::Blocked(cause)));
+                }
+                solved => solved?,
+            };
+            let unasked = changes.iter().filter(|change| !pins.iter().any(|pin| pin.name == change.name));
+            let corrections: Vec<Pin> = unasked.filter_map(|change| self.correction_of(change)).collect();
+            if corrections.is_empty() {
+                return Ok(self.objection_to(&changes, &pins).map_or(Ok(changes), Err));
+            }
+            pins.extend(corrections);
+        }
+    }
+
+    fn correction_of(&self, change: &Change) -> Option<Pin> {
+        let listed = self.listed_version(&change.name).filter(|it| change.to.as_ref().is_some_and(|to| to != *it))?;
+        let is_possible = change.from.is_none() || self.newer(&change.name, listed).is_some();
+        (is_possible && self.ban_on(&change.name).is_none()).then(|| Pin::new(&change.name, listed))
+    }
+
+    /// Fails for a new dependency that can't be had in the list's version.
+    fn check_offered(&self, dependencies: &[Pin]) -> Result<()> {
+        let is_new = |pin: &&Pin| self.installed.version_of(&pin.name).is_none();
+        let new: Vec<Pin> = dependencies.iter().filter(is_new).cloned().collect();
+        match (!new.is_empty()).then(|| (self.solve)(&new)) {
+            Some(Err(Error::Failed(cause))) => {
+                Err(Error::Failed(format!("the list has {}, which this machine can't get: {cause}", listed(&new))))
+            }
+            Some(Err(busy)) => Err(busy),
+            Some(Ok(_)) | None => Ok(()),
+        }
+    }
+
+    fn objection_to(&self, changes: &[Change], pins: &[Pin]) -> Option<Omission> {
+        let removed: Vec<String> = changes.iter().filter(|it| it.to.is_none()).map(|it| it.name.clone()).collect();
+        if !removed.is_empty() {
+            return Some(Omission::Removes(removed));
+        }
+        let is_unfinished =
+            |pin: &Pin| pins.contains(pin) && self.installed.version_of(&pin.name) == Some(&pin.version);
+        changes.iter().filter_map(Change::new_pin).filter(|pin| !is_unfinished(pin)).find_map(|pin| {
+            Some(match self.objection_to_version(&pin)? {
+                Omission::Adopted(group) => Omission::Adopted(group),
+                Omission::Blocked(cause) => Omission::Blocked(cause),
+                reason => Omission::Blocked(format!("it needs {pin}, which is {reason}")),
+            })
+        })
+    }
+
+    fn objection_to_version(&self, pin: &Pin) -> Option<Omission> {
+        let listed = self.listed_version(&pin.name);
+        if let Some(ban) = self.ban_on(&pin.name) {
+            return Some(ban);
+        }
+        if self.installed.version_of(&pin.name).is_none() {
+            return listed.filter(|version| **version != pin.version).map(|_| Omission::NotListed);
+        }
+        match self.newer(&pin.name, &pin.version).map(|newer| newer.standing) {
+            None => Some(Omission::Blocked(format!("it needs {pin}, which is no upgrade"))),
+            Some(_) if self.wish.versions.is_some() && listed != Some(&pin.version) => Some(Omission::NotListed),
+            Some(Standing::Held | Standing::Optional) => Some(Omission::Held),
+            Some(Standing::Phased) if listed.is_none() => Some(Omission::Phased),
+            Some(Standing::Phased | Standing::Offered) => None,
+        }
+    }
+
+    /// Each package that does not reach its newest version, with the reason.
+    fn left_out(&self, search: &Search) -> Vec<LeftOut> {
+        let reached: BTreeMap<&String, &String> =
+            search.changes.iter().filter_map(|change| Some((&change.name, change.to.as_ref()?))).collect();
+        let left_out = self.updates.iter().filter_map(|(name, versions)| {
+            let refusal = search.refused.iter().find(|(pin, _)| pin.name == *name && !reached.contains_key(name));
+            let (newer, reason) = match refusal {
+                Some((pin, reason)) => (self.newer(name, &pin.version)?, reason.clone()),
+                None => {
+                    let above = versions.iter().take_while(|newer| Some(&&newer.version) != reached.get(name)).count();
+                    self.newest_omitted(name, &versions[..above])?
+                }
+            };
+            let from = self.installed.version_of(name)?.clone();
+            Some(LeftOut { name: name.clone(), from, to: newer.version.clone(), urgency: newer.urgency, reason })
+        });
+        left_out.collect()
+    }
+
+    fn newest_omitted<'v>(&self, name: &str, versions: &'v [Newer]) -> Option<(&'v Newer, Omission)> {
+        let with = |standing: Standing| versions.iter().find(|newer| newer.standing == standing);
+        let listed = versions.iter().find(|newer| Some(&newer.version) == self.listed_version(name));
+        let newer = listed.or(with(Standing::Offered)).or(with(Standing::Phased)).or(with(Standing::Held))?;
+        // The solver may have taken a lower version as a dependency.
+        let lower = || Omission::Blocked("another package needs a lower version".to_owned());
+        Some((newer, self.choose(name, versions).err().unwrap_or_else(lower)))
+    }
+}
+
+/// apt calls a foreign package `NAME:ARCHITECTURE`, and dnf `NAME.ARCHITECTURE`.
+fn without_architecture(name: &str) -> &str {
+    name.split_once(':').map_or_else(|| crate::dnf::split_name(name).0, |(short, _)| short)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,174 @@
+use proptest::prelude::*;
+
+use super::*;
+use crate::manager::Package;
+use crate::patch::Adopted;
+
+/// A machine whose packages are all in version 1. A name's part before a hyphen is its source.
+#[derive(Debug, Default)]
+struct Machine {
+    installed: Installed,
+    updates: Updates,
+    /// An upgrade of the first package needs the newest version of the second.
+    needs: Vec<(String, String)>,
+    /// An upgrade of the first package removes the second.
+    removes: Vec<(String, String)>,
+}
+
+impl Machine {
+    fn with_updates(names: &str) -> Self {
+        let mut machine = Self::default();
+        for name in names.split(' ') {
+            let package = Package {
+                version: "1".to_owned(),
+                architecture: "all".to_owned(),
+                source: name.split('-').next().unwrap().to_owned(),
+                is_complete: true,
+                is_held: false,
+            };
+            machine.installed.0.insert(name.to_owned(), package);
+            let newer = |version: &str| Newer {
+                version: version.to_owned(),
+                urgency: Urgency::Other,
+                standing: Standing::Offered,
+            };
+            machine.updates.insert(name.to_owned(), vec![newer("3"), newer("2")]);
+        }
+        machine
+    }
+
+    fn needing(mut self, name: &str, dependency: &str) -> Self {
+        self.needs.push((name.to_owned(), dependency.to_owned()));
+        self
+    }
+
+    fn newest(&mut self, name: &str) -> &mut Newer {
+        &mut self.updates.get_mut(name).unwrap()[0]
+    }
+
+    fn solve(&self, pins: &[Pin]) -> Result<Vec<Change>> {
+        if let Some(pin) = pins.iter().find(|pin| !["1", "2", "3"].contains(&&*pin.version)) {
+            return Err(Error::Failed(format!("no {pin}")));
+        }
+        let change = |name: &str, to: Option<&str>| Change {
+            name: name.to_owned(),
+            from: self.installed.version_of(name).cloned(),
+            to: to.map(str::to_owned),
+        };
+        let mut changes: Vec<Change> = pins.iter().map(|pin| change(&pin.name, Some(&pin.version))).collect();
+        let has = |changes: &[Change], name: &str| changes.iter().any(|change| change.name == name);
+        while let Some((_, needed)) = self.needs.iter().find(|(by, it)| has(&changes, by) && !has(&changes, it)) {
+            changes.push(change(needed, Some("3")));
+        }
+        let removed = self.removes.iter().filter(|(by, _)| has(&changes, by)).map(|(_, name)| change(name, None));
+        Ok([removed.collect(), changes.clone()].concat())
+    }
+
+    fn select(&self, wish: &PatchWish) -> Result<Selection> {
+        let selector = Selector {
+            wish,
+            excluded: Patterns::new(&wish.exclude)?,
+            installed: &self.installed,
+            updates: &self.updates,
+            solve: &|pins| self.solve(pins),
+            is_lower: &|left, right| left < right,
+        };
+        selector.select(&[])
+    }
+
+    /// The changes in one line, and then a line for each update that is left out.
+    fn describe(&self, wish: &PatchWish) -> Vec<String> {
+        let Selection { changes, left_out } = self.select(wish).unwrap();
+        let left_out = left_out.iter().map(|it| format!("{}={}: {}", it.name, it.to, it.reason));
+        [listed(changes)].into_iter().chain(left_out).collect()
+    }
+}
+
+fn exactly(list: &str) -> PatchWish {
+    let pins = list.split(' ').map(|pin| pin.split_once('=').unwrap()).map(|(name, version)| Pin::new(name, version));
+    PatchWish { versions: Some(pins.collect()), ..PatchWish::default() }
+}
+
+#[test]
+fn whatever_is_left_out_has_its_reason() {
+    let mut machine = Machine::with_updates("db db-tools fine held phased plugin remover skipped user")
+        .needing("fine", "new")
+        .needing("plugin", "db")
+        .needing("user", "skipped");
+    machine.removes.push(("remover".to_owned(), "old".to_owned()));
+    machine.installed.0.get_mut("held").unwrap().is_held = true;
+    machine.newest("phased").standing = Standing::Phased;
+    let adopted = vec![Adopted { group: "db.default".to_owned(), names: vec!["db".to_owned()] }];
+    let expected = [
+        "fine=3 new=3 phased=2",
+        "db=3: adopted by db.default",
+        "db-tools=3: adopted by db.default",
+        "held=3: held",
+        "phased=3: phased",
+        "plugin=3: adopted by db.default",
+        "remover=3: would remove old",
+        "skipped=3: excluded",
+        "user=3: blocked: it needs skipped=3, which is excluded",
+    ];
+    assert_eq!(
+        machine.describe(&PatchWish { adopted, exclude: vec!["skip*".to_owned()], ..PatchWish::default() }),
+        expected
+    );
+}
+
+#[test]
+fn a_security_update_brings_its_dependencies() {
+    let mut machine = Machine::with_updates("fix library other").needing("fix", "library");
+    machine.newest("fix").urgency = Urgency::Security;
+    let wish = PatchWish { is_security_only: true, ..PatchWish::default() };
+    assert_eq!(machine.describe(&wish), ["fix=3 library=3", "other=3: not a security update"]);
+}
+
+#[test]
+fn a_list_fixes_the_versions_of_dependencies_too() {
+    let mut machine = Machine::with_updates("a b phased unlisted").needing("a", "new").needing("b", "unlisted");
+    machine.newest("phased").standing = Standing::Phased;
+    let expected = [
+        "a=2 new=2 phased=3",
+        "a=3: not in the list",
+        "b=2: blocked: it needs unlisted=3, which is not in the list",
+        "unlisted=3: not in the list",
+    ];
+    assert_eq!(machine.describe(&exactly("a=2 absent=2 b=2 new=2 phased=3")), expected);
+}
+
+#[test]
+fn a_list_downgrades_nothing() {
+    assert_eq!(Machine::with_updates("a").describe(&exactly("a=0")), ["", "a=3: not in the list"]);
+}
+
+#[test]
+fn a_withdrawn_version_is_an_error_unless_it_is_excluded() {
+    let machine = Machine::with_updates("a b").needing("b", "new");
+    for (list, named) in [("a=2.5", "a=2.5"), ("b=2 new=2.5", "new=2.5")] {
+        assert!(machine.select(&exactly(list)).unwrap_err().to_string().contains(named));
+    }
+    assert_eq!(machine.describe(&PatchWish { exclude: vec!["a".to_owned()], ..exactly("a=2.5") })[0], "");
+}
+
+#[test]
+fn a_bad_pattern_is_an_error() {
+    let wish = PatchWish { exclude: vec!["lib[".to_owned()], ..PatchWish::default() };
+    assert!(Machine::with_updates("a").select(&wish).unwrap_err().to_string().starts_with("lib[ is no pattern"));
+}
+
+proptest! {
+    #[test]
+    fn exactly_the_updates_that_need_no_excluded_package_are_taken(
+        needs in prop::collection::vec(("[a-h]", "[a-h]"), 0..8),
+        exclude in prop::collection::vec("[a-h]", 0..3),
+    ) {
+        let machine = Machine { needs, ..Machine::with_updates("a b c d e f g h") };
+        let selection = machine.select(&PatchWish { exclude: exclude.clone(), ..PatchWish::default() }).unwrap();
+        for name in machine.updates.keys() {
+            let is_free = machine.solve(&[Pin::new(name, "3")]).unwrap().iter().all(|it| !exclude.contains(&it.name));
+            prop_assert_eq!(selection.changes.iter().any(|change| change.name == *name), is_free);
+            prop_assert_eq!(selection.left_out.iter().any(|left| left.name == *name), !is_free);
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Finds the programs that install or restart on their own, and so bypass every budget.
+
+use std::fs;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use crate::systemd;
+use crate::tool::{read, tool};
+
+const NEEDRESTART_FILE: &str = "/etc/needrestart/needrestart.conf";
+const NEEDRESTART_FOLDER: &str = "/etc/needrestart/conf.d";
+const DNF_AUTOMATIC_FILE: &str = "/etc/dnf/automatic.conf";
+
+/// Where they are switched on and off.
+pub(super) const SETTINGS: [&str; 5] = [
+    "/etc/systemd/system/timers.target.wants",
+    "/etc/apt/apt.conf.d",
+    DNF_AUTOMATIC_FILE,
+    NEEDRESTART_FILE,
+    NEEDRESTART_FOLDER,
+];
+
+/// Another updater.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Updater {
+    /// apt's timer runs it.
+    UnattendedUpgrades,
+    /// Its timer installs updates.
+    DnfAutomatic,
+    /// It restarts services after each run of apt, without asking.
+    Needrestart,
+}
+
+impl Updater {
+    /// The name of its package.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::UnattendedUpgrades => "unattended-upgrades",
+            Self::DnfAutomatic => "dnf-automatic",
+            Self::Needrestart => "needrestart",
+        }
+    }
+}
+
+pub(super) fn active() -> Vec<Updater> {
+    let timers = systemd::running_among(&["apt-daily-upgrade.timer".to_owned(), "dnf*-automatic*.timer".to_owned()]);
+    let runs = |name: &str| timers.iter().any(|timer| timer.strip_suffix(".timer") == Some(name));
+    let text_of = |file: &Path| fs::read_to_string(file).unwrap_or_default();
+    let mut active = Vec::new();
+    if runs("apt-daily-upgrade") && Path::new("/usr/bin/unattended-upgrade").exists() {
+        let settings = read(&mut tool("apt-config", ["dump", "APT::Periodic"])).unwrap_or_default();
+        active.extend(upgrades_unattended(&settings).then_some(Updater::UnattendedUpgrades));
+    }
+    let has_plain_timer = runs("dnf-automatic") || runs("dnf5-automatic");
+    if runs("dnf-automatic-install") || (has_plain_timer && applies_updates(&text_of(DNF_AUTOMATIC_FILE.as_ref()))) {
+        active.push(Updater::DnfAutomatic);
+    }
+    if Path::new("/usr/sbin/needrestart").exists() {
+        let mut parts: Vec<_> =
+            fs::read_dir(NEEDRESTART_FOLDER).into_iter().flatten().flatten().map(|it| it.path()).collect();
+        parts.retain(|part| part.extension().is_some_and(|extension| extension == "conf"));
+        parts.sort();
+        parts.insert(0, NEEDRESTART_FILE.into());
+        let settings: Vec<String> = parts.iter().map(|part| text_of(part)).collect();
+        let hook = text_of("/etc/apt/apt.conf.d/99needrestart".as_ref());
+        active.extend(restarts_unasked(&settings.join("\n"), &hook).then_some(Updater::Needrestart));
+    }
+    active
+}
+
+/// The value of the last line that begins with `key`, without the punctuation around it.
+fn last_value<'a>(settings: &'a str, key: &str) -> Option<&'a str> {
+    let mut rests = settings.lines().rev().filter_map(|line| line.trim_start().strip_prefix(key));
+    let rest = rests.find(|rest| rest.starts_with([' ', '\t', '=']))?;
+    rest.split(|it: char| !it.is_ascii_alphanumeric()).find(|word| !word.is_empty())
+}
+
+fn upgrades_unattended(settings: &str) -> bool {
+    last_value(settings, "APT::Periodic::Enable") != Some("0")
+        && last_value(settings, "APT::Periodic::Unattended-Upgrade").is_some_and(|interval| interval != "0")
+}
+
+fn applies_updates(settings: &str) -> bool {
+    last_value(settings, "apply_updates").is_some_and(|it| ["yes", "true", "on", "1"].contains(&&*it.to_lowercase()))
+}
+
+/// Ubuntu's hook for apt passes `-m u`, which restarts unless a setting says otherwise.
+fn restarts_unasked(settings: &str, hook: &str) -> bool {
+    let calls: Vec<&str> = hook.lines().filter(|line| line.starts_with("DPkg::Post-Invoke")).collect();
+    match last_value(settings, "$nrconf{restart}") {
+        Some(mode) => mode == "a" && !calls.is_empty(),
+        None => calls.iter().any(|call| call.contains("-m u")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn an_updater_counts_only_if_it_is_switched_on() {
+        let on = "APT::Periodic::Unattended-Upgrade \"1\";\n";
+        assert!(upgrades_unattended(on));
+        assert!(!upgrades_unattended(&format!("{on}APT::Periodic::Enable \"0\";")));
+        assert!(!upgrades_unattended("APT::Periodic::Unattended-Upgrade \"0\";") && !upgrades_unattended(""));
+        assert!(applies_updates("[commands]\napply_updates = True") && !applies_updates("apply_updates = no"));
+        let (debian, ubuntu) = ("DPkg::Post-Invoke {\"apt-pinvoke\"};", "DPkg::Post-Invoke {\"apt-pinvoke -m u\"};");
+        assert!(restarts_unasked("#$nrconf{restart} = 'i';", ubuntu) && !restarts_unasked("", debian));
+        assert!(restarts_unasked("$nrconf{restart} = 'a';", debian));
+        assert!(!restarts_unasked("$nrconf{restart} = 'l';", ubuntu));
+    }
+
+    proptest! {
+        #[test]
+        fn the_last_setting_counts(noise in "(\\PC{0,30}\n){0,4}", value in "[a-z0-9]{1,5}", form in "( |=| = )['\"]?") {
+            let settings = format!("{noise}key{form}{value}';\n#key = other\nkey_more = other\n");
+            prop_assert_eq!(last_value(&settings, "key"), Some(value.as_str()));
+        }
+    }
+}

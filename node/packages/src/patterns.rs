@@ -1,0 +1,20 @@
+//! Shell patterns of names.
+
+use crate::error::{Error, Result};
+
+#[derive(Debug, Default)]
+pub(crate) struct Patterns(Vec<glob::Pattern>);
+
+impl Patterns {
+    pub fn new(patterns: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Self> {
+        let compile = |pattern: &str| {
+            glob::Pattern::new(pattern)
+                .map_err(|error| Error::Failed(format!("{pattern} is no pattern: {}", error.msg)))
+        };
+        patterns.into_iter().map(|pattern| compile(pattern.as_ref())).collect::<Result<_>>().map(Self)
+    }
+
+    pub fn matches(&self, name: &str) -> bool {
+        self.0.iter().any(|pattern| pattern.matches(name))
+    }
+}
