@@ -117,6 +117,8 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Status(args) => commands::status::run(args, app).await,
         Command::Adopt(args) => commands::adopt::run(*args, app).await,
         Command::Upgrade(args) => commands::upgrade::run(*args, app).await,
+        Command::Patch(args) => commands::task::patch::run(args, app).await,
+        Command::Run(args) => commands::task::run::run(args, app).await,
         Command::Deploy(args) => commands::deploy::run(args, app).await,
         Command::Restart(args) => commands::rollout_start::restart(args, false, app).await,
         Command::Rollback(args) => commands::rollback::run(args, app).await,

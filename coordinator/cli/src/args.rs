@@ -22,6 +22,7 @@ Examples:
   rollcall cluster status                             show the peers
   rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster
   rollcall upgrade redis                              roll out the newest package version
+  rollcall patch                                      install all other updates, machine by machine
   rollcall deploy app ./build                         roll out your own program
   rollcall rollout status redis.default --watch       watch it, node by node
   rollcall explain redis.default                      see what it is waiting for
@@ -130,6 +131,8 @@ pub enum Command {
     Status(commands::status::StatusArgs),
     Adopt(Box<commands::adopt::AdoptArgs>),
     Upgrade(Box<commands::upgrade::UpgradeArgs>),
+    Patch(commands::task::patch::PatchArgs),
+    Run(commands::task::run::RunArgs),
     Deploy(commands::deploy::DeployArgs),
     /// Restart a group's members in turn, with the release that they run
     #[command(after_help = "Example:\n  rollcall restart redis --watch --reason 'new libssl'")]
@@ -146,7 +149,7 @@ Examples:
     /// Start, watch, pause, stop or undo the update of a group
     #[command(subcommand)]
     Rollout(commands::rollout::RolloutCommand),
-    /// List, hold, take out and remove the machines that run the agent
+    /// List, hold, drain, take out and remove the machines that run the agent
     #[command(subcommand)]
     Node(commands::node::NodeCommand),
     /// List and revoke tokens, which allow nodes to be down

@@ -40,6 +40,8 @@ pub struct Config {
     pub timeout: Duration,
     /// The limit for a watch. Only the command line sets it.
     pub watch_timeout: Option<Duration>,
+    /// The limit for a job on one machine, which `--timeout` means on the command line of `patch` and `run`.
+    pub job_timeout: Option<Millis>,
     pub log_format: LogFormat,
     pub colour: bool,
 }
@@ -103,8 +105,11 @@ impl Config {
         let (transport, stored) = Transport::choose(&options, &endpoints);
         let chosen = [endpoints.clone(), stored].into_iter().find(|list| !list.is_empty());
         let output = args.output.or(file.output).unwrap_or(OutputChoice::Table);
-        let timeout = args.timeout.or(file.timeout.map(|timeout| timeout.0)).unwrap_or(DEFAULT_TIMEOUT);
-        if timeout.0 == 0 {
+        let typed_timeout = args.timeout.filter(|_| is_on_command_line(matches, "timeout"));
+        let job_timeout = typed_timeout.filter(|_| matches!(matches.subcommand_name(), Some("patch" | "run")));
+        let given_timeout = args.timeout.filter(|_| job_timeout.is_none());
+        let timeout = given_timeout.or(file.timeout.map(|timeout| timeout.0)).unwrap_or(DEFAULT_TIMEOUT);
+        if job_timeout.unwrap_or(timeout).0 == 0 {
             return Err(Failure::Usage("--timeout 0s: expected a duration above zero, like 10s".to_owned()));
         }
         Ok(Self {
@@ -125,7 +130,8 @@ impl Config {
             },
             is_wide: output == OutputChoice::Wide,
             timeout: Duration::from_millis(timeout.0),
-            watch_timeout: is_on_command_line(matches, "timeout").then(|| Duration::from_millis(timeout.0)),
+            watch_timeout: typed_timeout.and(given_timeout).map(|limit| Duration::from_millis(limit.0)),
+            job_timeout,
             log_format: args.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
             colour: is_colour_wanted(),
         })

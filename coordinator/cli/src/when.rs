@@ -22,6 +22,11 @@ impl When {
         prost_types::Timestamp { seconds: self.0.as_second(), nanos: self.0.subsec_nanosecond() }
     }
 
+    /// The milliseconds since 1970.
+    pub fn epoch_ms(self) -> u64 {
+        self.0.as_millisecond().unsigned_abs()
+    }
+
     /// `2026-12-01 02:00 UTC`.
     pub fn in_words(self) -> String {
         format!("{} UTC", self.0.strftime("%F %H:%M"))

@@ -1,4 +1,4 @@
-//! The decisions of `rollcall adopt` and `rollcall upgrade`: inventories and history in, a plan or a [`Refusal`] out.
+//! The decisions of `rollcall adopt`, `upgrade` and `patch`: inventories and history in, a plan or a [`Refusal`] out.
 //!
 //! # Invariants
 //! - Only a version that a person names can be lower than an installed one.
@@ -19,6 +19,7 @@ mod pins;
 mod refusal;
 pub mod upgrade;
 mod version;
+mod version_sets;
 
 pub use check::Check;
 pub use form::{Agent, Form, OldFormCause};
@@ -28,3 +29,4 @@ pub use pins::{Pin, Pins};
 pub use refusal::Refusal;
 pub use rollcall_ident::SettingChange;
 pub use version::{Manager, ident_version, is_named};
+pub use version_sets::VersionSets;

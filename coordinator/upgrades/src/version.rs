@@ -15,6 +15,13 @@ pub enum Manager {
 }
 
 impl Manager {
+    /// The manager of a platform such as `rocky-9/amd64`. An unknown distribution counts as one with apt.
+    #[must_use]
+    pub fn of_platform(platform: &str) -> Self {
+        const WITH_DNF: [&str; 7] = ["almalinux", "amzn", "centos", "fedora", "ol", "rhel", "rocky"];
+        if WITH_DNF.contains(&platform.split('-').next().unwrap_or_default()) { Self::Dnf } else { Self::Apt }
+    }
+
     /// Compares two versions. A missing epoch is 0.
     #[must_use]
     pub fn compare(self, left: &str, right: &str) -> Ordering {

@@ -25,7 +25,7 @@ use tracing::debug;
 
 pub use services::{
     access, assignments, authority, channels, clusters, events, groups, logs, nodes, notifications, packages, rollouts,
-    stores, tokens, views, windows,
+    stores, tasks, tokens, views, windows,
 };
 pub use transport::{Transport, TransportOptions, inline_secret};
 pub use write::operator;

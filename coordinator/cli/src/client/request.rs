@@ -84,7 +84,7 @@ writes! {
     AddWindowRequest, ApplyGroupRequest, CreateChannelRequest, CreateFreezeRequest, DeleteChannelRequest,
     DeleteGroupRequest, DemoteRequest, HoldNodeRequest, LiftFreezeRequest, PromoteRequest, QuarantineRequest,
     ReleaseNodeRequest, RemoveNodeRequest, RemoveWindowRequest, ReplaceNodeRequest, RevokeTokenRequest, RolloutVerbRequest,
-    SetHealthRequest, RestartRolloutRequest, StartRolloutRequest, UndoRolloutRequest,
+    SetHealthRequest, RestartRolloutRequest, StartRolloutRequest, TaskRequest, UndoRolloutRequest,
 }
 
 membership_changes! {

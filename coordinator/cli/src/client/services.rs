@@ -13,6 +13,7 @@ use rollcall_proto::v1::notification_service_client::NotificationServiceClient;
 use rollcall_proto::v1::package_service_client::PackageServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_proto::v1::store_service_client::StoreServiceClient;
+use rollcall_proto::v1::task_service_client::TaskServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
 use rollcall_proto::v1::view_service_client::ViewServiceClient;
 use rollcall_proto::v1::window_service_client::WindowServiceClient;
@@ -37,6 +38,8 @@ services! {
     assignments: AssignmentServiceClient,
     /// Rollouts.
     rollouts: RolloutServiceClient,
+    /// Patches, runs and drains.
+    tasks: TaskServiceClient,
     /// Nodes.
     nodes: NodeServiceClient,
     /// The logs of services and hooks.

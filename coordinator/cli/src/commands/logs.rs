@@ -1,15 +1,15 @@
-//! `rollcall logs`: prints the logs of a group's members as they arrive.
+//! `rollcall logs`: prints the logs of a group's members, or the output of a task, as they arrive.
 
 use clap::Args;
-use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use rollcall_proto::v1::log_selection::Source;
+use tonic::Streaming;
 
 use crate::app::App;
-use crate::args::Format;
+use crate::args::{Format, RolloutSubject};
 use crate::client::{RECONNECT_AFTER, WATCH_GRACE, logs, refusal_of_stream};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::View as _;
+use crate::output::{Output, View as _};
 use crate::view::{LogEntryView, LogKind};
 use crate::when::Past;
 
@@ -19,20 +19,23 @@ const DEFAULT_LINES: u32 = 50;
 /// The lines that are shown again after a change of peer.
 const RESUMED_LINES: u32 = 10;
 
-/// Show the logs of a group's service, or of one of its hooks
+const BROKEN: &str = "the connection broke before the end of the logs";
+
+/// Show the logs of a group's service or hooks, or the output of a run or a patch
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   rollcall logs redis
   rollcall logs redis redis-3 --follow
   rollcall logs redis --since 10m -o json
-  rollcall logs redis redis-3 --hook install")]
+  rollcall logs redis redis-3 --hook install
+  rollcall logs r42 db-1")]
 pub struct LogsArgs {
-    /// The group
-    #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
-    pub group: GroupName,
+    /// A group, or the id of a run or a patch
+    #[arg(value_name = "ID|GROUP")]
+    pub subject: RolloutSubject,
 
-    /// Only this member, by name or id
+    /// Only this node, by name or id
     #[arg(value_name = "NODE")]
     pub node: Option<String>,
 
@@ -44,7 +47,7 @@ pub struct LogsArgs {
     #[arg(long, value_name = "TIME")]
     pub since: Option<Past>,
 
-    /// Print only the last N lines of each log [default: 50; no limit with --since]
+    /// Print only the last N lines of each log [default: 50; no limit with --since or an id]
     #[arg(long, short = 'n', value_name = "N")]
     pub lines: Option<u32>,
 
@@ -55,14 +58,21 @@ pub struct LogsArgs {
 
 /// Runs the command. It exits with 1 if a log can't be read.
 pub async fn run(args: LogsArgs, app: &App) -> Outcome {
+    let is_task = matches!(args.subject, RolloutSubject::Id(_));
+    let source = match (&args.subject, args.hook.clone()) {
+        (RolloutSubject::Id(id), None) => Source::Task(id.to_string()),
+        (RolloutSubject::Id(id), Some(_)) => return Err(Failure::Usage(format!("--hook needs a group, not {id}"))),
+        (RolloutSubject::Group(_), hook) => hook.map_or(Source::Service(v1::ServiceLog {}), Source::Hook),
+    };
     let selection = v1::LogSelection {
-        group: args.group.to_string(),
-        source: Some(args.hook.clone().map_or(Source::Service(v1::ServiceLog {}), Source::Hook)),
-        lines: args.lines.or(args.since.is_none().then_some(DEFAULT_LINES)),
+        group: args.subject.to_wire().1,
+        source: Some(source),
+        lines: args.lines.or((args.since.is_none() && !is_task).then_some(DEFAULT_LINES)),
         since: args.since.map(Past::into_wire),
         follow: args.follow,
     };
-    let mut printer = Printer { app, node: args.node.clone(), has_line: false, has_problem: false };
+    let mut printer =
+        Printer { app, node: args.node.clone().unwrap_or_default(), is_task, has_line: false, has_problem: false };
     match app.config.watch_timeout.filter(|_| args.follow) {
         // The user asked for the lines of this period, so reaching its end is a success.
         Some(limit) => tokio::time::timeout(limit + WATCH_GRACE, printer.print(selection)).await.unwrap_or(Ok(()))?,
@@ -72,7 +82,7 @@ pub async fn run(args: LogsArgs, app: &App) -> Outcome {
         return Ok(Exit::ProblemFound);
     }
     if !printer.has_line {
-        let hint = if args.hook.is_none() { "; --hook NAME shows the output of a hook" } else { "" };
+        let hint = if args.hook.is_none() && !is_task { "; --hook NAME shows the output of a hook" } else { "" };
         app.output.note(&format!("no lines{hint}"));
     }
     Ok(Exit::Done)
@@ -80,7 +90,8 @@ pub async fn run(args: LogsArgs, app: &App) -> Outcome {
 
 struct Printer<'a> {
     app: &'a App,
-    node: Option<String>,
+    node: String,
+    is_task: bool,
     has_line: bool,
     has_problem: bool,
 }
@@ -91,7 +102,7 @@ impl Printer<'_> {
         while let Some(status) = self.print_from_one_peer(selection.clone()).await? {
             refusal_of_stream(status)?;
             if !selection.follow {
-                return Err(Failure::Unreachable("the connection broke before the end of the logs".to_owned()));
+                return Err(Failure::Unreachable(BROKEN.to_owned()));
             }
             self.app.output.note("the connection broke; lines may be missing or repeated");
             selection.lines = Some(RESUMED_LINES);
@@ -103,30 +114,63 @@ impl Printer<'_> {
 
     /// Returns the status that has ended the stream early, if any.
     async fn print_from_one_peer(&mut self, selection: v1::LogSelection) -> Result<Option<tonic::Status>, Failure> {
-        let node = self.node.clone().unwrap_or_default();
-        let request = v1::ReadLogsRequest { selection: Some(selection), node, local_only: false };
-        let mut stream = match self.app.client.call(request, async |channel, it| logs(channel).read(it).await).await {
-            Err(failure) if failure.is_refusal(Failure::UNIMPLEMENTED) => Err(Failure::peer_too_old("`rollcall logs`")),
-            opened => opened,
-        }?;
+        let mut stream = open(selection, &self.node, self.app).await?;
         loop {
             match stream.message().await {
-                Ok(Some(response)) => LogEntryView::all_of(response).try_for_each(|entry| self.print_entry(&entry))?,
+                Ok(Some(response)) => LogEntryView::all_of(response).try_for_each(|entry| self.print_entry(entry))?,
                 Ok(None) => return Ok(None),
                 Err(status) => return Ok(Some(status)),
             }
         }
     }
 
-    /// In a table, stdout gets only the lines.
-    fn print_entry(&mut self, entry: &LogEntryView) -> Result<(), Failure> {
+    fn print_entry(&mut self, entry: LogEntryView) -> Result<(), Failure> {
         self.has_line |= entry.kind == LogKind::Line;
         self.has_problem |= entry.kind == LogKind::Problem;
-        let output = &self.app.output;
-        if entry.kind == LogKind::Line || output.format() != Format::Table {
-            return output.show_next(entry);
-        }
-        output.note(&entry.to_table(output.page()));
-        Ok(())
+        if self.is_task { print_output(entry, &self.app.output) } else { print(&entry, &self.app.output) }
     }
+}
+
+/// Selects all output of a task.
+pub fn output_of(rollout_id: &str) -> v1::LogSelection {
+    v1::LogSelection { source: Some(Source::Task(rollout_id.to_owned())), ..Default::default() }
+}
+
+/// Opens the logs of one node, or of all if `node` is empty.
+pub async fn open(
+    selection: v1::LogSelection,
+    node: &str,
+    app: &App,
+) -> Result<Streaming<v1::ReadLogsResponse>, Failure> {
+    let request = v1::ReadLogsRequest { selection: Some(selection), node: node.to_owned(), local_only: false };
+    let opened = app.client.call(request, async |channel, request| logs(channel).read(request).await).await;
+    opened.map_err(|failure| failure.or_too_old_for("`rollcall logs`"))
+}
+
+/// Reads one node's logs to their end.
+pub async fn read_all(selection: v1::LogSelection, node: &str, app: &App) -> Result<Vec<LogEntryView>, Failure> {
+    let mut stream = open(selection, node, app).await?;
+    let mut entries = Vec::new();
+    loop {
+        match stream.message().await {
+            Ok(Some(response)) => entries.extend(LogEntryView::all_of(response)),
+            Ok(None) => return Ok(entries),
+            Err(status) => return refusal_of_stream(status).and(Err(Failure::Unreachable(BROKEN.to_owned()))),
+        }
+    }
+}
+
+/// Prints an entry of a task's output. A node has only one file of it, so tables leave out its name.
+pub fn print_output(entry: LogEntryView, output: &Output) -> Result<(), Failure> {
+    let source = entry.source.filter(|_| output.format() != Format::Table);
+    print(&LogEntryView { source, ..entry }, output)
+}
+
+/// In a table, stdout gets only the lines.
+fn print(entry: &LogEntryView, output: &Output) -> Result<(), Failure> {
+    if entry.kind == LogKind::Line || output.format() != Format::Table {
+        return output.show_next(entry);
+    }
+    output.note(&entry.to_table(output.page()));
+    Ok(())
 }

@@ -8,7 +8,8 @@ use crate::app::App;
 use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::client::{access, nodes, read_options};
 use crate::commands::pages::{OnePage, all_pages, in_natural_order};
-use crate::commands::{node_out, node_replace};
+use crate::commands::task::drain;
+use crate::commands::{node_in, node_out, node_replace};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, Changed, List, NodeView};
 use crate::when::When;
@@ -106,15 +107,17 @@ Examples:
 While the node is unavailable, it does not count against max_unavailable or the limits of sets and failure domains. A \
 majority of its group and of each of its sets, counted with it, still stays up. The command shows what remains.")]
     Out(node_out::OutArgs),
-    /// Count a node that was taken out against the budgets again
+    /// Drain a machine in its turn and take it out, so that it can be switched off
+    #[command(after_help = "\
+Example:
+  rollcall node drain m6 --until 7d --reason 'new disk'
+
+It waits until the budgets, windows and freezes of the machine's groups allow it, and runs their drain hooks. The services \
+stay drained, also through a reboot, until `rollcall node in`. Ctrl-C ends only the watching.")]
+    Drain(drain::DrainArgs),
+    /// Count a node that was taken out against the budgets again; verify and undrain a drained one
     #[command(after_help = "Example:\n  rollcall node in redis-3")]
-    In {
-        /// The node's name or id
-        #[arg(value_name = "NODE")]
-        node: String,
-        #[command(flatten)]
-        write: WriteArgs,
-    },
+    In(node_in::InArgs),
     /// Let an unhealthy member take its next turn although other members are worse off
     #[command(after_help = "\
 Example:
@@ -174,7 +177,7 @@ pub async fn run(command: NodeCommand, app: &App) -> Outcome {
             app.output.show(&fetch_all(group.as_ref(), &list, app).await?)?;
             Ok(Exit::Done)
         }
-        NodeCommand::Get { node, read } => get(node, &read, app).await,
+        NodeCommand::Get { node, read } => app.output.show(&fetch(&node, &read, app).await?).map(|()| Exit::Done),
         NodeCommand::Remove { node, force, write } => remove(node, force, write, app).await,
         NodeCommand::Replace(args) => node_replace::run(args, app).await,
         NodeCommand::AllowClear { node, write } => allow_clear(node, write, app).await,
@@ -182,7 +185,8 @@ pub async fn run(command: NodeCommand, app: &App) -> Outcome {
         NodeCommand::Hold { node, until, write } => hold(node, until, write, app).await,
         NodeCommand::Release { node, write } => release(node, write, app).await,
         NodeCommand::Out(args) => node_out::take_out(args, app).await,
-        NodeCommand::In { node, write } => node_out::bring_in(node, write, app).await,
+        NodeCommand::Drain(args) => drain::run(args, app).await,
+        NodeCommand::In(args) => node_in::run(args, app).await,
         NodeCommand::LetGo { node, write } => node_out::let_go(node, write, app).await,
         NodeCommand::SetHealth { node, health, write } => set_health(node, health, write, app).await,
     }
@@ -201,12 +205,12 @@ pub async fn fetch_all(group: Option<&GroupName>, list: &ListArgs, app: &App) ->
     Ok(in_natural_order(all.await?, list.limit, |node| &node.name))
 }
 
-async fn get(node: String, read: &ReadArgs, app: &App) -> Outcome {
-    let request = v1::GetNodeRequest { node, options: read_options(read) };
+/// Fetches one node by its name or id.
+pub async fn fetch(node: &str, read: &ReadArgs, app: &App) -> Result<At<NodeView>, Failure> {
+    let request = v1::GetNodeRequest { node: node.to_owned(), options: read_options(read) };
     let response = app.client.call(request, async |channel, request| nodes(channel).get(request).await).await?;
     let node = response.node.ok_or_else(|| Failure::incomplete_answer("the node"))?;
-    app.output.show(&At { revision: response.revision, item: NodeView::from(node) })?;
-    Ok(Exit::Done)
+    Ok(At { revision: response.revision, item: NodeView::from(node) })
 }
 
 async fn allow_clear(node: String, write: WriteArgs, app: &App) -> Outcome {

@@ -1,4 +1,4 @@
-//! `rollcall node out`, `node in` and `node let-go`: the exceptions to the budgets for a machine under repair.
+//! `rollcall node out` and `node let-go`: the exceptions to the budgets for a machine under repair.
 
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
@@ -9,7 +9,7 @@ use crate::client::nodes;
 use crate::commands::node;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::table::out::out_text;
-use crate::view::{At, OutMemberView, OutView, TakenOutView};
+use crate::view::{At, OutMemberView, TakenOutView};
 use crate::when::When;
 
 /// The arguments of `node out`.
@@ -31,33 +31,23 @@ pub struct OutArgs {
 /// Runs `node out`.
 pub async fn take_out(OutArgs { node, until, waive_majority, write }: OutArgs, app: &App) -> Outcome {
     let (until, options) = (until.map(When::into_wire), Some(write.into_wire()));
-    let earlier = terms_of(&node, app).await.map_err(|failure| naming_version(failure, "node out"))?;
+    let earlier = node::fetch(&node, &ReadArgs::default(), app)
+        .await
+        .map_err(|failure| naming_version(failure, "node out"))?
+        .item
+        .out;
     let request = v1::TakeNodeOutRequest { node, until, waive_majority, options };
     let call = app.client.call(request, async |channel, request| nodes(channel).take_out(request).await);
     let v1::TakeNodeOutResponse { revision, node, remaining, more_sets, disruption_open } =
         call.await.map_err(|failure| naming_version(failure, "node out"))?;
-    let node = node.ok_or_else(|| Failure::incomplete_answer("the node"))?.into();
-    let item =
-        TakenOutView { node, remaining: remaining.into_iter().map(Into::into).collect(), more_sets, disruption_open };
+    // Peers before 0.4 say only here that a disruption is open.
+    let node = v1::Node { disruption_open, ..node.ok_or_else(|| Failure::incomplete_answer("the node"))? }.into();
+    let item = TakenOutView { node, remaining: remaining.into_iter().map(Into::into).collect(), more_sets };
     if let Some(earlier) = earlier.filter(|earlier| Some(earlier) != item.node.out.as_ref()) {
         app.output.note(&format!("this replaces the earlier terms: {}", out_text(&earlier)));
     }
     app.output.show(&At { revision, item })?;
     Ok(Exit::Done)
-}
-
-/// The terms on which the node is out now.
-async fn terms_of(node: &str, app: &App) -> Result<Option<OutView>, Failure> {
-    let request = v1::GetNodeRequest { node: node.to_owned(), options: None };
-    let answer = app.client.call(request, async |channel, request| nodes(channel).get(request).await).await;
-    Ok(answer?.node.and_then(|node| node.out).map(Into::into))
-}
-
-/// Runs `node in`.
-pub async fn bring_in(node: String, write: WriteArgs, app: &App) -> Outcome {
-    let request = v1::BringNodeInRequest { node, options: Some(write.into_wire()) };
-    let call = app.client.call(request, async |channel, request| nodes(channel).bring_in(request).await);
-    node::show_changed(call.await.map_err(|failure| naming_version(failure, "node in"))?, "is in again", app)
 }
 
 /// Runs `node let-go`.

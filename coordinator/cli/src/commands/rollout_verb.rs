@@ -148,6 +148,9 @@ impl Verb {
     fn note(&self, rollout: &RolloutView) -> Option<String> {
         match self {
             Self::Pause { .. } => None,
+            Self::Abort if rollout.task.is_some() => Some(
+                "a task has no way back; no further machine begins, and a job that runs goes on to its end".to_owned(),
+            ),
             Self::Resume { .. } if rollout.status == "paused" => {
                 let id = &rollout.rollout_id;
                 Some(format!("the cause of the pause remains; see `rollcall explain {id}`"))

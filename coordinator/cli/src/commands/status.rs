@@ -1,19 +1,19 @@
 //! `rollcall status`: what needs a person, then the groups and the peers.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 
 use clap::Args;
 use rollcall_ident::{Feature, GroupName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::view::Content;
 use rollcall_proto::v1::view_request::Query;
-use tokio_stream::StreamExt as _;
 
 use crate::app::App;
 use crate::args::parse_group;
-use crate::client::{RECONNECT_AFTER, refusal_of_stream, views};
+use crate::client::views;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::live::StatusScreen;
+use crate::live::{StatusScreen, follow_view};
 use crate::view::{At, ConcernView, StatusView};
 
 /// The concerns to ask for at once.
@@ -138,34 +138,16 @@ async fn follow(
     last_exit: &mut Option<Exit>,
     app: &App,
 ) -> Outcome {
-    loop {
-        match follow_one_peer(query, screen, last_exit, app).await {
-            Ok(()) => {}
-            Err(Failure::Unreachable(_) | Failure::TimedOut(_)) if last_exit.is_some() => {}
-            Err(failure) => return Err(failure),
+    follow_view(&request_for(query.clone()), app, async |view| {
+        if let Some(view) = view {
+            let status = complete(view, query, app).await?;
+            screen.update(&status)?;
+            *last_exit = Some(exit_of(&status.item));
+        } else {
+            *last_exit = last_exit.and(Some(Exit::NoLeader));
+            screen.reconnecting();
         }
-        *last_exit = last_exit.and(Some(Exit::NoLeader));
-        screen.reconnecting();
-        app.client.prefer_another();
-        tokio::time::sleep(RECONNECT_AFTER).await;
-    }
-}
-
-async fn follow_one_peer(
-    query: &v1::OverviewQuery,
-    screen: &mut StatusScreen<'_>,
-    last_exit: &mut Option<Exit>,
-    app: &App,
-) -> Result<(), Failure> {
-    let request = request_for(query.clone());
-    let mut stream = app.client.call(request, async |channel, request| views(channel).watch(request).await).await?;
-    while let Some(message) = stream.next().await {
-        let status = match message {
-            Ok(view) => complete(view, query, app).await?,
-            Err(status) => return refusal_of_stream(status),
-        };
-        screen.update(&status)?;
-        *last_exit = Some(exit_of(&status.item));
-    }
-    Ok(())
+        Ok(ControlFlow::Continue(()))
+    })
+    .await
 }

@@ -6,6 +6,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use rollcall_ident::natural_key;
 use rollcall_proto::v1;
 use rollcall_upgrades::NodeTexts;
+use tonic::Streaming;
 
 use crate::app::App;
 use crate::client::{assignments, refusal_of_stream};
@@ -61,13 +62,15 @@ pub fn package_version(packages: &[&v1::InstalledPackage], version: &str) -> Opt
 /// Returns the answers in the order of the nodes' names, and prints their warnings.
 pub async fn inspect(request: v1::InspectRequest, app: &App) -> Result<Vec<Inspected>, Failure> {
     let is_refresh = request.query.as_ref().is_some_and(|query| query.refresh);
-    let style = ProgressStyle::with_template("{spinner} {msg}: {pos} answered").expect("the template is valid");
-    let progress = ProgressBar::no_length().with_style(style);
-    progress.set_message(if is_refresh { "refreshing the package lists" } else { "asking the nodes" });
-    progress.enable_steady_tick(Duration::from_millis(100));
-    let answers = collect(&request, &progress, app).await;
-    progress.finish_and_clear();
-    let mut answers = answers?;
+    let doing = if is_refresh { "refreshing the package lists" } else { "asking the nodes" };
+    let open =
+        async || app.client.call(request.clone(), async |channel, it| assignments(channel).inspect(it).await).await;
+    let answers = gather(doing, open, app).await?.into_iter().map(|answer| Inspected {
+        id: answer.node_id,
+        name: answer.node_name,
+        inventory: answer.inventory.unwrap_or_default(),
+    });
+    let mut answers: Vec<_> = answers.collect();
     answers.sort_by_cached_key(|node| natural_key(&node.name));
     let warnings = answers.iter().flat_map(|node| node.inventory.warnings.iter().map(|it| (&*node.name, it.clone())));
     warn_of(warnings, app);
@@ -79,14 +82,31 @@ pub fn warn_of<'a>(warnings: impl Iterator<Item = (&'a str, String)>, app: &App)
     NodeTexts::from_iter(warnings).lines().for_each(|line| app.output.note(&format!("warning: {line}")));
 }
 
-async fn collect(request: &v1::InspectRequest, progress: &ProgressBar, app: &App) -> Result<Vec<Inspected>, Failure> {
+/// Reads a stream with one answer for each node. A terminal shows `doing` meanwhile.
+pub async fn gather<Answer>(
+    doing: &'static str,
+    open: impl AsyncFn() -> Result<Streaming<Answer>, Failure>,
+    app: &App,
+) -> Result<Vec<Answer>, Failure> {
+    let style = ProgressStyle::with_template("{spinner} {msg}: {pos} answered").expect("the template is valid");
+    let progress = ProgressBar::no_length().with_style(style).with_message(doing);
+    progress.enable_steady_tick(Duration::from_millis(100));
+    let answers = collect(open, &progress, app).await;
+    progress.finish_and_clear();
+    answers
+}
+
+async fn collect<Answer>(
+    open: impl AsyncFn() -> Result<Streaming<Answer>, Failure>,
+    progress: &ProgressBar,
+    app: &App,
+) -> Result<Vec<Answer>, Failure> {
     for _ in 0..MAX_ATTEMPTS {
-        let opening = app.client.call(request.clone(), async |channel, it| assignments(channel).inspect(it).await);
-        let (mut stream, mut answers) = (opening.await?, Vec::new());
+        let (mut stream, mut answers) = (open().await?, Vec::new());
         while let Ok(message) = tokio::time::timeout(SILENCE_LIMIT, stream.message()).await {
             match message {
-                Ok(Some(v1::InspectResponse { node_id: id, node_name: name, inventory })) => {
-                    answers.push(Inspected { id, name, inventory: inventory.unwrap_or_default() });
+                Ok(Some(answer)) => {
+                    answers.push(answer);
                     progress.set_position(answers.len() as u64);
                 }
                 Ok(None) => return Ok(answers),

@@ -52,6 +52,11 @@ impl SelectorArgs {
         self.nodes.iter().flat_map(|patterns| &patterns.0)
     }
 
+    /// The patterns and the labels.
+    pub fn to_wire(&self) -> (Vec<String>, HashMap<String, String>) {
+        (self.patterns().map(ToString::to_string).collect(), self.label.iter().cloned().collect())
+    }
+
     /// The request that adds these nodes to those of `current`. It never unassigns a node.
     pub fn added_to(&self, group: &GroupName, current: Option<&AssignmentView>) -> Result<v1::AssignRequest, Failure> {
         let (mut nodes, mut labels) = (Vec::new(), BTreeMap::from_iter(self.label.clone()));

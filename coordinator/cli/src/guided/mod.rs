@@ -1,4 +1,4 @@
-//! What `adopt`, `upgrade` and `deploy` share. They only compose the requests of other commands.
+//! What `adopt`, `upgrade`, `deploy` and the tasks share. They only compose the requests of other commands.
 //!
 //! Each reads what exists, shows what it would change, asks, and then makes the writes that are still missing. A
 //! repeated command therefore changes nothing, and an interrupted one can be run again.
@@ -14,10 +14,10 @@ use crate::app::App;
 use crate::args::Format;
 use crate::failure::{Exit, Outcome};
 pub use consent::ConsentArgs;
-pub use inspection::{Inspected, inspect, package_version, refuse_problems, warn_of};
+pub use inspection::{Inspected, gather, inspect, package_version, refuse_problems, warn_of};
 pub use inventory::usable_form;
 pub use members::{SelectorArgs, assign, await_members, declare_group};
-pub use roll::{Roll, RollView};
+pub use roll::{Roll, RollView, announce};
 pub use settings::{SettingArgs, SettingChangeView, changes_text};
 
 /// Ends a command with a line for people. The other formats print the command's document instead.

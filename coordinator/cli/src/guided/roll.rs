@@ -11,7 +11,7 @@ use crate::app::App;
 use crate::args::{Format, ReadArgs, RolloutSubject, WriteArgs};
 use crate::client::{groups, rollouts};
 use crate::commands::{rollout, rollout_status};
-use crate::failure::{Exit, Failure, Outcome};
+use crate::failure::{Failure, Outcome};
 use crate::live;
 use crate::view::{At, PlanView, RolloutView, StartView};
 
@@ -91,10 +91,7 @@ impl Roll {
         };
         let response =
             app.client.call(request, async |channel, request| rollouts(channel).start(request).await).await?;
-        let rollout = RolloutView::from(response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?);
-        let notes = StartView::from(response.started).notes(&rollout.rollout_id);
-        notes.into_iter().chain(rollout.next_command()).for_each(|note| app.output.note(&note));
-        Ok(rollout.rollout_id)
+        Ok(announce(response, app)?.rollout_id)
     }
 
     /// Whether the command waits for the end of its rollout.
@@ -109,17 +106,34 @@ impl Roll {
 
     /// Like [`Self::follow`], but a node that refuses the release ends the watch only after `patience`.
     pub async fn follow_patiently(&self, id: &str, patience: Duration, view: &mut RollView, app: &App) -> Outcome {
-        let subject: RolloutSubject = id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
-        let is_watched = self.is_watched();
-        let outcome =
-            if is_watched { live::watch_within_command(&subject, patience, app).await } else { Ok(Exit::Done) };
-        if app.output.format() != Format::Table {
-            if let Ok(last) = rollout_status::fetch(&subject, &ReadArgs::default(), app).await {
-                (view.revision, view.rollout) = (last.revision, Some(last.item));
-            }
-        } else if !is_watched {
-            app.output.line(&format!("the rollout is {id}; `rollcall rollout status {id} --watch` watches it"))?;
+        let (outcome, last) = self.follow_to_end(id, patience, app).await;
+        if let Some(last) = last {
+            (view.revision, view.rollout) = (last.revision, Some(last.item));
         }
         outcome
     }
+
+    /// Watches the rollout, if the options say so. For JSON and YAML, it also returns the last state.
+    pub async fn follow_to_end(&self, id: &str, patience: Duration, app: &App) -> (Outcome, Option<At<RolloutView>>) {
+        let Ok(subject) = id.parse::<RolloutSubject>() else {
+            return (Err(Failure::incomplete_answer("the rollout's id")), None);
+        };
+        let outcome = if self.is_watched() {
+            live::watch_within_command(&subject, patience, app).await
+        } else {
+            super::say(&format!("the rollout is {id}; `rollcall rollout status {id} --watch` watches it"), app)
+        };
+        if app.output.format() == Format::Table {
+            return (outcome, None);
+        }
+        (outcome, rollout_status::fetch(&subject, &ReadArgs::default(), app).await.ok())
+    }
+}
+
+/// Says what a new rollout replaces and waits for, and returns it.
+pub fn announce(response: v1::StartRolloutResponse, app: &App) -> Result<RolloutView, Failure> {
+    let rollout = RolloutView::from(response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?);
+    let notes = StartView::from(response.started).notes(&rollout.rollout_id);
+    notes.into_iter().chain(rollout.next_command()).for_each(|note| app.output.note(&note));
+    Ok(rollout)
 }

@@ -11,7 +11,19 @@ use crate::output::wrap;
 const HEADINGS: [(&str, &[&str]); 6] = [
     (
         "Everyday commands",
-        &["status", "logs", "explain", "upgrade", "deploy", "restart", "rollback", "rollout", "dashboard"],
+        &[
+            "status",
+            "logs",
+            "explain",
+            "upgrade",
+            "patch",
+            "run",
+            "deploy",
+            "restart",
+            "rollback",
+            "rollout",
+            "dashboard",
+        ],
     ),
     ("Group and node commands", &["adopt", "group", "node", "window", "freeze", "token"]),
     ("Release commands", &["package", "pack", "channel", "quarantine"]),

@@ -10,9 +10,13 @@ use clap::Command;
 /// BOUND: the words of a guess that are compared. Later ones are arguments.
 const MAX_WORDS: usize = 3;
 
+/// Other tools' words that only lead to a hint, because they have several meanings or take other arguments.
+const RELATED: [(&str, &str); 5] =
+    [("update", "patch"), ("update", "upgrade"), ("exec", "run"), ("ssh", "run"), ("undrain", "in")];
+
 /// A command line that names no command.
 struct Guess {
-    /// The existing command before the unknown word, such as `node` in `node drain`.
+    /// The existing command before the unknown word, such as `node` in `node taint`.
     family: Option<String>,
     unknown: String,
     /// The family, the unknown word and the next, in lower case.
@@ -111,10 +115,11 @@ impl Guess {
     }
 }
 
-/// Whether `word` is the command's name or an alias, in the singular or the plural.
+/// Whether `word` is the command's name, an alias or a related word, in the singular or the plural.
 fn is_named(command: &Command, word: &str) -> bool {
     let mut names = std::iter::once(command.get_name()).chain(command.get_all_aliases());
     names.any(|name| word == name || word.strip_suffix('s') == Some(name))
+        || RELATED.contains(&(word, command.get_name()))
 }
 
 /// One slip after the first letter. Short words such as `top` and `stop` differ that little without being related.

@@ -90,6 +90,11 @@ impl Bars {
         self.rollout = Some(rollout);
     }
 
+    /// Lets `print` write lines above the bars.
+    pub fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
+        self.screen.suspend(print)
+    }
+
     /// Leaves the last frame on the screen.
     pub fn close(&mut self) {
         for bar in [&self.head, &self.status, &self.rest, &self.waiting, &self.ask].into_iter().chain(&self.rows) {

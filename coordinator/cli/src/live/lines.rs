@@ -33,12 +33,14 @@ impl<'a> Lines<'a> {
         }
     }
 
+    /// Prints the heading.
+    pub fn begin(&self, rollout: &RolloutView) -> Result<(), Failure> {
+        self.output.line(&format!("{}  {}", rollout.rollout_id, rollout.headline()))
+    }
+
     /// Prints the changes in a new state.
     pub fn update(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
         let is_first = self.header.is_empty();
-        if is_first {
-            self.output.line(&format!("{}  {}", rollout.rollout_id, rollout.headline()))?;
-        }
         if !self.is_connected {
             self.is_connected = true;
             self.output.note("connected again");
@@ -86,13 +88,13 @@ impl<'a> Lines<'a> {
             }
             let is_now = index + 1 == phases.len();
             let why = match *phase {
-                "failed" => step.failure.as_ref().map(|failure| failure.text()),
+                "failed" => step.failure_text(),
                 "skipped" => step.skipped_text(),
                 "queued" if is_now && step.is_rollback() => Some("it goes back".to_owned()),
                 _ => None,
             };
             let why = why.map(|text| format!(": {}", escape_controls(&text))).unwrap_or_default();
-            let phase = if is_now { phase_text(step) } else { phase };
+            let phase = if is_now { phase_text(step) } else { step.phase_word(phase) };
             self.output.line(&format!("{}  {}  {phase}{why}", clock(*at), step.node_name))?;
         }
         Ok(())

@@ -5,11 +5,15 @@
 
 mod bars;
 mod clock;
+mod job_output;
 mod lines;
 mod position;
 mod status_screen;
+mod task_end;
+mod views;
 
 pub use status_screen::StatusScreen;
+pub use views::follow_view;
 
 use std::time::Duration;
 
@@ -18,6 +22,7 @@ use tokio::time::Instant;
 use tokio_stream::StreamExt as _;
 use tonic::{Status, Streaming};
 
+use self::job_output::JobOutput;
 use crate::app::App;
 use crate::args::{Format, RolloutSubject};
 use crate::client::{RECONNECT_AFTER, WATCH_GRACE, refusal_of_stream, rollouts};
@@ -44,25 +49,27 @@ enum Screen<'a> {
 
 /// Watches a rollout until it ends. The exit code is 0 only on success.
 pub async fn watch(subject: &RolloutSubject, fail_on_pause: bool, app: &App) -> Outcome {
-    watch_on(Screen::open(&app.output), subject, fail_on_pause, Duration::ZERO, app).await
+    watch_on(Screen::open(&app.output), JobOutput::new(true, app), subject, fail_on_pause, Duration::ZERO, app).await
 }
 
 /// Watches a rollout as the last part of a command, which fails if the rollout needs a person. Only tables show it.
 /// A failed prefetch counts only once the watch has lasted for `patience`.
 pub async fn watch_within_command(subject: &RolloutSubject, patience: Duration, app: &App) -> Outcome {
     let screen = if app.output.format() == Format::Table { Screen::open(&app.output) } else { Screen::Nothing };
-    watch_on(screen, subject, true, patience, app).await
+    watch_on(screen, JobOutput::new(false, app), subject, true, patience, app).await
 }
 
 async fn watch_on<'a>(
     screen: Screen<'a>,
+    job_output: JobOutput<'a>,
     subject: &RolloutSubject,
     fail_on_pause: bool,
     patience: Duration,
     app: &'a App,
 ) -> Outcome {
     let patient_until = Instant::now() + patience;
-    let mut watch = Watch { app, fail_on_pause, patient_until, subject: subject.clone(), screen, last: None };
+    let mut watch =
+        Watch { app, fail_on_pause, patient_until, subject: subject.clone(), screen, job_output, last: None };
     let limit = app.config.watch_timeout;
     let outcome = tokio::select! {
         biased;
@@ -90,6 +97,7 @@ struct Watch<'a> {
     fail_on_pause: bool,
     patient_until: Instant,
     screen: Screen<'a>,
+    job_output: JobOutput<'a>,
     last: Option<RolloutView>,
 }
 
@@ -99,6 +107,7 @@ impl Watch<'_> {
             match self.open_drawing().await {
                 Ok(stream) => {
                     if let Some(ended) = self.follow(stream).await? {
+                        self.summarize(&ended)?;
                         return outcome_of(&ended, self.app).await;
                     }
                 }
@@ -131,6 +140,10 @@ impl Watch<'_> {
         loop {
             let message = tokio::select! {
                 message = stream.next() => message,
+                Some((turn, lines)) = self.job_output.next() => {
+                    self.job_output.show_followed(&turn, lines, &self.screen)?;
+                    continue;
+                }
                 _ = ticks.tick() => {
                     self.screen.tick();
                     self.check_blocker()?;
@@ -142,16 +155,31 @@ impl Watch<'_> {
             if let Ok(subject) = view.item.rollout_id.parse() {
                 self.subject = subject;
             }
+            if self.last.is_none() {
+                self.screen.begin(&view.item)?;
+            }
+            // ORDER: a command's last lines come before the end of its step.
+            self.job_output.update(&view.item, &self.screen).await?;
             self.screen.update(&view)?;
             if view.item.is_ended() {
                 return Ok(Some(view.item));
             }
             if self.fail_on_pause && view.item.status == "paused" {
+                self.summarize(&view.item)?;
                 return Err(pause_failure(&view.item));
             }
             self.last = Some(view.item);
             self.check_blocker()?;
         }
+    }
+
+    /// Says what a task has done on each machine.
+    fn summarize(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
+        if rollout.task.is_none() || !self.screen.is_for_people() {
+            return Ok(());
+        }
+        self.screen.close();
+        self.app.output.line(&format!("\n{}", task_end::summary(self.app.output.page(), rollout)))
     }
 
     /// Fails if the last state needs a person.
@@ -223,6 +251,9 @@ fn pause_failure(rollout: &RolloutView) -> Failure {
 }
 
 async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
+    if rollout.status == "succeeded" && rollout.task.is_some() {
+        return task_end::outcome_of_success(rollout, app.output.page());
+    }
     if rollout.status == "succeeded" {
         for step in rollout.steps.iter().filter(|step| step.service_killed) {
             app.output.note(&format!("warning: {}: {}", step.node_name, step_note(step)));
@@ -241,6 +272,7 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
         return Ok(Exit::Done);
     }
     let next = match rollout.status.as_str() {
+        _ if rollout.task.is_some() => format!("`rollcall rollout status {}` shows its machines", rollout.rollout_id),
         "superseded" => format!("`rollcall rollout status {}` shows the rollout that replaced it", rollout.group),
         _ => format!("`rollcall explain {}` shows the state of its nodes", rollout.group),
     };
@@ -268,6 +300,19 @@ impl<'a> Screen<'a> {
             Format::Table if is_capable_terminal() => Self::Bars(Box::new(bars::Bars::new())),
             Format::Table => Self::Lines(lines::Lines::new(output)),
         }
+    }
+
+    fn is_for_people(&self) -> bool {
+        matches!(self, Self::Bars(_) | Self::Lines(_))
+    }
+
+    /// Lets `print` write lines that stay.
+    fn interject<T>(&self, print: impl FnOnce() -> T) -> T {
+        if let Self::Bars(bars) = self { bars.suspend(print) } else { print() }
+    }
+
+    fn begin(&self, rollout: &RolloutView) -> Result<(), Failure> {
+        if let Self::Lines(lines) = self { lines.begin(rollout) } else { Ok(()) }
     }
 
     fn update(&mut self, view: &At<RolloutView>) -> Result<(), Failure> {

@@ -3,6 +3,7 @@
 use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, View, wrap};
+use crate::table::counted;
 use crate::view::{At, DoctorView, FindingView};
 
 impl View for At<DoctorView> {
@@ -33,8 +34,4 @@ fn finding_lines(finding: &FindingView, page: &Page) -> String {
         lines.extend(wrap(&format!("→ {advice}"), room).into_iter().map(|line| format!("  {line}")));
     }
     lines.join("\n")
-}
-
-fn counted(count: usize, what: &str) -> String {
-    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
 }

@@ -13,6 +13,7 @@ mod log;
 mod node;
 pub mod out;
 mod package;
+pub mod patch;
 mod plan;
 mod quarantine;
 mod receiver;
@@ -21,6 +22,7 @@ mod snapshot;
 mod status;
 mod step;
 mod store;
+pub mod task;
 mod token;
 mod waves;
 mod window;
@@ -56,6 +58,23 @@ pub fn some_of(page: &Page, items: &[String], separator: &str) -> String {
         }
         _ => items.join(separator),
     }
+}
+
+/// `1 update`, `2 updates`.
+pub fn counted(count: usize, what: &str) -> String {
+    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Collects the names that have equal values, in the order of their first appearance.
+fn folded<'a, T: PartialEq>(items: impl Iterator<Item = (&'a str, T)>) -> Vec<(Vec<String>, T)> {
+    let mut folds: Vec<(Vec<String>, T)> = Vec::new();
+    for (name, value) in items {
+        match folds.iter_mut().find(|(_, known)| *known == value) {
+            Some((names, _)) => names.push(name.to_owned()),
+            None => folds.push((vec![name.to_owned()], value)),
+        }
+    }
+    folds
 }
 
 /// `2026-11-30 14:04:12` of an RFC 3339 time.

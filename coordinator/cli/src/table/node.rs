@@ -4,6 +4,7 @@ use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, View, cell, key_values, table, table_with_optional};
 use crate::table::out::out_text;
+use crate::table::patch::{pending_cells, pending_lines};
 use crate::table::{NONE, attribution, minute_utc, or_none, short_time};
 use crate::view::{At, HealthOverrideView, HoldView, List, MemberView, NodeView, SetsView, short_release};
 
@@ -30,6 +31,7 @@ impl View for List<NodeView> {
                 services
             };
             rows.into_iter().map(move |(group, health, release, version, sets, note)| {
+                let [updates, security, restart, lists] = pending_cells(node.pending.as_ref());
                 [
                     cell(&node.name, Tone::Plain),
                     cell(&node.presence, Tone::of(&node.presence)),
@@ -39,15 +41,32 @@ impl View for List<NodeView> {
                     cell(version, Tone::Plain),
                     cell(or_none(node.host_peer_id.as_deref()), Tone::Plain),
                     cell(&sets, Tone::Plain),
+                    cell(updates, Tone::Plain),
+                    cell(&security, if security == "0" { Tone::Plain } else { Tone::Warning }),
+                    cell(&restart, if restart == "0" { Tone::Plain } else { Tone::Warning }),
+                    cell(lists, Tone::Dim),
                     cell(&note, Tone::Warning),
                 ]
             })
         });
         table_with_optional(
             page,
-            ["NODE", "PRESENCE", "GROUP", "HEALTH", "RELEASE", "VERSION", "PEER", "SETS", "NOTE"],
-            &["SETS"],
-            &["PEER", if has_versions { "PEER" } else { "VERSION" }, "SETS", "RELEASE", "GROUP"],
+            [
+                "NODE", "PRESENCE", "GROUP", "HEALTH", "RELEASE", "VERSION", "PEER", "SETS", "UPDATES", "SECURITY",
+                "RESTART", "LISTS", "NOTE",
+            ],
+            &["SETS", "UPDATES", "SECURITY", "RESTART", "LISTS"],
+            &[
+                "PEER",
+                if has_versions { "PEER" } else { "VERSION" },
+                "SETS",
+                "RELEASE",
+                "LISTS",
+                "RESTART",
+                "SECURITY",
+                "UPDATES",
+                "GROUP",
+            ],
             rows,
         )
     }
@@ -71,6 +90,7 @@ impl View for At<NodeView> {
                 ("out", out_lines(node)),
                 ("health set", node.health_override.as_ref().map(override_text).unwrap_or_default()),
                 ("warning", warnings(node).join("\n")),
+                ("pending", node.pending.as_ref().map(pending_lines).unwrap_or_default()),
                 ("session", session.unwrap_or_else(|| NONE.to_owned())),
                 ("address", node.address.clone().unwrap_or_default()),
                 ("agent", node.agent_version.clone().unwrap_or_default()),
@@ -123,14 +143,15 @@ fn short_note(node: &NodeView, has_drift: bool) -> String {
     let health = node.health_override.as_ref().map(|health| format!("set {}", health.health));
     let unknown = node.services.iter().any(|service| service.group_unknown).then(|| "unknown group".to_owned());
     let drift = has_drift.then(|| "drift".to_owned());
-    let out = node.out.as_ref().map(|_| "out".to_owned());
+    let out = node.out.as_ref().map(|_| if node.drained { "drained" } else { "out" }.to_owned());
     out.into_iter().chain(held).chain(health).chain(drift).chain(unknown).collect::<Vec<_>>().join(", ")
 }
 
 fn out_lines(node: &NodeView) -> String {
     let discounted = node.services.iter().filter(|service| service.discounted);
     let effects = discounted.map(|service| format!("it does not use the budgets of {}", service.group));
-    node.out.iter().map(out_text).chain(effects).collect::<Vec<_>>().join("\n")
+    let drained = node.drained.then(|| format!("its services stay drained until `rollcall node in {}`", node.name));
+    node.out.iter().map(out_text).chain(drained).chain(effects).collect::<Vec<_>>().join("\n")
 }
 
 fn sets_lines(node: &NodeView) -> String {
@@ -161,6 +182,9 @@ fn warnings(node: &NodeView) -> Vec<String> {
         if service.service_killed {
             warnings.push(format!("{group} was killed in its last update, and may have lost unsaved data"));
         }
+    }
+    for updater in node.pending.iter().flat_map(|pending| &pending.other_updaters) {
+        warnings.push(format!("{} updates or restarts outside the budgets", escape_controls(updater)));
     }
     warnings
 }

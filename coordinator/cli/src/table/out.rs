@@ -10,7 +10,9 @@ impl View for At<TakenOutView> {
     fn to_table(&self, page: &Page) -> String {
         let TakenOutView { node, remaining, .. } = &self.item;
         // The answer to a repeated request shows the node as it is now.
-        let state = node.out.as_ref().map_or("is in again".to_owned(), |out| format!("is out {}", terms_text(out)));
+        let state = node.out.as_ref().map_or("is in again".to_owned(), |out| {
+            format!("is out {}", terms_text(out.until_at.as_deref(), out.majority_waived))
+        });
         let paragraph = |text: String| wrap(&escape_controls(&text), page.width).join("\n");
         let mut blocks = vec![paragraph(format!("node {} {state}, at revision {}", node.name, self.revision))];
         if !remaining.is_empty() {
@@ -25,12 +27,12 @@ impl View for At<TakenOutView> {
 /// `until 2026-12-07 14:04 UTC, by ann@desk since 2026-11-30 14:04 UTC: new disk`.
 pub fn out_text(out: &OutView) -> String {
     let by = attribution(&out.by, out.since_at.as_deref(), out.reason.as_deref());
-    escape_controls(&format!("{}, {by}", terms_text(out))).into_owned()
+    escape_controls(&format!("{}, {by}", terms_text(out.until_at.as_deref(), out.majority_waived))).into_owned()
 }
 
-fn terms_text(out: &OutView) -> String {
-    let waiver = if out.majority_waived { ", with the majority waived" } else { "" };
-    format!("until {}{waiver}", out.until_at.as_deref().map_or("it is brought in".to_owned(), minute_utc))
+pub(super) fn terms_text(until: Option<&str>, is_waived: bool) -> String {
+    let waiver = if is_waived { ", with the majority waived" } else { "" };
+    format!("until {}{waiver}", until.map_or("it is brought in".to_owned(), minute_utc))
 }
 
 fn redundancy_table(page: &Page, remaining: &[RedundancyView]) -> String {
@@ -49,7 +51,7 @@ fn redundancy_table(page: &Page, remaining: &[RedundancyView]) -> String {
 
 /// What follows from taking the node out, in sentences.
 fn consequences(view: &TakenOutView) -> Vec<String> {
-    let TakenOutView { node, remaining, more_sets, disruption_open } = view;
+    let TakenOutView { node, remaining, more_sets } = view;
     let Some(out) = &node.out else { return Vec::new() };
     let mut sentences: Vec<_> = remaining.iter().filter_map(|entry| shortage(entry, out.majority_waived)).collect();
     if *more_sets > 0 {
@@ -59,7 +61,7 @@ fn consequences(view: &TakenOutView) -> Vec<String> {
         sentences
             .push("To let members go down without a majority, repeat the command with --waive-majority.".to_owned());
     }
-    if *disruption_open {
+    if node.disruption_open {
         sentences.push(format!(
             "A step or lock on {0} has not ended, so it still uses the budgets. `rollcall explain {0}` shows its state, \
              and `rollcall token revoke {0} --force` ends it. `rollcall rollout skip` then lets a paused rollout go on.",

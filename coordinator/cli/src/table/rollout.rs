@@ -1,12 +1,17 @@
 //! Rollouts.
 
+use console::truncate_str;
 use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, View, cell, key_values, millis, table};
 use crate::table::plan::change_rows;
 use crate::table::step::steps_table;
+use crate::table::task::{job_blocks, job_rows};
 use crate::table::{NONE, attribution, minute_utc, short_minute, short_time};
 use crate::view::{At, History, List, RolloutView, short_release};
+
+/// BOUND: a task's summary in a list. It may be a long command.
+const MAX_SUMMARY_WIDTH: usize = 30;
 
 impl View for List<RolloutView> {
     fn to_table(&self, page: &Page) -> String {
@@ -14,10 +19,14 @@ impl View for List<RolloutView> {
             return super::NO_ROLLOUTS.to_owned();
         }
         let rows = self.items.iter().map(|rollout| {
+            let (subject, target) = match &rollout.task {
+                Some(task) => (format!("({})", rollout.kind), truncate_str(&task.summary, MAX_SUMMARY_WIDTH, "…")),
+                None => (rollout.group.clone(), short_release(&rollout.target).into()),
+            };
             [
                 cell(&rollout.rollout_id, Tone::Plain),
-                cell(&rollout.group, Tone::Plain),
-                cell(short_release(&rollout.target), Tone::Plain),
+                cell(subject, Tone::Plain),
+                cell(target, Tone::Plain),
                 cell(status_text(rollout), Tone::of(rollout.shown_status())),
                 cell(format!("{}/{}", rollout.done_count(), rollout.step_count()), Tone::Plain),
                 cell(short_minute(rollout.started_at.as_deref()), Tone::Dim),
@@ -63,8 +72,9 @@ impl View for At<RolloutView> {
         let rollout = &self.item;
         let by = [rollout.source.as_deref(), rollout.started_by.as_deref()];
         let by: Vec<_> = by.into_iter().flatten().collect();
+        let mut subject = vec![("rollout", format!("{} ({})", rollout.rollout_id, rollout.kind))];
+        subject.extend(rollout.task.iter().flat_map(|task| job_rows(page, task)));
         let rows = [
-            ("rollout", format!("{} ({})", rollout.rollout_id, rollout.kind)),
             ("group", rollout.group.clone()),
             ("target", rollout.target.clone()),
             ("status", status_line(rollout)),
@@ -85,11 +95,12 @@ impl View for At<RolloutView> {
             ("unchanged", rollout.unchanged_nodes.join(" ")),
         ];
         let revision = ("revision", self.revision.to_string());
-        let head = key_values(page, rows.into_iter().chain(change_rows(&rollout.notes)).chain([revision]));
+        let head =
+            key_values(page, subject.into_iter().chain(rows).chain(change_rows(&rollout.notes)).chain([revision]));
         if rollout.steps.is_empty() {
             return head;
         }
-        let mut text = format!("{head}\n\n{}", steps_table(page, rollout));
+        let mut text = [vec![head, steps_table(page, rollout)], job_blocks(page, rollout)].concat().join("\n\n");
         for step in &rollout.steps {
             if let Some(output) =
                 step.failure.as_ref().map(|failure| failure.output.trim_end()).filter(|o| !o.is_empty())

@@ -3,13 +3,15 @@
 use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, cell, millis, table_with_optional};
-use crate::table::{NONE, or_none};
+use crate::table::{NONE, counted};
 use crate::view::{RolloutView, SetsView, StepView, short_release};
 
 /// Formats the steps of a rollout in update order.
 pub fn steps_table(page: &Page, rollout: &RolloutView) -> String {
+    // A machine has no release and no single health, so a task leaves those columns empty.
+    let absent = if rollout.task.is_some() { "" } else { NONE };
     let rows = rollout.steps.iter().map(|step| {
-        let health = step.member.as_ref().map_or(NONE, |member| member.health.as_str());
+        let health = step.member.as_ref().map_or(absent, |member| member.health.as_str());
         let lasts = rollout.lasts_ms(step.phase_since_at_cluster_ms).map_or_else(|| NONE.to_owned(), millis);
         [
             cell(&step.node_name, Tone::Plain),
@@ -17,17 +19,32 @@ pub fn steps_table(page: &Page, rollout: &RolloutView) -> String {
             cell(lasts, Tone::Plain),
             cell(health, Tone::of(health)),
             cell(SetsView::short_text(step.member.as_ref().and_then(|member| member.sets.as_ref())), Tone::Plain),
-            cell(short_release(or_none(step.from.as_deref())), Tone::Dim),
+            cell(short_release(step.from.as_deref().unwrap_or(absent)), Tone::Dim),
             cell(step_note(step), Tone::Plain),
         ]
     });
     let header = ["NODE", "PHASE", "FOR", "HEALTH", "SETS", "FROM", "NOTE"];
-    table_with_optional(page, header, &["SETS"], &["FROM", "FOR", "SETS", "HEALTH"], rows)
+    table_with_optional(page, header, &["HEALTH", "SETS", "FROM"], &["FROM", "FOR", "SETS", "HEALTH"], rows)
 }
 
 /// Returns the phase. A finished rollback is not shown as a success.
 pub fn phase_text(step: &StepView) -> &str {
-    if step.is_rollback() && step.phase == "succeeded" { "went back" } else { &step.phase }
+    if step.is_rollback() && step.phase == "succeeded" { "went back" } else { step.phase_word(&step.phase) }
+}
+
+/// What a task does or has done on the step's machine. A failure says it better.
+fn job_note(step: &StepView) -> Option<String> {
+    if step.phase == "failed" {
+        return None;
+    }
+    if step.is_unchanged() {
+        return Some("nothing to do".to_owned());
+    }
+    let updates = step.plan().map(|plan| {
+        let reboot = if plan.reboot.is_some() && step.reboots == 0 { " and a reboot" } else { "" };
+        counted(plan.change_count(), "update") + reboot
+    });
+    updates.or_else(|| step.exit_code().map(|code| format!("exit code {code}")))
 }
 
 /// Describes a step's failure, waiting reason or soak progress.
@@ -46,13 +63,14 @@ pub fn step_note(step: &StepView) -> String {
     if let Some(turning) = &step.turning {
         notes.push(format!("turning back ({})", turning.replace('_', " ")));
     }
-    if let Some(failure) = step.failure.as_ref().filter(|_| step.phase == "failed") {
-        notes.push(failure.text());
+    if let Some(failure) = step.failure_text().filter(|_| step.phase == "failed") {
+        notes.push(failure);
     } else if step.is_soaking() {
         notes.push(format!("healthy for {} of {}", millis(step.soaked_ms), millis(step.soak_needed_ms)));
     } else if let Some(waiting) = step.waiting_on.as_ref().filter(|waiting| waiting.is_informative()) {
         notes.push(waiting.short_text());
     }
+    notes.extend(job_note(step));
     if step.service_killed {
         notes.push("its service was killed".to_owned());
     }
@@ -60,7 +78,7 @@ pub fn step_note(step: &StepView) -> String {
         notes.push(says.clone());
     }
     if step.reboots > 0 {
-        notes.push(format!("{} reboots", step.reboots));
+        notes.push(counted(step.reboots as usize, "reboot"));
     }
     escape_controls(&notes.join("; ")).into_owned()
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::common::{cluster_ms, empty_as_none, time, wall, zero_as_none};
 use super::group::MemberView;
 use super::out::OutView;
+use super::patch::PendingView;
 
 /// A node as the log knows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -35,6 +36,12 @@ pub struct NodeView {
     pub health_override: Option<HealthOverrideView>,
     /// Set while an operator has taken the node out.
     pub out: Option<OutView>,
+    /// `node drain` has taken it out, and its services stay drained until it is brought in.
+    pub drained: bool,
+    /// A turn on it has not ended with verified and undrained services.
+    pub disruption_open: bool,
+    /// `None` unless its agent reports on system packages.
+    pub pending: Option<PendingView>,
 }
 
 /// An operator's hold on a node.
@@ -105,6 +112,9 @@ impl From<v1::Node> for NodeView {
             hold: node.hold.map(HoldView::from),
             health_override: node.health_override.map(HealthOverrideView::from),
             out: node.out.map(OutView::from),
+            drained: node.drained,
+            disruption_open: node.disruption_open,
+            pending: node.pending.map(PendingView::from),
         }
     }
 }

@@ -37,8 +37,6 @@ pub struct TakenOutView {
     pub remaining: Vec<RedundancyView>,
     /// The node's sets that `remaining` leaves out.
     pub more_sets: u32,
-    /// The node still uses the budgets, because a step or a lock on it has not ended with healthy services.
-    pub disruption_open: bool,
 }
 
 /// What stays up of a group, a set, a service's voters or the peers.

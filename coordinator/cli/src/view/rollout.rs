@@ -1,6 +1,6 @@
 //! Rollouts.
 
-use rollcall_ident::natural_key;
+use rollcall_ident::{escape_controls, natural_key};
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
 
@@ -8,6 +8,7 @@ use super::List;
 use super::common::{WaitingOnView, cluster_ms, empty_as_none, time, wall};
 use super::plan::PlanNoteView;
 use super::step::StepView;
+use super::task::TaskView;
 
 /// A rollout and its steps.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -58,6 +59,8 @@ pub struct RolloutView {
     pub notes: Vec<PlanNoteView>,
     /// The other groups whose packages it changes, and whose approval it waits for.
     pub awaited_approvals: Vec<String>,
+    /// Set for a patch, a run or a drain, whose `group` and `target` are empty.
+    pub task: Option<TaskView>,
 }
 
 /// The rollouts of one group.
@@ -69,6 +72,7 @@ impl From<v1::Rollout> for RolloutView {
     fn from(rollout: v1::Rollout) -> Self {
         let mut unchanged_nodes = rollout.unchanged_nodes.clone();
         unchanged_nodes.sort_by_cached_key(|name| natural_key(name));
+        let is_run = rollout.kind == "run";
         Self {
             status: rollout.status().short_name(),
             started_at: wall(rollout.started_at.as_ref()),
@@ -88,7 +92,7 @@ impl From<v1::Rollout> for RolloutView {
             waiting_on: WaitingOnView::from_wire(rollout.waiting_on),
             modified_revision: rollout.modified_revision,
             unchanged_nodes,
-            steps: rollout.steps.into_iter().map(StepView::from).collect(),
+            steps: rollout.steps.into_iter().map(|step| StepView { is_run, ..step.into() }).collect(),
             approved_by: empty_as_none(rollout.approved_by),
             going_back_why: empty_as_none(rollout.going_back_why),
             going_back_since_at: wall(rollout.going_back_since.as_ref()),
@@ -105,15 +109,17 @@ impl From<v1::Rollout> for RolloutView {
             ended_why: empty_as_none(rollout.ended_why),
             notes: rollout.notes.into_iter().map(PlanNoteView::from).collect(),
             awaited_approvals: rollout.awaited_approvals,
+            task: rollout.task.map(TaskView::from),
         }
     }
 }
 
 impl RolloutView {
-    /// The group and what happens to it.
+    /// The group and what happens to it, or the job of a task.
     pub fn headline(&self) -> String {
-        match self.kind.as_str() {
-            kind @ ("restart" | "reboot") => format!("{kind} of {}", self.group),
+        match (self.kind.as_str(), &self.task) {
+            (kind, Some(task)) => format!("{kind}: {}", escape_controls(&task.summary)),
+            (kind @ ("restart" | "reboot"), None) => format!("{kind} of {}", self.group),
             _ => format!("{} to {}", self.group, self.target),
         }
     }
@@ -178,8 +184,9 @@ impl RolloutView {
                     groups if groups.is_empty() => groups,
                     groups => format!("; it needs an approver of {groups}"),
                 };
+                let uploader = if self.task.is_some() { "" } else { " and the release's uploader" };
                 Some(format!(
-                    "`rollcall rollout approve {id}` by somebody other than {by} and the release's uploader, or `rollcall rollout deny {id}`{also}"
+                    "`rollcall rollout approve {id}` by somebody other than {by}{uploader}, or `rollcall rollout deny {id}`{also}"
                 ))
             }
             ("awaiting_promotion", _) => {

@@ -5,6 +5,8 @@ use serde::Serialize;
 
 use super::common::{WaitingOnView, cluster_ms, empty_as_none, wall, zero_as_none};
 use super::group::MemberView;
+use super::patch::PatchPlanView;
+use super::task::MachineStepView;
 
 /// One node's part of a rollout.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -39,6 +41,11 @@ pub struct StepView {
     pub service_killed: bool,
     /// The last line of a hook that asked to be called again.
     pub hook_says: Option<String>,
+    /// Set in a task.
+    pub machine: Option<MachineStepView>,
+    /// Whether it belongs to a run.
+    #[serde(skip)]
+    pub is_run: bool,
 }
 
 /// Why a step failed.
@@ -96,6 +103,8 @@ impl From<v1::Step> for StepView {
             way: if step.way.is_empty() { "forward".to_owned() } else { step.way },
             skipped: empty_as_none(step.skipped),
             batch: step.batch,
+            machine: step.machine.map(MachineStepView::from),
+            is_run: false,
         }
     }
 }
@@ -106,6 +115,39 @@ impl StepView {
         self.way == "back"
     }
 
+    /// A phase of this step for people. A run installs nothing.
+    pub fn phase_word<'a>(&self, phase: &'a str) -> &'a str {
+        if self.is_run && phase == "installing" { "running" } else { phase }
+    }
+
+    /// Its failure in one line.
+    pub fn failure_text(&self) -> Option<String> {
+        let failure = self.failure.as_ref()?;
+        let what = format!("{} while {}", failure.reason.replace('_', " "), self.phase_word(&failure.phase));
+        Some(if failure.detail.is_empty() { what } else { format!("{what}: {}", failure.detail) })
+    }
+
+    /// Whether the cluster has ordered the task's job in the step's latest turn.
+    pub fn has_begun_job(&self) -> bool {
+        let mut latest_turn = self.history.iter().rev().take_while(|time| time.phase != "queued");
+        self.phase == "installing" || latest_turn.any(|time| time.phase == "installing")
+    }
+
+    /// The plan of a patch.
+    pub fn plan(&self) -> Option<&PatchPlanView> {
+        self.machine.as_ref()?.plan.as_ref()
+    }
+
+    /// The exit code of a run's command.
+    pub fn exit_code(&self) -> Option<i32> {
+        self.machine.as_ref()?.exit_code
+    }
+
+    /// Whether a patch had nothing to do on its machine.
+    pub fn is_unchanged(&self) -> bool {
+        self.machine.as_ref().is_some_and(|machine| machine.unchanged)
+    }
+
     /// Why it was left out, in words.
     pub fn skipped_text(&self) -> Option<String> {
         Some(match self.skipped.as_deref()? {
@@ -114,6 +156,8 @@ impl StepView {
             "out" => "its node is out".to_owned(),
             "left" => "left out: no member any more".to_owned(),
             "kept" => "keeps its release; see `rollcall explain`".to_owned(),
+            "unmanaged" => "left out: its node is not managed".to_owned(),
+            "agent_too_old" => "left out: its agent is too old".to_owned(),
             "not_begun" => "had not begun".to_owned(),
             "nothing_before" => "ran nothing before".to_owned(),
             other => format!("left out: {}", other.replace('_', " ")),
@@ -135,14 +179,6 @@ impl From<v1::StepFailure> for StepFailureView {
             detail: failure.detail,
             output: failure.output,
         }
-    }
-}
-
-impl StepFailureView {
-    /// In one line.
-    pub fn text(&self) -> String {
-        let what = format!("{} while {}", self.reason.replace('_', " "), self.phase);
-        if self.detail.is_empty() { what } else { format!("{what}: {}", self.detail) }
     }
 }
 

@@ -40,7 +40,9 @@ const GUESSES: &[(&str, Expected)] = &[
     ("promote redis", Hints(&["rollout promote", "package promote"])),
     ("top", NoHint),
     ("scale redis", NoHint),
-    ("exec redis-1", NoHint),
+    ("exec redis-1", Hints(&["run"])),
+    ("drain redis-1", Hints(&["node drain"])),
+    ("node taint redis-1", NoHint),
     // systemctl
     ("restart redis", Runs),
     ("start redis", Hints(&["rollout start"])),
@@ -57,7 +59,8 @@ const GUESSES: &[(&str, Expected)] = &[
     ("deployment resume r42", Hints(&["rollout resume"])),
     ("server members", Hints(&["cluster status"])),
     ("operator snapshot save", Hints(&["snapshot --help"])),
-    ("node drain redis-1", NoHint),
+    ("node drain redis-1", Runs),
+    ("node undrain redis-1", Hints(&["node in"])),
     // Docker
     ("rollback redis", Runs),
     ("node ls", Runs),
@@ -72,6 +75,7 @@ const GUESSES: &[(&str, Expected)] = &[
     // Other ways to type a command
     ("-o json APPROVE r42", Hints(&["rollout approve"])),
     ("help retry", Hints(&["rollout retry"])),
+    ("update", Hints(&["patch", "upgrade"])),
     ("upgarde redis", Hints(&["upgrade"])),
     ("rollout -o json puase r42", Hints(&["rollout pause"])),
 ];

@@ -21,6 +21,7 @@ pub enum KeyCommand {
     #[command(after_help = "\
 Examples:
   rollcall key create ci --role operator,publisher --groups 'redis.*' --ttl 90d
+  rollcall key create nightly --role operator,patcher --out nightly.key
   rollcall key create prometheus --role viewer --out prometheus.key")]
     Create {
         /// A unique name, for the audit trail
@@ -28,7 +29,7 @@ Examples:
         name: String,
         /// What the key may do
         #[arg(long, value_name = "ROLE,…", required = true, value_delimiter = ',', ignore_case = true)]
-        #[arg(value_parser = ["viewer", "operator", "publisher"])]
+        #[arg(value_parser = ["viewer", "operator", "publisher", "patcher"])]
         role: Vec<String>,
         /// Groups that the key may change; * matches any text [default: all]
         #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = pattern)]

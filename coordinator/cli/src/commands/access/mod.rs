@@ -27,6 +27,8 @@ pub enum Role {
     Publisher,
     /// Approves rollouts.
     Approver,
+    /// With operator: also patches machines that have a peer or no group.
+    Patcher,
     /// Manages peers, people, keys, invitations and snapshots.
     Admin,
 }

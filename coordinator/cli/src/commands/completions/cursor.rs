@@ -1,7 +1,7 @@
 //! Finds out which kind of name belongs at the end of an unfinished command line.
 
 use clap::{Arg, Command};
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, RolloutId};
 
 use crate::app;
 
@@ -60,6 +60,7 @@ impl Cursor {
             } else {
                 let argument = command.get_positionals().nth(position)?;
                 match value_name(argument) {
+                    "ID|GROUP" if word.parse::<RolloutId>().is_ok() => {}
                     "GROUP" | "ID|GROUP" => cursor.group = crate::args::parse_group(word).ok(),
                     // In `IDENT... CHANNEL`, either can follow a release.
                     "IDENT" if command.get_positionals().count() > 1 => {

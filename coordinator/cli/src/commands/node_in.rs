@@ -1,0 +1,83 @@
+//! `rollcall node in`: ends `node out` and `node drain`.
+
+use std::ops::ControlFlow;
+
+use rollcall_proto::v1;
+use rollcall_proto::v1::view::Content;
+use rollcall_proto::v1::view_request::Query;
+
+use crate::app::App;
+use crate::args::{ReadArgs, WriteArgs};
+use crate::client::{WATCH_GRACE, nodes};
+use crate::commands::node;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::live;
+use crate::output::duration;
+
+/// The arguments of `node in`.
+#[derive(Debug, clap::Args)]
+pub struct InArgs {
+    /// The node's name or id
+    #[arg(value_name = "NODE")]
+    node: String,
+    /// Do not wait until a drained node is verified and undrained
+    #[arg(long)]
+    no_watch: bool,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+/// Runs the command.
+pub async fn run(args: InArgs, app: &App) -> Outcome {
+    let too_old = |failure: Failure| failure.or_too_old_for("`node in`");
+    let before = node::fetch(&args.node, &ReadArgs::default(), app).await.map_err(too_old)?.item;
+    let request = v1::BringNodeInRequest { node: args.node, options: Some(args.write.into_wire()) };
+    let call = app.client.call(request, async |channel, request| nodes(channel).bring_in(request).await);
+    let response = call.await.map_err(too_old)?;
+    if !before.drained {
+        return node::show_changed(response, "is in again", app);
+    }
+    if args.no_watch {
+        return node::show_changed(response, "is in again, and is undrained once its services are healthy", app);
+    }
+    let name = &before.name;
+    let advice = format!("`rollcall explain {name}` says what it waits on");
+    app.output.note(&format!("{name} is in; waiting until its services are verified and undrained"));
+    let limit = app.config.watch_timeout;
+    tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => {
+            app.output.note(&format!("stopped watching; the node goes on\n  {advice}"));
+            Ok(Exit::Interrupted)
+        }
+        undrained = await_undrained(&before.node_id, response.revision, app) => {
+            node::show_changed(undrained?, "is in again, verified and undrained", app)
+        }
+        () = tokio::time::sleep(limit.unwrap_or_default() + WATCH_GRACE), if limit.is_some() => {
+            let limit = duration(limit.unwrap_or_default());
+            Err(Failure::TimedOut(format!("{name} is in, but not undrained after {limit}\n  {advice}")))
+        }
+    }
+}
+
+/// Follows the node from the revision that has brought it in, and prints each new reason for the wait.
+async fn await_undrained(node_id: &str, since: u64, app: &App) -> Result<v1::NodeVerbResponse, Failure> {
+    let query = Query::Node(v1::NodeQuery { node: node_id.to_owned() });
+    let request = v1::ViewRequest { query: Some(query), ..Default::default() };
+    let mut told = String::new();
+    live::follow_view(&request, app, async |view| {
+        let Some(view) = view.filter(|view| view.revision >= since) else { return Ok(ControlFlow::Continue(())) };
+        let Some(Content::Node(v1::NodeView { node: Some(node), chain, .. })) = view.content else {
+            return Err(Failure::incomplete_answer("the node"));
+        };
+        if !node.drained && !node.disruption_open {
+            return Ok(ControlFlow::Break(v1::NodeVerbResponse { revision: view.revision, node: Some(node) }));
+        }
+        if let Some(cause) = chain.last().filter(|cause| cause.reason != told) {
+            app.output.note(&format!("{}: {}", cause.subject, cause.text));
+            told.clone_from(&cause.reason);
+        }
+        Ok(ControlFlow::Continue(()))
+    })
+    .await
+}

@@ -1,0 +1,69 @@
+//! `rollcall node drain`: drains a machine in its turn, and takes it out.
+
+use rollcall_proto::v1;
+
+use super::Task;
+use crate::app::App;
+use crate::args::ReadArgs;
+use crate::commands::node;
+use crate::failure::{Failure, Outcome};
+use crate::guided::{Roll, say};
+use crate::output::wrap;
+use crate::table::out::out_text;
+use crate::table::task::{approval_line, drain_terms, skip_reason};
+use crate::view::MachinePlanView;
+use crate::when::When;
+
+/// The arguments of `node drain`.
+#[derive(Debug, clap::Args)]
+pub struct DrainArgs {
+    /// The node's name or id
+    #[arg(value_name = "NODE")]
+    node: String,
+    /// Bring it in after a duration like 7d, or at a time like 2026-12-01T02:00:00Z [default: never]
+    #[arg(long, value_name = "T")]
+    until: Option<When>,
+    /// While it is out, let other members go down even if no majority of their group or set stays up
+    #[arg(long)]
+    waive_majority: bool,
+    #[command(flatten)]
+    roll: Roll,
+}
+
+/// Runs the command.
+pub async fn run(args: DrainArgs, app: &App) -> Outcome {
+    let node = node::fetch(&args.node, &ReadArgs::default(), app).await?.item;
+    let name = &node.name;
+    if let Some(out) = node.out.as_ref().filter(|_| node.drained) {
+        let outcome =
+            say(&format!("{name} is drained already, {}\n`rollcall node out` changes these terms", out_text(out)), app);
+        let task = Task::unplanned(&args.roll);
+        return task.conclude(&task, outcome, app);
+    }
+    let job = v1::DrainJob { until_ms: args.until.map(When::epoch_ms), waive_majority: args.waive_majority };
+    let request = v1::TaskRequest {
+        job: Some(v1::Job { kind: Some(v1::job::Kind::Drain(job)) }),
+        node_ids: vec![node.node_id.clone()],
+        ..Default::default()
+    };
+    let mut task = Task::plan(request, &args.roll, "`node drain`", app).await?;
+    task.machines.iter().try_for_each(refuse_skipped)?;
+    let groups: Vec<_> = task.machines.iter().flat_map(|machine| machine.drained_groups.clone()).collect();
+    let drain = if groups.is_empty() { String::new() } else { format!("drains {} and ", groups.join(", ")) };
+    let page = app.output.page();
+    let mut lines = vec![format!("In its turn, {name} {drain}goes out {}.", drain_terms(&job.into()))];
+    lines.extend(approval_line(page, &task.machines));
+    args.roll.consent.show(&wrap(&lines.join("\n"), page.width).join("\n"), app)?;
+    let outcome = task.roll(&format!("Drain {name}?"), &args.roll, app).await;
+    task.conclude(&task, outcome, app)
+}
+
+fn refuse_skipped(machine: &MachinePlanView) -> Result<(), Failure> {
+    let Some(skipped) = machine.skipped.as_deref() else { return Ok(()) };
+    let name = &machine.node_name;
+    let advice = match skipped {
+        "out" => format!("run `rollcall node in {name}` first"),
+        _ => format!("`rollcall node out {name}` takes it out without a drain"),
+    };
+    Err(Failure::Failed(format!("{name} can't be drained: {}\n  {advice}", skip_reason(skipped))))
+}

@@ -1,0 +1,122 @@
+//! `rollcall patch`, `run` and `node drain`. Each plans a task, shows the plan, asks, starts it and watches it.
+
+pub mod drain;
+pub mod patch;
+pub mod run;
+mod script;
+
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use rollcall_ident::{Millis, natural_key};
+use rollcall_proto::v1;
+use serde::Serialize;
+
+use crate::app::App;
+use crate::args::Format;
+use crate::client::tasks;
+use crate::failure::{Failure, Outcome};
+use crate::guided::{Roll, SelectorArgs, announce, gather};
+use crate::view::{MachinePlanView, RolloutView};
+
+/// The options that choose the machines and their pace.
+#[derive(Debug, clap::Args)]
+#[command(mut_arg("nodes", |arg| arg.help("Only these nodes, by name: 'web-*', 'm[1-6]' or a,b,c [default: all]")))]
+struct MachineArgs {
+    #[command(flatten)]
+    selector: SelectorArgs,
+    /// The most machines at a time after the first, within the budgets of their groups
+    #[arg(long, value_name = "N", default_value = "1")]
+    parallel: NonZeroU32,
+}
+
+impl MachineArgs {
+    fn request(&self, job: v1::job::Kind) -> v1::TaskRequest {
+        let (nodes, labels) = self.selector.to_wire();
+        let job = Some(v1::Job { kind: Some(job) });
+        v1::TaskRequest { job, nodes, labels, parallel: self.parallel.get(), ..Default::default() }
+    }
+}
+
+/// Takes the place of the global `--timeout`. Its value is `Config::job_timeout`.
+fn job_timeout_arg(help: &'static str) -> clap::Arg {
+    clap::Arg::new("timeout")
+        .long("timeout")
+        .value_name("DURATION")
+        .value_parser(clap::value_parser!(Millis))
+        .help(help)
+}
+
+/// A task from its plan to its end. It is also the document that the commands print.
+#[derive(Debug, Serialize)]
+struct Task {
+    /// `None` unless the task has started.
+    revision: Option<u64>,
+    dry_run: bool,
+    /// Whether the command has started a task, or would.
+    changed: bool,
+    machines: Vec<MachinePlanView>,
+    /// As it was when the command ended.
+    rollout: Option<RolloutView>,
+    #[serde(skip)]
+    request: v1::TaskRequest,
+}
+
+impl Task {
+    /// Asks what `request` would do, and narrows it to the machines that it selects now. `command` names the command
+    /// for an older peer's refusal.
+    async fn plan(request: v1::TaskRequest, roll: &Roll, command: &str, app: &App) -> Result<Self, Failure> {
+        let is_patch = matches!(request.job, Some(v1::Job { kind: Some(v1::job::Kind::Patch(_)) }));
+        let doing = if is_patch { "refreshing the package lists" } else { "asking the cluster" };
+        // The actor decides whose approval counts. A plan must not use up the request id of the start.
+        let planned = v1::TaskRequest { options: Some(roll.write.for_follow_up().into_wire()), ..request.clone() };
+        let open = async || app.client.call(planned.clone(), async |channel, it| tasks(channel).plan(it).await).await;
+        let plans = gather(doing, open, app).await.map_err(|failure| failure.or_too_old_for(command))?;
+        let mut machines: Vec<_> = plans.into_iter().map(MachinePlanView::from).collect();
+        machines.sort_by_cached_key(|machine| natural_key(&machine.node_name));
+        if machines.is_empty() {
+            return Err(Failure::Failed(
+                "no node is selected; `rollcall node list` shows the nodes that have joined".to_owned(),
+            ));
+        }
+        let node_ids = machines.iter().map(|machine| machine.node_id.clone()).collect();
+        let request = v1::TaskRequest { node_ids, nodes: Vec::new(), labels: [].into(), ..request };
+        Ok(Self { machines, request, ..Self::unplanned(roll) })
+    }
+
+    fn unplanned(roll: &Roll) -> Self {
+        let (dry_run, request) = (roll.consent.dry_run, v1::TaskRequest::default());
+        Self { revision: None, dry_run, changed: false, machines: Vec::new(), rollout: None, request }
+    }
+
+    /// The machines that take part.
+    fn participants(&self) -> impl Iterator<Item = &MachinePlanView> {
+        self.machines.iter().filter(|machine| machine.skipped.is_none())
+    }
+
+    /// Asks, starts the task, and watches it as the options say.
+    async fn roll(&mut self, question: &str, roll: &Roll, app: &App) -> Outcome {
+        self.changed = true;
+        if !roll.consent.ask(question)? {
+            return crate::guided::say("this was a dry run; nothing was changed", app);
+        }
+        let request = v1::TaskRequest { options: Some(roll.write.clone().into_wire()), ..self.request.clone() };
+        let response = app.client.call(request, async |channel, request| tasks(channel).start(request).await).await?;
+        self.revision = Some(response.revision);
+        let started = announce(response, app)?;
+        let (outcome, last) = roll.follow_to_end(&started.rollout_id, Duration::ZERO, app).await;
+        self.rollout = Some(started);
+        if let Some(last) = last {
+            (self.revision, self.rollout) = (Some(last.revision), Some(last.item));
+        }
+        outcome
+    }
+
+    /// Prints the document for programs, unless the command has failed before it started anything.
+    fn conclude(&self, document: &impl Serialize, outcome: Outcome, app: &App) -> Outcome {
+        if app.output.format() != Format::Table && (outcome.is_ok() || self.rollout.is_some()) {
+            app.output.show_change(document, "")?;
+        }
+        outcome
+    }
+}

@@ -1,0 +1,163 @@
+//! `rollcall patch`: installs the pending updates of whole machines.
+
+use clap::ValueEnum;
+use rollcall_ident::{Millis, RolloutId};
+use rollcall_proto::v1;
+use rollcall_proto::v1::job::Kind;
+use rollcall_upgrades::VersionSets;
+
+use super::{MachineArgs, Task, job_timeout_arg};
+use crate::app::App;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::guided::{Roll, refuse_problems, say};
+use crate::output::{Page, wrap};
+use crate::table::patch::plan_blocks;
+use crate::table::task::{approval_line, pace_text, skipped_lines};
+use crate::view::{MachinePlanView, PatchPlanView, is_missed};
+
+/// Install the pending updates on machine after machine, and restart or reboot only what needs it
+#[derive(Debug, clap::Args)]
+#[command(arg = job_timeout_arg("Time limit for the installation on one machine [default: 2h]"))]
+#[command(after_help = "\
+Examples:
+  rollcall patch --dry-run
+  rollcall patch --security --nodes 'web-*' --parallel 3
+  rollcall patch --like r412 --min-age 24h --label env=prod
+
+It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`. A patch has no way
+back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it pauses, or if a machine is offline or has
+an older agent. Ctrl-C ends only the watching.")]
+pub struct PatchArgs {
+    /// Install only security updates, and the packages that they need
+    #[arg(long)]
+    security: bool,
+    /// Leave out the packages that match, like 'linux-*'; repeat it for more
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',', value_parser = crate::commands::access::pattern)]
+    exclude: Vec<String>,
+    /// Only list the units that match, and do not restart them; repeat it for more
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',', value_parser = crate::commands::access::pattern)]
+    no_restart: Vec<String>,
+    /// When to reboot; if-needed does so for a new kernel, or when the distribution asks for it
+    #[arg(long, value_name = "if-needed|never|always", default_value = "if-needed", hide_possible_values = true)]
+    reboot: Reboot,
+    /// Install exactly the versions of this earlier patch
+    #[arg(long, value_name = "ROLLOUT")]
+    like: Option<RolloutId>,
+    /// With --like: how long ago that patch must have succeeded, like 24h
+    #[arg(long, value_name = "DURATION", requires = "like")]
+    min_age: Option<Millis>,
+    #[command(flatten)]
+    machines: MachineArgs,
+    #[command(flatten)]
+    roll: Roll,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Reboot {
+    IfNeeded,
+    Never,
+    Always,
+}
+
+/// Runs the command.
+pub async fn run(args: PatchArgs, app: &App) -> Outcome {
+    let mut task = plan(&args, app).await?;
+    let page = app.output.page();
+    let busy_count = plans_of(&task).filter(|(_, plan)| plan.has_work()).count();
+    args.roll.consent.show(&plan_text(&task, busy_count > 0, page), app)?;
+    let outcome = if busy_count > 0 {
+        let question = format!("Patch {}?", pace_text(busy_count, task.request.parallel));
+        task.roll(&question, &args.roll, app).await
+    } else {
+        without_work(&task, app)
+    };
+    task.conclude(&task, outcome, app)
+}
+
+/// Plans the patch, and fixes its versions.
+async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
+    let request = v1::TaskRequest {
+        like: args.like.map(|id| id.to_string()).unwrap_or_default(),
+        min_age_ms: args.min_age.map_or(0, |age| age.0),
+        ..args.machines.request(job(args, Vec::new(), app))
+    };
+    let mut task = plan_everywhere(request, args, app).await?;
+    if args.like.is_some() {
+        return Ok(task);
+    }
+    let mut sets = VersionSets::default();
+    for (_, plan) in plans_of(&task) {
+        sets.add(&plan.platform, plan.changes.iter().map(|change| (change.name.as_str(), change.to.as_str())));
+    }
+    let wire = sets.iter().map(|(platform, versions)| v1::VersionSet {
+        platform: platform.to_owned(),
+        versions: versions.clone().into_iter().collect(),
+    });
+    task.request.job = Some(v1::Job { kind: Some(job(args, wire.collect(), app)) });
+    if sets.disputed().is_empty() {
+        return Ok(task);
+    }
+    // The plan that is shown must be the one for the chosen versions.
+    let disputed = crate::table::some_of(app.output.page(), &sets.disputed(), ", ");
+    app.output.note(&format!(
+        "warning: the machines are offered different versions of {disputed}; the patch takes the highest"
+    ));
+    plan_everywhere(task.request, args, app).await
+}
+
+async fn plan_everywhere(request: v1::TaskRequest, args: &PatchArgs, app: &App) -> Result<Task, Failure> {
+    let task = Task::plan(request, &args.roll, "`rollcall patch`", app).await?;
+    let problem_of = |machine: &MachinePlanView| {
+        machine.problem.clone().or_else(|| machine.patch.is_none().then(|| "it has sent no plan".to_owned()))
+    };
+    let problems = task.participants().filter_map(|machine| Some((machine.node_name.as_str(), problem_of(machine)?)));
+    refuse_problems("not every machine can plan the patch; repair these, or choose others with --nodes", problems)?;
+    Ok(task)
+}
+
+fn job(args: &PatchArgs, sets: Vec<v1::VersionSet>, app: &App) -> Kind {
+    let reboot = match args.reboot {
+        Reboot::IfNeeded => "if-needed",
+        Reboot::Never => "never",
+        Reboot::Always => "always",
+    };
+    let rules = v1::PatchRules {
+        security: args.security,
+        exclude: args.exclude.clone(),
+        reboot: reboot.to_owned(),
+        no_restart: args.no_restart.clone(),
+    };
+    Kind::Patch(v1::PatchJob {
+        rules: Some(rules),
+        sets,
+        timeout_ms: app.config.job_timeout.map_or(0, |limit| limit.0),
+    })
+}
+
+fn plans_of(task: &Task) -> impl Iterator<Item = (&str, &PatchPlanView)> {
+    task.participants().filter_map(|machine| Some((machine.node_name.as_str(), machine.patch.as_ref()?)))
+}
+
+fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
+    let mut blocks = plan_blocks(page, plans_of(task));
+    blocks.push(skipped_lines(page, &task.machines, "unpatched").join("\n"));
+    if has_work {
+        let warning = "A patch has no way back: Rollcall does not downgrade these packages.".to_owned();
+        let sentences: Vec<_> = approval_line(page, &task.machines).into_iter().chain([warning]).collect();
+        blocks.push(wrap(&sentences.join("\n"), page.width).join("\n"));
+    }
+    blocks.retain(|block| !block.is_empty());
+    blocks.join("\n\n")
+}
+
+/// A machine that could not be asked may have updates pending.
+fn without_work(task: &Task, app: &App) -> Outcome {
+    let is_unknown = |machine: &&MachinePlanView| machine.skipped.as_ref().is_some_and(|why| is_missed("patch", why));
+    let missed: Vec<_> = task.machines.iter().filter(is_unknown).map(|machine| machine.node_name.clone()).collect();
+    if missed.is_empty() || task.dry_run {
+        return say("nothing to patch", app);
+    }
+    app.output
+        .note(&format!("failed: the patch has missed {}", crate::table::some_of(app.output.page(), &missed, ", ")));
+    Ok(Exit::ProblemFound)
+}

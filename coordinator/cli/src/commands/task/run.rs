@@ -1,0 +1,124 @@
+//! `rollcall run`: runs a command on machine after machine.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use rollcall_ident::GroupName;
+use rollcall_proto::v1;
+use serde::Serialize;
+
+use super::{MachineArgs, Task, job_timeout_arg, script};
+use crate::app::App;
+use crate::args::Format;
+use crate::commands::logs;
+use crate::failure::{Failure, Outcome};
+use crate::guided::Roll;
+use crate::output::Page;
+use crate::table::task::{approval_line, command_text, machine_lines, pace_text, skipped_lines};
+use crate::view::{LogEntryView, MachinePlanView, RolloutView, RunJobView};
+
+/// Run a command as root on machine after machine, with its services drained
+#[derive(Debug, clap::Args)]
+#[command(arg = job_timeout_arg("Time limit for the command on one machine [default: 1h]"))]
+#[command(after_help = "\
+Examples:
+  rollcall run --nodes 'db-*' -- fstrim -a
+  rollcall run --group web --restart --script ./set-workers.sh -- 8
+  rollcall run --label zone=a -- sh -c 'df -h | tail -n +2'
+
+No shell reads the arguments. The command runs at most once on each machine. The audit trail keeps it, so leave secrets
+out. The exit code is 0 if it succeeds on all selected machines, and otherwise 1. Ctrl-C ends only the watching.")]
+pub struct RunArgs {
+    /// The program and its arguments; with --script, only the arguments
+    #[arg(last = true, value_name = "PROGRAM", required_unless_present = "script")]
+    command: Vec<OsString>,
+    /// Send this file of up to 64 KiB and run it; without a #! line, /bin/sh runs it
+    #[arg(long, value_name = "FILE")]
+    script: Option<PathBuf>,
+    /// Run it on this group's members, and drain only that service
+    #[arg(long, value_name = "GROUP", value_parser = crate::args::parse_group)]
+    group: Option<GroupName>,
+    /// With --group: restart the service after the command has succeeded
+    #[arg(long, requires = "group")]
+    restart: bool,
+    #[command(flatten)]
+    machines: MachineArgs,
+    #[command(flatten)]
+    roll: Roll,
+}
+
+/// The document for programs.
+#[derive(Serialize)]
+struct RunView<'a> {
+    #[serde(flatten)]
+    task: &'a Task,
+    /// What the commands have printed, if the run was watched.
+    output: Vec<LogEntryView>,
+}
+
+/// Runs the command.
+pub async fn run(args: RunArgs, app: &App) -> Outcome {
+    let job = job(&args, app)?;
+    let request = args.machines.request(v1::job::Kind::Run(job.clone()));
+    let mut task = Task::plan(request, &args.roll, "`rollcall run`", app).await?;
+    let page = app.output.page();
+    let machine_count = task.participants().count();
+    if machine_count == 0 {
+        let reasons = skipped_lines(page, &task.machines, "not run").join("\n  ");
+        return Err(Failure::Failed(format!("none of the machines can run the command\n  {reasons}")));
+    }
+    args.roll.consent.show(&plan_text(&task, &job.into(), page), app)?;
+    let question = format!("Run it on {}?", pace_text(machine_count, task.request.parallel));
+    let outcome = task.roll(&question, &args.roll, app).await;
+    let output = match &task.rollout {
+        Some(rollout) if app.output.format() != Format::Table && args.roll.is_watched() => {
+            output_of(rollout, app).await
+        }
+        _ => Vec::new(),
+    };
+    task.conclude(&RunView { task: &task, output }, outcome, app)
+}
+
+fn job(args: &RunArgs, app: &App) -> Result<v1::RunJob, Failure> {
+    let as_text = |argument: &OsString| {
+        argument.to_str().map(str::to_owned).ok_or_else(|| {
+            Failure::Usage(format!("the argument {argument:?} is not UTF-8; put such a command in a --script"))
+        })
+    };
+    let script_name = args.script.as_deref().and_then(|path| path.file_name()).unwrap_or_default();
+    Ok(v1::RunJob {
+        arguments: args.command.iter().map(as_text).collect::<Result<_, _>>()?,
+        script: args.script.as_deref().map(script::read).transpose()?.unwrap_or_default(),
+        script_name: script_name.to_string_lossy().into_owned(),
+        group: args.group.as_ref().map(ToString::to_string).unwrap_or_default(),
+        restart: args.restart,
+        timeout_ms: app.config.job_timeout.map_or(0, |limit| limit.0),
+    })
+}
+
+fn plan_text(task: &Task, job: &RunJobView, page: &Page) -> String {
+    let restart =
+        job.group.as_ref().filter(|_| job.restart).map(|group| format!(", restart {group}")).unwrap_or_default();
+    let turn_of = |machine: &MachinePlanView| match machine.drained_groups.join(", ") {
+        groups if groups.is_empty() => "run it; there is no service to drain".to_owned(),
+        groups => format!("drain {groups}, run it{restart}, verify and undrain"),
+    };
+    let mut lines = vec![format!("as root: {}", command_text(job))];
+    lines
+        .extend(machine_lines(page, task.participants().map(|machine| (machine.node_name.as_str(), turn_of(machine)))));
+    lines.extend(skipped_lines(page, &task.machines, "not run"));
+    lines.extend(approval_line(page, &task.machines));
+    lines.join("\n")
+}
+
+/// The run has happened, so output that can't be read is only a warning.
+async fn output_of(rollout: &RolloutView, app: &App) -> Vec<LogEntryView> {
+    let mut entries = Vec::new();
+    for step in rollout.steps.iter().filter(|step| step.has_begun_job()) {
+        match logs::read_all(logs::output_of(&rollout.rollout_id), &step.node_id, app).await {
+            Ok(read) => entries.extend(read),
+            Err(failure) => app.output.note(&format!("warning: {}: no output: {failure}", step.node_name)),
+        }
+    }
+    entries
+}

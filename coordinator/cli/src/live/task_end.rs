@@ -1,0 +1,28 @@
+//! The end of a task's watch.
+
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::Page;
+use crate::table::some_of;
+use crate::table::task::task_summary;
+use crate::view::{RolloutView, StepView, is_missed};
+
+/// What the task has done on each machine. A drained machine gets what to do next.
+pub fn summary(page: &Page, rollout: &RolloutView) -> String {
+    match &rollout.steps[..] {
+        [StepView { node_name: name, phase, .. }] if rollout.kind == "drain" && phase == "succeeded" => format!(
+            "{name} is drained and out; you can switch it off\n`rollcall node in {name}` verifies and undrains it afterwards"
+        ),
+        _ => task_summary(page, rollout),
+    }
+}
+
+/// A task that has succeeded can still have missed machines.
+pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
+    let was_missed = |step: &&StepView| step.skipped.as_ref().is_some_and(|why| is_missed(&rollout.kind, why));
+    let missed: Vec<_> = rollout.steps.iter().filter(was_missed).map(|step| step.node_name.clone()).collect();
+    if missed.is_empty() {
+        return Ok(Exit::Done);
+    }
+    let (id, names) = (&rollout.rollout_id, some_of(page, &missed, ", "));
+    Err(Failure::Failed(format!("{id} has missed {names}\n  nothing repeats it later; start it again with --nodes")))
+}

@@ -1,0 +1,120 @@
+//! What a machine's system packages need, and what a patch does about it.
+
+use rollcall_proto::v1;
+use serde::Serialize;
+
+use super::common::{empty_as_none, time};
+
+/// What a patch does to one machine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PatchPlanView {
+    pub platform: String,
+    /// A step has only the first few changes and packages that are left out.
+    pub changes: Vec<PatchChangeView>,
+    pub more_changes: u32,
+    pub left_out: Vec<LeftOutView>,
+    pub more_left_out: u32,
+    /// The groups whose services are drained, restarted and verified.
+    pub groups: Vec<String>,
+    pub restarted_units: Vec<String>,
+    /// The units that keep replaced files, because they must not be restarted.
+    pub listed_units: Vec<String>,
+    /// Why the machine reboots.
+    pub reboot: Option<String>,
+    /// Why the machine needs a reboot that the rules forbid.
+    pub reboot_left_out: Option<String>,
+}
+
+/// A package that a patch installs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PatchChangeView {
+    pub name: String,
+    /// `None` for a new package.
+    pub from: Option<String>,
+    pub to: String,
+    /// `security`, `other` or `unclassified`.
+    pub class: String,
+}
+
+/// An update that a patch does not install.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct LeftOutView {
+    pub name: String,
+    pub version: String,
+    pub reason: String,
+    pub detail: Option<String>,
+}
+
+/// What waits for a patch on one machine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PendingView {
+    pub updates: u32,
+    pub security: u32,
+    /// The updates whose source does not say whether they are security updates.
+    pub unclassified: u32,
+    pub stale_units: Vec<String>,
+    pub more_stale_units: u32,
+    /// Why a reboot is due.
+    pub reboot: Option<String>,
+    pub lists_refreshed_at: Option<String>,
+    pub other_updaters: Vec<String>,
+    /// Why the agent could not look. The counts then mean nothing.
+    pub problem: Option<String>,
+}
+
+impl From<v1::PatchPlan> for PatchPlanView {
+    fn from(plan: v1::PatchPlan) -> Self {
+        let changes = plan.changes.into_iter().map(|v1::PatchChange { name, from, to, class }| PatchChangeView {
+            name,
+            from: empty_as_none(from),
+            to,
+            class,
+        });
+        let left_out = plan.left_out.into_iter().map(|v1::LeftOutPackage { name, version, reason, detail }| {
+            LeftOutView { name, version, reason, detail: empty_as_none(detail) }
+        });
+        Self {
+            platform: plan.platform,
+            changes: changes.collect(),
+            more_changes: plan.more_changes,
+            left_out: left_out.collect(),
+            more_left_out: plan.more_left_out,
+            groups: plan.groups,
+            restarted_units: plan.restarted_units,
+            listed_units: plan.listed_units,
+            reboot: empty_as_none(plan.reboot),
+            reboot_left_out: empty_as_none(plan.reboot_left_out),
+        }
+    }
+}
+
+impl PatchPlanView {
+    /// Whether it installs, restarts or reboots anything.
+    pub fn has_work(&self) -> bool {
+        self.change_count() > 0 || !self.groups.is_empty() || !self.restarted_units.is_empty() || self.reboot.is_some()
+    }
+
+    pub fn change_count(&self) -> usize {
+        self.changes.len() + self.more_changes as usize
+    }
+
+    pub fn left_out_count(&self) -> usize {
+        self.left_out.len() + self.more_left_out as usize
+    }
+}
+
+impl From<v1::PendingUpdates> for PendingView {
+    fn from(pending: v1::PendingUpdates) -> Self {
+        Self {
+            updates: pending.updates,
+            security: pending.security,
+            unclassified: pending.unclassified,
+            stale_units: pending.stale_units,
+            more_stale_units: pending.more_stale_units,
+            reboot: empty_as_none(pending.reboot),
+            lists_refreshed_at: time(pending.lists_refreshed_at.as_ref()),
+            other_updaters: pending.other_updaters,
+            problem: empty_as_none(pending.problem),
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Tasks: patches, runs and drains, which are rollouts over a list of machines.
+
+use jiff::Timestamp;
+use rollcall_proto::v1;
+use rollcall_proto::v1::job::Kind;
+use serde::Serialize;
+
+use super::common::{empty_as_none, zero_as_none};
+use super::patch::PatchPlanView;
+
+/// The part of a rollout that only a task has. One of `patch`, `run` and `drain` is set.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct TaskView {
+    /// The job in a few words.
+    pub summary: String,
+    pub parallel: u32,
+    /// The groups on its machines.
+    pub groups: Vec<String>,
+    /// The patch whose versions it installs.
+    pub like: Option<String>,
+    pub patch: Option<PatchJobView>,
+    pub run: Option<RunJobView>,
+    pub drain: Option<DrainJobView>,
+}
+
+/// The options of a patch.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PatchJobView {
+    pub security: bool,
+    pub exclude: Vec<String>,
+    pub reboot: String,
+    pub no_restart: Vec<String>,
+    pub timeout_ms: Option<u64>,
+}
+
+/// The command of a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct RunJobView {
+    /// The program and its arguments, or only the arguments of the script.
+    pub arguments: Vec<String>,
+    pub script_name: Option<String>,
+    /// Lists and watches leave it out.
+    pub script: Option<String>,
+    pub group: Option<String>,
+    pub restart: bool,
+    pub timeout_ms: Option<u64>,
+}
+
+/// The terms on which a drain takes its node out.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct DrainJobView {
+    pub until_at: Option<String>,
+    pub waive_majority: bool,
+}
+
+/// The part of a step that only a task has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct MachineStepView {
+    /// A patch's latest plan. After its turn: what that turn has done.
+    pub plan: Option<PatchPlanView>,
+    /// The machine had nothing to do, and took no turn.
+    pub unchanged: bool,
+    /// That of a run's command.
+    pub exit_code: Option<i32>,
+}
+
+/// What a task would do on one machine.
+#[derive(Debug, Clone, Serialize)]
+pub struct MachinePlanView {
+    pub node_id: String,
+    pub node_name: String,
+    /// Why the machine takes no part.
+    pub skipped: Option<String>,
+    /// Why it could not plan the patch.
+    pub problem: Option<String>,
+    pub patch: Option<PatchPlanView>,
+    pub groups: Vec<String>,
+    pub drained_groups: Vec<String>,
+    /// The groups that require an approval.
+    pub approvals: Vec<String>,
+}
+
+/// Whether a task of this kind fails if it skips a machine for this reason. A timer's patch must not fail each night
+/// because of a machine that somebody has set aside.
+pub fn is_missed(kind: &str, skipped: &str) -> bool {
+    match skipped {
+        "offline" | "agent_too_old" => true,
+        "out" | "unmanaged" => kind != "patch",
+        _ => false,
+    }
+}
+
+impl From<v1::TaskDetails> for TaskView {
+    fn from(task: v1::TaskDetails) -> Self {
+        let v1::TaskDetails { job, parallel, groups, summary, like } = task;
+        let view = Self { summary, parallel, groups, like: empty_as_none(like), patch: None, run: None, drain: None };
+        match job.and_then(|job| job.kind) {
+            Some(Kind::Patch(job)) => Self { patch: Some(job.into()), ..view },
+            Some(Kind::Run(job)) => Self { run: Some(job.into()), ..view },
+            Some(Kind::Drain(job)) => Self { drain: Some(job.into()), ..view },
+            None => view,
+        }
+    }
+}
+
+impl From<v1::PatchJob> for PatchJobView {
+    fn from(job: v1::PatchJob) -> Self {
+        let v1::PatchRules { security, exclude, reboot, no_restart } = job.rules.unwrap_or_default();
+        let reboot = empty_as_none(reboot).unwrap_or_else(|| "if-needed".to_owned());
+        Self { security, exclude, reboot, no_restart, timeout_ms: zero_as_none(job.timeout_ms) }
+    }
+}
+
+impl From<v1::RunJob> for RunJobView {
+    fn from(job: v1::RunJob) -> Self {
+        Self {
+            arguments: job.arguments,
+            script_name: empty_as_none(job.script_name),
+            script: empty_as_none(String::from_utf8_lossy(&job.script).into_owned()),
+            group: empty_as_none(job.group),
+            restart: job.restart,
+            timeout_ms: zero_as_none(job.timeout_ms),
+        }
+    }
+}
+
+impl From<v1::DrainJob> for DrainJobView {
+    fn from(job: v1::DrainJob) -> Self {
+        let until = job.until_ms.and_then(|ms| Timestamp::from_millisecond(ms.try_into().ok()?).ok());
+        Self { until_at: until.map(|until| format!("{until:.3}")), waive_majority: job.waive_majority }
+    }
+}
+
+impl From<v1::MachineStep> for MachineStepView {
+    fn from(step: v1::MachineStep) -> Self {
+        Self { plan: step.plan.map(Into::into), unchanged: step.unchanged, exit_code: step.exit_code }
+    }
+}
+
+impl From<v1::MachinePlan> for MachinePlanView {
+    fn from(plan: v1::MachinePlan) -> Self {
+        Self {
+            node_id: plan.node_id,
+            node_name: plan.node_name,
+            skipped: empty_as_none(plan.skipped),
+            problem: empty_as_none(plan.problem),
+            patch: plan.patch.map(Into::into),
+            groups: plan.groups,
+            drained_groups: plan.drained_groups,
+            approvals: plan.approvals,
+        }
+    }
+}
