@@ -1,8 +1,10 @@
 //! A fake cluster that answers from [`samples`](crate::samples), fails on demand and records requests.
 
 mod assignments;
+mod nodes;
 mod rollouts;
 pub mod store;
+mod tasks;
 
 use std::collections::{HashMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -16,10 +18,13 @@ use rollcall_proto::v1::channel_service_server::{ChannelService, ChannelServiceS
 use rollcall_proto::v1::cluster_service_server::{ClusterService, ClusterServiceServer};
 use rollcall_proto::v1::event_service_server::{EventService, EventServiceServer};
 use rollcall_proto::v1::group_service_server::{GroupService, GroupServiceServer};
-use rollcall_proto::v1::node_service_server::{NodeService, NodeServiceServer};
+use rollcall_proto::v1::log_service_server::LogServiceServer;
+use rollcall_proto::v1::node_service_server::NodeServiceServer;
 use rollcall_proto::v1::rollout_service_server::RolloutServiceServer;
 use rollcall_proto::v1::store_service_server::StoreServiceServer;
+use rollcall_proto::v1::task_service_server::TaskServiceServer;
 use rollcall_proto::v1::token_service_server::{TokenService, TokenServiceServer};
+use rollcall_proto::v1::view_service_server::ViewServiceServer;
 use rollcall_proto::v1::window_service_server::{WindowService, WindowServiceServer};
 use rollcall_proto::v1::*;
 use tokio::runtime::Runtime;
@@ -44,6 +49,8 @@ pub struct Script {
     pub rollout: Option<Rollout>,
     /// How many nodes `List` returns, two per page.
     pub node_count: usize,
+    /// The node that `Get` and `List` know.
+    pub node: Node,
     pub condition: String,
     /// Why the rollout has ended.
     pub end: Option<String>,
@@ -73,6 +80,7 @@ pub struct Script {
     /// Between two answers of a watch.
     pub pace: Duration,
     pub store: store::Store,
+    pub tasks: tasks::Tasks,
     /// Replaces the sample group, under any name.
     pub group: Option<Group>,
     /// The answers of its members, and what they were asked.
@@ -93,6 +101,7 @@ impl Fake {
         let script = Arc::new(Mutex::new(Script {
             rollout: Some(samples::rollout()),
             node_count: 1,
+            node: samples::node(),
             events: samples::events(),
             audit: samples::audit(),
             condition: "serving".to_owned(),
@@ -112,6 +121,9 @@ impl Fake {
             .add_service(WindowServiceServer::new(service.clone()))
             .add_service(EventServiceServer::new(service.clone()))
             .add_service(StoreServiceServer::new(service.clone()))
+            .add_service(TaskServiceServer::new(service.clone()))
+            .add_service(LogServiceServer::new(service.clone()))
+            .add_service(ViewServiceServer::new(service.clone()))
             .add_service(ClusterServiceServer::new(service))
             .serve_with_incoming(TcpListenerStream::new(listener));
         runtime.spawn(server);
@@ -202,74 +214,6 @@ impl GroupService for Service {
 
     async fn delete(&self, request: Request<DeleteGroupRequest>) -> Result<Response<DeleteGroupResponse>, Status> {
         self.write(request.into_inner().options, DeleteGroupResponse { revision: REVISION })
-    }
-}
-
-#[tonic::async_trait]
-impl NodeService for Service {
-    async fn list(&self, request: Request<ListNodesRequest>) -> Result<Response<ListNodesResponse>, Status> {
-        let request = request.into_inner();
-        self.answer(|script| {
-            script.page_tokens.push(request.page_token.clone());
-            let from: usize = request.page_token.parse().unwrap_or(0);
-            // Smaller pages than were asked for, as a server may give them.
-            let until = (from + 2.min(request.page_size as usize)).min(script.node_count);
-            let next_page_token = if until < script.node_count { until.to_string() } else { String::new() };
-            let nodes = (from..until)
-                .map(|index| Node { name: format!("redis-{}", script.node_count + 2 - index), ..samples::node() })
-                .collect();
-            ListNodesResponse { revision: REVISION, nodes, next_page_token }
-        })
-    }
-
-    async fn get(&self, _: Request<GetNodeRequest>) -> Result<Response<GetNodeResponse>, Status> {
-        self.answer(|_| GetNodeResponse { revision: REVISION, node: Some(samples::node()) })
-    }
-
-    async fn remove(&self, request: Request<RemoveNodeRequest>) -> Result<Response<RemoveNodeResponse>, Status> {
-        self.write(request.into_inner().options, RemoveNodeResponse { revision: REVISION })
-    }
-
-    async fn replace(&self, request: Request<ReplaceNodeRequest>) -> Result<Response<ReplaceNodeResponse>, Status> {
-        self.write(request.into_inner().options, ReplaceNodeResponse { revision: REVISION })
-    }
-
-    async fn hold(&self, request: Request<HoldNodeRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        let request = request.into_inner();
-        let until = request.until.map(|until| until.seconds);
-        self.0.lock().unwrap().asked.push(format!("hold {} {until:?}", request.node));
-        self.write(request.options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
-    }
-
-    async fn release(&self, request: Request<ReleaseNodeRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        let answer = NodeVerbResponse { revision: REVISION, node: Some(samples::node()) };
-        self.write(request.into_inner().options, answer)
-    }
-
-    async fn take_out(&self, request: Request<TakeNodeOutRequest>) -> Result<Response<TakeNodeOutResponse>, Status> {
-        let TakeNodeOutRequest { node, until, waive_majority, options } = request.into_inner();
-        let until = until.map(|until| until.seconds);
-        self.0.lock().unwrap().asked.push(format!("out {node} {until:?} {waive_majority}"));
-        let answer = self.0.lock().unwrap().taken_out.clone();
-        self.write(options, answer)
-    }
-
-    async fn bring_in(&self, request: Request<BringNodeInRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
-    }
-
-    async fn let_node_go(&self, request: Request<LetNodeGoRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
-    }
-
-    async fn confirm_peer(&self, request: Request<ConfirmPeerRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
-    }
-
-    async fn set_health(&self, request: Request<SetHealthRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        let request = request.into_inner();
-        self.0.lock().unwrap().asked.push(format!("set-health {} {}", request.node, request.health));
-        self.write(request.options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
     }
 }
 

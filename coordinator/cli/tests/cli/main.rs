@@ -16,6 +16,7 @@ mod retries;
 mod samples;
 mod saving;
 mod tables;
+mod tasks;
 mod transfers;
 mod upgrading;
 mod usage;
