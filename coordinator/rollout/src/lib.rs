@@ -37,15 +37,15 @@ pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
 pub use derived::concerns::ConcernText;
 pub use derived::doctor::{Finding, STATE_CHECKS, Severity, diagnose};
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
-pub use derived::explain::{Explanation, explain, step_waits_on, turns};
+pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
 pub use derived::message::Message;
 pub use derived::orders::{
-    Go, GroupOrders, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, orders_changed, orders_for,
-    sessions_opened,
+    Go, GroupOrders, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, TaskOrder, TaskTurn, orders_changed,
+    orders_for, sessions_opened,
 };
 pub use derived::plan::{
     PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, changes, next_leaders, package_notes, plan, plan_ahead,
-    preview, preview_upgrade, time_left, waves_ahead,
+    preview, preview_upgrade, task_notes, time_left, waves_ahead,
 };
 pub use derived::status::{LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, redundancy_without};
 pub use model::access::{
@@ -67,7 +67,7 @@ pub use model::map::Map;
 pub use model::notify::{
     EndedConcern, Ending, GroupFacts, MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand,
     NotifyEvent, NotifyRejection, Queued, Receiver, Refusal, RolloutFacts, SealingKeyId, Subscription,
-    SubscriptionPatch, Topic,
+    SubscriptionPatch, TaskFacts, Topic,
 };
 pub use model::placement::SetReport;
 pub use model::policy::{
@@ -81,10 +81,16 @@ pub use model::state::{
     RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts, Session, SkipCause, Source, State, Step,
     StepFailure, StepTimings, Tally, Token, Turn, Way,
 };
+pub use model::state::{OfGroup, RolloutOf};
 pub use model::state::{PackageChange, PackageManager, PackagePlan, PackageVersion, Profile, ProfilePatch, Upgrade};
 pub use model::store::{
     Archive, ArchiveFormat, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredFile,
     StoredRelease,
+};
+pub use model::task::{
+    DrainJob, Job, JobKind, LeftOutPackage, MachineStep, Machines, OfMachines, PatchChange, PatchJob, PatchPlan,
+    PatchRules, PendingUpdates, RebootRule, RunJob, StartTask, StepChange, Task, TaskChange, TaskEvent, TaskFailure,
+    TaskProgress, TaskRejection, TaskReport, TaskSupport, VersionSets,
 };
 #[cfg(debug_assertions)]
 pub use model::testing::next_release::{NewLevel, play_next_release};

@@ -162,6 +162,10 @@ features! {
         Concerns,
         /// A step that fails because a service stays unhealthy carries the last lines of that service's logs.
         LogTails,
+        /// Patches, runs and drains are rollouts over a fixed list of machines.
+        Tasks,
+        /// Agents report the updates, restarts and reboots that their machines wait for.
+        PendingUpdates,
     }
 }
 

@@ -15,14 +15,16 @@ use crate::model::disruption::Disruption;
 use crate::model::map::Map;
 use crate::model::notify::{EndedConcern, Ending, Notice, NoticeKind, Topic};
 use crate::model::state::{Agenda, DeadlineKey, Group, Lock, Node, Rollout, State};
+use crate::model::task::Task;
 use crate::rules::concerns::{Assessment, is_checked_again};
-use crate::rules::notices::{notice_of_concern, rollout_facts};
+use crate::rules::notices::{notice_of_concern, rollout_facts, task_facts};
 
 /// The tables that concerns depend on, before an entry.
 #[derive(Default)]
 pub(super) struct Sources {
     groups: Map<GroupName, Group>,
     rollouts: Map<RolloutId, Rollout>,
+    tasks: Map<RolloutId, Task>,
     nodes: Map<NodeId, Node>,
     locks: Map<NodeId, Lock>,
     disruptions: Map<NodeId, Disruption>,
@@ -34,6 +36,7 @@ impl Sources {
         Self {
             groups: state.groups.clone(),
             rollouts: state.rollouts.clone(),
+            tasks: state.tasks.clone(),
             nodes: state.nodes.clone(),
             locks: state.locks.clone(),
             disruptions: state.disruptions.clone(),
@@ -61,6 +64,12 @@ impl Sources {
             groups.extend(rollout.map(|rollout| &rollout.group));
             has_other_pauses |= earlier.is_some_and(|it| Some(&it.pause_causes) != rollout.map(|it| &it.pause_causes));
         }
+        for (id, earlier, task) in self.tasks.changes(&state.tasks) {
+            subjects.insert(Subject::Rollout(*id));
+            has_other_pauses |= earlier.is_some_and(|it| Some(&it.pause_causes) != task.map(|it| &it.pause_causes));
+        }
+        // Any node or group can block a task.
+        subjects.extend(state.open_tasks.keys().copied().map(Subject::Rollout));
         let active = groups.iter().filter_map(|name| state.groups.get(name)?.active_rollout);
         // These rollouts wait for the members of another group.
         subjects.extend(active.chain(state.blocked_reboots.keys().copied()).map(Subject::Rollout));
@@ -132,7 +141,8 @@ impl Transition<'_> {
         let state = &*self.state;
         let (subject, kind) = key;
         let lasted = self.clock().since(record.opened_at.cluster_time);
-        let mut ended = EndedConcern { kind: *kind, rollout: None, node: None, lasted, why: Ending::Recovered };
+        let mut ended =
+            EndedConcern { kind: *kind, rollout: None, task: None, node: None, lasted, why: Ending::Recovered };
         let groups = match subject {
             Subject::Group(name) => {
                 if !state.groups.contains_key(name) {
@@ -143,7 +153,10 @@ impl Transition<'_> {
             Subject::Rollout(id) => {
                 let rollout = state.rollouts.get(id).or(before.rollouts.get(id));
                 ended.rollout = rollout.map(rollout_facts);
-                Vec::from_iter(rollout.map(|rollout| rollout.group.clone()))
+                let task = state.tasks.get(id).or(before.tasks.get(id));
+                ended.task = task.map(task_facts);
+                let of_task = task.into_iter().flat_map(|task| &task.machines.groups);
+                rollout.map(|rollout| &rollout.group).into_iter().chain(of_task).cloned().collect()
             }
             Subject::Node(id) => {
                 let node = state.nodes.get(id);

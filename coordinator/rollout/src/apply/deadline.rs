@@ -32,7 +32,7 @@ impl Transition<'_> {
             }
             AlarmKey::PauseRollout(rollout) => self.add_pause_cause(rollout, PauseCause::Operator),
             // The entry itself wakes the planner.
-            AlarmKey::WaitingLocks => {}
+            AlarmKey::WaitingLocks | AlarmKey::TaskOpenness(_) => {}
             AlarmKey::ReleaseNode(node) => self.end_hold(node),
             AlarmKey::BringNodeIn(node) => self.end_out(node),
         }
@@ -51,6 +51,7 @@ impl Transition<'_> {
                 self.time_out_passive_hook(node)
             }
             DeadlineKey::LockTimeout(node) => self.time_out_lock(node),
+            DeadlineKey::TaskTimeout(node) => self.time_out_task_turn(node),
             DeadlineKey::LongLock(node) => self.announce_long_lock(node),
             DeadlineKey::StaleAfter(node) => self.forget_health(node),
             DeadlineKey::LostAfter(node) => self.note_departed(node),

@@ -17,7 +17,7 @@ impl Transition<'_> {
         if self.state.held_lock(id).is_some() {
             self.cancel_lock(id, LockChange::TakenOver);
         }
-        if work == Work::Command && is_uncovered(self.state, &self.state.nodes[&id]) {
+        if !matches!(work, Work::Step(..)) && is_uncovered(self.state, &self.state.nodes[&id]) {
             self.state.uncovered.insert(id, ());
         }
         let mut open = Disruption::new(work, scope, fence, self.now);
@@ -45,7 +45,7 @@ impl Transition<'_> {
         if stage <= Stage::Drain {
             open.timed_out.clear();
         }
-        let is_command = open.work == Work::Command;
+        let is_command = !matches!(open.work, Work::Step(..));
         // A command may have added a service, and a restored log may have missed its start.
         let has_acted = stage == Stage::Act || (is_command && stage == Stage::Verify);
         for (group, service) in node.services.iter().filter(|_| has_acted || stage == Stage::Drain) {

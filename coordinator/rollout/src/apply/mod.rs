@@ -60,6 +60,7 @@ mod step;
 mod step_report;
 mod stopping;
 mod store;
+mod task;
 mod undrainable;
 mod verification;
 mod window;
@@ -153,7 +154,7 @@ impl State {
             // Deadlines may fire in this entry. Their record must not carry a refused caller's name or text.
             Err(_) => (&Actor::coordinator(), None, None),
         };
-        let watched = announce::Watched::of(self);
+        let (watched, surroundings) = (announce::Watched::of(self), task::Surroundings::of(self));
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
         (transition.proof, transition.limit) = (proof, limit.unwrap_or_default());
         transition.fire_deadlines();
@@ -163,6 +164,7 @@ impl State {
         };
         transition.fire_deadlines();
         transition.reconcile();
+        transition.reconcile_tasks(&surroundings);
         transition.announce(&watched);
         transition.note_proof();
         let record = transition.into_record();
@@ -265,6 +267,13 @@ impl Transition<'_> {
             Command::StartRestart { group, reboots } => self.start_restart(group, *reboots),
             Command::GrantLock { node } => self.grant_lock(*node),
             Command::UndoRollout { group, to } => self.undo_rollout(group, *to),
+            Command::StartTask(request) => self.start_task(request),
+            Command::Steer { rollout, verb } if self.state.tasks.contains_key(rollout) => {
+                self.steer_task(*rollout, verb)
+            }
+            Command::GrantToken { rollout, node, .. } if self.state.tasks.contains_key(rollout) => {
+                self.grant_task_turn(*rollout, *node)
+            }
             Command::Steer { rollout, verb } => self.steer(*rollout, verb),
             Command::GrantToken { rollout, node, based_on: _ } => self.grant_token(*rollout, *node),
             Command::OpenSession { host, hello } => self.open_session(*host, hello),

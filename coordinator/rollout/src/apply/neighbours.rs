@@ -32,7 +32,7 @@ impl Transition<'_> {
     /// Stores a neighbour's answer to its request for a health check.
     pub(super) fn note_neighbour_check(&mut self, node: NodeId, group: &GroupName, confirmed: Revision) {
         if self.state.neighbour_request(node, group).is_some()
-            && let Some((_, id)) = self.state.step_of(node)
+            && let Some(id) = self.state.work_of(node)
             && let Some(check) = self.step_mut(id, node).neighbours.get_mut(group)
         {
             check.confirmed = confirmed;
@@ -55,7 +55,7 @@ impl Transition<'_> {
         }
         if neighbours != self.step(id, node).neighbours {
             self.step_mut(id, node).neighbours = neighbours;
-            self.touch(&self.state.rollouts[&id].group.clone());
+            self.touched.extend(self.state.rollouts.get(&id).map(|rollout| rollout.group.clone()));
         }
     }
 
@@ -104,16 +104,19 @@ impl Transition<'_> {
     }
 
     pub(super) fn fail_for_neighbour(&mut self, id: RolloutId, node: NodeId, group: &GroupName) {
-        let member = &self.state.nodes[&node];
+        let detail = self.neighbour_problem(&self.state.nodes[&node], group);
+        self.note_breaking_changes(node, group);
+        self.fail_step_for_service(id, node, group, NEIGHBOUR_UNHEALTHY, detail);
+    }
+
+    pub(super) fn neighbour_problem(&self, member: &Node, group: &GroupName) -> Reason {
         let service = &member.services[group];
         let problem: Reason = if self.is_healthy(member, group) {
             Cause::CheckMissing.into()
         } else {
             Cause::Health { health: member.health_of(service) }.because(service.health_detail.causes())
         };
-        let detail = Cause::NeighbourBroken { group: group.clone() }.because(problem.causes());
-        self.note_breaking_changes(node, group);
-        self.fail_step_for_service(id, node, group, NEIGHBOUR_UNHEALTHY, detail);
+        Cause::NeighbourBroken { group: group.clone() }.because(problem.causes())
     }
 
     /// Until the member is well again, a step with one of these changes needs room in its group's budget. The member may
@@ -126,7 +129,7 @@ impl Transition<'_> {
     }
 
     /// Whether the node's service of `group` is healthy by that group's `on_warning`.
-    fn is_healthy(&self, node: &Node, group: &GroupName) -> bool {
+    pub(super) fn is_healthy(&self, node: &Node, group: &GroupName) -> bool {
         node.health_of(&node.services[group]).is_good(self.policy_of_group(group).on_warning)
     }
 

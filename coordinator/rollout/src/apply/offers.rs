@@ -4,7 +4,7 @@ use rollcall_ident::{Feature, GroupName, ReleaseIdent, Revision};
 
 use super::Transition;
 use crate::model::log::{Command, Proposal, RolloutVerb};
-use crate::model::state::{RolloutStatus, State};
+use crate::model::state::{OfGroup, RolloutStatus, State};
 use crate::rules::downgrade;
 
 impl State {
@@ -18,14 +18,20 @@ impl State {
         let mut copy = self.clone();
         let mut trial = Transition::begin(&mut copy, Revision(self.revision.0 + 1), self.now, &actor, None, None);
         match proposal.command.without_proof() {
+            Command::Steer { rollout, verb: verb @ (RolloutVerb::Deny | RolloutVerb::Stop | RolloutVerb::Abort) }
+                if self.tasks.contains_key(rollout) =>
+            {
+                trial.check_task_steering(*rollout, verb).is_ok()
+            }
+            command @ Command::Steer { rollout, .. } if self.tasks.contains_key(rollout) => trial.run(command).is_ok(),
             Command::Steer { rollout, verb: verb @ RolloutVerb::Approve } => {
-                trial.check_steering(*rollout, verb).and_then(|()| trial.check_approver(*rollout)).is_ok()
+                trial.check_steering::<OfGroup>(*rollout, verb).and_then(|()| trial.check_approver(*rollout)).is_ok()
             }
             Command::Steer { rollout, verb: verb @ (RolloutVerb::Deny | RolloutVerb::Stop) } => {
-                trial.check_steering(*rollout, verb).is_ok()
+                trial.check_steering::<OfGroup>(*rollout, verb).is_ok()
             }
             Command::Steer { rollout, verb: verb @ RolloutVerb::Abort } => {
-                trial.check_steering(*rollout, verb).is_ok() && self.rollouts[rollout].can_go_back()
+                trial.check_steering::<OfGroup>(*rollout, verb).is_ok() && self.rollouts[rollout].can_go_back()
             }
             Command::UndoRollout { group, to: None } => self.undo_target(group).is_some(),
             Command::StartRestart { group, reboots } => self.groups.get(group).is_some_and(|group| {

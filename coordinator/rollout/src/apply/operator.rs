@@ -91,6 +91,9 @@ impl Transition<'_> {
     /// does not take the next node down.
     pub(super) fn revoke_token(&mut self, id: NodeId, force: bool) -> Result<Reply, Rejection> {
         let name = self.node_mut(id)?.name.clone();
+        if let Some(task) = self.state.task_of(id) {
+            return self.revoke_task_turn(task, id, force);
+        }
         let Some((group, rollout)) = self.state.step_of(id) else {
             let has_ended = self.state.disruptions.get(&id).is_some_and(|open| open.stage == Stage::Ended);
             let means_lock = !has_ended || (!force && self.state.locks.contains_key(&id));

@@ -22,12 +22,18 @@ impl Transition<'_> {
         let out = Out { by: self.actor.clone(), at: self.now, reason, until, waives_majority };
         let was_updated = self.forget_update_while_out(id);
         let node = self.node_mut(id)?;
-        let name = node.name.clone();
         let is_known = |known: &Out| (known.until, known.waives_majority) == (until, waives_majority);
         if node.out.as_ref().is_some_and(is_known) && !was_updated {
-            return Err(Rejection::AlreadySo(Cause::NodeIsOut { node: name }.into()));
+            return Err(Rejection::AlreadySo(Cause::NodeIsOut { node: node.name.clone() }.into()));
         }
-        node.out = Some(out);
+        self.declare_out(id, out);
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn declare_out(&mut self, id: NodeId, out: Out) {
+        let (name, Out { until, waives_majority, .. }) = (self.state.name_of(id), out.clone());
+        self.forget_update_while_out(id);
+        self.node_mut(id).into_iter().for_each(|node| node.out = Some(out.clone()));
         self.state.alarms.put(AlarmKey::BringNodeIn(id), until);
         self.emit(Event::NodeTakenOut { node: id, name, until, waives_majority });
         self.touch_groups_of(id);
@@ -38,7 +44,6 @@ impl Transition<'_> {
                 self.end_pause_if_resolved(rollout, PauseCause::NodeAway);
             }
         }
-        Ok(Reply::Done)
     }
 
     pub(super) fn bring_node_in(&mut self, id: NodeId) -> Result<Reply, Rejection> {
@@ -59,6 +64,7 @@ impl Transition<'_> {
         self.state.alarms.clear(&AlarmKey::BringNodeIn(id));
         self.forget_update_while_out(id);
         self.emit(Event::NodeBroughtIn { node: id, name });
+        self.end_drained(id);
         self.touch_groups_of(id);
     }
 

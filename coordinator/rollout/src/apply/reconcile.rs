@@ -224,7 +224,10 @@ impl Transition<'_> {
         let Some(on) = rollout.waiting.as_ref().map(|waiting| &waiting.on) else { return false };
         let is_held = |name| {
             self.state.node_named(name).is_some_and(|node| {
-                node.hold.is_some() || node.out.is_some() || self.state.held_lock(node.id).is_some()
+                node.hold.is_some()
+                    || node.out.is_some()
+                    || self.state.held_lock(node.id).is_some()
+                    || self.state.task_of(node.id).is_some()
             })
         };
         match on {
@@ -235,6 +238,7 @@ impl Transition<'_> {
             | WaitingOn::Quarantined { .. }
             | WaitingOn::MachineNeeded { .. }
             | WaitingOn::NodeLocked { .. }
+            | WaitingOn::InTask { .. }
             | WaitingOn::EarlierWaiter { .. }
             | WaitingOn::RightsMissing { .. }
             | WaitingOn::HostsPeerUnconfirmed { .. }

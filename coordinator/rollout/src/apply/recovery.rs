@@ -12,6 +12,7 @@
 use rollcall_ident::{ClusterId, Fence, FreezeId, PeerId, Revision, UserName, WallTime};
 
 use super::announce::Watched;
+use super::task::Surroundings;
 use super::{NewCa, RecoveredAccess, Transition};
 use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Stamp};
@@ -116,7 +117,7 @@ impl State {
             Some(reason) => format!("cluster recovered: {reason}"),
             None => "cluster recovered: look at the machines, then lift this".to_owned(),
         };
-        let watched = Watched::of(self);
+        let (watched, surroundings) = (Watched::of(self), Surroundings::of(self));
         let receivers =
             Vec::from_iter(self.receivers().iter().map(|(name, it)| (name.clone(), it.subscription.clone())));
         let mut transition = Transition::begin(self, revision, now, actor, Some(&why), None);
@@ -136,6 +137,7 @@ impl State {
         }
         transition.note_restored_members();
         transition.reconcile();
+        transition.reconcile_tasks(&surroundings);
         transition.announce(&watched);
         let record = transition.into_record();
         self.chain(&record);

@@ -8,8 +8,8 @@ use crate::model::answer::{Cause, NameList, Reason, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::state::{
-    AlarmKey, Batch, Copies, DeadlineKey, EndedBy, Group, Node, Phase, Rollout, RolloutKind, RolloutStatus, Service,
-    SkipCause, Source, Step, StepIndex, Tally, Turn, Upgrade, member_count,
+    AlarmKey, Batch, DeadlineKey, EndedBy, Group, Node, Phase, Rollout, RolloutKind, RolloutStatus, Service, SkipCause,
+    Source, Step, StepIndex, Turn, Upgrade, member_count,
 };
 use crate::rules::downgrade::{self, Choice};
 use crate::rules::follow::channel_head;
@@ -207,52 +207,17 @@ impl Transition<'_> {
         let needs_approval = group.policy.approval_required && kind != RolloutKind::CatchUp;
         let status = if needs_approval { RolloutStatus::AwaitingApproval } else { RolloutStatus::Running };
         let batch = Batch::first(&group.policy, member_count(group));
+        let subject = (group.name.clone(), target.clone(), kind);
         Rollout {
-            id: self.free_id(),
-            group: group.name.clone(),
-            target: target.clone(),
-            digest: None,
-            kind,
             source,
-            started_by: self.actor.clone(),
             limit: if kind == RolloutKind::CatchUp { &group.target_limit } else { &self.limit }.clone(),
             reason: self.reason.map(str::to_owned),
             previous: group.target.clone(),
             was_settled: group.settled,
-            left_out_before: Vec::new(),
-            approved_by: None,
-            awaited_groups: Default::default(),
-            approved_groups: Default::default(),
-            has_own_consent: false,
             status,
-            going_back: None,
-            pause_causes: [].into(),
-            paused_by: None,
-            steps: Map::default(),
-            queue: Map::default(),
-            lanes: Default::default(),
-            watched_groups: Default::default(),
-            in_flight: Map::default(),
-            failed: Map::default(),
-            tally: Tally::default(),
-            unfetched: Map::default(),
-            copies: Copies::default(),
-            plans: Default::default(),
-            accepts_no_way_back: false,
             step_index: self.state.has(Feature::StepIndexes).then(StepIndex::default),
             batch,
-            batch_domain: None,
-            permits: 0,
-            is_one_way: false,
-            unchanged: Map::default(),
-            begun: false,
-            started_at: self.now,
-            ended: None,
-            end_request: None,
-            decisions: Vec::new(),
-            progress_at: self.now,
-            waiting: None,
-            modified_revision: self.revision,
+            ..Rollout::new(self.free_id(), subject, self.actor.clone(), (self.now, self.revision))
         }
     }
 
@@ -267,9 +232,9 @@ impl Transition<'_> {
     }
 
     /// The id for a new rollout: the entry's revision. Further rollouts of the same entry add multiples of 2^40.
-    fn free_id(&self) -> RolloutId {
+    pub(super) fn free_id(&self) -> RolloutId {
         let mut id = RolloutId(self.revision.0);
-        while self.state.rollouts.contains_key(&id) {
+        while self.state.status_of(id).is_some() {
             id = RolloutId(id.0 + (1 << 40));
         }
         id

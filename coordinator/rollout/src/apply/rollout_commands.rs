@@ -12,13 +12,14 @@ use crate::model::history::Event;
 use crate::model::log::RolloutVerb;
 use crate::model::policy::Mode;
 use crate::model::state::{
-    AlarmKey, DeadlineKey, EndRequest, Node, PauseCause, PausedBy, Phase, Rollout, RolloutStatus, SkipCause, Step, Turn,
+    AlarmKey, DeadlineKey, EndRequest, Node, OfGroup, PauseCause, PausedBy, Phase, Rollout, RolloutOf, RolloutStatus,
+    SkipCause, Step, Turn,
 };
 use crate::rules::candidate::Candidate;
 use crate::rules::waiting::bad_members;
 
 /// Describes the rollout's state if the command would not change it.
-fn already_done(verb: &RolloutVerb, rollout: &Rollout) -> Option<Cause> {
+fn already_done<Of: RolloutOf>(verb: &RolloutVerb, rollout: &Rollout<Of>) -> Option<Cause> {
     use RolloutStatus::{AwaitingPromotion, Denied, RolledBack, RollingBack, Running, Stopped};
     let (id, status, is_active) = (rollout.id, rollout.status, rollout.is_active());
     let (is_so, cause) = match verb {
@@ -46,7 +47,7 @@ fn already_done(verb: &RolloutVerb, rollout: &Rollout) -> Option<Cause> {
 }
 
 /// Checks that the rollout's status allows the command. The error says what to do instead.
-fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), Reason> {
+fn check_allowed<Of: RolloutOf>(verb: &RolloutVerb, rollout: &Rollout<Of>) -> Result<(), Reason> {
     use RolloutStatus::{AwaitingApproval, AwaitingPromotion, Paused, RollingBack, Running};
     let id = rollout.id;
     let is_allowed = match verb {
@@ -77,8 +78,8 @@ fn check_allowed(verb: &RolloutVerb, rollout: &Rollout) -> Result<(), Reason> {
 
 impl Transition<'_> {
     /// Checks that the rollout is as the caller expects, and that its status allows the command.
-    pub(super) fn check_steering(&self, id: RolloutId, verb: &RolloutVerb) -> Result<(), Rejection> {
-        let rollout = self.state.rollouts.get(&id).ok_or(Rejection::UnknownRollout(id))?;
+    pub(super) fn check_steering<Of: RolloutOf>(&self, id: RolloutId, verb: &RolloutVerb) -> Result<(), Rejection> {
+        let rollout = Of::table(self.state).get(&id).ok_or(Rejection::UnknownRollout(id))?;
         self.expect_unchanged_since(rollout.modified_revision)?;
         if let Some(cause) = already_done(verb, rollout) {
             return Err(Rejection::AlreadySo(cause.into()));
@@ -90,23 +91,13 @@ impl Transition<'_> {
     }
 
     pub(super) fn steer(&mut self, id: RolloutId, verb: &RolloutVerb) -> Result<Reply, Rejection> {
-        self.check_steering(id, verb)?;
+        self.check_steering::<OfGroup>(id, verb)?;
         let awaits_own_approval = self.state.rollouts[&id].awaits_own_approval();
-        if self.state.has(Feature::Decisions) {
-            let (by, reason) = (self.actor.clone(), self.reason.map(str::to_owned));
-            let decision = EndRequest { verb: verb.clone(), by, at: self.now, reason };
-            self.rollout_mut(id).note_decision(decision);
-        }
-        if matches!(verb, RolloutVerb::Deny | RolloutVerb::Stop | RolloutVerb::Abort)
-            && self.state.has(Feature::RecordedOperators)
-        {
-            let (by, reason) = (self.actor.clone(), self.reason.map(str::to_owned));
-            self.rollout_mut(id).end_request = Some(EndRequest { verb: verb.clone(), by, at: self.now, reason });
-        }
+        self.record_verb::<OfGroup>(id, verb);
         match verb {
             RolloutVerb::Approve => self.approve(id)?,
             RolloutVerb::Deny => self.deny(id, self.with_reason(Cause::Denied)),
-            RolloutVerb::Pause { until } => self.pause_by_operator(id, *until)?,
+            RolloutVerb::Pause { until } => self.pause_by_operator::<OfGroup>(id, *until)?,
             RolloutVerb::Resume { until } => self.resume(id, *until)?,
             RolloutVerb::Promote { full } => self.promote_batch(id, *full),
             RolloutVerb::Next => self.allow_next(id)?,
@@ -133,27 +124,48 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
+    /// Records who has given the command, and why.
+    pub(super) fn record_verb<Of: RolloutOf>(&mut self, id: RolloutId, verb: &RolloutVerb) {
+        let (by, reason) = (self.actor.clone(), self.reason.map(str::to_owned));
+        let request = EndRequest { verb: verb.clone(), by, at: self.now, reason };
+        let has_decisions = self.state.has(Feature::Decisions);
+        let records_end = matches!(verb, RolloutVerb::Deny | RolloutVerb::Stop | RolloutVerb::Abort)
+            && self.state.has(Feature::RecordedOperators);
+        let Some(rollout) = Of::table_mut(self.state).get_mut(&id) else { return };
+        if has_decisions {
+            rollout.note_decision(request.clone());
+        }
+        if records_end {
+            rollout.end_request = Some(request);
+        }
+    }
+
     /// Appends the operator's reason to `cause`.
-    fn with_reason(&self, cause: Cause) -> Reason {
+    pub(super) fn with_reason(&self, cause: Cause) -> Reason {
         cause.because(self.reason.map(|text| Cause::Text { text: text.to_owned() }).as_slice())
     }
 
-    fn not_in_this_state(&self, id: RolloutId, verb: &RolloutVerb, instead: Reason) -> Rejection {
-        let status = self.state.rollouts.get(&id).map_or(RolloutStatus::Stopped, |rollout| rollout.status);
+    pub(super) fn not_in_this_state(&self, id: RolloutId, verb: &RolloutVerb, instead: Reason) -> Rejection {
+        let status = self.state.status_of(id).unwrap_or(RolloutStatus::Stopped);
         Rejection::NotInThisState { rollout: id, status, verb: verb.name().to_owned(), instead }
     }
 
-    fn pause_by_operator(&mut self, id: RolloutId, until: Option<WallTime>) -> Result<(), Rejection> {
+    pub(super) fn pause_by_operator<Of: RolloutOf>(
+        &mut self,
+        id: RolloutId,
+        until: Option<WallTime>,
+    ) -> Result<(), Rejection> {
         self.expect_future("until", until)?;
         let key = AlarmKey::ResumeRollout(id);
-        let is_paused = self.state.rollouts.get(&id).is_some_and(|it| it.pause_causes.contains(&PauseCause::Operator));
+        let is_paused =
+            Of::table(self.state).get(&id).is_some_and(|it| it.pause_causes.contains(&PauseCause::Operator));
         if is_paused && self.state.alarms.get(&key) == until {
             return Err(Rejection::AlreadySo(Cause::RolloutIs { rollout: id, status: RolloutStatus::Paused }.into()));
         }
         self.state.alarms.put(key, until);
         self.state.alarms.clear(&AlarmKey::PauseRollout(id));
         let paused_by = PausedBy { by: self.actor.clone(), at: self.now, reason: self.reason.map(str::to_owned) };
-        if let Some(rollout) = self.state.rollouts.get_mut(&id) {
+        if let Some(rollout) = Of::table_mut(self.state).get_mut(&id) {
             rollout.paused_by = Some(paused_by);
             // A pause with a new end time gets a new event.
             rollout.pause_causes.remove(&PauseCause::Operator);
@@ -177,13 +189,13 @@ impl Transition<'_> {
     ///
     /// INVARIANT I-08: from this entry on, no step begins or passes a commit point.
     pub(super) fn add_pause_cause(&mut self, id: RolloutId, cause: PauseCause) {
-        let revision = self.revision;
+        if self.state.tasks.contains_key(&id) {
+            return self.pause_task(id, cause);
+        }
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
-        if !rollout.is_active() || !rollout.pause_causes.insert(cause) {
+        if !rollout.add_pause_cause(cause, self.revision) {
             return;
         }
-        rollout.status = RolloutStatus::Paused;
-        rollout.modified_revision = revision;
         let group = rollout.group.clone();
         self.emit(Event::RolloutPaused { rollout: id, group: group.clone(), cause });
         self.touch(&group);
@@ -248,19 +260,13 @@ impl Transition<'_> {
 
     /// Removes the matching pause causes, and resumes the rollout if none remains.
     pub(super) fn remove_pause_causes(&mut self, id: RolloutId, gone: impl Fn(PauseCause) -> bool) {
-        let (now, revision) = (self.now, self.revision);
-        let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
-        rollout.pause_causes.retain(|cause| !gone(*cause));
-        if !rollout.pause_causes.contains(&PauseCause::Operator) {
-            rollout.paused_by = None;
+        if self.state.tasks.contains_key(&id) {
+            return self.unpause_task(id, gone);
         }
-        rollout.modified_revision = revision;
-        let group = rollout.group.clone();
-        self.touch(&group);
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
-        if rollout.pause_causes.is_empty() && rollout.status == RolloutStatus::Paused {
-            rollout.status = rollout.unpaused();
-            rollout.progress_at = now;
+        let (has_resumed, group) = (rollout.remove_pause_causes(gone, self.now, self.revision), rollout.group.clone());
+        self.touch(&group);
+        if has_resumed {
             self.state.alarms.clear(&AlarmKey::ResumeRollout(id));
             self.emit(Event::RolloutResumed { rollout: id, group });
         }

@@ -8,6 +8,7 @@ use crate::model::disruption::{ServiceProgress, Stage};
 use crate::model::log::SequenceReport;
 use crate::model::policy::TimeoutAction;
 use crate::model::state::{DeadlineKey, LockChange, LockPhase, LockProgress, Phase, Turn};
+use crate::model::task::StepChange;
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// BOUND: a lock that yields asks again after a quarter of its wait so far, within these limits.
@@ -55,6 +56,7 @@ impl Transition<'_> {
             self.state.locks.get_mut(&id).into_iter().for_each(|lock| lock.skips_drain = is_stored);
         }
         self.yield_if_undrainable(id);
+        self.pass_task_commit_points(id);
         Ok(())
     }
 
@@ -119,6 +121,7 @@ impl Transition<'_> {
         let key = match (self.state.step_of(id), self.state.disruptions[&id].stage) {
             (Some((_, rollout)), Stage::Ready) => DeadlineKey::ReadyTimeout(rollout, id),
             (Some((_, rollout)), _) => DeadlineKey::DrainTimeout(rollout, id),
+            (None, _) if self.state.task_of(id).is_some() => DeadlineKey::TaskTimeout(id),
             (None, _) => DeadlineKey::LockTimeout(id),
         };
         self.state.deadlines.set(key, self.clock() + timeout);
@@ -139,8 +142,12 @@ impl Transition<'_> {
         // An agent that ignores the order to skip the hook for a second timeout is not waited for again.
         let is_forced = open.awaited.as_ref().is_some_and(|it| open.timed_out.insert(it.group.clone()))
             && action == TimeoutAction::Force;
-        match (open.step().map(|(_, rollout)| rollout), is_forced) {
-            (Some(id), true) => self.emit_forced(id, node, Cause::TimedOut { key: key.into() }.because(hook.causes())),
+        let why = Cause::TimedOut { key: key.into() }.because(hook.causes());
+        match (self.state.work_of(node), is_forced) {
+            (Some(id), true) if self.state.tasks.contains_key(&id) => {
+                self.emit_task_step(id, node, StepChange::Forced(why))
+            }
+            (Some(id), true) => self.emit_forced(id, node, why),
             (None, true) => self.emit_lock(node, LockChange::Forced),
             (None, false) => self.note_overdue(node),
             (Some(_), false) => {}
@@ -154,6 +161,9 @@ impl Transition<'_> {
 
     /// Ends the work before it stops the passive services.
     fn give_up(&mut self, node: NodeId, reason: &str) {
+        if let Some(id) = self.state.task_of(node) {
+            return self.fail_task_step(id, node, reason, self.awaited_hook(node), String::new());
+        }
         let Some((_, id)) = self.state.step_of(node) else {
             return self.enter_lock_phase(node, LockPhase::TurningBack);
         };
@@ -170,7 +180,7 @@ impl Transition<'_> {
     fn note_not_ready(&mut self, id: NodeId, group: &GroupName) {
         match self.state.step_of(id) {
             Some((_, rollout)) if self.is_widening(id) => return self.refuse_reboot(rollout, id),
-            None if !is_planted(Planted::TurnNotYielded) => {}
+            None if self.state.task_of(id).is_none() && !is_planted(Planted::TurnNotYielded) => {}
             _ => return,
         }
         let (now, hook, (timeout, _)) = (self.clock(), self.awaited_hook(id), self.hook_limit(id));

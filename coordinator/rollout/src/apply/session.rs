@@ -43,7 +43,7 @@ impl Transition<'_> {
         let is_recent = !is_old_agent(&hello.agent_version);
         let stays_capable = self.state.has(Feature::Disruptions)
             && (is_recent || before.as_ref().is_some_and(|it| it.boot_id != hello.boot_id));
-        let node = Node {
+        let mut node = Node {
             id,
             name: hello.name.clone(),
             identity_locus: hello.identity_locus.clone(),
@@ -74,7 +74,13 @@ impl Transition<'_> {
             services: before.as_ref().map(|before| before.services.clone()).unwrap_or_default(),
             // The agent reports these services again if they still exist.
             left_behind: Vec::new(),
+            task_support: before.as_ref().and_then(|before| before.task_support.clone()),
+            drained_under: before.as_ref().and_then(|before| before.drained_under),
+            pending: before.as_ref().and_then(|before| before.pending.clone()),
         };
+        if !node.checks_past_hooks() {
+            (node.task_support, node.pending) = (None, None);
+        }
         self.state.nodes.insert(id, node);
         before.iter().for_each(|before| self.keep_labelled_placement(before));
         self.note_session_proof(hello);
@@ -279,6 +285,7 @@ impl Transition<'_> {
             }
             self.skip_step(rollout, id, SkipCause::Left);
         }
+        self.end_task_turn_with_node(id, force)?;
         self.remove_lock_with_node(id, force)?;
         self.close_disruption(id);
         self.state.group_names_of(id).iter().for_each(|group| self.remove_member(id, group));

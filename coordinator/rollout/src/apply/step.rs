@@ -21,9 +21,6 @@ use crate::rules::gate::{self, Point};
 /// The failure reason of a step whose token was revoked.
 pub(super) const REVOKED: &str = "revoked";
 
-/// BOUND: phase records kept for each step. Five attempts produce about forty.
-const MAX_HISTORY: usize = 64;
-
 impl Transition<'_> {
     pub(super) fn grant_token(&mut self, id: RolloutId, node: NodeId) -> Result<Reply, Rejection> {
         let rollout = self.state.rollouts.get(&id).ok_or(Rejection::UnknownRollout(id))?;
@@ -70,20 +67,16 @@ impl Transition<'_> {
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         let (left, is_given_back, had_batch_slot, granted_at) = rollout.change_step(node, |step| {
             assert!(step.phase.may_become(phase), "{id} {node}: {} can't become {phase}", step.phase);
-            let left = std::mem::replace(&mut step.phase, phase);
+            let left = step.phase;
+            step.enter(phase, now);
             let is_given_back = phase == Phase::Queued && left != Phase::Failed;
             let leaves_batch = is_given_back || (phase == Phase::Queued && orders_retries_by_role);
             let had_batch_slot = leaves_batch && step.batch.take().is_some();
-            step.phase_since = now;
             // An agent that must turn back at the next phase boundary may first report the phase that it completed.
             let is_on_its_way = matches!(phase, Phase::Installing | Phase::Rebooting);
             step.turn = step.turn.take().filter(|turn| is_on_its_way && matches!(turn, Turn::Fail { .. }));
             step.rank = None;
             step.is_disturbed |= phase == Phase::Stopping;
-            step.history.push((phase, step.attempt, now));
-            if step.history.len() > MAX_HISTORY {
-                step.history.remove(0);
-            }
             let grant = step.history.iter().rev().find(|(phase, ..)| *phase == Phase::Granted);
             (left, is_given_back, had_batch_slot, grant.map(|(.., at)| *at))
         });
@@ -288,8 +281,7 @@ impl Transition<'_> {
     /// # Panics
     /// If the step does not exist.
     pub(crate) fn step(&self, id: RolloutId, node: NodeId) -> &Step {
-        let rollout = self.state.rollouts.get(&id).expect("the caller looked the rollout up");
-        rollout.steps.get(&node).expect("the caller looked the step up")
+        self.state.step_in(id, node).expect("the caller looked the step up")
     }
 
     /// Gives access to the fields that are not indexed. Use [`crate::Rollout::change_step`] for phase, fence and rank.
@@ -297,7 +289,9 @@ impl Transition<'_> {
     /// # Panics
     /// If the step does not exist.
     pub(crate) fn step_mut(&mut self, id: RolloutId, node: NodeId) -> &mut Step {
-        self.rollout_mut(id).steps.get_mut(&node).expect("the caller looked the step up")
+        let is_task = self.state.tasks.contains_key(&id);
+        let steps = if is_task { &mut self.task_mut(id).steps } else { &mut self.rollout_mut(id).steps };
+        steps.get_mut(&node).expect("the caller looked the step up")
     }
 
     /// # Panics

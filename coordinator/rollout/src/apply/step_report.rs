@@ -46,6 +46,15 @@ impl Transition<'_> {
             Report::Downloading(download) => self.apply_download(report.node, download),
             Report::Machine(claim) => self.apply_claim(report.node, report.epoch, claim.as_ref()),
             Report::Sequence(sequence) => self.apply_sequence_report(report.node, report.epoch, sequence),
+            Report::TaskSupport(support) => {
+                self.expect_feature(Feature::Tasks)?;
+                self.node_mut(report.node).map(|node| node.task_support = Some(support.clone()))
+            }
+            Report::Task(task) => self.apply_task_report(report.node, task),
+            Report::Pending(pending) => {
+                self.expect_feature(Feature::PendingUpdates)?;
+                self.node_mut(report.node).map(|node| node.pending = Some(pending.clone()))
+            }
             Report::LeftBehind(groups) => {
                 self.node_mut(report.node)?.left_behind.clone_from(groups);
                 Ok(())

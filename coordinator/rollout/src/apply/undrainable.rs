@@ -4,7 +4,7 @@ use rollcall_ident::NodeId;
 
 use super::Transition;
 use crate::model::disruption::Stage;
-use crate::model::state::LockPhase;
+use crate::model::state::{LockPhase, Phase};
 use crate::rules::candidate::Candidate;
 use crate::rules::node_gates::is_undrainable;
 
@@ -25,7 +25,10 @@ impl Transition<'_> {
         match step.map(|step| step.rollout.id) {
             Some(rollout) if self.is_widening(id) => self.refuse_reboot(rollout, id),
             Some(rollout) => self.turn_back_if_uncommitted(rollout, id),
-            None => self.enter_lock_phase(id, LockPhase::TurningBack),
+            None => match self.state.task_of(id) {
+                Some(task) => self.end_task_turn(task, id, Phase::Queued),
+                None => self.enter_lock_phase(id, LockPhase::TurningBack),
+            },
         }
     }
 }

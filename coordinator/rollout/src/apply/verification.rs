@@ -91,6 +91,7 @@ impl Transition<'_> {
         }
         match step {
             Some((rollout, group)) => self.conclude_step(rollout, id, group),
+            None if self.state.task_of(id).is_some() => self.conclude_task_turn(id),
             None => self.conclude_lock(id),
         }
     }

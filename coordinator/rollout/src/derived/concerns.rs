@@ -36,7 +36,9 @@ impl Concern {
         let notice = notice_of_concern(state, self);
         let (subject, group, rollout, node) = match &self.subject {
             Subject::Group(name) => (format!("group {name}"), Some(name.clone()), None, None),
-            Subject::Rollout(id) => (format!("rollout {id}"), Some(state.rollouts[id].group.clone()), Some(*id), None),
+            Subject::Rollout(id) => {
+                (format!("rollout {id}"), state.rollouts.get(id).map(|it| it.group.clone()), Some(*id), None)
+            }
             Subject::Node(id) => (format!("node {}", state.name_of(*id)), None, None, Some(state.name_of(*id))),
         };
         let message = match notice.rollout() {
@@ -50,7 +52,7 @@ impl Concern {
         let opened_at = state.concerns.get(&self.key()).map(|record| record.opened_at);
         match &self.subject {
             Subject::Group(_) => opened_at,
-            Subject::Rollout(id) => opened_at.or(state.rollouts[id].waiting.as_ref().map(|waiting| waiting.since)),
+            Subject::Rollout(id) => opened_at.or_else(|| Some(state.rollouts.get(id)?.waiting.as_ref()?.since)),
             Subject::Node(id) => match (state.held_lock(*id), &state.nodes[id].presence) {
                 (Some(lock), _) => lock.grant.map(|(_, at)| at),
                 (None, Presence::Away { since } | Presence::Departed { since }) => Some(*since),

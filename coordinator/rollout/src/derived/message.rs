@@ -3,11 +3,12 @@
 use rollcall_ident::{Millis, NodeName};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
-use crate::derived::explain::{adoption_advice, advice_on, away_advice, down_advice, recovery_advice};
-use crate::derived::plan::changes;
+use crate::derived::explain::{adoption_advice, advice_on, away_advice, down_advice, recovery_advice, task_advice};
+use crate::derived::plan::{changes, task_notes};
 use crate::derived::status::lock_waits_for;
 use crate::model::notify::{EndedConcern, Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
+use crate::rules::task_turns::task_waiting_on;
 use crate::rules::waiting::waiting_on;
 
 /// What a person reads.
@@ -41,6 +42,17 @@ impl Notice {
                 self.advice_on(facts, state),
                 facts.id.to_string(),
             ),
+            Topic::Task(facts) => {
+                let task = state.tasks.get(&facts.id);
+                let awaiting = task.filter(|_| self.kind == NoticeKind::NeedsApproval);
+                let notes = awaiting.map(|task| task_notes(state, task)).unwrap_or_default();
+                let changes: String = notes.iter().map(|note| format!("; {}", note.sentence())).collect();
+                let advice = match task.filter(|task| task.is_active() && task.status == facts.status) {
+                    Some(task) => task_advice(state, &task_waiting_on(state, task), task),
+                    None => Advice::see(format!("rollcall rollout status {}", facts.id)).into(),
+                };
+                (self.cause_in(facts) + &changes, advice, facts.id.to_string())
+            }
             Topic::Adoption { by } => {
                 let advice = self.groups.first().map(adoption_advice);
                 (format!("{} has proposed it", by.0), advice.into(), self.group_names())
@@ -76,7 +88,7 @@ impl Notice {
         message
     }
 
-    pub(crate) fn cause_in(&self, facts: &RolloutFacts) -> String {
+    pub(crate) fn cause_in<Kind, Target>(&self, facts: &RolloutFacts<Kind, Target>) -> String {
         let node = facts.node.as_ref().map_or("a member", NodeName::as_str);
         let detail = if facts.detail.is_empty() { String::new() } else { format!(": {}", facts.detail) };
         let by = facts.by.as_ref().map_or("an operator", |by| &by.0);
@@ -143,7 +155,8 @@ fn cause_of_lost_quorum(lasted: Option<Millis>) -> String {
 }
 
 fn cause_of_end(ended: &EndedConcern) -> String {
-    let status = ended.rollout.as_ref().map(|it| format!("; its status is now {}", it.status).replace('_', " "));
+    let status = ended.rollout.as_ref().map(|it| it.status).or(ended.task.as_ref().map(|it| it.status));
+    let status = status.map(|status| format!("; its status is now {status}").replace('_', " "));
     format!("it needed a person for {}{}", rounded(ended.lasted), status.unwrap_or_default())
 }
 

@@ -22,4 +22,5 @@ pub(crate) mod placement;
 pub(crate) mod policy;
 pub(crate) mod state;
 pub(crate) mod store;
+pub(crate) mod task;
 pub(crate) mod testing;

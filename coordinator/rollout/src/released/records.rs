@@ -208,7 +208,7 @@ released! {
     }
     lacks [
         former_boots, is_soak_unconfirmed, capable_session, left_behind, runs_sequences, last_sequence_report,
-        is_claim_unconfirmed, out, is_let_go
+        is_claim_unconfirmed, out, is_let_go, task_support, drained_under, pending
     ]
 }
 
@@ -265,7 +265,7 @@ released! {
     }
     lacks [
         left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
-        watched_groups, plans, awaited_groups, approved_groups, has_own_consent
+        watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines
     ]
 }
 
@@ -294,5 +294,8 @@ released! {
         timings: Option<StepTimings>,
         rank: Option<Rank>,
     }
-    lacks [skips_hooks, hook_says, kill_asked, was_killed, replaced, confirms_health, legacy_soak, reboot, neighbours]
+    lacks [
+        skips_hooks, hook_says, kill_asked, was_killed, replaced, confirms_health, legacy_soak, reboot, neighbours,
+        machine
+    ]
 }

@@ -19,7 +19,8 @@ use crate::model::answer::WaitingOn;
 use crate::model::concern::{Concern, ConcernKey, ConcernKind, ConcernSeverity, Subject};
 use crate::model::map::Map;
 use crate::model::state::{
-    DeadlineKey, Group, LONG_LOCK, Node, PauseCause, Phase, Presence, Rollout, RolloutStatus, State, member_count,
+    DeadlineKey, Group, LONG_LOCK, Node, PauseCause, Phase, Presence, Rollout, RolloutOf, RolloutStatus, State,
+    member_count,
 };
 use crate::rules::budget::provisioned_in;
 
@@ -35,7 +36,7 @@ pub fn concerns(state: &State, now: ClusterTime) -> Vec<Concern> {
     listed.sort_by_cached_key(|concern| {
         let name = match &concern.subject {
             Subject::Group(group) => group.as_str(),
-            Subject::Rollout(id) => state.rollouts[id].group.as_str(),
+            Subject::Rollout(id) => state.rollouts.get(id).map_or("", |it| it.group.as_str()),
             Subject::Node(id) => state.nodes[id].name.as_str(),
         };
         (concern.severity, concern.kind, natural_key(name))
@@ -51,7 +52,8 @@ impl State {
             Subject::Group(group) => vec![group.clone()],
             Subject::Rollout(id) => {
                 let of_rollout = |it: &Rollout| [&it.group].into_iter().chain(&it.awaited_groups).cloned().collect();
-                self.rollouts.get(id).map(of_rollout).unwrap_or_default()
+                let of_task = || Some(self.tasks.get(id)?.machines.groups.iter().cloned().collect());
+                self.rollouts.get(id).map(of_rollout).or_else(of_task).unwrap_or_default()
             }
             Subject::Node(id) => self.group_names_of(*id),
         }
@@ -74,7 +76,8 @@ impl<'a> Assessment<'a> {
     /// The open concerns of all subjects.
     pub fn all_open(&self) -> impl Iterator<Item = Concern> {
         let groups = self.state.groups.values();
-        let rollouts = self.state.groups.values().filter_map(|group| group.active_rollout).map(Subject::Rollout);
+        let rollouts = self.state.groups.values().filter_map(|group| group.active_rollout);
+        let rollouts = rollouts.chain(self.state.open_tasks.keys().copied()).map(Subject::Rollout);
         let departed = self.state.nodes.values().filter(|node| node.is_departed()).map(|node| node.id);
         let nodes = departed.filter(|id| !self.state.locks.contains_key(id)).chain(self.state.locks.keys().copied());
         let subjects = groups.map(|group| Subject::Group(group.name.clone())).chain(rollouts);
@@ -86,7 +89,10 @@ impl<'a> Assessment<'a> {
         let state = self.state;
         let found = match subject {
             Subject::Group(name) => state.groups.get(name).map(|group| self.of_group(group)).unwrap_or_default(),
-            Subject::Rollout(id) => [state.rollouts.get(id).and_then(|rollout| self.of_rollout(rollout)), None],
+            Subject::Rollout(id) => [
+                state.rollouts.get(id).and_then(|rollout| self.of_rollout(rollout)),
+                state.tasks.get(id).and_then(|task| self.of_rollout(task)),
+            ],
             Subject::Node(id) => [state.nodes.get(id).and_then(|node| self.of_node(node)), None],
         };
         let concern = |(kind, severity)| Concern { severity, kind, subject: subject.clone() };
@@ -108,7 +114,9 @@ impl<'a> Assessment<'a> {
                     is_behind_pause(state, group, node)
                         || (self.is_down(group) && self.down_members(group).contains_key(id))
                 };
-                !state.groups_of(node).any(|(group, _)| is_named_by(group))
+                let task = state.task_of(*id).map(|task| &state.tasks[&task]);
+                !task.is_some_and(|task| task.pause_causes.contains(&PauseCause::NodeAway))
+                    && !state.groups_of(node).any(|(group, _)| is_named_by(group))
             }
             _ => true,
         }
@@ -137,7 +145,7 @@ impl<'a> Assessment<'a> {
         self.down.borrow_mut().entry(&group.name).or_insert_with(|| self.state.down_members(group)).clone()
     }
 
-    fn of_rollout(&self, rollout: &Rollout) -> Option<(ConcernKind, ConcernSeverity)> {
+    fn of_rollout<Of: RolloutOf>(&self, rollout: &Rollout<Of>) -> Option<(ConcernKind, ConcernSeverity)> {
         let decision = |kind| Some((kind, ConcernSeverity::Decision));
         match rollout.status {
             RolloutStatus::AwaitingApproval => decision(ConcernKind::Approval),
@@ -171,7 +179,7 @@ impl<'a> Assessment<'a> {
             return (lock.is_overdue || is_long).then_some((ConcernKind::StuckLock, severity));
         }
         let may_be_away = || {
-            let timeout = self.state.step_of(node.id).map(|(_, rollout)| DeadlineKey::RebootTimeout(rollout, node.id));
+            let timeout = self.state.work_of(node.id).map(|rollout| DeadlineKey::RebootTimeout(rollout, node.id));
             timeout.is_some_and(|key| self.state.deadline(&key).is_some())
         };
         (node.is_departed() && !may_be_away()).then_some((ConcernKind::AgentDead, ConcernSeverity::Error))
@@ -185,7 +193,7 @@ pub(crate) fn is_checked_again(state: &State, (subject, kind): &ConcernKey) -> b
     waiting.is_some_and(|waiting| matches!(waiting.on, WaitingOn::Prefetching { .. } | WaitingOn::Downloading { .. }))
 }
 
-fn is_paused_by_trouble(rollout: &Rollout) -> bool {
+fn is_paused_by_trouble<Of: RolloutOf>(rollout: &Rollout<Of>) -> bool {
     rollout.pause_causes.iter().any(|cause| *cause != PauseCause::Operator)
 }
 

@@ -48,8 +48,7 @@ impl Disruption {
 impl State {
     /// The open request of the node's step for a health check of its neighbour in `group`.
     pub(crate) fn neighbour_request(&self, node: NodeId, group: &GroupName) -> Option<Revision> {
-        let (_, rollout) = self.step_of(node).filter(|(own, _)| *own != group)?;
-        self.rollouts.get(&rollout)?.steps.get(&node)?.neighbours.get(group)?.soak.request()
+        self.step_in(self.work_of(node)?, node)?.neighbours.get(group)?.soak.request()
     }
 }
 

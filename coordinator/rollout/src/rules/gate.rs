@@ -15,6 +15,7 @@ use crate::rules::candidate::Candidate;
 use crate::rules::lanes::obstacle;
 use crate::rules::node_gates::{can_be_drained, has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
 use crate::rules::primary_last::primaries_go_last;
+use crate::rules::task_step::TaskStep;
 use crate::rules::turn_queue::{Prospect, Waiter};
 use crate::rules::{downgrade, fetched, package_plans, quorum};
 
@@ -35,15 +36,19 @@ pub(crate) enum Point {
 /// INVARIANT I-24: every group in the scope must be open and have room in its budget. Nothing waits for admission while
 /// it holds a grant, so two groups can't deadlock.
 pub(crate) fn admit(state: &State, node: &Node, step: Option<&Candidate<'_>>, point: Point) -> Result<(), WaitingOn> {
-    meets_conditions(state, node, step, point)?;
-    if point == Point::Grant { Waiter { state, node, step: step.copied() }.has_no_earlier(prospect_of) } else { Ok(()) }
+    admit_waiter(&Waiter { state, node, step: step.copied(), task: None }, point)
+}
+
+fn admit_waiter(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
+    meets_conditions(waiter, point)?;
+    if point == Point::Grant { waiter.has_no_earlier(prospect_of) } else { Ok(()) }
 }
 
 fn prospect_of(waiter: &Waiter<'_>) -> Prospect {
-    let Waiter { state, node, step } = waiter;
-    let blockers = match meets_conditions(state, node, step.as_ref(), Point::Grant) {
+    let state = waiter.state;
+    let blockers = match meets_conditions(waiter, Point::Grant) {
         Ok(()) => Vec::new(),
-        Err(_) if meets_conditions(state, node, step.as_ref(), Point::AfterRunningTurns).is_err() => {
+        Err(_) if meets_conditions(waiter, Point::AfterRunningTurns).is_err() => {
             return Prospect::Blocked;
         }
         Err(WaitingOn::MachineNeeded { on, .. }) => on.nodes(),
@@ -69,7 +74,13 @@ pub(crate) fn is_drain_outdated(state: &State, node: &Node) -> bool {
 }
 
 /// Every gate except the queue.
-fn meets_conditions(state: &State, node: &Node, step: Option<&Candidate<'_>>, point: Point) -> Result<(), WaitingOn> {
+fn meets_conditions(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
+    let (state, node, step, task) = (waiter.state, waiter.node, waiter.step.as_ref(), waiter.task.as_ref());
+    match (task, point) {
+        (Some(task), Point::Grant | Point::AfterRunningTurns) => task.may_begin()?,
+        (Some(task), Point::Commit) if !is_planted(Planted::NoCommitPoint) => task.may_go_on()?,
+        _ => {}
+    }
     match (step, point) {
         (_, Point::Commit) if is_planted(Planted::NoCommitPoint) => return Ok(()),
         (Some(step), Point::Widening) if step.takes_another_primary() => primaries_go_last(step)?,
@@ -80,9 +91,12 @@ fn meets_conditions(state: &State, node: &Node, step: Option<&Candidate<'_>>, po
         }
         (None, Point::Grant | Point::AfterRunningTurns) => {
             is_present(node).and(has_no_other_work(state, node)).and(is_not_held(node))?;
-            can_be_drained(state, node, None)?;
+            task.map_or_else(|| can_be_drained(state, node, None), TaskStep::can_be_drained)?;
         }
         (None, Point::Commit | Point::Widening) => is_not_held(node)?,
+    }
+    if node.is_drained() {
+        return Err(WaitingOn::NodeOut { node: node.name.clone() });
     }
     let has_room = |group: &Group| {
         let member = Member::new(state, group, node);
@@ -101,8 +115,12 @@ fn meets_conditions(state: &State, node: &Node, step: Option<&Candidate<'_>>, po
     if let Some(step) = step {
         is_within_limit(step)?;
     }
+    let scope_of_task = task.map(TaskStep::scope);
     for (group, _) in state.groups_of(node) {
-        let verdict = if is_passive(group) {
+        let verdict = if scope_of_task.as_ref().is_some_and(|scope| !scope.contains(&group.name)) {
+            // A job as root can harm any service, so a closed group stops it too.
+            is_open(state.openness_of(group).closed)
+        } else if is_passive(group) {
             is_open(state.openness_of(group).closed).and_then(|()| has_room(group))
         } else if step.is_some_and(|step| point != Point::Widening && package_plans::may_break(step, group)) {
             has_room(group)
@@ -123,6 +141,13 @@ impl Candidate<'_> {
     /// [`admit`] for this step.
     pub fn admit(&self, point: Point) -> Result<(), WaitingOn> {
         admit(self.state, self.node, Some(self), point)
+    }
+}
+
+impl TaskStep<'_> {
+    /// [`admit`] for a task's step.
+    pub fn admit(&self, point: Point) -> Result<(), WaitingOn> {
+        admit_waiter(&Waiter { state: self.state, node: self.node, step: None, task: Some(*self) }, point)
     }
 }
 

@@ -31,7 +31,9 @@ impl State {
     /// member gets no step, and uses only the budgets that protect a majority.
     pub(crate) fn is_set_aside(&self, group: &Group, node: &Node) -> bool {
         node.out.is_some()
-            && (node.session().is_none() || node.is_unavailable(&group.name, group.policy.on_warning))
+            && (node.session().is_none()
+                || node.is_drained()
+                || node.is_unavailable(&group.name, group.policy.on_warning))
             && !self.is_disrupted(node.id, &group.name)
             && !group.updated_while_out.contains_key(&node.id)
     }
@@ -101,14 +103,14 @@ pub(crate) enum Condition {
     Warning,
     /// Its check fails, or has no result.
     Critical,
-    /// It is stopped, has no session, or is held.
+    /// It is stopped, has no session, or is held or drained.
     Down,
 }
 
 impl Condition {
     pub fn of(group: &Group, node: &Node) -> Self {
         let health = node.health_of(&node.services[&group.name]);
-        if node.session().is_none() || node.hold.is_some() || node.is_down(&group.name) {
+        if node.session().is_none() || node.hold.is_some() || node.is_drained() || node.is_down(&group.name) {
             Self::Down
         } else if health.is_good(group.policy.on_warning) {
             Self::Healthy

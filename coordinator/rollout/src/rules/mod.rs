@@ -34,5 +34,7 @@ pub(crate) mod soak;
 pub(crate) mod start_checks;
 pub(crate) mod step_sets;
 pub(crate) mod store;
+pub(crate) mod task_step;
+pub(crate) mod task_turns;
 pub(crate) mod turn_queue;
 pub(crate) mod waiting;

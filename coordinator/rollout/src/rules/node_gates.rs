@@ -8,6 +8,7 @@ use crate::model::disruption::Stage;
 use crate::model::state::{Health, Node, Service, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
+use crate::rules::task_step::TaskStep;
 
 /// Checks that the node is connected, and that no operator keeps steps away from it.
 pub(crate) fn is_reachable(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
@@ -46,7 +47,10 @@ pub(super) fn has_no_other_work(state: &State, node: &Node) -> Result<(), Waitin
         Some(Some((group, rollout))) => {
             Err(WaitingOn::TokenElsewhere { node: node.name.clone(), group: group.clone(), rollout })
         }
-        Some(None) => Err(WaitingOn::NodeLocked { node: node.name.clone() }),
+        Some(None) => Err(match state.task_of(node.id) {
+            Some(rollout) => WaitingOn::InTask { node: node.name.clone(), rollout },
+            None => WaitingOn::NodeLocked { node: node.name.clone() },
+        }),
         None => Ok(()),
     }
 }
@@ -55,15 +59,18 @@ pub(super) fn has_no_other_work(state: &State, node: &Node) -> Result<(), Waitin
 /// budget meanwhile.
 pub(crate) fn can_be_drained(state: &State, node: &Node, step: Option<&Candidate<'_>>) -> Result<(), WaitingOn> {
     let goes_down = |group: &GroupName| step.is_none_or(|step| step.group.name == *group || step.takes_down(group));
-    let would_wait = |(group, _): &(&GroupName, &Service)| is_undrainable(state, node, group) && goes_down(group);
-    let Some((group, service)) = node.services.iter().find(would_wait) else { return Ok(()) };
     let skips_drain = match step {
         Some(step) => step.step.skips_hooks,
         None => state.locks().get(&node.id).is_some_and(|lock| lock.skips_drain),
     };
-    if skips_drain || node.session().is_none() {
+    if skips_drain { Ok(()) } else { all_can_be_drained(state, node, goes_down) }
+}
+
+fn all_can_be_drained(state: &State, node: &Node, goes_down: impl Fn(&GroupName) -> bool) -> Result<(), WaitingOn> {
+    let would_wait = |(group, _): &(&GroupName, &Service)| is_undrainable(state, node, group) && goes_down(group);
+    let Some((group, service)) = node.services.iter().find(would_wait).filter(|_| node.session().is_some()) else {
         return Ok(());
-    }
+    };
     let why = service.facts.cannot_drain.clone();
     Err(WaitingOn::CannotDrain { node: node.name.clone(), group: group.clone(), why })
 }
@@ -85,5 +92,12 @@ impl Candidate<'_> {
     /// [`can_be_drained`] for this step.
     pub fn can_be_drained(&self) -> Result<(), WaitingOn> {
         can_be_drained(self.state, self.node, Some(self))
+    }
+}
+
+impl TaskStep<'_> {
+    /// Like [`can_be_drained`], for a task's step.
+    pub fn can_be_drained(&self) -> Result<(), WaitingOn> {
+        all_can_be_drained(self.state, self.node, |group| !self.step.skips_hooks && self.scope().contains(group))
     }
 }

@@ -4,15 +4,20 @@ use rollcall_ident::{GroupName, NodeId};
 
 use crate::model::answer::{Cause, NameList, Reason};
 use crate::model::concern::{Concern, ConcernKind, Subject};
-use crate::model::notify::{GroupFacts, Notice, NoticeKind, RolloutFacts, Topic};
-use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, State, last_line_of, member_count};
+use crate::model::notify::{GroupFacts, Notice, NoticeKind, RolloutFacts, TaskFacts, Topic};
+use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, RolloutOf, State, last_line_of, member_count};
+use crate::model::task::Task;
+use crate::rules::task_turns::task_wait_after_resume;
 use crate::rules::waiting::{away_members, bad_members};
 
 /// The notice that tells of an open concern.
 pub(crate) fn notice_of_concern(state: &State, concern: &Concern) -> Notice {
     let notice = |kind, topic| Notice { kind, groups: state.groups_behind(&concern.subject), topic };
     match &concern.subject {
-        Subject::Rollout(id) => notice_of_waiting(state, &state.rollouts[id], concern.kind),
+        Subject::Rollout(id) => match state.tasks.get(id) {
+            Some(task) => notice_of_waiting_task(state, task, concern.kind),
+            None => notice_of_waiting(state, &state.rollouts[id], concern.kind),
+        },
         Subject::Group(name) if concern.kind == ConcernKind::Adoption => {
             let proposed = state.groups[name].proposed_assignment.as_ref().expect("the concern is open");
             notice(NoticeKind::NeedsApproval, Topic::Adoption { by: proposed.assigned_by.clone() })
@@ -40,6 +45,45 @@ fn notice_of_waiting(state: &State, rollout: &Rollout, kind: ConcernKind) -> Not
     rollout_notice(kind, rollout, facts)
 }
 
+fn notice_of_waiting_task(state: &State, task: &Task, kind: ConcernKind) -> Notice {
+    let cause = task.pause_causes.iter().find(|it| **it != PauseCause::Operator).or(task.pause_causes.first());
+    let mut facts = match task.failed.first().filter(|_| cause == Some(&PauseCause::StepFailed)) {
+        Some((node, ())) => task_failure_facts(state, task, *node),
+        None => task_facts(task),
+    };
+    facts.pause = cause.copied();
+    match (cause, &task.paused_by) {
+        (None, _) if kind == ConcernKind::Blocked => return task_notice(NoticeKind::Blocked, task, facts),
+        (None, _) => {
+            (facts.by, facts.reason) = (Some(task.started_by.clone()), task.reason.clone());
+            return task_notice(NoticeKind::NeedsApproval, task, facts);
+        }
+        (Some(PauseCause::Operator), Some(paused)) => {
+            (facts.by, facts.reason) = (Some(paused.by.clone()), paused.reason.clone());
+        }
+        (Some(PauseCause::NodeAway), _) => {
+            let away = task.in_flight.values().map(|id| &state.nodes[id]).find(|node| node.session().is_none());
+            facts.node = away.map(|node| node.name.clone());
+        }
+        (Some(PauseCause::ProgressDeadline), _) => facts.waiting = Some(task_wait_after_resume(state, task)),
+        _ => {}
+    }
+    task_notice(NoticeKind::Paused, task, facts)
+}
+
+pub(crate) fn task_notice(kind: NoticeKind, task: &Task, facts: TaskFacts) -> Notice {
+    Notice { kind, groups: task.machines.groups.iter().cloned().collect(), topic: Topic::Task(Box::new(facts)) }
+}
+
+pub(crate) fn task_facts(task: &Task) -> TaskFacts {
+    facts_of(task, task.target.summary())
+}
+
+pub(crate) fn task_failure_facts(state: &State, task: &Task, node: NodeId) -> TaskFacts {
+    let detail = task.steps[&node].failure.as_ref().map(|it| coded(&it.reason, &it.detail, &it.output));
+    TaskFacts { node: Some(state.name_of(node)), detail: detail.unwrap_or_default(), ..task_facts(task) }
+}
+
 pub(crate) fn rollout_notice(kind: NoticeKind, rollout: &Rollout, facts: RolloutFacts) -> Notice {
     let approvers = rollout.awaited_groups.iter().filter(|_| kind == NoticeKind::NeedsApproval);
     let groups = std::iter::once(&rollout.group).chain(approvers).cloned().collect();
@@ -52,10 +96,14 @@ pub(crate) fn stuck_lock_notice(state: &State, node: NodeId, purpose: &str, is_o
 }
 
 pub(crate) fn rollout_facts(rollout: &Rollout) -> RolloutFacts {
+    facts_of(rollout, rollout.target.clone())
+}
+
+fn facts_of<Of: RolloutOf, Target>(rollout: &Rollout<Of>, target: Target) -> RolloutFacts<Of::Kind, Target> {
     RolloutFacts {
         id: rollout.id,
         kind: rollout.kind,
-        target: rollout.target.clone(),
+        target,
         status: rollout.status,
         done_count: rollout.tally.of(Phase::Succeeded) as u64,
         step_count: rollout.steps.len() as u64,

@@ -87,10 +87,13 @@ pub(crate) fn nodes_of(state: &State, peer: PeerId) -> impl Iterator<Item = Node
     state.hosts.range(all).map(|((_, node), ())| *node)
 }
 
-/// Whether a step or a lock on a node other than `but` may take the peer down.
+/// Whether a turn on a node other than `but` may take the peer down, or its machine is drained to be switched off.
 fn is_at_risk(state: &State, peer: PeerId, but: NodeId) -> bool {
-    nodes_of(state, peer)
-        .any(|node| node != but && state.disruptions.get(&node).is_some_and(Disruption::may_stop_services))
+    let may_stop = |node: NodeId| {
+        state.disruptions.get(&node).is_some_and(Disruption::may_stop_services)
+            || state.nodes.get(&node).is_some_and(Node::is_drained)
+    };
+    nodes_of(state, peer).any(|node| node != but && may_stop(node))
 }
 
 /// Checks that the machine of `node` is not needed for the quorum and does not host the leader.
@@ -153,4 +156,5 @@ fn is_queued(state: &State, id: NodeId) -> bool {
     let Some(node) = state.nodes.get(&id) else { return false };
     let mut rollouts = node.services.keys().filter_map(|group| state.active_rollout(group));
     rollouts.any(|rollout| rollout.steps.get(&id).is_some_and(|step| step.rank.is_some()))
+        || state.open_tasks().any(|task| task.steps.get(&id).is_some_and(|step| step.machine().place.is_some()))
 }

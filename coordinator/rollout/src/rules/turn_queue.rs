@@ -11,17 +11,22 @@ use crate::model::map::Map;
 use crate::model::placement::shared_domain_of;
 use crate::model::state::{Group, Node, Seniority, State, member_count};
 use crate::rules::candidate::Candidate;
+use crate::rules::task_step::TaskStep;
 
 /// BOUND: the earlier locks of each group that a waiter looks at. A lock behind them gains its priority as they leave.
 const MAX_EARLIER_LOCKS: usize = 16;
+
+/// BOUND: the kinds of machines of each task that a waiter looks at.
+const MAX_EARLIER_KINDS: usize = 16;
 
 /// A step or a lock that waits for its grant.
 #[derive(Clone, Copy)]
 pub(crate) struct Waiter<'a> {
     pub state: &'a State,
     pub node: &'a Node,
-    /// `None` for the node's lock.
+    /// The step of a group's rollout. Without it and `task`, the node's lock waits.
     pub step: Option<Candidate<'a>>,
+    pub task: Option<TaskStep<'a>>,
 }
 
 /// How far a waiter is from its grant.
@@ -40,15 +45,24 @@ impl<'a> Waiter<'a> {
             self.may_take_from(earlier, &[])
                 && matches!(prospect_of(earlier), Prospect::After(turns) if self.may_take_from(earlier, &turns))
         };
-        match self.earlier_steps(own).chain(self.earlier_locks(own)).find(holds_back) {
-            Some(Waiter { node, step, .. }) => {
-                Err(WaitingOn::EarlierWaiter { node: node.name.clone(), rollout: step.map(|step| step.rollout.id) })
+        match self.earlier_steps(own).chain(self.earlier_tasks(own)).chain(self.earlier_locks(own)).find(holds_back) {
+            Some(Waiter { node, step, task, .. }) => {
+                let rollout = step.map(|step| step.rollout.id).or(task.map(|step| step.task.id));
+                Err(WaitingOn::EarlierWaiter { node: node.name.clone(), rollout })
             }
             None => Ok(()),
         }
     }
 
     fn seniority(&self) -> Option<Seniority> {
+        if let Some(it) = self.task {
+            return Some(Seniority {
+                is_routine: !it.is_repair(),
+                is_lock: false,
+                age: it.task.id.0,
+                node: self.node.id,
+            });
+        }
         let Some(step) = self.step else {
             return Some(self.state.locks.get(&self.node.id)?.place.as_ref()?.seniority());
         };
@@ -57,13 +71,27 @@ impl<'a> Waiter<'a> {
 
     /// The next steps of the rollouts in the node's groups, and of the reboots that wait for one of those groups.
     fn earlier_steps(&self, own: Seniority) -> impl Iterator<Item = Self> {
-        let Self { state, node, step } = *self;
+        let Self { state, node, step, .. } = *self;
         let of_groups = state.groups_of(node).filter_map(|(group, _)| group.active_rollout);
         let reboots = state.blocked_reboots.keys().copied();
         let others = of_groups.chain(reboots).filter(move |id| step.is_none_or(|step| step.rollout.id != *id));
         let moving = others.filter_map(|id| state.rollouts.get(&id)).filter(|rollout| rollout.status.is_moving());
         let steps = moving.filter_map(move |rollout| Candidate::first(state, rollout));
-        let waiters = steps.map(move |step| Self { state, node: step.node, step: Some(step) });
+        let waiters = steps.map(move |step| Self { state, node: step.node, step: Some(step), task: None });
+        waiters.filter(move |waiter| waiter.seniority() < Some(own))
+    }
+
+    /// The next steps of the other tasks that share a group with the node.
+    fn earlier_tasks(&self, own: Seniority) -> impl Iterator<Item = Self> {
+        let Self { state, node, task, .. } = *self;
+        let others = state.open_tasks().filter(move |it| task.is_none_or(|own| own.task.id != it.id));
+        let sharing = others
+            .filter(|it| it.status.is_moving() && node.services.keys().any(|name| it.machines.groups.contains(name)));
+        let steps = sharing.flat_map(move |it| {
+            let firsts = it.machines.queue.first_of_each_kind().take(MAX_EARLIER_KINDS);
+            firsts.filter_map(move |place| TaskStep::new(state, it, place.node))
+        });
+        let waiters = steps.map(move |step| Self { state, node: step.node, step: None, task: Some(step) });
         waiters.filter(move |waiter| waiter.seniority() < Some(own))
     }
 
@@ -74,12 +102,13 @@ impl<'a> Waiter<'a> {
             state.locks_in_order.range(earlier).take(MAX_EARLIER_LOCKS)
         };
         let locks = self.node.services.keys().flat_map(of_group);
-        locks.map(move |((_, lock), ())| Self { state, node: &state.nodes[&lock.node], step: None })
+        locks.map(move |((_, lock), ())| Self { state, node: &state.nodes[&lock.node], step: None, task: None })
     }
 
     fn takes_down(&self, group: &GroupName) -> bool {
         self.node.services.get(group).is_some_and(|service| service.release.is_some())
             && self.step.is_none_or(|step| step.group.name == *group || step.takes_down(group))
+            && self.task.is_none_or(|step| step.scope().contains(group))
     }
 
     /// Whether this waiter's turn could block `earlier`, once the turns of the nodes `ending` are over.

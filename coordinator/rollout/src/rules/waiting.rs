@@ -4,7 +4,7 @@ use rollcall_ident::{Feature, NodeId, RolloutId};
 
 use crate::model::answer::{Cause, Reason, WaitingOn};
 use crate::model::map::Map;
-use crate::model::state::{Node, PauseCause, Phase, Rollout, State, StepSet};
+use crate::model::state::{Node, PauseCause, Phase, Rollout, RolloutOf, State, StepSet};
 use crate::rules::candidate::Candidate;
 use crate::rules::fetched;
 use crate::rules::gate::{self, Point};
@@ -76,7 +76,7 @@ pub(crate) fn away_members(state: &State, rollout: &Rollout) -> Vec<NodeId> {
     rollout.in_flight.values().copied().chain(first).filter(away).collect()
 }
 
-impl Rollout {
+impl<Of: RolloutOf> Rollout<Of> {
     /// Whether it is not paused, and can't go on until a person removes what it waits on.
     #[must_use]
     pub fn is_blocked(&self, state: &State) -> bool {

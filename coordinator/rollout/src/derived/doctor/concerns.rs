@@ -1,7 +1,7 @@
 //! The checks for concerns that no other check reports. Each concern with the severity `error` is an error of `doctor`.
 
 use super::rollouts::quarantine_of_target;
-use super::{Context, Findings, Severity};
+use super::{Context, Findings};
 use crate::model::answer::WaitingOn;
 use crate::model::concern::{Concern, ConcernKind, Subject};
 
@@ -12,8 +12,12 @@ pub(super) fn group_down(context: &Context<'_>, found: &mut Findings) {
 pub(super) fn rollout_blocked(context: &Context<'_>, found: &mut Findings) {
     for concern in context.concerns.iter().filter(|it| it.kind == ConcernKind::Blocked) {
         let Subject::Rollout(id) = &concern.subject else { continue };
-        let group = &context.state.groups[&context.state.rollouts[id].group];
-        let on = context.state.rollouts[id].waiting.as_ref().map(|waiting| &waiting.on);
+        let Some(rollout) = context.state.rollouts.get(id) else {
+            report(context, concern, found);
+            continue;
+        };
+        let group = &context.state.groups[&rollout.group];
+        let on = rollout.waiting.as_ref().map(|waiting| &waiting.on);
         let has_own_check = match on {
             Some(WaitingOn::PrefetchFailed { .. } | WaitingOn::ContentsDiffer { .. }) => true,
             Some(WaitingOn::Quarantined { .. }) => quarantine_of_target(context.state, group).is_some(),
@@ -25,8 +29,18 @@ pub(super) fn rollout_blocked(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+pub(super) fn paused_tasks(context: &Context<'_>, found: &mut Findings) {
+    let is_task = |it: &Concern| matches!(&it.subject, Subject::Rollout(id) if context.state.tasks.contains_key(id));
+    context
+        .concerns
+        .iter()
+        .filter(|it| it.kind == ConcernKind::Paused && is_task(it))
+        .for_each(|it| report(context, it, found));
+}
+
 fn report(context: &Context<'_>, concern: &Concern, found: &mut Findings) {
     let text = concern.text(context.state);
     let message = text.message;
-    found.add(Severity::Error, text.subject, format!("{}: {}", message.summary, message.cause), message.advice);
+    let severity = context.severity_of(concern.kind, concern.subject.clone());
+    found.add(severity, text.subject, format!("{}: {}", message.summary, message.cause), message.advice);
 }

@@ -67,7 +67,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 59] = [
+const CHECKS: [(&str, Check); 60] = [
     ("state_unsound", state_unsound),
     ("group_down", concerns::group_down),
     ("stuck_token", rollouts::stuck_token),
@@ -110,6 +110,7 @@ const CHECKS: [(&str, Check); 59] = [
     ("service_left_behind", nodes::service_left_behind),
     ("service_remark", nodes::service_remark),
     ("stale_units", nodes::stale_units),
+    ("other_updater", nodes::other_updater),
     ("hosts_no_peer", peers::hosts_no_peer),
     ("hosts_peer_unconfirmed", peers::hosts_peer_unconfirmed),
     ("peers_share_a_machine", peers::peers_share_a_machine),

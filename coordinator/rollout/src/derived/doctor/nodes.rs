@@ -103,3 +103,18 @@ pub(super) fn stale_units(context: &Context<'_>, found: &mut Findings) {
         found.add(Severity::Warning, of_node(node), text, advice.to_owned());
     }
 }
+
+/// Programs that install or restart on their own schedule.
+pub(super) fn other_updater(context: &Context<'_>, found: &mut Findings) {
+    let mut nodes_of = BTreeMap::<&str, Vec<&str>>::new();
+    for node in context.state.nodes_by_name(None) {
+        for updater in node.pending.iter().flat_map(|pending| &pending.other_updaters) {
+            nodes_of.entry(updater).or_default().push(node.name.as_str());
+        }
+    }
+    for (updater, nodes) in nodes_of {
+        let text = format!("{updater} is active on {}, and bypasses every budget", few(nodes).unwrap_or_default());
+        let advice = Advice::manual(format!("switch {updater} off there, and let one timer run `rollcall patch`"));
+        found.add(Severity::Warning, "machines".to_owned(), text, advice);
+    }
+}

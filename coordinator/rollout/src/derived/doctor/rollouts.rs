@@ -71,6 +71,7 @@ pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
         let text = format!("it is {on} of {}, for {}{}", rollout.group, context.lasts(since), next.unwrap_or_default());
         found.add(severity, format!("rollout {}", rollout.id), text, advice_on(context.state, &on, rollout));
     }
+    super::concerns::paused_tasks(context, found);
 }
 
 /// The group's target and its quarantine, if that keeps steps from beginning.

@@ -195,7 +195,14 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::NodeAway { node, .. } => {
             state.node_named(node).map_or_else(|| skip(node).into(), |node| away_advice(state, node, Some(rollout)))
         }
-        WaitingOn::TokenElsewhere { rollout, .. } => wait(&format!("wait for the end of its step in {rollout}")),
+        // Only tasks wait on these.
+        WaitingOn::ApprovalOfMachines { .. }
+        | WaitingOn::Planning { .. }
+        | WaitingOn::AdminMissing { .. }
+        | WaitingOn::CommandRuns { .. } => Advice::none().into(),
+        WaitingOn::TokenElsewhere { rollout, .. } | WaitingOn::InTask { rollout, .. } => {
+            wait(&format!("wait for the end of its step in {rollout}"))
+        }
         WaitingOn::HealthNotGood { .. } => wait("wait for a passing health check; the step fails at healthy_deadline"),
         WaitingOn::Soak { .. } => wait("wait for min_healthy_time; a bad health check restarts it"),
         WaitingOn::StepFailed { node, .. } => {

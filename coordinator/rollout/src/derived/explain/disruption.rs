@@ -11,6 +11,7 @@ use crate::model::disruption::Disruption;
 use crate::model::state::{Group, LockPhase, Node, State};
 use crate::rules::gate::{Point, admit};
 use crate::rules::quorum::awaits_confirmation;
+use crate::rules::task_step::TaskStep;
 
 /// The ways to end an open disruption.
 pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> AdviceList {
@@ -28,6 +29,7 @@ pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> 
                 .or(start_advice(state, group, node))
         }
         None if open.is_work_over() => Advice::wait("wait for healthy services").into(),
+        None if state.task_of(node.id).is_some() => return Advice::wait("wait for the end of its turn").into(),
         None => Advice::wait("wait for the command").into(),
     };
     let first = if open.awaits_reboot { "cancel the reboot and run" } else { "check the machine and run" };
@@ -56,6 +58,7 @@ fn grant_advice(state: &State, on: &WaitingOn) -> AdviceList {
         WaitingOn::MachineNeeded { on, .. } => grant_advice(state, on),
         WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
         WaitingOn::NodeHeld { node, .. } => release(node).into(),
+        WaitingOn::NodeOut { node } => Advice::run(Action::In { node: node.clone() }).into(),
         WaitingOn::CannotDrain { .. } => make_drainable()
             .or(Advice::manual("ask for the lock again with `--skip-drain`").giving_up(Guarantee::Drain)),
         _ => wait_for_turn(),
@@ -70,6 +73,9 @@ impl Chain<'_> {
     /// Adds the node's lock, or what earlier work has left to verify.
     pub(super) fn disruption_of(&mut self, node: &Node, depth: u32) {
         let state = self.state;
+        if let Some(step) = TaskStep::in_flight(state, node.id) {
+            return self.task_step(&step, depth);
+        }
         let Some(open) = state.disruptions.get(&node.id).filter(|open| open.step().is_none()) else { return };
         let subject = format!("node {}", node.name);
         let by = recovery_advice(state, node, open);

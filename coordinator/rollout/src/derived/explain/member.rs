@@ -6,13 +6,13 @@ use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
-use crate::rules::candidate::Candidate;
 
 const IF_LOST: &str = "if it is permanently lost,";
 
 /// Removes a lost node. That needs `--force` past commit point B.
 fn removal(state: &State, node: &Node) -> Advice {
-    let is_past_b = Candidate::in_flight(state, node.id).is_some_and(|it| it.step.phase.is_past_b());
+    let is_past_b =
+        state.work_of(node.id).and_then(|id| state.step_in(id, node.id)).is_some_and(|it| it.phase.is_past_b());
     let force = is_past_b || state.held_lock(node.id).is_some();
     Advice::run(Action::Remove { node: node.name.clone(), force }).when(IF_LOST)
 }

@@ -12,6 +12,7 @@ mod logs;
 mod member;
 mod pause;
 mod placement;
+mod task;
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -29,6 +30,8 @@ use member::{health_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
 use rollcall_ident::{GroupName, NodeId};
+pub(crate) use task::task_advice;
+pub use task::{task_step_waits_on, task_steps_in_order};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::plan::notes_of_kind;
@@ -69,7 +72,10 @@ pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
     let mut chain = Chain { state, links: Vec::new(), down_groups: BTreeSet::new(), has_trouble: false };
     match subject {
         Subject::Group(name) => chain.group(state.groups.get(name)?),
-        Subject::Rollout(id) => chain.rollout(state.rollouts.get(id)?, 0),
+        Subject::Rollout(id) => match state.tasks.get(id) {
+            Some(task) => chain.task(task, 0),
+            None => chain.rollout(state.rollouts.get(id)?, 0),
+        },
         Subject::Node(id) => chain.node(state.nodes.get(id)?, 0),
     }
     chain.point_to_trouble();
@@ -353,6 +359,7 @@ impl Chain<'_> {
     fn node(&mut self, node: &Node, depth: u32) {
         self.presence_of(node, depth);
         self.disruption_of(node, depth + 1);
+        self.task_steps_of(node, depth + 1);
         self.lock_request_of(node, depth + 1);
         self.cycle_through(node, depth + 1);
         let groups: Vec<GroupName> = node.services.keys().cloned().collect();

@@ -30,6 +30,12 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
             _ => nodes.extend(was.into_iter().chain(is).flat_map(|rollout| rollout.steps.keys())),
         }
     }
+    for (_, was, is) in before.tasks.changes(&after.tasks) {
+        match was.zip(is).filter(|(was, is)| was.is_active() == is.is_active()) {
+            Some((was, is)) => nodes.extend(was.steps.changes(&is.steps).map(|(node, ..)| *node)),
+            None => nodes.extend(is.into_iter().chain(was).flat_map(|task| task.steps.keys())),
+        }
+    }
     nodes.extend(before.locks().changes(after.locks()).map(|(node, ..)| *node));
     // The first of a queue is told what it waits for, which can depend on anything.
     nodes.extend(first_in_queues(before).chain(first_in_queues(after)).map(|node| node.id));

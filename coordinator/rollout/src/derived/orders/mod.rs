@@ -2,6 +2,7 @@
 //! nothing to recover.
 
 mod changes;
+mod task;
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use crate::model::assignment::AssignedService;
 use crate::model::policy::WarningPolicy;
 use crate::model::state::{Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
 pub use changes::{orders_changed, sessions_opened};
+pub use task::{TaskOrder, TaskTurn};
 
 /// All that a node should be doing now.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +33,8 @@ pub struct Orders {
     pub assignments: Option<Box<[AssignedService]>>,
     /// The cluster's feature level.
     pub feature_level: u32,
+    /// The node's open steps in tasks, oldest first.
+    pub tasks: Box<[TaskOrder]>,
 }
 
 /// The orders for the whole machine.
@@ -150,7 +154,8 @@ pub enum Go {
 pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
     let node = state.nodes.get(&node)?;
     let groups = node.services.keys().map(|group| group_orders(state, node.id, group)).collect();
-    let order = || state.disruptions.get(&node.id).map(|open| open.order(state, node)).unwrap_or_default();
+    let order =
+        || state.disruptions.get(&node.id).map_or_else(|| SequenceOrder::at_rest(node), |open| open.order(state, node));
     let sequence = state.has(Feature::Disruptions).then(order);
     let machine =
         state.has(Feature::Locks).then(|| MachineOrders { lock: lock::order_for(state, node).map(Box::new), sequence });
@@ -162,6 +167,7 @@ pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
         assignments,
         highest_fence: node.highest_fence,
         feature_level: state.feature_level,
+        tasks: task::task_orders(state, node),
     })
 }
 

@@ -7,6 +7,7 @@ mod notes;
 mod packages;
 mod preview;
 mod simulation;
+mod task_notes;
 mod waves;
 
 use std::collections::BTreeSet;
@@ -20,6 +21,7 @@ pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members}
 pub use packages::package_notes;
 pub use preview::{Preview, WindowFit, preview, preview_upgrade, time_left};
 pub use simulation::{PlannedRound, PlannedStep};
+pub use task_notes::task_notes;
 pub use waves::waves_ahead;
 
 use crate::model::answer::WaitingOn;
@@ -29,12 +31,13 @@ use crate::rules::candidate::Candidate;
 use crate::rules::gate::{Point, admit};
 use crate::rules::lock_queue::first_in_queues;
 use crate::rules::quorum;
+use crate::rules::task_turns::next_turn;
 
 /// The commands to propose now: at most one for each group, and one grant for each node.
 #[must_use]
 pub fn plan(state: &State) -> Vec<Command> {
     let step_of = |command: &Command| match command {
-        Command::GrantToken { rollout, node, .. } => Candidate::new(state, &state.rollouts[rollout], *node),
+        Command::GrantToken { rollout, node, .. } => Candidate::new(state, state.rollouts.get(rollout)?, *node),
         _ => None,
     };
     let mut chosen = BTreeSet::new();
@@ -54,8 +57,14 @@ pub fn plan(state: &State) -> Vec<Command> {
     // A repair goes first, because another group's reboot of that machine would wait for the broken service.
     commands.sort_by_key(|command| !step_of(command).is_some_and(|step| step.is_repair()));
     commands.retain(|command| is_free(command));
-    // The gate decides between a step and a lock that compete. Any other lock follows in the next round.
-    if commands.is_empty() { next_lock(state).into_iter().collect() } else { commands }
+    // The gate decides between steps, tasks and locks that compete. Any other follows in the next round.
+    if commands.is_empty() { next_of_task(state).or_else(|| next_lock(state)).into_iter().collect() } else { commands }
+}
+
+/// The grant for the oldest task with a machine that passes its gates.
+fn next_of_task(state: &State) -> Option<Command> {
+    let step = state.open_tasks().find_map(|task| next_turn(state, task).ok())?;
+    Some(Command::GrantToken { rollout: step.task.id, node: step.node.id, based_on: state.revision })
 }
 
 /// The grant for the oldest waiting lock that passes its gates.
@@ -76,7 +85,17 @@ pub fn next_leaders(state: &State) -> Vec<PeerId> {
         first_in_queues(state)
             .find(|node| matches!(admit(state, node, None, Point::Grant), Err(WaitingOn::LeaderMoves { .. })))
     };
-    held.map(|first| first.node).or_else(locking).map(|node| quorum::successors(state, node.id)).unwrap_or_default()
+    let in_task = || {
+        state.open_tasks().find_map(|task| match next_turn(state, task) {
+            Err(WaitingOn::LeaderMoves { node, .. }) => state.node_named(&node),
+            _ => None,
+        })
+    };
+    held.map(|first| first.node)
+        .or_else(in_task)
+        .or_else(locking)
+        .map(|node| quorum::successors(state, node.id))
+        .unwrap_or_default()
 }
 
 /// The grant for the first step in the queue, if all gates pass.

@@ -13,7 +13,7 @@ use crate::model::state::{Group, Node, Rollout, Service, State};
 pub struct PlanNote {
     /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`. From package
     /// plans: `moved_groups`, `affected_groups`, `restarted_units`, `packages` or `stale_units`. From a rollout's releases:
-    /// `version`, `settings` or `config`.
+    /// `version`, `settings` or `config`. From a task also `command`, `reboot` or `restarted_groups`.
     pub kind: &'static str,
     /// The members. Empty if a remark on a rollout's releases holds for every step.
     pub nodes: NameList,
@@ -31,6 +31,9 @@ impl PlanNote {
             "moved_groups" => "also moves",
             "affected_groups" => "also drains",
             "restarted_units" => "also restarts",
+            "command" => "runs",
+            "reboot" => "reboots for",
+            "restarted_groups" => "restarts",
             "stale_units" => "leaves on old files",
             _ => "installs",
         };

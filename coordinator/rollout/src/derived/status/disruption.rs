@@ -28,14 +28,30 @@ pub struct ServiceOrder {
     pub confirm: Option<Revision>,
 }
 
+impl SequenceOrder {
+    /// The orders of a node without a disruption. Only one that `node drain` has taken out has any.
+    pub(crate) fn at_rest(node: &Node) -> Self {
+        let Some(fence) = node.drained_under else { return Self::default() };
+        let provisioned = node.services.iter().filter(|(_, service)| service.release.is_some());
+        let stay_drained = |group: &GroupName| ServiceOrder {
+            group: group.clone(),
+            stage: Stage::Act,
+            skips_hook: false,
+            confirm: None,
+        };
+        Self { fence, services: provisioned.map(|(group, _)| stay_drained(group)).collect() }
+    }
+}
+
 impl Disruption {
     pub(crate) fn order(&self, state: &State, node: &Node) -> SequenceOrder {
-        let skips_all = |(_, id)| state.rollouts[&id].steps[&node.id].skips_hooks || is_planted(Planted::VetoIgnored);
+        let skips_all =
+            |id| state.step_in(id, node.id).is_some_and(|it| it.skips_hooks) || is_planted(Planted::VetoIgnored);
         let order_for = |group: &GroupName| {
             Some(ServiceOrder {
                 stage: self.stage_of(node, group)?,
                 group: group.clone(),
-                skips_hook: self.timed_out.contains(group) || self.step().is_some_and(skips_all),
+                skips_hook: self.timed_out.contains(group) || state.work_of(node.id).is_some_and(skips_all),
                 confirm: self.check_request(group),
             })
         };

@@ -20,6 +20,8 @@ pub enum Role {
     Admin,
     /// Uploads and removes stored releases. Since feature level 6.
     Publisher,
+    /// Lets an operator also patch machines with a peer or without a group. Since feature level 7.
+    Patcher,
 }
 
 /// A limit to the names that match any of the patterns. An empty list is no limit.

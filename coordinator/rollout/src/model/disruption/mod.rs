@@ -5,7 +5,7 @@
 //!                     └──────── turn back ──────┘        └─ a new grant takes the record over
 //! ```
 //!
-//! The *work* is a step or a lock's command, and can end in any stage. The record stays until each affected service is
+//! The *work* is a step, a task's step or a lock's command, and can end in any stage. The record stays until each affected service is
 //! verified and undrained. [`crate::rules::gate::admit`] guards the grant and both commit points.
 
 mod cost;
@@ -62,6 +62,8 @@ pub enum Work {
     Step(GroupName, RolloutId),
     /// The command of a lock. All services are passive.
     Command,
+    /// A machine's step in this task. All services in its scope are passive. Since feature level 7.
+    Task(RolloutId),
 }
 
 /// What goes down.
@@ -223,7 +225,7 @@ impl Disruption {
     /// Whether the work ends only when this service is back. A step can't bring back another service that was down before
     /// it, or that stays drained for an earlier step's reboot.
     pub(crate) fn awaits(&self, group: &GroupName, service: &Affected) -> bool {
-        let stays_drained = self.awaits_reboot && self.work != Work::Command && !self.updates(group);
+        let stays_drained = self.awaits_reboot && matches!(self.work, Work::Step(..)) && !self.updates(group);
         self.works_on(group) && !service.was_down && !stays_drained
     }
 

@@ -315,6 +315,8 @@ pub enum Command {
     StartUpgrade(Box<crate::model::state::Upgrade>),
     /// Sets the cluster's name or the URL of its page. Since feature level 7.
     SetProfile(Box<crate::model::state::ProfilePatch>),
+    /// Starts a patch, a run or a drain. Since feature level 7.
+    StartTask(Box<crate::model::task::StartTask>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

@@ -1,6 +1,7 @@
 //! Messages from agents: hellos, service status, fetch results and step progress.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
@@ -10,6 +11,7 @@ use rollcall_ident::{
 use crate::model::answer::Reason;
 use crate::model::disruption::ServiceProgress;
 use crate::model::state::{FetchFacts, Health, Instance, LockClaim, Phase, ServiceFacts, StepTimings};
+use crate::model::task::{PendingUpdates, TaskReport, TaskSupport};
 
 /// A node's identity and status at the start of a session.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -93,6 +95,12 @@ pub enum Report {
     Fetched(Box<FetchedReport>),
     /// Bytes have arrived, for this release or for the one that it waits behind.
     Downloading(Box<DownloadReport>),
+    /// What the agent can do for tasks. Since feature level 7.
+    TaskSupport(TaskSupport),
+    /// Something has happened to a task's step. Since feature level 7.
+    Task(Box<TaskReport>),
+    /// What waits for a patch. Since feature level 7.
+    Pending(Arc<PendingUpdates>),
 }
 
 /// The outcome of fetching a release for a rollout.

@@ -8,6 +8,7 @@ use crate::model::answer::{NameList, Reason, WaitingOn};
 use crate::model::concern::ConcernKind;
 use crate::model::log::Actor;
 use crate::model::state::{PauseCause, RolloutKind, RolloutStatus};
+use crate::model::task::JobKind;
 
 /// One thing to tell.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -83,6 +84,7 @@ pub enum Topic {
     Agent { node: NodeName },
     Quorum { lasted: Option<Millis> },
     Ended(Box<EndedConcern>),
+    Task(Box<TaskFacts>),
 }
 
 /// A group with members that are down.
@@ -107,6 +109,8 @@ pub struct EndedConcern {
     pub kind: ConcernKind,
     /// The rollout that it was about, as that is now.
     pub rollout: Option<RolloutFacts>,
+    /// The task that it was about, as that is now.
+    pub task: Option<TaskFacts>,
     /// The node that it was about.
     pub node: Option<NodeName>,
     /// How long it was open.
@@ -126,15 +130,18 @@ pub enum Ending {
     TakenOut,
 }
 
+/// A task at the time of a notice. Its target is the summary of its job.
+pub type TaskFacts = RolloutFacts<JobKind, String>;
+
 /// A rollout at the time of a notice.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub struct RolloutFacts {
+pub struct RolloutFacts<Kind = RolloutKind, Target = ReleaseIdent> {
     /// Its id.
     pub id: RolloutId,
     /// What it is for.
-    pub kind: RolloutKind,
+    pub kind: Kind,
     /// Its target.
-    pub target: ReleaseIdent,
+    pub target: Target,
     /// Its status.
     pub status: RolloutStatus,
     /// The steps that have succeeded.
@@ -166,8 +173,25 @@ impl Notice {
             | Topic::Lock { .. }
             | Topic::Group(_)
             | Topic::Agent { .. }
+            | Topic::Task(_)
             | Topic::Quorum { .. } => None,
         }
+    }
+
+    /// The task that it is about.
+    #[must_use]
+    pub fn task(&self) -> Option<&TaskFacts> {
+        match &self.topic {
+            Topic::Task(facts) => Some(facts),
+            Topic::Ended(ended) => ended.task.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// The id of the rollout or the task that it is about.
+    #[must_use]
+    pub fn rollout_id(&self) -> Option<RolloutId> {
+        self.rollout().map(|facts| facts.id).or(self.task().map(|facts| facts.id))
     }
 
     /// The node that it is about.
@@ -175,6 +199,7 @@ impl Notice {
     pub fn node(&self) -> Option<&NodeName> {
         match &self.topic {
             Topic::Rollout(facts) => facts.node.as_ref(),
+            Topic::Task(facts) => facts.node.as_ref(),
             Topic::Lock { node, .. } | Topic::Agent { node } => Some(node),
             Topic::Ended(ended) => ended.node.as_ref(),
             Topic::Adoption { .. } | Topic::Group(_) | Topic::Quorum { .. } => None,
@@ -184,14 +209,16 @@ impl Notice {
     /// The kind of the concern whose start or end it tells.
     #[must_use]
     pub fn concern(&self) -> Option<ConcernKind> {
+        let of_rollout = |status| match (self.kind, status) {
+            (NoticeKind::NeedsApproval, RolloutStatus::AwaitingApproval) => Some(ConcernKind::Approval),
+            (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => Some(ConcernKind::Promotion),
+            (NoticeKind::NeedsApproval, _) => Some(ConcernKind::Next),
+            (NoticeKind::Paused, _) => Some(ConcernKind::Paused),
+            (kind, _) => (kind == NoticeKind::Blocked).then_some(ConcernKind::Blocked),
+        };
         match &self.topic {
-            Topic::Rollout(facts) => match (self.kind, facts.status) {
-                (NoticeKind::NeedsApproval, RolloutStatus::AwaitingApproval) => Some(ConcernKind::Approval),
-                (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => Some(ConcernKind::Promotion),
-                (NoticeKind::NeedsApproval, _) => Some(ConcernKind::Next),
-                (NoticeKind::Paused, _) => Some(ConcernKind::Paused),
-                (kind, _) => (kind == NoticeKind::Blocked).then_some(ConcernKind::Blocked),
-            },
+            Topic::Rollout(facts) => of_rollout(facts.status),
+            Topic::Task(facts) => of_rollout(facts.status),
             Topic::Adoption { .. } => Some(ConcernKind::Adoption),
             Topic::Lock { .. } => Some(ConcernKind::StuckLock),
             Topic::Group(_) => Some(ConcernKind::GroupDown),

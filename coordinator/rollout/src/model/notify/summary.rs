@@ -1,13 +1,14 @@
 //! A notice in one line. Its event prints this line, and its message begins with it.
 
-use super::{EndedConcern, Ending, GroupFacts, Notice, NoticeKind, RolloutFacts, Topic};
+use super::{EndedConcern, Ending, GroupFacts, Notice, NoticeKind, RolloutFacts, TaskFacts, Topic};
 use crate::model::concern::ConcernKind;
 use crate::model::state::RolloutStatus;
 
 impl Notice {
     pub(crate) fn summary(&self) -> String {
-        let facts = match &self.topic {
-            Topic::Rollout(facts) => facts,
+        let (title, status) = match &self.topic {
+            Topic::Rollout(facts) => (self.title_of(facts), facts.status),
+            Topic::Task(facts) => (facts.title(), facts.status),
             Topic::Adoption { .. } => return format!("an adoption by {} needs an approval", self.group_names()),
             Topic::Lock { node, .. } => return format!("the lock of {node} is stuck"),
             Topic::Group(facts) => return format!("{} has {} down", self.group_names(), facts.share()),
@@ -15,23 +16,25 @@ impl Notice {
             Topic::Quorum { .. } => return "the cluster had lost its quorum, and has it again".to_owned(),
             Topic::Ended(ended) => return self.summary_of_end(ended),
         };
-        let what = match (self.kind, facts.status) {
+        let what = match (self.kind, status) {
             (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => "needs a promotion",
             (NoticeKind::NeedsApproval, status) if status.is_moving() => "waits for a person to allow its next step",
             (NoticeKind::NeedsApproval, _) => "needs an approval",
             (NoticeKind::Paused, _) => "is paused",
             (NoticeKind::Failed, RolloutStatus::RollingBack) => "has failed and is rolling back",
+            (NoticeKind::Failed, _) if self.task().is_some() => "has failed on a machine",
             (NoticeKind::Failed, _) => "has a failed member",
             (NoticeKind::Finished, RolloutStatus::Succeeded) => "has succeeded",
             (NoticeKind::Finished, status) => &format!("was {}", status.to_string().replace('_', " ")),
             _ => "is blocked",
         };
-        format!("{} {what}", self.title_of(facts))
+        format!("{title} {what}")
     }
 
     fn summary_of_end(&self, ended: &EndedConcern) -> String {
         let group = self.group_names();
-        let rollout = ended.rollout.as_ref().map_or_else(|| format!("the rollout of {group}"), |it| self.title_of(it));
+        let rollout = ended.rollout.as_ref().map(|it| self.title_of(it)).or(ended.task.as_ref().map(TaskFacts::title));
+        let rollout = rollout.unwrap_or_else(|| format!("the rollout of {group}"));
         let node = ended.node.as_ref().map(ToString::to_string).unwrap_or_default();
         match (ended.kind, ended.why) {
             (ConcernKind::GroupDown, Ending::Removed) => format!("{group} was deleted"),
@@ -60,6 +63,13 @@ impl Notice {
 
     pub(crate) fn group_names(&self) -> String {
         self.groups.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    }
+}
+
+impl TaskFacts {
+    /// `patch r42 (security updates)`
+    fn title(&self) -> String {
+        format!("{} {} ({})", self.kind, self.id, self.target)
     }
 }
 

@@ -31,6 +31,8 @@ pub enum DeadlineKey {
     Soak(NodeId),
     /// The node has held its lock for so long that receivers hear of it. Since feature level 6.
     LongLock(NodeId),
+    /// The node's turn in a task has been in its stage for too long. Since feature level 7.
+    TaskTimeout(NodeId),
 }
 
 impl DeadlineKey {
@@ -56,4 +58,6 @@ pub enum AlarmKey {
     WaitingLocks,
     /// A node that is out counts again. Since feature level 6.
     BringNodeIn(NodeId),
+    /// A window or a freeze of a group on a task's machines begins or ends. Since feature level 7.
+    TaskOpenness(RolloutId),
 }

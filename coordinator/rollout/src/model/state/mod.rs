@@ -2,6 +2,7 @@
 
 mod agenda;
 mod channel;
+mod course;
 mod deadline;
 mod deletions;
 mod facts;
@@ -25,6 +26,7 @@ mod tally;
 
 pub(crate) use agenda::Agenda;
 pub use channel::{Channel, ChannelRelease};
+pub use course::{OfGroup, RolloutOf};
 pub use deadline::{AlarmKey, DeadlineKey};
 pub(crate) use deletions::{Deletable, Deletions};
 pub(crate) use facts::Copies;
@@ -73,6 +75,7 @@ use crate::model::map::Map;
 use crate::model::notify::Notifications;
 use crate::model::policy::{Freeze, Openness, covering, openness};
 use crate::model::store::Store;
+use crate::model::task::Task;
 
 /// The replicated state. A clone is cheap because it shares all maps.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -95,6 +98,9 @@ pub struct State {
     pub(crate) groups: Map<GroupName, Group>,
     pub(crate) channels: Map<ChannelName, Channel>,
     pub(crate) rollouts: Map<RolloutId, Rollout>,
+    pub(crate) tasks: Map<RolloutId, Task>,
+    /// The tasks that are active or have a step in flight.
+    pub(crate) open_tasks: Map<RolloutId, ()>,
     pub(crate) disruptions: Map<NodeId, Disruption>,
     /// The nodes with an open disruption that no group's budget covers.
     pub(crate) uncovered: Map<NodeId, ()>,

@@ -13,6 +13,7 @@ use crate::model::answer::Reason;
 use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
 use crate::model::policy::WarningPolicy;
+use crate::model::task::{PendingUpdates, TaskSupport};
 
 /// A registered machine. It leaves the registry only by `node remove`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,6 +66,12 @@ pub struct Node {
     pub services: Map<GroupName, Service>,
     /// Services that were taken out of its agent's config, but not retired.
     pub left_behind: Vec<GroupName>,
+    /// What its agent has last said about tasks.
+    pub task_support: Option<TaskSupport>,
+    /// The grant under which `node drain` has drained its services, until it is brought in.
+    pub(crate) drained_under: Option<Fence>,
+    /// What its agent has last said about its system packages.
+    pub pending: Option<Arc<PendingUpdates>>,
 }
 
 /// An operator's order not to update a node.
@@ -168,6 +175,12 @@ impl Node {
         self.checks_past_hooks()
     }
 
+    /// Whether `node drain` has taken it out, so that its services stay drained.
+    #[must_use]
+    pub fn is_drained(&self) -> bool {
+        self.drained_under.is_some()
+    }
+
     /// Whether it is connected through an agent that knows restarts and locks.
     pub(crate) fn has_capable_agent(&self) -> bool {
         self.session().is_some_and(|session| self.capable_session == Some(session.epoch))
@@ -204,12 +217,15 @@ impl Node {
             })
     }
 
-    /// Whether its provisioned service of `group` is held or not known to be healthy. A node without a session counts
-    /// as unavailable at once, whatever it last reported.
+    /// Whether its provisioned service of `group` is held, drained or not known to be healthy. A node without a session
+    /// counts as unavailable at once, whatever it last reported.
     #[must_use]
     pub fn is_unavailable(&self, group: &GroupName, on_warning: WarningPolicy) -> bool {
         self.services.get(group).is_some_and(|service| service.release.is_some())
-            && (self.session().is_none() || self.hold.is_some() || self.is_broken(group, on_warning))
+            && (self.session().is_none()
+                || self.hold.is_some()
+                || self.is_drained()
+                || self.is_broken(group, on_warning))
     }
 
     /// Whether it has been away for longer than `lost_after`.

@@ -12,6 +12,7 @@ use crate::model::concern::ConcernRecord;
 use crate::model::disruption::{Affected, Disruption, ServiceProgress};
 use crate::model::log::SequenceReport;
 use crate::model::notify::Receiver;
+use crate::model::task::Task;
 
 record! { State {
     required: [revision, now, audit],
@@ -21,7 +22,7 @@ record! { State {
         17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
-        33 set_watchers, 34 profile, 35 concerns,
+        33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks,
     ],
 }}
 
@@ -90,6 +91,7 @@ record! { Node {
         1 identity_locus, 2 machine_id, 3 hosts_peer, 4 former_boots, 5 agent_version, 6 is_soak_unconfirmed,
         7 capable_session, 8 address, 9 labels, 10 hold, 11 health_override, 12 services, 13 left_behind,
         14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out, 18 is_let_go,
+        19 task_support, 20 drained_under, 21 pending,
     ],
 }}
 
@@ -120,16 +122,26 @@ record! { PackagePlan {
     optional: [1 more_change_count, 2 restarted_units, 3 affected_groups, 4 moved_groups, 5 stale_units],
 }}
 
-record! { Rollout {
-    required: [id, group, target, kind, source, started_by, status, tally, batch, started_at, progress_at, modified_revision],
-    optional: [
-        1 digest, 2 reason, 3 previous, 4 was_settled, 5 left_out_before, 6 approved_by, 7 going_back,
-        8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
-        16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
-        24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
-        31 awaited_groups, 32 approved_groups, 33 has_own_consent,
-    ],
-}}
+macro_rules! rollout_record {
+    ($name:ident) => {
+        record! { $name {
+            required: [
+                id, group, target, kind, source, started_by, status, tally, batch, started_at, progress_at,
+                modified_revision,
+            ],
+            optional: [
+                1 digest, 2 reason, 3 previous, 4 was_settled, 5 left_out_before, 6 approved_by, 7 going_back,
+                8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
+                16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
+                24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
+                31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines,
+            ],
+        }}
+    };
+}
+
+rollout_record!(Rollout);
+rollout_record!(Task);
 
 record! { Step {
     required: [node, phase, phase_since, way],
@@ -137,7 +149,7 @@ record! { Step {
         1 attempt, 2 failures, 3 fence, 4 from, 5 origin, 6 is_disturbed, 7 batch, 8 skipped, 9 turn,
         10 skips_hooks, 11 hook_says, 12 kill_asked, 13 was_killed, 14 replaced, 15 instance, 16 healthy_since,
         17 confirms_health, 18 legacy_soak, 20 is_soaked, 21 is_finishing, 22 reboot,
-        23 reboots, 24 failure, 25 history, 26 timings, 27 rank, 28 neighbours,
+        23 reboots, 24 failure, 25 history, 26 timings, 27 rank, 28 neighbours, 29 machine,
     ],
 }}
 

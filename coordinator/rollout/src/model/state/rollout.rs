@@ -1,4 +1,4 @@
-//! Rollouts, each of which moves one group to one target.
+//! Rollouts. Each moves one group to one target, or does a job on a list of machines.
 
 use std::collections::BTreeSet;
 
@@ -7,29 +7,31 @@ use rollcall_ident::{
     ChannelName, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, natural_key,
 };
 
-use super::{Copies, Instance, Phase, PlanIndex, Rank, Service, State, Step, StepIndex, Tally, Way};
+use super::{
+    Copies, Instance, OfGroup, Phase, PlanIndex, Rank, RolloutOf, Service, State, Step, StepIndex, Tally, Way,
+};
 use crate::model::access::Patterns;
 use crate::model::answer::{Reason, Waiting};
 use crate::model::log::{Actor, RolloutVerb, Stamp};
 use crate::model::map::Map;
 use crate::model::placement::Lanes;
 
-/// BOUND: the commands that a rollout remembers. The history has the older ones.
-const MAX_DECISIONS: usize = 20;
-
-/// Moves a group to one release. Its target and id never change, and an ended rollout never restarts.
+/// Moves a group to one release, or is a [`Task`](crate::Task). Its target and id never change, and an ended rollout never
+/// restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rollout {
+pub struct Rollout<Of: RolloutOf = OfGroup> {
     /// The revision that started it.
     pub id: RolloutId,
     /// The group that it moves.
-    pub group: GroupName,
-    /// The target release.
-    pub target: ReleaseIdent,
+    pub group: Of::Group,
+    /// The machines of a task.
+    pub machines: Of::Machines,
+    /// The target release, or a task's job.
+    pub target: Of::Target,
     /// The expected digest.
     pub digest: Option<Digest>,
-    /// Update, rollback or catch-up.
-    pub kind: RolloutKind,
+    /// What it is for.
+    pub kind: Of::Kind,
     /// What started it.
     pub source: Source,
     /// Who started it.
@@ -135,18 +137,6 @@ pub struct EndRequest {
 }
 
 impl Rollout {
-    /// Whether it has not ended.
-    #[must_use]
-    pub fn is_active(&self) -> bool {
-        self.status.is_active()
-    }
-
-    /// Whether it waits for the approval of its own group. Until then, no hook of its release runs.
-    #[must_use]
-    pub fn awaits_own_approval(&self) -> bool {
-        self.status == RolloutStatus::AwaitingApproval && !self.has_own_consent
-    }
-
     /// The groups whose approval it waits for, its own first.
     pub(crate) fn awaited_approvals(&self) -> impl Iterator<Item = &GroupName> {
         self.awaits_own_approval().then_some(&self.group).into_iter().chain(&self.awaited_groups)
@@ -157,19 +147,9 @@ impl Rollout {
         !self.is_one_way || !self.steps.values().any(|step| step.is_disturbed)
     }
 
-    pub(crate) fn note_decision(&mut self, decision: EndRequest) {
-        self.decisions.push(decision);
-        self.decisions.drain(..self.decisions.len().saturating_sub(MAX_DECISIONS));
-    }
-
     /// The queued step whose turn it is: the first that no replica set blocks, or else the first of all.
     pub(crate) fn next_in_turn(&self) -> Option<(&Rank, &NodeId)> {
         self.lanes.head().or_else(|| self.queue.first())
-    }
-
-    /// The steps that hold a token, in the order of their grants.
-    pub fn steps_in_flight(&self) -> impl Iterator<Item = &Step> {
-        self.in_flight.values().filter_map(|node| self.steps.get(node))
     }
 
     /// The release that `step` installs.
@@ -207,79 +187,6 @@ impl Rollout {
         names.sort_by_cached_key(|name| natural_key(name.as_str()));
         names
     }
-
-    /// The status that it has without pause causes.
-    #[must_use]
-    pub fn unpaused(&self) -> RolloutStatus {
-        if self.going_back.is_some() {
-            RolloutStatus::RollingBack
-        } else if !self.awaited_groups.is_empty() {
-            RolloutStatus::AwaitingApproval
-        } else if self.batch.awaits_promotion {
-            RolloutStatus::AwaitingPromotion
-        } else {
-            RolloutStatus::Running
-        }
-    }
-
-    /// Inserts or replaces a step, and updates the indexes.
-    pub(crate) fn put_step(&mut self, step: Step) {
-        let node = step.node;
-        let before = self.steps.get(&node).map(Indexed::of);
-        self.update_indexes(node, before, Some(Indexed::of(&step)));
-        self.steps.insert(node, step);
-    }
-
-    /// Removes a step, and updates the indexes.
-    pub(crate) fn take_step(&mut self, node: NodeId) -> Option<Step> {
-        let step = self.steps.remove(&node)?;
-        self.update_indexes(node, Some(Indexed::of(&step)), None);
-        Some(step)
-    }
-
-    /// Changes a step and updates the indexes. This is the only way to change a phase, fence or rank.
-    ///
-    /// # Panics
-    /// If the step does not exist.
-    pub(crate) fn change_step<T>(&mut self, node: NodeId, change: impl FnOnce(&mut Step) -> T) -> T {
-        let step = self.steps.get_mut(&node).expect("the caller looked the step up");
-        let before = Indexed::of(step);
-        let out = change(step);
-        let after = Indexed::of(step);
-        if before != after {
-            self.update_indexes(node, Some(before), Some(after));
-        }
-        out
-    }
-
-    fn update_indexes(&mut self, node: NodeId, before: Option<Indexed>, after: Option<Indexed>) {
-        if let Some(Indexed { phase, rank, fence }) = before {
-            self.tally.remove(phase);
-            if let Some(rank) = rank {
-                self.queue.remove(&rank);
-            }
-            if let Some(fence) = fence {
-                self.in_flight.remove(&fence);
-            }
-            if phase == Phase::Failed {
-                self.failed.remove(&node);
-            }
-        }
-        if let Some(Indexed { phase, rank, fence }) = after {
-            self.tally.add(phase);
-            rank.into_iter().for_each(|rank| self.queue.insert(rank, node));
-            fence.into_iter().for_each(|fence| self.in_flight.insert(fence, node));
-            if phase == Phase::Failed {
-                self.failed.insert(node, ());
-            }
-        }
-    }
-
-    /// Whether every step has succeeded or was skipped.
-    #[must_use]
-    pub fn is_complete(&self) -> bool {
-        self.tally.of(Phase::Succeeded) + self.tally.of(Phase::Skipped) == self.steps.len()
-    }
 }
 
 /// Who paused a rollout.
@@ -291,21 +198,6 @@ pub struct PausedBy {
     pub at: Stamp,
     /// The reason.
     pub reason: Option<String>,
-}
-
-/// The fields of a step that the rollout indexes.
-#[derive(PartialEq)]
-struct Indexed {
-    phase: Phase,
-    rank: Option<Rank>,
-    /// While it holds a token.
-    fence: Option<Fence>,
-}
-
-impl Indexed {
-    fn of(step: &Step) -> Self {
-        Self { phase: step.phase, rank: step.rank.clone(), fence: step.fence.filter(|_| step.phase.holds_token()) }
-    }
 }
 
 /// When and why a rollback began.

@@ -10,6 +10,10 @@ use crate::legacy;
 use crate::model::answer::Reason;
 use crate::model::disruption::Affected;
 use crate::model::log::Stamp;
+use crate::model::task::MachineStep;
+
+/// BOUND: the phases that a step remembers.
+const MAX_HISTORY: usize = 64;
 
 /// The failure reason of a step whose system packages have broken another service on its machine.
 pub(crate) const NEIGHBOUR_UNHEALTHY: &str = "neighbour_unhealthy";
@@ -80,6 +84,8 @@ pub struct Step {
     pub timings: Option<StepTimings>,
     /// Its key in [`crate::Rollout::queue`].
     pub(crate) rank: Option<Rank>,
+    /// Present in a task.
+    pub(crate) machine: Option<Box<MachineStep>>,
 }
 
 impl Step {
@@ -117,6 +123,16 @@ impl Step {
             history: vec![(Phase::Queued, 0, at)],
             timings: None,
             rank: None,
+            machine: None,
+        }
+    }
+
+    /// Moves to `phase`, and records when.
+    pub(crate) fn enter(&mut self, phase: Phase, now: Stamp) {
+        (self.phase, self.phase_since) = (phase, now);
+        self.history.push((phase, self.attempt, now));
+        if self.history.len() > MAX_HISTORY {
+            self.history.remove(0);
         }
     }
 
@@ -184,6 +200,10 @@ pub enum SkipCause {
     Out,
     /// The step would be a downgrade that nobody asked for, or undo what a restore has forgotten. Since feature level 7.
     Kept,
+    /// The node accepts no tasks. Since feature level 7.
+    Unmanaged,
+    /// The node's agent does not know tasks. Since feature level 7.
+    AgentTooOld,
 }
 
 /// The phase that a step enters after it has turned back.

@@ -78,6 +78,10 @@ pub enum Planted {
     PlanIgnored,
     /// A step that has changed packages checks no other service.
     NeighboursUnchecked,
+    /// A patch takes its first machine down before the others have their packages.
+    TaskUnprepared,
+    /// A patch whose plan has grown keeps its turn, although the gates have not seen the further services.
+    GrownPlanGoesOn,
 }
 
 #[cfg(debug_assertions)]

@@ -117,6 +117,7 @@ impl Rules<'_> {
             Command::StartRollout { group, .. } | Command::UndoRollout { group, .. } => self.may_start(group),
             Command::StartUpgrade(upgrade) => self.may_start(&upgrade.group),
             Command::StartRestart { group, reboots } => self.may_restart(group, *reboots),
+            Command::StartTask(request) => self.may_start_task(request.job.kind(), &request.nodes),
             Command::Steer { rollout, verb } => self.may_steer(*rollout, verb),
             Command::AddWindow { group, .. } | Command::RemoveWindow { group, .. } => self.may_operate([group]),
             Command::CreateFreeze { groups, .. } => self.may_operate_or_all(groups),
@@ -249,6 +250,9 @@ impl Rules<'_> {
     fn may_steer(&self, rollout: RolloutId, verb: &RolloutVerb) -> Verdict {
         let is_decision = matches!(verb, RolloutVerb::Approve | RolloutVerb::Deny);
         self.identity.require(if is_decision { Role::Approver } else { Role::Operator })?;
+        if let Some(task) = self.state.tasks.get(&rollout) {
+            return self.may_steer_task(task, verb);
+        }
         let Some(rollout) = self.state.rollouts.get(&rollout) else { return Ok(()) };
         // A decision needs the right for one of the groups whose approval is awaited.
         let awaited = || rollout.awaited_approvals().filter(|_| is_decision);

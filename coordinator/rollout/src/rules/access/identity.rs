@@ -66,6 +66,7 @@ impl Identity<'_> {
                     Role::Viewer | Role::Operator | Role::Publisher => {
                         "an admin can make another: `rollcall key create NAME --role operator,publisher --groups GROUPS`"
                     }
+                    Role::Patcher => "an admin can make another: `rollcall key create NAME --role operator,patcher`",
                     Role::Approver | Role::Admin => "only a person can have that role: `rollcall login`",
                 };
                 (format!("key {name} is {grant}"), advice.to_owned())

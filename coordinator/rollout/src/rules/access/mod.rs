@@ -14,6 +14,7 @@ mod identity;
 mod packages;
 mod pending;
 mod store;
+mod tasks;
 
 pub(crate) use authorize::refuse_unless;
 pub use identity::Identity;

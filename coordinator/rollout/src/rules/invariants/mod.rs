@@ -7,6 +7,7 @@ mod package_plans;
 mod placement;
 mod receivers;
 mod store;
+mod tasks;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -19,6 +20,7 @@ use package_plans::check_plans;
 use placement::{check_lanes, check_layout};
 use receivers::check_receivers;
 use store::check_store;
+use tasks::check_tasks;
 
 use crate::model::disruption::{Soak, Stage, Work};
 use crate::model::state::{
@@ -50,6 +52,7 @@ pub fn check(state: &State) -> Vec<Violation> {
     let mut found = Findings(Vec::new());
     check_disruptions(state, &mut found);
     check_rollouts(state, &mut found);
+    check_tasks(state, &mut found);
     check_members(state, &mut found);
     check_sessions(state, &mut found);
     check_hosts(state, &mut found);
@@ -79,6 +82,7 @@ fn check_disruptions(state: &State, found: &mut Findings) {
             Work::Step(..) => {
                 Candidate::in_flight(state, *id).and_then(|it| it.step.fence.filter(|_| it.step.phase.holds_token()))
             }
+            Work::Task(task) => state.step_in(task, *id).filter(|it| it.phase.holds_token()).and_then(|it| it.fence),
             Work::Command => state.held_lock(*id).and_then(|lock| Some(lock.grant?.0)),
         };
         found.require("I-01", fence == Some(open.fence) && state.nodes.contains_key(id), || {
@@ -305,13 +309,13 @@ fn check_deadlines(state: &State, found: &mut Findings) {
     found.require("I-14", state.outcomes.is_consistent(), || "outcomes by id and by expiry differ".to_owned());
     found.require("I-14", state.alarms.is_consistent(), || "alarms by time and by key differ".to_owned());
     for (at, key) in state.alarms.iter() {
-        let is_active = |id: &RolloutId| state.rollouts.get(id).is_some_and(Rollout::is_active);
+        let is_active = |id: &RolloutId| state.status_of(*id).is_some_and(RolloutStatus::is_active);
         let subject_exists = match key {
             AlarmKey::Openness(group) => {
                 let is_needed = || state.blocked_reboots.values().any(|needed| needed == group);
                 state.active_rollout(group).is_some() || is_needed()
             }
-            AlarmKey::ResumeRollout(id) | AlarmKey::PauseRollout(id) => is_active(id),
+            AlarmKey::ResumeRollout(id) | AlarmKey::PauseRollout(id) | AlarmKey::TaskOpenness(id) => is_active(id),
             AlarmKey::WaitingLocks => !state.lock_queues.is_empty(),
             AlarmKey::ReleaseNode(node) => state.nodes.get(node).is_some_and(|node| node.hold.is_some()),
             AlarmKey::BringNodeIn(node) => state.nodes.get(node).is_some_and(|node| node.out.is_some()),
@@ -324,13 +328,14 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             DeadlineKey::LockTimeout(node) | DeadlineKey::LongLock(node) => state.locks.contains_key(&node),
             DeadlineKey::Soak(node) => state.disruptions.contains_key(&node),
             DeadlineKey::ProgressDeadline(rollout) | DeadlineKey::Delay(rollout) => {
-                state.rollouts.get(&rollout).is_some_and(|it| it.is_active())
+                state.status_of(rollout).is_some_and(RolloutStatus::is_active)
             }
             DeadlineKey::ReadyTimeout(rollout, node)
             | DeadlineKey::DrainTimeout(rollout, node)
             | DeadlineKey::HealthyDeadline(rollout, node)
             | DeadlineKey::MinHealthyTime(rollout, node)
-            | DeadlineKey::RebootTimeout(rollout, node) => state.step_of(node).is_some_and(|(_, id)| id == rollout),
+            | DeadlineKey::RebootTimeout(rollout, node) => state.work_of(node) == Some(rollout),
+            DeadlineKey::TaskTimeout(node) => state.task_of(node).is_some(),
         };
         found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));
     }

@@ -218,6 +218,13 @@ causes! {
     117 NeighbourChecked { group: GroupName } => "{group} to pass a health check after the change of packages";
     118 NeighbourBroken { group: GroupName } => "{group} was healthy before this step changed packages";
     119 CheckMissing => "no health check has passed since then";
+
+    // Tasks
+    120 AllMachinesDone { skipped: u64 } => "every machine is done{}", except(*skipped);
+    121 StillWaitsFor => "the step waited in vain";
+    122 NotAccepted => "the agent has not accepted its turn in time";
+    123 PlanKeepsGrowing { turns: u32 } => "the machine still needs more after {turns} turns";
+    124 RetryOrSkipMachine { rollout: RolloutId } => "run `rollcall rollout retry {rollout}` or `skip`";
 }
 
 fn except(skipped: u64) -> String {

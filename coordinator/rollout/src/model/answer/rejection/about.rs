@@ -30,6 +30,7 @@ impl Rejection {
             Self::Store(rejection) => rejection.into(),
             Self::Assignment(rejection) => rejection.into(),
             Self::Notify(rejection) => rejection.into(),
+            Self::Task(rejection) => rejection.into(),
             other => other.into(),
         }
     }

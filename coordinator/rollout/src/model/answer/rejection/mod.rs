@@ -18,6 +18,7 @@ use crate::model::notify::NotifyRejection;
 use crate::model::policy::in_words;
 use crate::model::state::{PauseCause, Phase, RolloutStatus};
 use crate::model::store::StoreRejection;
+use crate::model::task::TaskRejection;
 
 /// Why a well-formed command had no effect. Every peer computes the same rejection.
 ///
@@ -477,4 +478,7 @@ pub enum Rejection {
         /// The release to which the group was to return.
         target: ReleaseIdent,
     },
+    /// A patch, a run or a drain is refused. Since feature level 7.
+    #[error(transparent)]
+    Task(#[from] TaskRejection),
 }

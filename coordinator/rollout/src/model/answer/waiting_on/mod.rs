@@ -327,6 +327,38 @@ pub enum WaitingOn {
         /// Those groups.
         groups: Vec<GroupName>,
     },
+    /// A second person must approve a task for the groups on its machines. Since feature level 7, as are those below.
+    #[strum(serialize = "approval")]
+    ApprovalOfMachines {
+        /// Those groups.
+        groups: Vec<GroupName>,
+    },
+    /// Machines plan a patch and download its packages.
+    #[strum(serialize = "prefetching")]
+    Planning {
+        /// The first few.
+        nodes: NameList,
+    },
+    /// The node has its turn in a task.
+    #[strum(serialize = "token_elsewhere")]
+    InTask {
+        /// The node.
+        node: NodeName,
+        /// The task.
+        rollout: RolloutId,
+    },
+    /// Since the task's start, the machine has come to host a peer or has lost its groups.
+    #[strum(serialize = "rights_missing")]
+    AdminMissing {
+        /// The node.
+        node: NodeName,
+    },
+    /// The command of a run has not ended.
+    #[strum(serialize = "step_runs")]
+    CommandRuns {
+        /// The node.
+        node: NodeName,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -353,7 +385,10 @@ impl WaitingOn {
             Self::MachineNeeded { on, .. } => on.is_lasting(),
             _ => matches!(
                 self,
-                Self::ContentsDiffer { .. } | Self::RightsMissing { .. } | Self::HostsPeerUnconfirmed { .. }
+                Self::ContentsDiffer { .. }
+                    | Self::RightsMissing { .. }
+                    | Self::AdminMissing { .. }
+                    | Self::HostsPeerUnconfirmed { .. }
             ),
         }
     }
@@ -376,6 +411,7 @@ impl WaitingOn {
     pub fn nodes(&self) -> Vec<NodeName> {
         match self {
             Self::Prefetching { nodes }
+            | Self::Planning { nodes }
             | Self::PrefetchFailed { nodes, .. }
             | Self::Downloading { nodes, .. }
             | Self::ContentsDiffer { nodes, .. }
@@ -399,6 +435,9 @@ impl WaitingOn {
             | Self::TurningBack { node }
             | Self::HealthNotGood { node, .. }
             | Self::Soak { node }
+            | Self::InTask { node, .. }
+            | Self::AdminMissing { node }
+            | Self::CommandRuns { node }
             | Self::NodeLocked { node }
             | Self::FirstAlone { node }
             | Self::NodeOut { node }
@@ -415,6 +454,7 @@ impl WaitingOn {
             | Self::Ended
             | Self::Approval
             | Self::ApprovalFor { .. }
+            | Self::ApprovalOfMachines { .. }
             | Self::Promotion { .. }
             | Self::Next
             | Self::Delay

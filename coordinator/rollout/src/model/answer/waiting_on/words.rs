@@ -20,6 +20,14 @@ impl fmt::Display for WaitingOn {
                 let groups: Vec<&str> = groups.iter().map(|group| group.as_str()).collect();
                 write!(f, "the approval of a second person for {}, whose packages it changes", groups.join(", "))
             }
+            Self::ApprovalOfMachines { groups } => {
+                let groups: Vec<&str> = groups.iter().map(|group| group.as_str()).collect();
+                write!(f, "the approval of a second person for the machines of {}", groups.join(", "))
+            }
+            Self::Planning { nodes } => write!(f, "the plans and downloads of {nodes}"),
+            Self::InTask { node, rollout } => write!(f, "{node}, which has its turn in {rollout}"),
+            Self::AdminMissing { node } => write!(f, "missing rights for {node}, which hosts a peer or has no group"),
+            Self::CommandRuns { node } => write!(f, "the command on {node}"),
             Self::Promotion { batch } => write!(f, "the promotion of batch {batch}"),
             Self::Next => f.write_str("`rollout next`: mode is manual"),
             Self::Delay => f.write_str("the delay after a batch"),

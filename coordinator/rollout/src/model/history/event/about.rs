@@ -74,6 +74,7 @@ impl Event {
             | Self::ReleaseQuarantined { .. }
             | Self::QuarantineLifted { .. }
             | Self::Store(_)
+            | Self::Task(_)
             | Self::Lock { .. }
             | Self::RecoveryWaived { .. }
             | Self::PeerHostConfirmed { .. }
@@ -124,7 +125,8 @@ impl Event {
             | Self::StepRebooted { rollout, .. }
             | Self::TokenGranted { rollout, .. }
             | Self::TokenEnded { rollout, .. } => Some(*rollout),
-            _ => Some(self.notice()?.rollout()?.id),
+            Self::Task(event) => Some(event.rollout),
+            _ => self.notice()?.rollout_id(),
         }
     }
 
@@ -170,6 +172,7 @@ impl Event {
             | Self::ReleasePrefetched { node, name, .. }
             | Self::PrefetchFailed { node, name, .. } => Some((*node, name)),
             Self::Access(event) => event.node(),
+            Self::Task(event) => event.step().map(|(node, name, _)| (node, name)),
             _ => None,
         }
     }
@@ -188,6 +191,7 @@ impl Event {
     pub fn output(&self) -> &str {
         match self {
             Self::StepFailed { output, .. } => output,
+            Self::Task(event) => event.failure().map_or("", |failure| &failure.output),
             _ => "",
         }
     }

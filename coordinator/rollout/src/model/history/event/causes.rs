@@ -36,6 +36,7 @@ impl Event {
             Self::RolloutNotStarted { reason, target: release, .. } | Self::PrefetchFailed { reason, release, .. } => {
                 Some((reason.clone(), Some(("release", release.to_string()))))
             }
+            Self::Task(event) => event.code().map(|code| (code, None)),
             _ => None,
         };
         let own = own.map(|(code, value)| EventCause { code, values: value.into_iter().collect() });
@@ -54,6 +55,7 @@ impl Event {
             | Self::HealthChanged { detail: reason, .. }
             | Self::StepSoakLost { detail: reason, .. }
             | Self::StepTurned { turn: Turn::Fail { detail: reason, .. }, .. } => Some(reason),
+            Self::Task(event) => event.reason_mut(),
             Self::StartRefused { refusal, .. } => refusal.reason_mut(),
             _ => None,
         }

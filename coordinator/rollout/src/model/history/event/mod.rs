@@ -20,6 +20,7 @@ use crate::model::state::{
     Health, LockChange, PauseCause, PeerStanding, Phase, RolloutKind, RolloutStatus, SkipCause, Turn,
 };
 use crate::model::store::StoreEvent;
+use crate::model::task::TaskEvent;
 
 /// The events of one entry, with its time, actor and reason.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -443,6 +444,8 @@ pub enum Event {
         name: String,
         page_url: String,
     },
+    /// Since feature level 7.
+    Task(Box<TaskEvent>),
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
@@ -470,6 +473,7 @@ impl Event {
             Self::Store(event) => event.into(),
             Self::Notify(event) => event.into(),
             Self::Lock { change, .. } => change.name(),
+            Self::Task(event) => event.name(),
             other => other.into(),
         }
     }

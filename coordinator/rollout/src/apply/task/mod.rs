@@ -1,0 +1,275 @@
+//! Starts and ends tasks, and keeps them up to date with their machines. `model/task` has the diagram of a step.
+
+mod commands;
+mod drained;
+mod report;
+mod turn;
+
+use std::collections::BTreeSet;
+
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
+
+use super::Transition;
+use crate::model::access::Role;
+use crate::model::answer::{Cause, Reason, Rejection, Reply, Waiting, WaitingOn};
+use crate::model::history::Event;
+use crate::model::map::Map;
+use crate::model::notify::{NoticeKind, TaskFacts};
+use crate::model::policy::Policy;
+use crate::model::state::{AlarmKey, DeadlineKey, EndedBy, Group, Node, Phase, RolloutStatus, SkipCause, State, Step};
+use crate::model::task::{Job, JobKind, Machines, Readiness, StartTask, Task, TaskChange, TaskEvent, TaskRejection};
+use crate::rules::notices::{task_facts, task_notice};
+use crate::rules::task_step::{TaskStep, unapproved_of};
+use crate::rules::task_turns::task_waiting_on;
+
+/// BOUND: every entry looks at each active task. A caller that is no admin gets only a share, so it can't lock others out.
+const MAX_ACTIVE: u32 = 64;
+const MAX_ACTIVE_OF_ONE: u32 = 8;
+
+/// BOUND: the ended tasks of each kind that the state keeps. The history has the events of older ones.
+const MAX_ENDED: usize = 30;
+
+/// The tables that the places of queued steps depend on, before an entry. Empty without an open task.
+#[derive(Default)]
+pub(super) struct Surroundings {
+    nodes: Map<NodeId, Node>,
+    groups: Map<GroupName, Group>,
+    has_tasks: bool,
+}
+
+impl Surroundings {
+    pub fn of(state: &State) -> Self {
+        if state.open_tasks.is_empty() {
+            return Self::default();
+        }
+        Self { nodes: state.nodes.clone(), groups: state.groups.clone(), has_tasks: true }
+    }
+
+    /// The nodes that have changed, or whose group has another policy.
+    fn changed_nodes(&self, state: &State) -> BTreeSet<NodeId> {
+        if !self.has_tasks {
+            return BTreeSet::new();
+        }
+        let mut nodes: BTreeSet<NodeId> = self.nodes.changes(&state.nodes).map(|(id, ..)| *id).collect();
+        for (_, was, is) in self.groups.changes(&state.groups) {
+            if was.map(|group| &group.policy) != is.map(|group| &group.policy) {
+                nodes.extend(was.into_iter().chain(is).flat_map(|group| group.members.keys()));
+            }
+        }
+        nodes
+    }
+}
+
+impl Transition<'_> {
+    pub(super) fn start_task(&mut self, request: &StartTask) -> Result<Reply, Rejection> {
+        self.expect_feature(Feature::Tasks)?;
+        self.check_machines(request)?;
+        let (id, kind) = (self.free_id(), request.job.kind());
+        let identity = self.proof.map(|proof| self.state.identify(proof, self.now)).transpose()?;
+        let may_take_any = identity.is_none_or(|it| self.state.may_take_any_machine(it, kind));
+        let is_admin = identity.is_none_or(|it| it.require(Role::Admin).is_ok()) || !self.is_proved();
+        let active = || self.state.open_tasks().filter(|task| task.is_active());
+        let own_count = active().filter(|task| !is_admin && task.started_by == *self.actor).count();
+        for (count, max) in [(active().count(), MAX_ACTIVE), (own_count, MAX_ACTIVE_OF_ONE)] {
+            if count >= max as usize {
+                return Err(TaskRejection::TooManyTasks { max }.into());
+            }
+        }
+        let (parallel, like) = (request.parallel.max(1), request.like);
+        let machines = Machines { parallel, like, may_take_any, ..Machines::default() };
+        let mut task = Task::new(id, ((), request.job.clone(), kind), self.actor.clone(), (self.now, self.revision));
+        (task.machines, task.limit, task.has_own_consent) = (machines, self.limit.clone(), true);
+        task.reason = self.reason.map(str::to_owned);
+        request.nodes.iter().for_each(|node| task.put_step(Step::queued(*node, None, self.now)));
+        self.state.tasks.insert(id, task);
+        self.state.open_tasks.insert(id, ());
+        let (job, machine_count) = (request.job.description(), request.nodes.len() as u64);
+        self.emit_task(id, TaskChange::Started { job, machine_count });
+        request.nodes.iter().for_each(|node| self.follow_machine(id, *node));
+        Ok(Reply::RolloutStarted(id))
+    }
+
+    fn check_machines(&self, request: &StartTask) -> Result<(), Rejection> {
+        if let Some(unknown) = request.nodes.iter().find(|id| !self.state.nodes.contains_key(id)) {
+            return Err(Rejection::UnknownNode(unknown.to_string()));
+        }
+        let first = &self.state.nodes[request.nodes.first().ok_or(TaskRejection::NoMachine)?];
+        match &*request.job {
+            Job::Patch(_) => Ok(()),
+            Job::Run(run) => run.group.iter().try_for_each(|name| {
+                let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
+                let stranger = request.nodes.iter().find(|id| !group.members.contains_key(id));
+                stranger.map_or(Ok(()), |node| Err(Rejection::NotAMember { node: *node, group: name.clone() }))
+            }),
+            Job::Drain(_) if request.nodes.len() > 1 => Err(TaskRejection::DrainOfSeveral.into()),
+            Job::Drain(_) if first.is_drained() => {
+                Err(Rejection::AlreadySo(Cause::NodeIsOut { node: first.name.clone() }.into()))
+            }
+            Job::Drain(_) if first.session().is_none() || self.state.inability_of(first).is_some() => {
+                Err(TaskRejection::DrainNeedsAgent(first.name.clone()).into())
+            }
+            Job::Drain(drain) => self.expect_future("until", drain.until),
+        }
+    }
+
+    /// Follows the reconciliation of the groups.
+    pub(super) fn reconcile_tasks(&mut self, before: &Surroundings) {
+        if self.state.open_tasks.is_empty() {
+            return;
+        }
+        let ids: Vec<RolloutId> = self.state.open_tasks.keys().copied().collect();
+        let changed = before.changed_nodes(self.state);
+        for id in &ids {
+            changed.iter().for_each(|node| self.follow_machine(*id, *node));
+            self.await_task_approvals(*id);
+            self.end_task_if_complete(*id);
+        }
+        // A turn that was given back has freed the budgets of its groups.
+        self.reconcile();
+        ids.iter().for_each(|id| self.note_task_waiting(*id));
+        self.forget_ended_tasks(&ids);
+    }
+
+    /// Matches the node's step, if the task has one, to the node.
+    fn follow_machine(&mut self, id: RolloutId, node: NodeId) {
+        let task = &self.state.tasks[&id];
+        let Some(step) = task.steps.get(&node).filter(|step| !step.phase.is_settled()) else { return };
+        let inability = self.state.nodes.get(&node).map_or(Some(SkipCause::Left), |it| self.state.inability_of(it));
+        match inability.filter(|cause| task.is_active() && (step.phase == Phase::Queued || *cause == SkipCause::Left)) {
+            _ if step.phase.holds_token() => self.follow_presence(id, node),
+            Some(cause) => self.skip_task_step(id, node, cause),
+            None => self.place_task_step(id, node),
+        }
+    }
+
+    /// Updates a step's place in the queue.
+    fn place_task_step(&mut self, id: RolloutId, node: NodeId) {
+        let task = &self.state.tasks[&id];
+        let place = TaskStep::new(self.state, task, node).and_then(|step| step.place());
+        if place == task.steps[&node].machine().place {
+            return;
+        }
+        let before = std::mem::replace(&mut self.step_mut(id, node).machine_mut().place, place.clone());
+        let machines = &mut self.task_mut(id).machines;
+        before.iter().for_each(|before| machines.queue.put(before, None));
+        if let Some(place) = place {
+            machines.queue.put(&place, Some(()));
+            machines.groups.extend(place.kind.groups.into_iter().map(|(group, _)| group));
+        }
+    }
+
+    /// INVARIANT I-56: a task waits for the approval of every group on its machines that requires one.
+    fn await_task_approvals(&mut self, id: RolloutId) {
+        let task = &self.state.tasks[&id];
+        let awaited = unapproved_of(self.state, task, &task.machines.groups);
+        if !task.is_active() || awaited == task.awaited_groups {
+            return;
+        }
+        let added: Vec<GroupName> = awaited.difference(&task.awaited_groups).cloned().collect();
+        let revision = self.revision;
+        let task = self.task_mut(id);
+        (task.awaited_groups, task.modified_revision) = (awaited, revision);
+        if task.status != RolloutStatus::Paused {
+            task.status = task.unpaused();
+        }
+        if !added.is_empty() {
+            self.emit_task(id, TaskChange::AwaitsApproval(added));
+            self.give_back_uncommitted_turns(id);
+        }
+    }
+
+    /// Skips the machines that are out or departed once nothing else is left. Until then they can return to their place.
+    fn end_task_if_complete(&mut self, id: RolloutId) {
+        let task = &self.state.tasks[&id];
+        let is_rest_absent = task.machines.queue.places().next().is_none_or(|it| it.readiness == Readiness::Absent);
+        if !task.is_active() || task.status == RolloutStatus::Paused || !task.in_flight.is_empty() || !is_rest_absent {
+            return;
+        }
+        let absence = |node: NodeId| Some((node, self.state.absence_of(&self.state.nodes[&node], task.kind)?));
+        let absent: Vec<_> = task.machines.queue.places().filter_map(|place| absence(place.node)).collect();
+        absent.into_iter().for_each(|(node, cause)| self.skip_task_step(id, node, cause));
+        let task = &self.state.tasks[&id];
+        if task.is_complete() {
+            let skipped = task.tally.of(Phase::Skipped) as u64;
+            self.end_task(id, RolloutStatus::Succeeded, Cause::AllMachinesDone { skipped }.into());
+        }
+    }
+
+    /// Ends a task. Its steps past commit point B run to their end.
+    fn end_task(&mut self, id: RolloutId, status: RolloutStatus, why: Reason) {
+        let (now, revision) = (self.now, self.revision);
+        let task = self.task_mut(id);
+        (task.status, task.ended, task.waiting) = (status, Some(EndedBy { at: now, why: why.clone() }), None);
+        (task.paused_by, task.modified_revision) = (None, revision);
+        task.pause_causes.clear();
+        task.awaited_groups.clear();
+        let queued: Vec<NodeId> = task.machines.queue.places().map(|place| place.node).collect();
+        queued.into_iter().for_each(|node| self.place_task_step(id, node));
+        self.give_back_uncommitted_turns(id);
+        for key in [AlarmKey::ResumeRollout(id), AlarmKey::PauseRollout(id), AlarmKey::TaskOpenness(id)] {
+            self.state.alarms.clear(&key);
+        }
+        self.state.deadlines.clear(&DeadlineKey::ProgressDeadline(id));
+        self.emit_task(id, TaskChange::Ended(status));
+        let task = &self.state.tasks[&id];
+        let facts =
+            TaskFacts { detail: why, by: task.end_request.as_ref().map(|it| it.by.clone()), ..task_facts(task) };
+        self.queue_notice(task_notice(NoticeKind::Finished, task, facts));
+    }
+
+    /// Stores what the task waits on, and sets the timers that end that wait.
+    fn note_task_waiting(&mut self, id: RolloutId) {
+        let (state, now) = (&*self.state, self.now);
+        let Some(task) = state.tasks.get(&id).filter(|task| task.is_active()) else { return };
+        let on = task_waiting_on(state, task);
+        let groups = || task.machines.groups.iter().filter_map(|name| state.groups.get(name));
+        let openness = groups().map(|group| state.openness_of(group)).chain([state.openness_of_uncovered()]);
+        let next_edge = openness.filter_map(|openness| openness.next_edge).min();
+        let key = DeadlineKey::ProgressDeadline(id);
+        let due = (task.status.is_moving() && task.in_flight.is_empty() && needs_repair(state, &on)).then(|| {
+            let limit = groups().map(|group| group.policy.progress_deadline).max();
+            state.deadline(&key).unwrap_or(now.cluster_time + limit.unwrap_or(Policy::default().progress_deadline))
+        });
+        let since = task.waiting.as_ref().filter(|it| it.on.name() == on.name()).map_or(now, |it| it.since);
+        let waiting = Some(Waiting { on, since });
+        if task.waiting != waiting {
+            self.task_mut(id).waiting = waiting;
+        }
+        self.state.alarms.put(AlarmKey::TaskOpenness(id), next_edge);
+        self.state.deadlines.put(key, due);
+    }
+
+    fn forget_ended_tasks(&mut self, open: &[RolloutId]) {
+        let over = open.iter().map(|id| &self.state.tasks[id]).filter(|it| !it.is_active() && it.in_flight.is_empty());
+        for (id, kind) in over.map(|task| (task.id, task.kind)).collect::<Vec<(RolloutId, JobKind)>>() {
+            self.state.open_tasks.remove(&id);
+            let is_ended = |it: &&Task| it.kind == kind && !self.state.open_tasks.contains_key(&it.id);
+            let mut ended: Vec<&Task> = self.state.tasks.values().filter(is_ended).collect();
+            ended.sort_by_key(|task| std::cmp::Reverse(task.modified_revision));
+            for old in ended.into_iter().skip(MAX_ENDED).map(|task| task.id).collect::<Vec<_>>() {
+                self.state.tasks.remove(&old);
+            }
+        }
+    }
+
+    fn emit_task(&mut self, rollout: RolloutId, change: TaskChange) {
+        self.emit(Event::Task(Box::new(TaskEvent { rollout, kind: self.state.tasks[&rollout].kind, change })));
+    }
+
+    pub(super) fn task_mut(&mut self, id: RolloutId) -> &mut Task {
+        self.state.tasks.get_mut(&id).expect("the caller looked the task up")
+    }
+}
+
+/// Whether only a repair ends the wait. Running turns end by themselves, and operators know of their own restrictions.
+fn needs_repair(state: &State, on: &WaitingOn) -> bool {
+    let is_explained = |node: &Node| node.hold.is_some() || node.out.is_some() || state.has_running_turn(node.id);
+    match on {
+        WaitingOn::MachineNeeded { on, .. } => needs_repair(state, on),
+        WaitingOn::CannotDrain { .. } | WaitingOn::QuorumGuard { .. } => true,
+        _ => {
+            let is_about_nodes = on.is_about_budget() || matches!(on, WaitingOn::UncoveredTurn { .. });
+            is_about_nodes && !on.nodes().iter().filter_map(|name| state.node_named(name)).any(is_explained)
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Applies agents' reports on tasks. A duplicate is accepted without effect.
+
+use std::sync::Arc;
+
+use rollcall_ident::{Feature, Fence, NodeId, RolloutId};
+
+use crate::apply::Transition;
+use crate::model::answer::{Cause, Rejection};
+use crate::model::disruption::{Scope, Stage};
+use crate::model::state::Phase;
+use crate::model::task::{JobKind, PatchPlan, TaskFailure, TaskProgress, TaskReport};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::task_step::TaskStep;
+
+/// BOUND: the turns of one try that may end with more to do. A machine that keeps changing needs a person.
+const MAX_UNFINISHED_TURNS: u32 = 3;
+
+impl Transition<'_> {
+    /// INVARIANT I-04: only a report with the step's current fence and try changes the step.
+    pub(in crate::apply) fn apply_task_report(&mut self, node: NodeId, report: &TaskReport) -> Result<(), Rejection> {
+        self.expect_feature(Feature::Tasks)?;
+        let id = report.rollout;
+        let task = self.state.tasks.get(&id).ok_or(Rejection::UnknownRollout(id))?;
+        let current = TaskStep::new(self.state, task, node).ok_or(Rejection::NoSuchStep { node, rollout: id })?;
+        let (step, kind) = (current.step, task.kind);
+        let fence = step.fence.unwrap_or_default();
+        if report.retries != step.machine().retries || ![Fence(0), fence].contains(&report.fence) {
+            return Err(Rejection::StaleFence { given: report.fence, current: fence });
+        }
+        let is_asked = report.fence == Fence(0) && task.is_active() && current.wants_plan();
+        let has_turn = report.fence == fence && step.phase.holds_token();
+        let stage = self.state.disruptions.get(&node).filter(|_| has_turn).map(|open| open.stage);
+        match (&report.progress, stage) {
+            (TaskProgress::Planned(plan), None) if is_asked => self.note_plan(id, node, plan),
+            (TaskProgress::Failed(failure), None) if is_asked => self.note_job_failure(id, node, failure),
+            (TaskProgress::Failed(failure), Some(Stage::Ready | Stage::Drain | Stage::Act)) => {
+                self.note_job_failure(id, node, failure);
+            }
+            (TaskProgress::Accepted(plan), Some(Stage::Ready)) if !step.machine().is_accepted => {
+                self.note_acceptance(id, node, plan.as_ref().filter(|_| kind == JobKind::Patch));
+            }
+            (TaskProgress::Rebooting, Some(Stage::Act)) if step.phase != Phase::Rebooting => {
+                self.step_mut(id, node).reboots += 1;
+                self.enter_task_phase(id, node, Phase::Rebooting);
+            }
+            (TaskProgress::Done(plan), Some(Stage::Act)) => {
+                let machine = self.step_mut(id, node).machine_mut();
+                machine.plan = plan.clone().or(machine.plan.take()).filter(|_| kind == JobKind::Patch);
+                machine.exit_code = (kind == JobKind::Run).then_some(0);
+                self.begin_task_verification(id, node);
+            }
+            // INVARIANT I-57: only an operator's retry lets a run's step pass commit point B again.
+            (TaskProgress::NeedsTurn(plan), Some(Stage::Act)) if kind == JobKind::Patch => {
+                self.note_unfinished_turn(id, node, plan);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn note_plan(&mut self, id: RolloutId, node: NodeId, plan: &Arc<PatchPlan>) {
+        let machine = self.step_mut(id, node).machine_mut();
+        (machine.plan, machine.is_planned) = (Some(plan.clone()), true);
+        if !self.succeed_if_unchanged(id, node) {
+            self.place_task_step(id, node);
+        }
+    }
+
+    /// A machine that an earlier turn has disturbed must still be verified.
+    fn succeed_if_unchanged(&mut self, id: RolloutId, node: NodeId) -> bool {
+        let step = self.step_mut(id, node);
+        let is_unchanged = !step.is_disturbed && step.machine().plan.as_ref().is_some_and(|plan| plan.is_empty());
+        if is_unchanged {
+            step.machine_mut().is_unchanged = true;
+            self.end_task_turn(id, node, Phase::Succeeded);
+        }
+        is_unchanged
+    }
+
+    /// A plan that has grown returns to the queue, because waiting for more with a grant could deadlock.
+    fn note_acceptance(&mut self, id: RolloutId, node: NodeId, plan: Option<&Arc<PatchPlan>>) {
+        let machine = self.step_mut(id, node).machine_mut();
+        (machine.is_accepted, machine.plan) = (true, plan.cloned().or(machine.plan.take()));
+        if self.succeed_if_unchanged(id, node) {
+            return;
+        }
+        let needed = TaskStep::in_flight(self.state, node).expect("the caller saw its turn").scope();
+        let granted = &self.state.disruptions[&node].scope;
+        let is_covered = match &needed {
+            Scope::Services(groups) => groups.iter().all(|group| granted.contains(group)),
+            Scope::Machine => *granted == Scope::Machine,
+        };
+        if !is_covered && !is_planted(Planted::GrownPlanGoesOn) {
+            return self.end_task_turn(id, node, Phase::Queued);
+        }
+        if needed != *granted {
+            self.disruption_mut(node).scope = needed;
+            self.touch_node(node);
+        }
+        self.pass_task_commit_points(node);
+    }
+
+    fn note_unfinished_turn(&mut self, id: RolloutId, node: NodeId, plan: &Arc<PatchPlan>) {
+        let machine = self.step_mut(id, node).machine_mut();
+        (machine.plan, machine.needs_turn) = (Some(plan.clone()), true);
+        machine.unfinished_turns += 1;
+        match machine.unfinished_turns {
+            ..=MAX_UNFINISHED_TURNS => self.begin_task_verification(id, node),
+            turns => {
+                self.fail_task_step(id, node, "too_many_turns", Cause::PlanKeepsGrowing { turns }.into(), String::new())
+            }
+        }
+    }
+
+    fn note_job_failure(&mut self, id: RolloutId, node: NodeId, failure: &TaskFailure) {
+        let is_run = self.state.tasks[&id].kind == JobKind::Run;
+        self.step_mut(id, node).machine_mut().exit_code = failure.exit_code;
+        // Every viewer may read the state, but not a command's output.
+        let output = if is_run { String::new() } else { failure.output.clone() };
+        self.fail_task_step(id, node, &failure.reason, failure.detail.as_str().into(), output);
+    }
+}

@@ -1,0 +1,200 @@
+//! Explains a task and its steps, and says what gets them moving.
+
+use rollcall_ident::NodeName;
+
+use super::advice::{GIVE_UP, confirmation_advice, freeze_advice, make_drainable, release};
+use super::disruption::recovery_advice;
+use super::member::{away_advice, let_go_advice, repair};
+use super::placement::budget_advice;
+use super::{Chain, MAX_STEPS, with_detail};
+use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::model::answer::WaitingOn;
+use crate::model::disruption::Stage;
+use crate::model::state::{Node, PauseCause, Phase, RolloutStatus, State, Step, last_line_of};
+use crate::model::task::{JobKind, Task};
+use crate::rules::task_step::TaskStep;
+use crate::rules::task_turns::{task_wait_after_resume, task_waiting_on};
+
+/// What one step of a task waits for.
+#[must_use]
+pub fn task_step_waits_on(state: &State, task: &Task, step: &Step) -> WaitingOn {
+    TaskStep::new(state, task, step.node).map_or(WaitingOn::Ended, |step| step.waiting_on())
+}
+
+/// A task's steps: granted ones by fence, then the queue, then the others.
+#[must_use]
+pub fn task_steps_in_order(task: &Task) -> Vec<&Step> {
+    let unplaced = task.steps.values().filter(|step| step.machine().place.is_none());
+    let (mut begun, rest): (Vec<&Step>, Vec<&Step>) = unplaced.partition(|step| step.fence.is_some());
+    begun.sort_by_key(|step| step.fence);
+    begun.into_iter().chain(task.machines.queue.places().map(|place| &task.steps[&place.node])).chain(rest).collect()
+}
+
+/// Every way to end the task's wait for `on`. It has only commands that the state accepts.
+pub(crate) fn task_advice(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
+    let advice = remedies(state, on, task);
+    let needs_work = advice.has(|it| matches!(it, Action::Manual | Action::Repair { .. } | Action::StartAgent { .. }));
+    let may_give_up = needs_work || matches!(task.status, RolloutStatus::Paused | RolloutStatus::AwaitingApproval);
+    advice.or(may_give_up.then(|| Advice::run(Action::Stop { rollout: task.id }).when(GIVE_UP))).accepted_by(state)
+}
+
+fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
+    let rollout = task.id;
+    let skip = |node: &NodeName| Advice::run(Action::Skip { rollout, node: node.clone() });
+    let skip_drain = |node: &NodeName| Advice::run(Action::SkipDrain { rollout, node: node.clone() });
+    let wait = |words: &str| AdviceList::from(Advice::wait(words));
+    match on {
+        WaitingOn::Paused { .. } => pause_remedies(state, task),
+        WaitingOn::ApprovalOfMachines { groups } => {
+            let group = groups.first().map(|group| format!(" of {group}")).unwrap_or_default();
+            let who = format!(" as an approver{group} other than {}", task.started_by.0);
+            Advice::run(Action::Approve { rollout }).remark(who).into()
+        }
+        WaitingOn::MachineNeeded { node, group, on } if on.is_about_budget() => {
+            let (group, node) = (&state.groups[group], state.node_named(node));
+            budget_advice(state, group, on).or(node.and_then(|node| let_go_advice(state, group, node, on)))
+        }
+        WaitingOn::MachineNeeded { on, .. } => remedies(state, on, task),
+        WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
+        WaitingOn::OutsideWindow { .. } => {
+            wait("wait for the window").or(Advice::shown_by("rollcall window list", "the windows"))
+        }
+        WaitingOn::NodeHeld { node, .. } => release(node).or(skip(node)),
+        WaitingOn::NodeOut { node } => Advice::run(Action::In { node: node.clone() }).or(skip(node)),
+        WaitingOn::NodeAway { node, .. } => {
+            AdviceList::from(state.node_named(node).map(|it| away_advice(state, it, None)).unwrap_or_default())
+                .or(skip(node))
+        }
+        WaitingOn::CannotDrain { node, .. } => make_drainable().or(skip(node)).or(skip_drain(node)),
+        WaitingOn::RightsMissing { node, .. } | WaitingOn::AdminMissing { node } => {
+            skip(node).or(Advice::run(Action::Stop { rollout }).remark(", and let an admin start it again"))
+        }
+        WaitingOn::HostsPeerUnconfirmed { node } => confirmation_advice(node),
+        WaitingOn::QuorumGuard { missing, .. } => {
+            let work = if missing.is_empty() { "add peers on other machines" } else { "bring these peers back" };
+            Advice::manual(work).or(Advice::shown_by("rollcall cluster status", "them"))
+        }
+        WaitingOn::LeaderMoves { .. } => {
+            wait("wait for the leadership transfer").or(Advice::run(Action::TransferLeader))
+        }
+        WaitingOn::NodeLocked { .. } | WaitingOn::UncoveredTurn { .. } => {
+            let node = on.nodes().first().and_then(|name| state.node_named(name));
+            let open = node.and_then(|node| Some((node, state.disruptions.get(&node.id)?)));
+            open.map_or_else(|| wait("wait for its turn"), |(node, open)| recovery_advice(state, node, open))
+        }
+        WaitingOn::StepFailed { node, .. } => {
+            let step = state.node_named(node).and_then(|node| TaskStep::new(state, task, node.id));
+            step.map(|step| failure_remedies(&step)).unwrap_or_default().or(skip(node))
+        }
+        WaitingOn::Planning { .. } => wait("wait for the downloads"),
+        WaitingOn::CommandRuns { node } => {
+            wait("wait for the command").or(Advice::shown_by(format!("rollcall logs {rollout} {node}"), "its output"))
+        }
+        WaitingOn::OtherService { node, .. } => {
+            let open = state.node_named(node).and_then(|node| state.disruptions.get(&node.id));
+            let waits_for_hook = open.is_some_and(|open| open.stage <= Stage::Drain);
+            wait("wait for that service, or repair it; the timeouts of its own group apply")
+                .or(waits_for_hook.then(|| skip_drain(node)))
+        }
+        WaitingOn::StepRuns { .. } => wait("wait for the step's next phase"),
+        WaitingOn::Ended | WaitingOn::Nothing => Advice::none().into(),
+        _ => wait("wait for its turn"),
+    }
+}
+
+fn pause_remedies(state: &State, task: &Task) -> AdviceList {
+    let resume = Advice::run(Action::Resume { rollout: task.id });
+    let is_away =
+        |step: &TaskStep<'_>| task.pause_causes.contains(&PauseCause::NodeAway) && step.node.session().is_none();
+    let step_of = |node: &_| TaskStep::new(state, task, *node);
+    let failed = task.failed.keys().find_map(step_of);
+    match failed.or_else(|| task.in_flight.values().filter_map(step_of).find(is_away)) {
+        Some(step) if step.step.phase == Phase::Failed => remedies(state, &step.waiting_on(), task),
+        Some(step) => remedies(state, &WaitingOn::NodeAway { node: step.node.name.clone(), departed: true }, task),
+        None if task.pause_causes.contains(&PauseCause::ProgressDeadline) => {
+            remedies(state, &task_wait_after_resume(state, task), task)
+                .without(|action| matches!(action, Action::Wait | Action::None))
+                .or(resume)
+        }
+        None => resume.into(),
+    }
+}
+
+fn failure_remedies(failed: &TaskStep<'_>) -> AdviceList {
+    let TaskStep { state, task, step, node } = *failed;
+    let (rollout, name) = (task.id, node.name.clone());
+    let broken = state.groups_of(node).find(|(group, _)| node.is_broken(&group.name, group.policy.on_warning));
+    let repair = broken.filter(|_| step.is_disturbed).map(|(group, _)| repair(group, node));
+    let failed_in = step.failure.as_ref().map(|failure| failure.phase);
+    let has_run = failed_in.is_some_and(Phase::is_past_b);
+    let again = if task.kind == JobKind::Run && has_run { ", which runs the command there again" } else { "" };
+    let output = has_run.then(|| Advice::shown_by(format!("rollcall logs {rollout} {name}"), "the output"));
+    let hook_failed =
+        step.failure.as_ref().is_some_and(|it| it.reason.starts_with("hook_") || it.reason == "drain_timeout");
+    AdviceList::from(repair)
+        .or(Advice::run(Action::Retry { rollout }).remark(again))
+        .or(output)
+        .or(hook_failed.then(|| Advice::run(Action::SkipDrain { rollout, node: name })))
+}
+
+impl Chain<'_> {
+    pub(super) fn task(&mut self, task: &Task, depth: u32) {
+        let (state, subject) = (self.state, format!("rollout {}", task.id));
+        if let Some(ended) = &task.ended {
+            let text = format!("it has ended, {}: {}", task.status, ended.why);
+            self.link(depth, subject, "ended", text, ended.at, Advice::none());
+        } else {
+            let on = task_waiting_on(state, task);
+            let since = task.waiting.as_ref().map_or(task.started_at, |waiting| waiting.since);
+            let is_paused = task.status == RolloutStatus::Paused;
+            let text = if is_paused { format!("it is {on}") } else { format!("it waits on {on}") };
+            self.link(depth, subject.clone(), on.name(), text, since, task_advice(state, &on, task));
+            if let Some(paused) = &task.paused_by {
+                let text = with_detail(format!("{} has paused it", paused.by.0), paused.reason.as_ref());
+                self.link(depth + 1, subject.clone(), "paused_by", text, paused.at, task_advice(state, &on, task));
+            }
+            let on = if task.pause_causes.contains(&PauseCause::ProgressDeadline) {
+                let on = task_wait_after_resume(state, task);
+                let text = format!("after the pause, it waits on {on}");
+                self.link(depth + 1, subject, on.name(), text, since, task_advice(state, &on, task));
+                on
+            } else {
+                on
+            };
+            if let WaitingOn::MachineNeeded { group, .. } = &on {
+                self.members_in(&on, group, depth + 1);
+            }
+        }
+        let open = task.failed.keys().take(MAX_STEPS).chain(task.in_flight.values().take(MAX_STEPS));
+        open.filter_map(|node| TaskStep::new(state, task, *node)).for_each(|step| self.task_step(&step, depth + 1));
+    }
+
+    /// Adds the node's steps in open tasks that have no turn. `disruption_of` adds the one that has.
+    pub(super) fn task_steps_of(&mut self, node: &Node, depth: u32) {
+        let state = self.state;
+        let steps =
+            state.open_tasks().filter(|task| task.is_active()).filter_map(|task| TaskStep::new(state, task, node.id));
+        steps
+            .filter(|it| matches!(it.step.phase, Phase::Queued | Phase::Failed))
+            .for_each(|it| self.task_step(&it, depth));
+    }
+
+    pub(super) fn task_step(&mut self, current: &TaskStep<'_>, depth: u32) {
+        let TaskStep { state, task, step, node } = *current;
+        let (on, own) = (current.waiting_on(), format!("its step in {} {}", task.kind, task.id));
+        let text = match (&on, &step.failure) {
+            (WaitingOn::StepFailed { reason, .. }, Some(failure)) => {
+                self.has_trouble = true;
+                let text = format!("{own} failed while {}: {reason}", task.kind.word_for(failure.phase));
+                with_detail(text, last_line_of(&failure.output).filter(|line| !reason.ends_with(line)).as_ref())
+            }
+            (WaitingOn::StepRuns { .. } | WaitingOn::CommandRuns { .. }, _) => {
+                format!("{own} is {}", task.kind.word_for(step.phase))
+            }
+            _ => format!("{own} is {} and waits on {on}", task.kind.word_for(step.phase)),
+        };
+        let advice = Some(task_advice(state, &on, task)).filter(|advice| !advice.as_slice().is_empty());
+        let advice = advice.unwrap_or_else(|| Advice::none().into());
+        self.link(depth, format!("node {}", node.name), on.name(), text, step.phase_since, advice);
+    }
+}

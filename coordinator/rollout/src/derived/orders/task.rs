@@ -1,0 +1,63 @@
+//! What agents are told about their steps in tasks.
+
+use std::sync::Arc;
+
+use rollcall_ident::{Fence, RolloutId};
+
+use crate::model::disruption::{Scope, Stage};
+use crate::model::state::{Node, Phase, State};
+use crate::model::task::Job;
+use crate::rules::task_step::TaskStep;
+
+/// A node's step in one task, until the step has succeeded or was skipped.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskOrder {
+    /// The task.
+    pub rollout: RolloutId,
+    /// What to do. A patch has the versions of all platforms.
+    pub job: Arc<Job>,
+    /// The node's platform, once it has named one.
+    pub platform: Option<String>,
+    /// How often an operator has repeated the step.
+    pub retries: u32,
+    /// The cluster lacks a patch's plan for this try.
+    pub wants_plan: bool,
+    /// Present from the grant to the end of the verification.
+    pub turn: Option<TaskTurn>,
+}
+
+/// A machine's turn in a task.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskTurn {
+    /// The grant.
+    pub fence: Fence,
+    /// How far it may go. Never `Ended`.
+    pub stage: Stage,
+    /// What it may take down.
+    pub scope: Scope,
+    /// The cluster has the agent's acceptance of this grant.
+    pub is_accepted: bool,
+    /// The cluster knows that the job has ordered a reboot.
+    pub is_rebooting: bool,
+}
+
+pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
+    let steps = state.open_tasks().filter_map(|task| TaskStep::new(state, task, node.id));
+    let is_open =
+        |it: &TaskStep<'_>| it.step.phase.holds_token() || (it.task.is_active() && !it.step.phase.is_settled());
+    let order = |it: TaskStep<'_>| TaskOrder {
+        rollout: it.task.id,
+        job: it.task.target.clone(),
+        platform: node.task_support.as_ref().map(|support| support.platform.clone()),
+        retries: it.step.machine().retries,
+        wants_plan: it.wants_plan() && node.out.is_none(),
+        turn: state.disruptions.get(&node.id).filter(|_| it.step.phase.holds_token()).map(|open| TaskTurn {
+            fence: open.fence,
+            stage: open.stage,
+            scope: open.scope.clone(),
+            is_accepted: it.step.machine().is_accepted,
+            is_rebooting: it.step.phase == Phase::Rebooting,
+        }),
+    };
+    steps.filter(is_open).map(order).collect()
+}

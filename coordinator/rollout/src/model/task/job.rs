@@ -1,0 +1,142 @@
+//! What a task does on each of its machines.
+
+use bincode::{Decode, Encode, record};
+use rollcall_ident::{GroupName, Millis, WallTime};
+
+use super::{PatchRules, VersionSets};
+
+/// BOUND: the characters of a job's summary.
+const MAX_SUMMARY: usize = 80;
+
+/// What a task does on each of its machines.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub enum Job {
+    /// Installs updates of system packages.
+    Patch(PatchJob),
+    /// Runs a command.
+    Run(RunJob),
+    /// Drains all services, and takes the node out.
+    Drain(DrainJob),
+}
+
+/// The kind of a [`Job`]. The names are part of the API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+#[expect(missing_docs, reason = "they are the variants of `Job`")]
+pub enum JobKind {
+    Patch,
+    Run,
+    Drain,
+}
+
+/// Installs updates of system packages.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PatchJob {
+    /// Which updates it installs, and what it may disturb.
+    pub rules: PatchRules,
+    /// The versions.
+    pub sets: VersionSets,
+    /// The limit for one installation. `None` leaves it to the agent.
+    pub timeout: Option<Millis>,
+}
+
+/// Runs a command.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct RunJob {
+    /// The program and its arguments, or with a script only the arguments.
+    pub arguments: Vec<String>,
+    /// The contents of a file to run.
+    pub script: Vec<u8>,
+    /// That file's name.
+    pub script_name: String,
+    /// The only service to drain.
+    pub group: Option<GroupName>,
+    /// Restarts that service after the command.
+    pub restarts: bool,
+    /// The limit for one command. `None` leaves it to the agent.
+    pub timeout: Option<Millis>,
+}
+
+/// Drains all services, and takes the node out.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct DrainJob {
+    /// As in [`Out`](crate::Out).
+    pub until: Option<WallTime>,
+    /// As in [`Out`](crate::Out).
+    pub waives_majority: bool,
+}
+
+record! { PatchJob {
+    required: [rules],
+    optional: [1 sets, 2 timeout],
+}}
+
+record! { RunJob {
+    required: [],
+    optional: [1 arguments, 2 script, 3 script_name, 4 group, 5 restarts, 6 timeout],
+}}
+
+record! { DrainJob {
+    required: [],
+    optional: [1 until, 2 waives_majority],
+}}
+
+impl Job {
+    /// Its kind.
+    #[must_use]
+    pub fn kind(&self) -> JobKind {
+        match self {
+            Self::Patch(_) => JobKind::Patch,
+            Self::Run(_) => JobKind::Run,
+            Self::Drain(_) => JobKind::Drain,
+        }
+    }
+
+    /// The job on one line, for the audit trail and for approvers. It has a run's whole command.
+    ///
+    /// FORMAT: events store this text.
+    #[must_use]
+    pub fn description(&self) -> String {
+        match self {
+            Self::Patch(job) => job.rules.description(),
+            Self::Run(job) => job.command_line(),
+            Self::Drain(_) => "take the node out".to_owned(),
+        }
+    }
+
+    /// The beginning of its description.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let mut text = self.description();
+        if let Some((end, _)) = text.char_indices().nth(MAX_SUMMARY) {
+            text.replace_range(end.., "…");
+        }
+        text
+    }
+}
+
+impl RunJob {
+    fn command_line(&self) -> String {
+        let script = Some(&self.script).filter(|script| !script.is_empty());
+        let script = script.map(|it| format!("script {} (BLAKE3 {})", quoted(&self.script_name), blake3::hash(it)));
+        script.into_iter().chain(self.arguments.iter().map(|it| quoted(it))).collect::<Vec<_>>().join(" ")
+    }
+}
+
+/// Shows where a word ends, and keeps control characters out of the text.
+pub(super) fn quoted(word: &str) -> String {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_./=:,+@%".contains(it);
+    if !word.is_empty() && word.chars().all(is_plain) {
+        return word.to_owned();
+    }
+    // DETERMINISM: `{:?}` would follow the compiler's version of Unicode.
+    let is_hidden = |it: char| {
+        it.is_control() || matches!(it, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    };
+    let shown = |it: char| match it {
+        '"' | '\\' => format!("\\{it}"),
+        _ if is_hidden(it) => it.escape_default().to_string(),
+        _ => it.to_string(),
+    };
+    format!("\"{}\"", word.chars().map(shown).collect::<String>())
+}

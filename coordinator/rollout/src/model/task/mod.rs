@@ -1,0 +1,184 @@
+//! Tasks: rollouts whose subject is a fixed list of machines. Since feature level 7.
+//!
+//! ```text
+//! queued ─grant→ preparing ─A→ draining ─B→ installing → rebooting → verifying → succeeded
+//!    ↑               └─ given back ─┘            └── needs another turn ──┘
+//! ```
+//!
+//! A machine's turn is a [`Disruption`](crate::Disruption) in which every service is passive.
+
+mod event;
+mod job;
+mod patch;
+mod queue;
+mod rejection;
+mod report;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bincode::record;
+use rollcall_ident::{GroupName, NodeId, RolloutId};
+
+pub use event::{StepChange, TaskChange, TaskEvent};
+pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob};
+pub use patch::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
+pub(crate) use queue::{Duty, MachineKind, Readiness, TaskPlace, TaskQueue};
+pub use rejection::TaskRejection;
+pub use report::{TaskFailure, TaskProgress, TaskReport, TaskSupport};
+
+use crate::model::disruption::{Stage, Work};
+use crate::model::map::Map;
+use crate::model::state::{Rollout, RolloutOf, RolloutStatus, State, Step};
+
+/// A rollout that does a job on a fixed list of machines.
+pub type Task = Rollout<OfMachines>;
+
+/// The subject of a [`Task`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum OfMachines {}
+
+impl RolloutOf for OfMachines {
+    type Group = ();
+    type Target = Arc<Job>;
+    type Kind = JobKind;
+    type Machines = Machines;
+
+    fn table(state: &State) -> &Map<RolloutId, Task> {
+        &state.tasks
+    }
+
+    fn table_mut(state: &mut State) -> &mut Map<RolloutId, Task> {
+        &mut state.tasks
+    }
+}
+
+/// The command that starts a task.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StartTask {
+    /// What to do on each machine.
+    pub job: Arc<Job>,
+    /// The machines.
+    pub nodes: BTreeSet<NodeId>,
+    /// The most machines that have their turn together.
+    pub parallel: u32,
+    /// The patch that the job's versions are from.
+    pub like: Option<RolloutId>,
+}
+
+/// A task's policy, and what it knows of its machines.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Machines {
+    /// As in [`StartTask`].
+    pub parallel: u32,
+    /// As in [`StartTask`].
+    pub like: Option<RolloutId>,
+    /// The groups that its machines have had while their steps were queued.
+    pub groups: BTreeSet<GroupName>,
+    /// Whoever started it may disturb machines with a peer or without a group.
+    pub(crate) may_take_any: bool,
+    /// A machine has come through its turn.
+    pub(crate) is_proven: bool,
+    pub(crate) queue: TaskQueue,
+}
+
+/// The part of a step that only a task has.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct MachineStep {
+    /// How often an operator has repeated it.
+    pub retries: u32,
+    /// A patch's latest plan. After its turn: what that turn has done.
+    pub plan: Option<Arc<PatchPlan>>,
+    /// The plan is from this try.
+    pub(crate) is_planned: bool,
+    /// The agent has accepted the present grant.
+    pub(crate) is_accepted: bool,
+    /// The turns of this try that have ended with more to do.
+    pub(crate) unfinished_turns: u32,
+    /// It returns to the queue after its verification.
+    pub(crate) needs_turn: bool,
+    /// The machine had nothing to do, and took no turn.
+    pub is_unchanged: bool,
+    /// That of a run's command.
+    pub exit_code: Option<i32>,
+    pub(crate) place: Option<TaskPlace>,
+}
+
+record! { StartTask {
+    required: [job, nodes, parallel],
+    optional: [1 like],
+}}
+
+record! { Machines {
+    required: [],
+    optional: [1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue],
+}}
+
+record! { MachineStep {
+    required: [],
+    optional: [
+        1 retries, 2 plan, 3 is_planned, 4 is_accepted, 5 unfinished_turns, 6 needs_turn, 7 is_unchanged, 8 exit_code,
+        9 place,
+    ],
+}}
+
+impl Step {
+    /// What a task adds to its step.
+    #[must_use]
+    pub fn machine(&self) -> &MachineStep {
+        const OF_GROUP: &MachineStep = &MachineStep {
+            retries: 0,
+            plan: None,
+            is_planned: false,
+            is_accepted: false,
+            unfinished_turns: 0,
+            needs_turn: false,
+            is_unchanged: false,
+            exit_code: None,
+            place: None,
+        };
+        self.machine.as_deref().unwrap_or(OF_GROUP)
+    }
+
+    pub(crate) fn machine_mut(&mut self) -> &mut MachineStep {
+        self.machine.get_or_insert_default()
+    }
+}
+
+impl State {
+    /// The active tasks and the retained ended ones. No id is also in [`Self::rollouts`].
+    #[must_use]
+    pub fn tasks(&self) -> &Map<RolloutId, Task> {
+        &self.tasks
+    }
+
+    /// The tasks that are active or have a step in flight, oldest first.
+    pub fn open_tasks(&self) -> impl Iterator<Item = &Task> {
+        self.open_tasks.keys().map(|id| &self.tasks[id])
+    }
+
+    /// The task in which the node has its turn.
+    #[must_use]
+    pub fn task_of(&self, node: NodeId) -> Option<RolloutId> {
+        match self.disruptions.get(&node).filter(|open| open.stage != Stage::Ended)?.work {
+            Work::Task(id) => Some(id),
+            Work::Step(..) | Work::Command => None,
+        }
+    }
+
+    /// The rollout or task in which the node has its turn.
+    pub(crate) fn work_of(&self, node: NodeId) -> Option<RolloutId> {
+        self.step_of(node).map(|(_, id)| id).or_else(|| self.task_of(node))
+    }
+
+    /// The node's step in a rollout or a task.
+    pub(crate) fn step_in(&self, id: RolloutId, node: NodeId) -> Option<&Step> {
+        self.rollouts.get(&id).map(|it| &it.steps).or_else(|| Some(&self.tasks.get(&id)?.steps))?.get(&node)
+    }
+
+    /// The status of a rollout or a task.
+    #[must_use]
+    pub fn status_of(&self, id: RolloutId) -> Option<RolloutStatus> {
+        self.rollouts.get(&id).map(|it| it.status).or_else(|| Some(self.tasks.get(&id)?.status))
+    }
+}

@@ -1,0 +1,157 @@
+//! What a machine's system packages need, and what a patch does about it.
+
+use std::collections::BTreeMap;
+
+use bincode::{Decode, Encode, record};
+use rollcall_ident::{GroupName, WallTime};
+
+use super::job::quoted;
+
+/// The version of each package, for each platform such as `debian-12/amd64`.
+pub type VersionSets = BTreeMap<String, BTreeMap<String, String>>;
+
+/// Which updates a patch installs, and what it may disturb.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PatchRules {
+    /// Only security updates.
+    pub is_security_only: bool,
+    /// Patterns of packages to leave out.
+    pub excluded: Vec<String>,
+    /// When a machine reboots.
+    pub reboot: RebootRule,
+    /// Patterns of units that are only listed.
+    pub not_restarted: Vec<String>,
+}
+
+/// When a patch reboots a machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "kebab-case")]
+pub enum RebootRule {
+    /// For a new kernel, or on the distribution's own signal.
+    #[default]
+    IfNeeded,
+    /// Never.
+    Never,
+    /// Whatever it has installed.
+    Always,
+}
+
+/// What a patch does to one machine.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PatchPlan {
+    /// The machine's platform.
+    pub platform: String,
+    /// The first changes.
+    pub changes: Vec<PatchChange>,
+    /// The number of further changes.
+    pub more_change_count: u32,
+    /// The first updates that it does not install.
+    pub left_out: Vec<LeftOutPackage>,
+    /// The number of further ones.
+    pub more_left_out_count: u32,
+    /// The groups whose services it restarts.
+    pub groups: Vec<GroupName>,
+    /// The other units that it restarts.
+    pub restarted_units: Vec<String>,
+    /// The units that keep replaced files, because they must not be restarted.
+    pub listed_units: Vec<String>,
+    /// Why the machine reboots. Empty if it does not.
+    pub reboot: String,
+    /// Why the machine needs a reboot that the rules forbid.
+    pub reboot_left_out: String,
+}
+
+/// One package of a [`PatchPlan`].
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct PatchChange {
+    /// Its name.
+    pub name: String,
+    /// The installed version. Empty for a new package.
+    pub from: String,
+    /// The new version.
+    pub to: String,
+    /// `security`, `other` or `unclassified`.
+    pub class: String,
+}
+
+/// An update that a patch does not install.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct LeftOutPackage {
+    /// The package.
+    pub name: String,
+    /// The version that the sources offer.
+    pub version: String,
+    /// The reason's name.
+    pub reason: String,
+    /// Such as the group that has adopted it.
+    pub detail: String,
+}
+
+/// What waits for a patch on one machine.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PendingUpdates {
+    /// All updates.
+    pub update_count: u32,
+    /// The security updates among them.
+    pub security_count: u32,
+    /// Those whose source does not say whether they are.
+    pub unclassified_count: u32,
+    /// The first units that still use replaced files.
+    pub stale_units: Vec<String>,
+    /// The number of further ones.
+    pub more_stale_unit_count: u32,
+    /// Why a reboot is due. Empty if none is.
+    pub reboot: String,
+    /// When the package lists were refreshed.
+    pub lists_refreshed_at: Option<WallTime>,
+    /// The programs that install or restart outside the budgets.
+    pub other_updaters: Vec<String>,
+    /// Why the agent could not look.
+    pub problem: String,
+}
+
+record! { PatchRules {
+    required: [],
+    optional: [1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted],
+}}
+
+record! { PatchPlan {
+    required: [],
+    optional: [
+        1 platform, 2 changes, 3 more_change_count, 4 left_out, 5 more_left_out_count, 6 groups, 7 restarted_units,
+        8 listed_units, 9 reboot, 10 reboot_left_out,
+    ],
+}}
+
+record! { PendingUpdates {
+    required: [],
+    optional: [
+        1 update_count, 2 security_count, 3 unclassified_count, 4 stale_units, 5 more_stale_unit_count, 6 reboot,
+        7 lists_refreshed_at, 8 other_updaters, 9 problem,
+    ],
+}}
+
+impl PatchRules {
+    pub(super) fn description(&self) -> String {
+        let mut text = if self.is_security_only { "security updates" } else { "all updates" }.to_owned();
+        let listed = |patterns: &[String]| patterns.iter().map(|it| quoted(it)).collect::<Vec<_>>().join(" ");
+        if !self.excluded.is_empty() {
+            text += &format!(", except {}", listed(&self.excluded));
+        }
+        if !self.not_restarted.is_empty() {
+            text += &format!(", no restart of {}", listed(&self.not_restarted));
+        }
+        if self.reboot != RebootRule::IfNeeded {
+            text += &format!(", reboot {}", self.reboot);
+        }
+        text
+    }
+}
+
+impl PatchPlan {
+    /// Whether it installs, restarts and reboots nothing.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.changes.is_empty() && self.groups.is_empty() && self.restarted_units.is_empty() && self.reboot.is_empty()
+    }
+}

@@ -1,0 +1,34 @@
+//! The rejections that concern tasks.
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{NodeName, RolloutId};
+
+use super::JobKind;
+
+/// Why a command about a patch, a run or a drain has no effect.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+#[expect(missing_docs, reason = "the messages say what the fields are")]
+pub enum TaskRejection {
+    /// The list of machines is empty.
+    #[error("no machine is selected; `rollcall node list` shows them")]
+    NoMachine,
+    /// The cluster or the caller has too many active tasks.
+    #[error("{max} patches, runs and drains are active already; end one, and see `rollcall rollout list`")]
+    TooManyTasks { max: u32 },
+    /// A drain names more than one node.
+    #[error("a drain takes one node at a time")]
+    DrainOfSeveral,
+    /// The node's agent can't drain it.
+    #[error("{0} needs a connected agent of version 0.4 that accepts tasks; `rollcall node out {0}` needs none")]
+    DrainNeedsAgent(NodeName),
+    /// The caller has the rights for the machine's groups, and those are not enough.
+    #[error(
+        "{node} hosts a peer or has no group, so only an admin may {kind} there{}",
+        if *.kind == JobKind::Patch { ", or a key with the role patcher" } else { "" }
+    )]
+    MachineNeedsAdmin { node: NodeName, kind: JobKind },
+    /// The verb is for the rollouts of groups.
+    #[error("{rollout} is a {kind}, which has no `{verb}`; see `rollcall explain {rollout}`")]
+    NotForTasks { rollout: RolloutId, kind: JobKind, verb: String },
+}

@@ -1,0 +1,65 @@
+//! What agents report about tasks.
+
+use std::sync::Arc;
+
+use bincode::{Decode, Encode, record};
+use rollcall_ident::{Fence, RolloutId};
+
+use super::PatchPlan;
+
+/// What a node's agent can do for tasks.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct TaskSupport {
+    /// The node accepts them.
+    pub is_managed: bool,
+    /// Its platform. Empty without apt and dnf.
+    pub platform: String,
+}
+
+record! { TaskSupport {
+    required: [],
+    optional: [1 is_managed, 2 platform],
+}}
+
+/// An answer to a [`TaskOrder`](crate::TaskOrder).
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct TaskReport {
+    /// The task.
+    pub rollout: RolloutId,
+    /// As in the order.
+    pub retries: u32,
+    /// The grant, or zero without a turn.
+    pub fence: Fence,
+    /// What has happened.
+    pub progress: TaskProgress,
+}
+
+/// What has happened to a task's step on its machine.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub enum TaskProgress {
+    /// The patch is planned and downloaded.
+    Planned(Arc<PatchPlan>),
+    /// The patch can't be prepared, or the job has failed.
+    Failed(TaskFailure),
+    /// The fence is stored, and a patch is planned again.
+    Accepted(Option<Arc<PatchPlan>>),
+    /// The job has ordered a reboot.
+    Rebooting,
+    /// The job has succeeded. A patch says what it has done.
+    Done(Option<Arc<PatchPlan>>),
+    /// The patch needs more than its turn covers.
+    NeedsTurn(Arc<PatchPlan>),
+}
+
+/// Why a job has failed.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+pub struct TaskFailure {
+    /// The reason's name.
+    pub reason: String,
+    /// A description for operators.
+    pub detail: String,
+    /// The end of the package manager's output. The state keeps none for a run.
+    pub output: String,
+    /// That of a run's command.
+    pub exit_code: Option<i32>,
+}

@@ -1,0 +1,77 @@
+//! Who may start and steer a patch, a run or a drain. Each acts on whole machines, so every group on them has a say.
+
+use rollcall_ident::NodeId;
+
+use super::Identity;
+use super::authorize::{Rules, Verdict};
+use crate::model::access::{Proof, Role, SecurityMode};
+use crate::model::log::{RolloutVerb, Stamp};
+use crate::model::state::{PauseCause, State};
+use crate::model::task::{JobKind, Task, TaskRejection};
+
+impl State {
+    /// Checks that the caller may start such a task on these nodes. Planning it and reading its output need the same.
+    ///
+    /// # Errors
+    /// The rejection names the missing right.
+    pub fn authorize_task<'n>(
+        &self,
+        proof: Proof,
+        now: Stamp,
+        kind: JobKind,
+        nodes: impl IntoIterator<Item = &'n NodeId>,
+    ) -> Verdict {
+        if self.access().mode == SecurityMode::Open {
+            return Ok(());
+        }
+        Rules { state: self, identity: self.identify(proof, now)? }.may_start_task(kind, nodes)
+    }
+
+    /// Whether the caller may start such a task on machines with a peer or without a group.
+    pub(crate) fn may_take_any_machine(&self, identity: Identity<'_>, kind: JobKind) -> bool {
+        let role = if kind == JobKind::Patch { Role::Patcher } else { Role::Admin };
+        self.access().mode == SecurityMode::Open || identity.require(role).is_ok()
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn may_start_task<'n>(&self, kind: JobKind, nodes: impl IntoIterator<Item = &'n NodeId>) -> Verdict {
+        self.identity.require(Role::Operator)?;
+        if kind == JobKind::Run {
+            self.identity.require(Role::Publisher)?;
+        }
+        let may_take_any = self.state.may_take_any_machine(self.identity, kind);
+        for node in nodes.into_iter().filter_map(|id| self.state.nodes.get(id)) {
+            self.may_operate(node.services.keys())?;
+            if !may_take_any && self.state.needs_admin(node) {
+                return Err(TaskRejection::MachineNeedsAdmin { node: node.name.clone(), kind }.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// An operator of any of its groups may halt a task. Whatever lets it go on needs the rights of starting it.
+    pub(super) fn may_steer_task(&self, task: &Task, verb: &RolloutVerb) -> Verdict {
+        let is_covered = |group| self.covers(Some(group)).is_ok();
+        let halts = match verb {
+            RolloutVerb::Approve | RolloutVerb::Deny => {
+                let awaited = || task.awaited_groups.iter();
+                let group = awaited().find(|group| is_covered(group)).or(awaited().next());
+                return group.map_or(Ok(()), |group| self.covers(Some(group)));
+            }
+            // A second pause replaces the end of the first.
+            RolloutVerb::Pause { .. } => !task.pause_causes.contains(&PauseCause::Operator),
+            RolloutVerb::Stop | RolloutVerb::Abort => true,
+            RolloutVerb::Resume { .. }
+            | RolloutVerb::Promote { .. }
+            | RolloutVerb::Next
+            | RolloutVerb::Retry { .. }
+            | RolloutVerb::RetryPast { .. }
+            | RolloutVerb::Skip { .. } => false,
+        };
+        if halts && (self.covers(None).is_ok() || task.machines.groups.iter().any(is_covered)) {
+            return Ok(());
+        }
+        self.may_start_task(task.kind, task.steps.keys())
+    }
+}

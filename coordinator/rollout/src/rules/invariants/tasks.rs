@@ -1,0 +1,59 @@
+//! The linter's checks of tasks and of drained nodes.
+
+use super::Findings;
+use crate::model::disruption::Stage;
+use crate::model::state::{Phase, RolloutStatus, State, Tally};
+use crate::model::task::{Task, TaskQueue};
+use crate::rules::task_step::TaskStep;
+
+pub(super) fn check_tasks(state: &State, found: &mut Findings) {
+    for task in state.tasks.values() {
+        let (id, status) = (task.id, task.status);
+        let is_open = task.is_active() || !task.in_flight.is_empty();
+        found.require("I-09", is_open == state.open_tasks.contains_key(&id), || format!("{id} is not indexed"));
+        let is_consistent = (status == RolloutStatus::Paused) != task.pause_causes.is_empty()
+            && task.is_active() == task.ended.is_none();
+        found.require("I-10", is_consistent, || format!("{id} is {status}, against its causes or its end"));
+        found.require("I-11", status != RolloutStatus::Succeeded || task.is_complete(), || {
+            format!("{id} has succeeded with open steps")
+        });
+        let limit = if task.machines.is_proven { task.machines.parallel as usize } else { 1 };
+        found.require("I-55", task.in_flight.len() <= limit, || format!("{id} has too many turns"));
+        check_steps(state, task, found);
+    }
+    for node in state.nodes.values().filter(|node| node.is_drained()) {
+        found.require("I-58", node.out.is_some() && !state.disruptions.contains_key(&node.id), || {
+            format!("{} is drained, and is not out or has a turn", node.name)
+        });
+    }
+}
+
+fn check_steps(state: &State, task: &Task, found: &mut Findings) {
+    let (id, mut queue, mut tally) = (task.id, TaskQueue::default(), Tally::default());
+    for step in task.steps.values() {
+        let (node, phase) = (step.node, step.phase);
+        tally.add(phase);
+        let place = TaskStep::new(state, task, node).and_then(|step| step.place());
+        found.require("I-19", step.machine().place == place, || format!("{id} {node} is in the wrong place"));
+        place.iter().for_each(|place| queue.put(place, Some(())));
+        let open = state.disruptions.get(&node).filter(|_| state.task_of(node) == Some(id));
+        let fits = match open.map(|open| open.stage) {
+            None | Some(Stage::Ended) => !phase.holds_token(),
+            Some(Stage::Ready) => phase == Phase::Preparing,
+            Some(Stage::Drain) => phase == Phase::Draining,
+            Some(Stage::Act) => matches!(phase, Phase::Installing | Phase::Rebooting),
+            Some(Stage::Verify | Stage::Undrain) => phase == Phase::Verifying,
+        };
+        found.require("I-01", fits, || format!("{id} {node} is {phase}, and its disruption is not"));
+        let is_uncommitted = phase.holds_token() && !phase.is_past_b();
+        found.require("I-08", !is_uncommitted || task.status.is_moving(), || {
+            format!("{id} {node} may pass a commit point while its task is {}", task.status)
+        });
+        found.require("I-53", phase != Phase::Succeeded || step.neighbours.is_empty(), || {
+            format!("{id} {node} succeeded before its neighbours had passed their checks")
+        });
+    }
+    found.require("I-19", (&queue, tally) == (&task.machines.queue, task.tally), || {
+        format!("the queue or the counts of {id} are out of date")
+    });
+}

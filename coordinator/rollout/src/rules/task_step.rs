@@ -1,0 +1,239 @@
+//! A task's step with the records that the rules read for it: its scope, its place in the queue, and its own gates.
+
+use std::collections::BTreeSet;
+
+use rollcall_ident::{Feature, GroupName, NodeId, NodeName, natural_key};
+
+use crate::model::answer::{NameList, WaitingOn};
+use crate::model::disruption::Scope;
+use crate::model::state::{Group, Node, Phase, RolloutStatus, Service, SkipCause, State, Step};
+use crate::model::task::{Duty, Job, JobKind, MachineKind, Readiness, Task, TaskPlace};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::budget::is_uncovered;
+
+/// A task's step with everything that the gates read.
+#[derive(Clone, Copy)]
+pub(crate) struct TaskStep<'a> {
+    pub state: &'a State,
+    pub task: &'a Task,
+    pub step: &'a Step,
+    pub node: &'a Node,
+}
+
+impl<'a> TaskStep<'a> {
+    /// The step of `node` in `task`, if the node is still registered.
+    pub fn new(state: &'a State, task: &'a Task, node: NodeId) -> Option<Self> {
+        Some(Self { state, task, step: task.steps.get(&node)?, node: state.nodes.get(&node)? })
+    }
+
+    /// The node's step in flight.
+    pub fn in_flight(state: &'a State, node: NodeId) -> Option<Self> {
+        Self::new(state, &state.tasks[&state.task_of(node)?], node)
+    }
+
+    /// What the step takes down.
+    pub fn scope(&self) -> Scope {
+        match (&*self.task.target, &self.step.machine().plan) {
+            (Job::Patch(_), Some(plan)) if plan.reboot.is_empty() => Scope::Services(plan.groups.clone()),
+            (job, _) => job.scope_on(self.node),
+        }
+    }
+
+    /// The services that run and go down, in groups that exist.
+    fn disturbed(&self) -> impl Iterator<Item = (&'a Group, &'a Service)> + use<'a> {
+        let scope = self.scope();
+        self.state.groups_of(self.node).filter(move |(group, it)| it.release.is_some() && scope.contains(&group.name))
+    }
+
+    /// Whether it takes down a service that is unhealthy. Such a step goes first.
+    pub fn is_repair(&self) -> bool {
+        self.disturbed().any(|(group, _)| self.node.is_broken(&group.name, group.policy.on_warning))
+    }
+
+    fn duty(&self) -> Duty {
+        let roles = || self.disturbed().filter(|(group, _)| group.policy.primary_last).map(|(_, it)| it.primary);
+        match (roles().any(|is_primary| is_primary), roles().all(|is_primary| is_primary)) {
+            (false, _) => Duty::NoPrimary,
+            (true, false) => Duty::Mixed,
+            (true, true) => Duty::OnlyPrimaries,
+        }
+    }
+
+    /// The sets within which the member's group orders its primaries, if it does and they are known.
+    fn sets_in(&self, group: &'a Group) -> Option<&'a [String]> {
+        let sets = group.layout.sets_of(self.node.id).filter(|_| group.policy.limits_sets())?;
+        Some(sets.as_slice())
+    }
+
+    /// Whether the cluster lacks a patch's plan for this try.
+    pub fn wants_plan(&self) -> bool {
+        self.task.kind == JobKind::Patch && self.step.phase == Phase::Queued && !self.step.machine().is_planned
+    }
+
+    pub fn readiness(&self) -> Readiness {
+        let node = self.node;
+        if self.state.absence_of(node, self.task.kind).is_some() {
+            Readiness::Absent
+        } else if node.session().is_none() || node.hold.is_some() {
+            Readiness::Stalled
+        } else if self.wants_plan() || node.task_support.is_none() {
+            Readiness::Unplanned
+        } else {
+            Readiness::Ready
+        }
+    }
+
+    /// The place that the step should have now.
+    pub fn place(&self) -> Option<TaskPlace> {
+        if self.step.phase != Phase::Queued || !self.task.is_active() {
+            return None;
+        }
+        let (scope, readiness) = (self.scope(), self.readiness());
+        let groups = self.state.groups_of(self.node).map(|(it, _)| (it.name.clone(), scope.contains(&it.name)));
+        let kind = MachineKind { is_routine: !self.is_repair(), duty: self.duty(), groups: groups.collect() };
+        let mut replicas = Vec::new();
+        for (group, _) in self.disturbed().filter(|(_, service)| readiness == Readiness::Ready && !service.primary) {
+            let sets = self.sets_in(group).map_or_else(|| vec![String::new()], <[String]>::to_vec);
+            replicas.extend(sets.into_iter().map(|set| (group.name.clone(), set)));
+        }
+        Some(TaskPlace { readiness, kind, name: natural_key(self.node.name.as_str()), node: self.node.id, replicas })
+    }
+
+    /// The task's own conditions for a commit point.
+    pub fn may_go_on(&self) -> Result<(), WaitingOn> {
+        task_moves(self.task)?;
+        self.is_within_rights()?;
+        let unapproved = unapproved_of(self.state, self.task, self.node.services.keys());
+        if !unapproved.is_empty() {
+            return Err(WaitingOn::ApprovalOfMachines { groups: unapproved.into_iter().collect() });
+        }
+        self.primaries_go_last()
+    }
+
+    /// The task's own conditions for a grant.
+    pub fn may_begin(&self) -> Result<(), WaitingOn> {
+        task_has_room(self.state, self.task)?;
+        let node = self.node.name.clone();
+        match self.readiness() {
+            Readiness::Absent if self.node.out.is_some() => Err(WaitingOn::NodeOut { node }),
+            Readiness::Absent if self.node.session().is_some() => Err(WaitingOn::AgentTooOld { node }),
+            Readiness::Unplanned => Err(WaitingOn::Planning { nodes: NameList::of([&node], 1) }),
+            // The gates of the node name the others.
+            Readiness::Ready | Readiness::Stalled | Readiness::Absent => self.may_go_on(),
+        }
+    }
+
+    /// INVARIANT I-56: a task disturbs no machine for which its starter lacks the rights, also one that has changed since.
+    fn is_within_rights(&self) -> Result<(), WaitingOn> {
+        let node = || self.node.name.clone();
+        if let Some(group) = self.node.services.keys().find(|group| !self.task.limit.allow(group.as_str())) {
+            return Err(WaitingOn::RightsMissing { node: node(), group: group.clone() });
+        }
+        let lacks_admin = !self.task.machines.may_take_any && self.state.needs_admin(self.node);
+        if lacks_admin { Err(WaitingOn::AdminMissing { node: node() }) } else { Ok(()) }
+    }
+
+    /// A primary waits for the queued replicas of its own group, or of its own sets.
+    fn primaries_go_last(&self) -> Result<(), WaitingOn> {
+        let (queue, duty) = (&self.task.machines.queue, self.duty());
+        let primaries = self.disturbed().filter(|(group, service)| group.policy.primary_last && service.primary);
+        let mut before = BTreeSet::new();
+        for (group, _) in primaries.filter(|_| !self.is_repair()) {
+            let sets: Vec<Option<&str>> = match self.sets_in(group) {
+                Some(sets) => sets.iter().map(String::as_str).chain([""]).map(Some).collect(),
+                None => vec![None],
+            };
+            for lower in [Duty::NoPrimary, Duty::Mixed].into_iter().filter(|lower| *lower < duty) {
+                let replicas = sets.iter().flat_map(|set| queue.replicas(&group.name, lower, *set));
+                before.extend(replicas.filter(|id| *id != self.node.id).take(NameList::MAX_NAMED));
+            }
+        }
+        if before.is_empty() { Ok(()) } else { Err(WaitingOn::PrimaryLast { before: names(self.state, before) }) }
+    }
+}
+
+impl Job {
+    /// What the job takes down on the node. A patch's plan can narrow that.
+    #[must_use]
+    pub fn scope_on(&self, node: &Node) -> Scope {
+        let Self::Run(run) = self else { return Scope::Machine };
+        let Some(group) = &run.group else { return Scope::Machine };
+        let service = node.services.get(group).filter(|_| run.restarts);
+        let dependents = service.into_iter().flat_map(|service| &service.facts.dependent_groups);
+        Scope::Services([group].into_iter().chain(dependents).cloned().collect())
+    }
+}
+
+/// Whether the task's status lets steps begin.
+pub(crate) fn task_moves(task: &Task) -> Result<(), WaitingOn> {
+    match task.status {
+        RolloutStatus::Running => Ok(()),
+        RolloutStatus::AwaitingApproval => {
+            Err(WaitingOn::ApprovalOfMachines { groups: task.awaited_groups.iter().cloned().collect() })
+        }
+        RolloutStatus::Paused => Err(WaitingOn::Paused { causes: task.pause_causes.iter().copied().collect() }),
+        _ => Err(WaitingOn::Ended),
+    }
+}
+
+/// Whether the task as a whole has room for another turn.
+///
+/// INVARIANT I-55: no machine of a patch goes down before every connected one has its packages. The first goes alone.
+pub(crate) fn task_has_room(state: &State, task: &Task) -> Result<(), WaitingOn> {
+    task_moves(task)?;
+    let unplanned = task.machines.queue.with(Readiness::Unplanned).take_while(|_| !task.begun);
+    let nodes = names(state, unplanned.map(|place| place.node));
+    if !nodes.named().is_empty() && !is_planted(Planted::TaskUnprepared) {
+        return Err(WaitingOn::Planning { nodes });
+    }
+    let max_parallel = task.machines.parallel;
+    match task.in_flight.first() {
+        Some((_, first)) if !task.machines.is_proven => Err(WaitingOn::FirstAlone { node: state.name_of(*first) }),
+        _ if task.in_flight.len() >= max_parallel as usize => {
+            Err(WaitingOn::StepsInFlight { nodes: names(state, task.in_flight.values().copied()), max_parallel })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Those of `groups` that require an approval which the task lacks.
+pub(crate) fn unapproved_of<'g>(
+    state: &State,
+    task: &Task,
+    groups: impl IntoIterator<Item = &'g GroupName>,
+) -> BTreeSet<GroupName> {
+    let is_required = |name: &&GroupName| state.groups.get(name).is_some_and(|group| group.policy.approval_required);
+    groups.into_iter().filter(is_required).filter(|name| !task.approved_groups.contains(name)).cloned().collect()
+}
+
+fn names(state: &State, nodes: impl IntoIterator<Item = NodeId>) -> NameList {
+    let names: Vec<NodeName> = nodes.into_iter().take(NameList::MAX_NAMED).map(|id| state.name_of(id)).collect();
+    NameList::of(&names, names.len())
+}
+
+impl State {
+    /// Whether the node hosts a peer, or has no service whose group could speak for it.
+    #[must_use]
+    pub fn needs_admin(&self, node: &Node) -> bool {
+        let hosts_peer = self.peers.keys().any(|peer| self.hosts.contains_key(&(*peer, node.id)));
+        hosts_peer || node.hosts_peer.is_some() || is_uncovered(self, node)
+    }
+
+    /// Why the node can take part in no task.
+    #[must_use]
+    pub fn inability_of(&self, node: &Node) -> Option<SkipCause> {
+        if !node.checks_past_hooks() || !self.has(Feature::Tasks) {
+            return Some(SkipCause::AgentTooOld);
+        }
+        node.task_support.as_ref().is_some_and(|support| !support.is_managed).then_some(SkipCause::Unmanaged)
+    }
+
+    /// Why a task of this kind skips the node, unless that changes before its end.
+    #[must_use]
+    pub fn absence_of(&self, node: &Node, kind: JobKind) -> Option<SkipCause> {
+        let is_out = if kind == JobKind::Drain { node.is_drained() } else { node.out.is_some() };
+        self.inability_of(node)
+            .or(is_out.then_some(SkipCause::Out))
+            .or(node.is_departed().then_some(SkipCause::Offline))
+    }
+}

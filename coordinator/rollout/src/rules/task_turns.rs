@@ -1,0 +1,94 @@
+//! Which machine of a task goes next, and what the task and its steps wait on.
+
+use crate::model::answer::{Cause, WaitingOn};
+use crate::model::state::{Phase, RolloutStatus, State};
+use crate::model::task::{JobKind, Task, TaskPlace};
+use crate::rules::gate::Point;
+use crate::rules::task_step::{TaskStep, task_has_room, task_moves};
+
+/// BOUND: the machines of one kind that are asked while turns run, and how many more for each of those turns. Without a
+/// running turn all are asked, so none starves.
+const ASKED_OF_KIND: usize = 16;
+const ASKED_FOR_TURN: usize = 4;
+
+/// The first queued step that passes its gates, or else why none does.
+pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep<'a>, WaitingOn> {
+    task_has_room(state, task)?;
+    let queue = &task.machines.queue;
+    let limit = match task.in_flight.len() {
+        0 => usize::MAX,
+        turn_count => ASKED_OF_KIND + ASKED_FOR_TURN * turn_count,
+    };
+    let step_at = |place: &TaskPlace| TaskStep::new(state, task, place.node);
+    let mut reason: Option<WaitingOn> = None;
+    for first in queue.first_of_each_kind() {
+        for step in queue.of_kind(first).take(limit).filter_map(step_at) {
+            let Err(on) = step.admit(Point::Grant) else { return Ok(step) };
+            let stops_all = first.kind.is_routine && stops_whole_kind(&on);
+            // The leader acts on this reason, so it must not be hidden.
+            if reason.is_none() || matches!(on, WaitingOn::LeaderMoves { .. }) {
+                reason = Some(on);
+            }
+            if stops_all {
+                break;
+            }
+        }
+    }
+    let of_unready = || queue.places().next().and_then(step_at)?.admit(Point::Grant).err();
+    Err(reason.or_else(of_unready).unwrap_or(WaitingOn::Nothing))
+}
+
+/// Whether the reason also holds for every other healthy machine with the same groups.
+fn stops_whole_kind(on: &WaitingOn) -> bool {
+    match on {
+        WaitingOn::MachineNeeded { on, .. } => stops_whole_kind(on),
+        _ => {
+            matches!(on, WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. } | WaitingOn::BudgetExhausted { .. })
+        }
+    }
+}
+
+/// What a task is waiting for.
+pub(crate) fn task_waiting_on(state: &State, task: &Task) -> WaitingOn {
+    let in_flight = task.in_flight.first().and_then(|(_, node)| TaskStep::new(state, task, *node));
+    match (task_moves(task), in_flight) {
+        (Err(on), _) => on,
+        (Ok(()), Some(step)) => step.waiting_on(),
+        (Ok(()), None) => next_turn(state, task).err().unwrap_or(WaitingOn::Nothing),
+    }
+}
+
+/// What a paused task would wait on after `resume`.
+pub(crate) fn task_wait_after_resume(state: &State, task: &Task) -> WaitingOn {
+    task_waiting_on(state, &Task { status: RolloutStatus::Running, ..task.clone() })
+}
+
+impl TaskStep<'_> {
+    /// What the step is waiting for.
+    pub fn waiting_on(&self) -> WaitingOn {
+        let (step, node) = (self.step, self.node.name.clone());
+        match step.phase {
+            Phase::Queued => self.admit(Point::Grant).err().unwrap_or(WaitingOn::Nothing),
+            Phase::Succeeded | Phase::Skipped => WaitingOn::Ended,
+            Phase::Failed => {
+                let reason = step.failure.as_ref().map(|it| format!("{}: {}", it.reason, it.detail));
+                WaitingOn::StepFailed { node, reason: reason.unwrap_or_default() }
+            }
+            _ if self.node.session().is_none() && step.phase != Phase::Rebooting => {
+                WaitingOn::NodeAway { node, departed: self.node.is_departed() }
+            }
+            Phase::Installing if self.task.kind == JobKind::Run => WaitingOn::CommandRuns { node },
+            phase => {
+                let neighbour = || {
+                    let (group, _) = step.awaited_neighbour()?;
+                    let detail = self.node.services.get(group).map(|service| service.health_detail.causes());
+                    Some(Cause::NeighbourChecked { group: group.clone() }.because(detail.unwrap_or_default()))
+                };
+                match self.state.disruptions[&step.node].waits_for(self.node).or_else(neighbour) {
+                    Some(on) => WaitingOn::OtherService { node, on },
+                    None => WaitingOn::StepRuns { node, phase },
+                }
+            }
+        }
+    }
+}
