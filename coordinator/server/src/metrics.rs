@@ -224,7 +224,10 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
     let values = concerns(state, now).into_iter().map(|concern| {
         let subject = match &concern.subject {
             Subject::Group(name) => ("group", name.to_string()),
-            Subject::Rollout(id) => ("group", state.rollouts()[id].group.to_string()),
+            Subject::Rollout(id) => match state.rollouts().get(id) {
+                Some(rollout) => ("group", rollout.group.to_string()),
+                None => ("rollout", id.to_string()),
+            },
             Subject::Node(id) => ("node", state.nodes()[id].name.to_string()),
         };
         (vec![("kind", concern.kind.to_string()), ("severity", concern.severity.to_string()), subject], 1)

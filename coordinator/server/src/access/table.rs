@@ -104,6 +104,8 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         // An upload runs code on the nodes, which no caller without a key could do before.
         ("Store", "CheckUpload" | "Upload" | "Remove") => (Publisher, WhileOpen),
         ("Store", "SetLimits" | "RestrictDownloads") => (Admin, WhileOpen),
+        // The service requires the rights for each machine. A task runs code there, so it needs a key like an upload.
+        ("Task", "Plan" | "Start") => (Operator, WhileOpen),
         ("Token", "List") => (Viewer, UntilFinished),
         ("Token", "Revoke") => (Operator, UntilFinished),
         ("View", "Get" | "Watch") => (Viewer, UntilFinished),

@@ -20,8 +20,9 @@ pub fn parse_patterns(field: &str, texts: &[String]) -> Result<Patterns, FieldEr
 pub fn parse_grant(grant: Option<v1::Grant>) -> Result<Grant, FieldError> {
     let v1::Grant { roles, groups } = grant.unwrap_or_default();
     let roles = roles.iter().map(|role| role.trim().parse()).collect::<Result<_, _>>();
-    let roles =
-        roles.map_err(|_| FieldError::new("roles", "the roles are viewer, operator, publisher, approver and admin"))?;
+    let roles = roles.map_err(|_| {
+        FieldError::new("roles", "the roles are viewer, operator, patcher, publisher, approver and admin")
+    })?;
     Ok(Grant { roles, groups: parse_patterns("groups", &groups)? })
 }
 

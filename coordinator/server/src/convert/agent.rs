@@ -1,5 +1,7 @@
 //! Converts the messages of agent sessions.
 
+use std::sync::Arc;
+
 use rollcall_ident::{ClusterId, Feature, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
 use rollcall_rollout::{
@@ -11,6 +13,8 @@ use super::facts::{download_report, prefetch_report, service_facts};
 use super::field::{Keep, masked};
 use super::lock::{lock_claim, machine_orders, sequence_report};
 use super::node::phase;
+use super::patch::parse_pending;
+use super::task_session::{task_order, task_report, task_support};
 use super::{FieldError, optional, required};
 
 /// BOUND: hook output stored in the log.
@@ -132,6 +136,18 @@ pub fn node_report(
             Report::Machine(machine.lock.map(lock_claim).transpose()?)
         }
         v1::report::Kind::Machine(_) => return Err(FieldError::new("machine", "needs feature level 5")),
+        v1::report::Kind::TaskSupport(support) if Feature::Tasks.is_in(feature_level) => {
+            Report::TaskSupport(task_support(support)?)
+        }
+        v1::report::Kind::Task(task) if Feature::Tasks.is_in(feature_level) => {
+            Report::Task(Box::new(task_report(task)?))
+        }
+        v1::report::Kind::Pending(pending) if Feature::PendingUpdates.is_in(feature_level) => {
+            Report::Pending(Arc::new(parse_pending(pending)?))
+        }
+        v1::report::Kind::TaskSupport(_) | v1::report::Kind::Task(_) | v1::report::Kind::Pending(_) => {
+            return Err(FieldError::new("kind", "needs feature level 7"));
+        }
     };
     Ok(NodeReport { node, epoch, report })
 }
@@ -254,6 +270,7 @@ pub fn orders(orders: &Orders) -> v1::Orders {
         machine: orders.machine.as_ref().map(machine_orders),
         assignments: orders.assignments.as_deref().map(super::assignment::assignment_orders),
         feature_level: orders.feature_level,
+        tasks: orders.tasks.iter().map(task_order).collect(),
     }
 }
 
@@ -325,7 +342,7 @@ fn step_order(order: &StepOrder) -> v1::StepOrder {
     }
 }
 
-fn missing(field: &str) -> FieldError {
+pub(super) fn missing(field: &str) -> FieldError {
     FieldError::new(field, "is missing, or of a newer version")
 }
 

@@ -2,10 +2,13 @@
 //!
 //! A client refuses a larger answer even if its write has taken effect. An answer that fits is never changed.
 
+use std::mem::take;
+
 use prost::Message;
 use rollcall_proto::{ANSWER_LIMIT_HEADER, v1};
 use tonic::Request;
 
+use super::facts::count_beyond;
 use super::page::PAGE_BYTES;
 
 /// What a gRPC client accepts unless it is told otherwise.
@@ -77,6 +80,10 @@ fn abridge(step: &mut v1::Step) -> usize {
     step.waiting_on = None;
     if let Some(failure) = &mut step.failure {
         failure.output.clear();
+    }
+    if let Some(plan) = step.machine.as_mut().and_then(|machine| machine.plan.as_mut()) {
+        plan.more_changes = plan.more_changes.saturating_add(count_beyond(&take(&mut plan.changes), 0));
+        plan.more_left_out = plan.more_left_out.saturating_add(count_beyond(&take(&mut plan.left_out), 0));
     }
     step.abridged = true;
     before.saturating_sub(step.encoded_len())

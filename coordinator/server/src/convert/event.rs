@@ -2,7 +2,9 @@
 
 use rollcall_ident::{GroupName, escape_controls};
 use rollcall_proto::v1;
-use rollcall_rollout::{ChainHead, ChainedRecord, Event, EventCause, HistoryRecord, Phase, canonical_bytes};
+use rollcall_rollout::{
+    ChainHead, ChainedRecord, Event, EventCause, HistoryRecord, Phase, StepChange, canonical_bytes,
+};
 
 use super::moment;
 
@@ -39,6 +41,9 @@ fn cause(EventCause { code, values }: EventCause) -> v1::Cause {
 pub fn kind(event: &Event) -> &'static str {
     match event {
         Event::StepEntered { phase: Phase::Succeeded, .. } => "step_succeeded",
+        Event::Task(event) if matches!(event.step(), Some((.., StepChange::Entered(Phase::Succeeded)))) => {
+            "step_succeeded"
+        }
         event => event.name(),
     }
 }

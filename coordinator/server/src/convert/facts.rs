@@ -18,7 +18,7 @@ use super::{FieldError, optional, required};
 const MAX_DEPENDENTS: usize = 16;
 
 /// BOUND: the packages and the units that the state keeps of one plan, and the stale units of one service.
-const MAX_PLAN_ITEMS: usize = 50;
+pub(super) const MAX_PLAN_ITEMS: usize = 50;
 
 /// BOUND: the sets of one member in an answer, so that a page of members stays small.
 const MAX_SETS_SHOWN: usize = 8;
@@ -60,7 +60,12 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
     })
 }
 
-fn first_units(units: Vec<String>) -> Vec<String> {
+/// The number of items after the first `limit`.
+pub(super) fn count_beyond<T>(items: &[T], limit: usize) -> u32 {
+    u32::try_from(items.len().saturating_sub(limit)).unwrap_or(u32::MAX)
+}
+
+pub(super) fn first_units(units: Vec<String>) -> Vec<String> {
     units.into_iter().take(MAX_PLAN_ITEMS).map(|unit| clipped(unit, MAX_NAME_BYTES, Keep::Begin)).collect()
 }
 
@@ -75,7 +80,7 @@ fn package_plan(plan: v1::PackagePlan) -> Result<PackagePlan, FieldError> {
     let moved = groups("moved_groups", &moved_groups)?;
     let short = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     let version = |text: String| Some(short(text)).filter(|version| !version.is_empty());
-    let cut_count = u32::try_from(changes.len().saturating_sub(MAX_PLAN_ITEMS)).unwrap_or(u32::MAX);
+    let cut_count = count_beyond(&changes, MAX_PLAN_ITEMS);
     let changes = changes.into_iter().take(MAX_PLAN_ITEMS).map(|change| PackageChange {
         name: short(change.name),
         from: version(change.from),

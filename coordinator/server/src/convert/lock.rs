@@ -60,10 +60,14 @@ const STAGES: [(Stage, v1::Stage); 5] = [
     (Stage::Undrain, v1::Stage::Undrain),
 ];
 
+pub(super) fn stage(stage: Stage) -> v1::Stage {
+    STAGES.into_iter().find(|(known, _)| *known == stage).map_or(v1::Stage::Unspecified, |(_, wire)| wire)
+}
+
 fn sequence_order(order: &SequenceOrder) -> v1::SequenceOrder {
     let services = order.services.iter().map(|service| v1::ServiceOrder {
         group: service.group.to_string(),
-        stage: STAGES.iter().find(|(stage, _)| *stage == service.stage).map_or(0, |(_, wire)| (*wire).into()),
+        stage: stage(service.stage).into(),
         skip_hook: service.skips_hook,
         confirm: service.confirm.map_or(0, |asked| asked.0),
     });

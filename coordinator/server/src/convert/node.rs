@@ -7,6 +7,7 @@ use rollcall_rollout::{
 };
 
 use super::facts::member_facts;
+use super::patch::pending;
 use super::{moment, timestamp};
 
 /// A node.
@@ -34,6 +35,9 @@ pub fn node(state: &State, node: &Node) -> v1::Node {
         out: node.out.as_ref().map(out),
         health_override: node.health_override.as_ref().map(health_override),
         hosted_peer_ids: state.peers_on(node).into_iter().map(|peer| peer.0).collect(),
+        pending: node.pending.as_deref().map(pending),
+        drained: node.is_drained(),
+        disruption_open: state.disruptions().contains_key(&node.id),
     }
 }
 

@@ -3,7 +3,8 @@
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    AlarmKey, Phase, Rollout, RolloutStatus, Source, State, Step, StepFailure, StepTimings, WaitingOn, changes, turns,
+    AlarmKey, Phase, Rollout, RolloutOf, RolloutStatus, Source, State, Step, StepFailure, StepTimings, WaitingOn,
+    changes, turns,
 };
 
 use super::node::phase;
@@ -28,16 +29,23 @@ pub fn rollout_notes(state: &State, rollout: &Rollout) -> Vec<v1::PlanNote> {
 
 /// Converts a rollout without the lists that grow with its group.
 pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
+    v1::Rollout {
+        group: rollout.group.to_string(),
+        target: rollout.target.to_string(),
+        kind: rollout.kind.to_string(),
+        ..any_head(state, rollout)
+    }
+}
+
+/// The fields that don't depend on the subject.
+pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::Rollout {
     let back = rollout.going_back.as_ref();
     let pause = rollout.paused_by.as_ref().filter(|_| rollout.status == RolloutStatus::Paused);
     let alarm = |key| state.alarm(&key).map(timestamp);
     v1::Rollout {
         rollout_id: rollout.id.to_string(),
-        group: rollout.group.to_string(),
-        target: rollout.target.to_string(),
         status: status(rollout.status).into(),
         pause_causes: rollout.pause_causes.iter().map(ToString::to_string).collect(),
-        kind: rollout.kind.to_string(),
         source: match &rollout.source {
             Source::Operator => "operator".to_owned(),
             Source::Channel(channel) => format!("channel {channel}"),
@@ -47,8 +55,6 @@ pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
         reason: rollout.reason.clone().unwrap_or_default(),
         started_at: Some(moment(rollout.started_at)),
         ended_at: rollout.ended.as_ref().map(|ended| moment(ended.at)),
-        steps: Vec::new(),
-        unchanged_nodes: Vec::new(),
         waiting_on: waiting_of(state, rollout),
         modified_revision: rollout.modified_revision.0,
         approved_by: rollout.approved_by.as_ref().map(|actor| actor.0.clone()).unwrap_or_default(),
@@ -63,14 +69,13 @@ pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
         paused_at: pause.map(|pause| moment(pause.at)),
         ended_why: rollout.ended.as_ref().map(|ended| ended.why.to_string()).unwrap_or_default(),
         ended_by: rollout.end_request.as_ref().map(|request| request.by.0.clone()).unwrap_or_default(),
-        notes: Vec::new(),
         awaited_approvals: rollout.awaited_groups.iter().map(ToString::to_string).collect(),
-        omitted_steps: 0,
+        ..v1::Rollout::default()
     }
 }
 
 /// What a rollout waits on, and since when.
-pub(super) fn waiting_of(state: &State, rollout: &Rollout) -> Option<v1::WaitingOn> {
+pub(super) fn waiting_of(state: &State, rollout: &Rollout<impl RolloutOf>) -> Option<v1::WaitingOn> {
     let waiting = rollout.waiting.as_ref()?;
     Some(v1::WaitingOn {
         blocked: rollout.is_blocked(state),
@@ -94,6 +99,18 @@ pub fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: C
     let node = state.nodes().get(&step.node);
     let service = node.and_then(|node| Some((node, node.services.get(&rollout.group)?)));
     let (soaked_ms, soak_needed_ms) = soak(state, rollout, step, now);
+    v1::Step {
+        to: rollout.target_of(step).to_string(),
+        soaked_ms,
+        soak_needed_ms,
+        member: service.map(|(node, service)| member(state.groups().get(&rollout.group), node, service)),
+        ..any_step(state, step, &on)
+    }
+}
+
+/// The fields that don't depend on the rollout's subject.
+pub(super) fn any_step(state: &State, step: &Step, on: &WaitingOn) -> v1::Step {
+    let node = state.nodes().get(&step.node);
     let history = step.history.iter().map(|(entered, attempt, at)| v1::PhaseTime {
         phase: phase(*entered).into(),
         attempt: *attempt,
@@ -107,15 +124,11 @@ pub fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: C
         attempt: step.attempt,
         fence: step.fence.unwrap_or_default().0,
         from: step.from.as_ref().map(ToString::to_string).unwrap_or_default(),
-        to: rollout.target_of(step).to_string(),
         history: history.collect(),
         failure: step.failure.as_ref().map(failure),
-        waiting_on: (!step.phase.is_settled()).then(|| reason(state, &on, Some(moment(step.phase_since)))),
-        soaked_ms,
-        soak_needed_ms,
+        waiting_on: (!step.phase.is_settled()).then(|| reason(state, on, Some(moment(step.phase_since)))),
         reboots: step.reboots,
         timings: step.timings.map(timings),
-        member: service.map(|(node, service)| member(state.groups().get(&rollout.group), node, service)),
         turning: step.turn.as_ref().map(ToString::to_string).unwrap_or_default(),
         holds_token: step.phase.holds_token(),
         way: step.way.to_string(),
@@ -123,7 +136,7 @@ pub fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: C
         batch: step.batch,
         service_killed: step.was_killed,
         hook_says: step.hook_says.clone(),
-        abridged: false,
+        ..v1::Step::default()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use rollcall_rollout::{AccessRejection, NotifyRejection, Rejection, StoreRejection};
+use rollcall_rollout::{AccessRejection, NotifyRejection, Rejection, StoreRejection, TaskRejection};
 use rollcall_tls::secret_input::redact;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
@@ -87,6 +87,7 @@ pub fn refused(rejection: &Rejection) -> Status {
         | Rejection::RequestIdReused(_) => Code::InvalidArgument,
         Rejection::Access(rejection) => access_code(rejection),
         Rejection::Maintenance(_) | Rejection::Assignment(_) => Code::FailedPrecondition,
+        Rejection::Task(rejection) => task_code(rejection),
         Rejection::Store(rejection) => store_code(rejection),
         Rejection::Notify(NotifyRejection::LevelTooLow) => Code::FailedPrecondition,
         Rejection::Notify(NotifyRejection::ReceiverExists(_)) => Code::AlreadyExists,
@@ -140,6 +141,16 @@ pub fn refused(rejection: &Rejection) -> Status {
         details.add_bad_request_violation(field, problem.to_string());
     }
     Status::with_error_details(code, rejection.to_string(), details)
+}
+
+fn task_code(rejection: &TaskRejection) -> Code {
+    match rejection {
+        TaskRejection::NoMachine => Code::NotFound,
+        TaskRejection::TooManyTasks { .. } => Code::ResourceExhausted,
+        TaskRejection::DrainOfSeveral => Code::InvalidArgument,
+        TaskRejection::MachineNeedsAdmin { .. } => Code::PermissionDenied,
+        TaskRejection::DrainNeedsAgent(_) | TaskRejection::NotForTasks { .. } => Code::FailedPrecondition,
+    }
 }
 
 fn store_code(rejection: &StoreRejection) -> Code {

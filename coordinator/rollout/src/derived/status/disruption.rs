@@ -1,8 +1,8 @@
 //! What agents are told about a disruption.
 
-use rollcall_ident::{Fence, GroupName, Revision};
+use rollcall_ident::{ClusterTime, Fence, GroupName, Millis, NodeId, Revision};
 
-use crate::model::disruption::{Disruption, Stage};
+use crate::model::disruption::{Disruption, Soak, Stage};
 use crate::model::state::{Node, State};
 use crate::model::testing::planted::{Planted, is_planted};
 
@@ -40,6 +40,24 @@ impl SequenceOrder {
             confirm: None,
         };
         Self { fence, services: provisioned.map(|(group, _)| stay_drained(group)).collect() }
+    }
+}
+
+impl State {
+    /// The elapsed and the required soak time of that service in the node's turn which has the most left.
+    #[must_use]
+    pub fn longest_soak(&self, node: NodeId, now: ClusterTime) -> Option<(Millis, Millis)> {
+        let soaks = self.disruptions.get(&node)?.in_scope().filter_map(|(group, service)| {
+            let needed = self.groups.get(group)?.policy.min_healthy_time;
+            let soaked = match service.soak {
+                Soak::NotNeeded => return None,
+                Soak::NotBegun | Soak::FirstCheck(_) => Millis(0),
+                Soak::Running(since) => now.since(since.cluster_time).min(needed),
+                Soak::LastCheck(_) | Soak::Complete => needed,
+            };
+            Some((soaked, needed))
+        });
+        soaks.max_by_key(|(soaked, needed)| (needed.0 - soaked.0, *needed))
     }
 }
 

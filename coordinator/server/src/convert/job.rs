@@ -1,0 +1,103 @@
+//! What a task does on each machine.
+
+use rollcall_ident::{Millis, WallTime};
+use rollcall_proto::v1;
+use rollcall_proto::v1::job::Kind;
+use rollcall_rollout::{DrainJob, Job, PatchJob, RunJob};
+
+use super::agent::{at_most, missing, short};
+use super::patch::{parse_rules, parse_sets, rules, version_set};
+use super::{FieldError, optional};
+
+/// BOUND: a run's script, and its arguments together. The log has them, and so has every order.
+const MAX_COMMAND_BYTES: usize = 64 << 10;
+
+/// BOUND: the limit for a job on one machine, so that it can be added to a time.
+const MAX_TIMEOUT: Millis = Millis(30 * 24 * 3_600_000);
+
+/// Parses a job.
+///
+/// # Errors
+/// Names the first invalid field.
+pub fn parse_job(job: Option<v1::Job>) -> Result<Job, FieldError> {
+    Ok(match job.and_then(|job| job.kind).ok_or_else(|| missing("job"))? {
+        Kind::Patch(v1::PatchJob { rules, sets, timeout_ms }) => Job::Patch(PatchJob {
+            rules: parse_rules(rules.as_ref())?,
+            sets: parse_sets(&sets)?,
+            timeout: parse_timeout(timeout_ms)?,
+        }),
+        Kind::Run(run) => Job::Run(parse_run(run)?),
+        Kind::Drain(v1::DrainJob { until_ms, waive_majority }) => {
+            Job::Drain(DrainJob { until: until_ms.map(WallTime), waives_majority: waive_majority })
+        }
+    })
+}
+
+fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {
+    let v1::RunJob { arguments, script, script_name, group, restart, timeout_ms } = run;
+    if script.is_empty() && arguments.first().is_none_or(String::is_empty) {
+        return Err(FieldError::new("arguments", "must name a program, unless there is a script"));
+    }
+    if arguments.iter().any(|argument| argument.contains('\0')) {
+        return Err(FieldError::new("arguments", "have a NUL byte, which no program can be given"));
+    }
+    if restart && group.is_empty() {
+        return Err(FieldError::new("restart", "needs the group whose service it restarts"));
+    }
+    at_most("arguments", arguments.iter().map(|argument| argument.len() + 1).sum(), MAX_COMMAND_BYTES)?;
+    at_most("script", script.len(), MAX_COMMAND_BYTES)?;
+    Ok(RunJob {
+        arguments,
+        script,
+        script_name: short("script_name", &script_name)?,
+        group: optional("group", &group)?,
+        restarts: restart,
+        timeout: parse_timeout(timeout_ms)?,
+    })
+}
+
+fn parse_timeout(timeout_ms: u64) -> Result<Option<Millis>, FieldError> {
+    if timeout_ms > MAX_TIMEOUT.0 {
+        return Err(FieldError::new("timeout_ms", "is longer than 30 days"));
+    }
+    Ok((timeout_ms > 0).then_some(Millis(timeout_ms)))
+}
+
+/// The job without its versions and its script, which are large.
+pub(super) fn job_outline(job: &Job) -> v1::Job {
+    let in_ms = |timeout: Option<Millis>| timeout.map_or(0, |limit| limit.0);
+    let kind = match job {
+        Job::Patch(patch) => Kind::Patch(v1::PatchJob {
+            rules: Some(rules(&patch.rules)),
+            sets: Vec::new(),
+            timeout_ms: in_ms(patch.timeout),
+        }),
+        Job::Run(run) => Kind::Run(v1::RunJob {
+            arguments: run.arguments.clone(),
+            script: Vec::new(),
+            script_name: run.script_name.clone(),
+            group: run.group.as_ref().map(ToString::to_string).unwrap_or_default(),
+            restart: run.restarts,
+            timeout_ms: in_ms(run.timeout),
+        }),
+        Job::Drain(drain) => Kind::Drain(v1::DrainJob {
+            until_ms: drain.until.map(|until| until.0),
+            waive_majority: drain.waives_majority,
+        }),
+    };
+    v1::Job { kind: Some(kind) }
+}
+
+/// The job with its script, and with the versions of `platform`.
+pub(super) fn job_for(job: &Job, platform: Option<&str>) -> v1::Job {
+    let mut wire = job_outline(job);
+    match (job, &mut wire.kind) {
+        (Job::Patch(patch), Some(Kind::Patch(wire))) => {
+            let own = platform.and_then(|platform| patch.sets.get_key_value(platform));
+            wire.sets.extend(own.map(|(platform, versions)| version_set(platform, versions)));
+        }
+        (Job::Run(run), Some(Kind::Run(wire))) => wire.script.clone_from(&run.script),
+        _ => {}
+    }
+    wire
+}

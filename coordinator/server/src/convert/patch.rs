@@ -1,0 +1,214 @@
+//! The rules, versions and plans of patches, and what a machine has pending.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rollcall_ident::GroupName;
+use rollcall_proto::v1;
+use rollcall_rollout::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
+
+use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_SERVICES, at_most, short};
+use super::facts::{MAX_PLAN_ITEMS, count_beyond, first_units};
+use super::field::{Keep, clipped, masked};
+use super::{FieldError, required, timestamp, wall_time};
+
+/// BOUND: the patterns of packages, and those of units. The description of a patch has them all.
+const MAX_PATTERNS: usize = 64;
+
+/// BOUND: the platforms of one patch, and the versions of each.
+const MAX_SETS: usize = 16;
+const MAX_VERSIONS: usize = 5_000;
+
+/// BOUND: the units and the updaters that the state keeps for each node.
+const MAX_PENDING_ITEMS: usize = 20;
+
+pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, FieldError> {
+    let Some(v1::PatchRules { security, exclude, reboot, no_restart }) = rules else {
+        return Ok(PatchRules::default());
+    };
+    let reboot = match reboot.as_str() {
+        "" => RebootRule::default(),
+        word => word.parse().map_err(|_| FieldError::new("reboot", "is none of if-needed, never and always"))?,
+    };
+    let patterns = |field, given: &[String]| {
+        at_most(field, given.len(), MAX_PATTERNS)?;
+        given.iter().map(|pattern| word(field, pattern)).collect::<Result<_, _>>()
+    };
+    Ok(PatchRules {
+        is_security_only: *security,
+        excluded: patterns("exclude", exclude)?,
+        reboot,
+        not_restarted: patterns("no_restart", no_restart)?,
+    })
+}
+
+pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
+    let PatchRules { is_security_only, excluded, reboot, not_restarted } = rules;
+    v1::PatchRules {
+        security: *is_security_only,
+        exclude: excluded.clone(),
+        reboot: reboot.to_string(),
+        no_restart: not_restarted.clone(),
+    }
+}
+
+/// Parses the versions of a patch.
+///
+/// # Errors
+/// They are too many, or one is not a word.
+pub fn parse_sets(given: &[v1::VersionSet]) -> Result<VersionSets, FieldError> {
+    at_most("sets", given.len(), MAX_SETS)?;
+    let mut sets = VersionSets::new();
+    for v1::VersionSet { platform, versions } in given {
+        at_most("sets.versions", versions.len(), MAX_VERSIONS)?;
+        let versions =
+            versions.iter().map(|(name, version)| Ok((word("sets.versions", name)?, word("sets.versions", version)?)));
+        if sets.insert(word("sets.platform", platform)?, versions.collect::<Result<_, FieldError>>()?).is_some() {
+            return Err(FieldError::new("sets", format!("has the platform {platform} twice")));
+        }
+    }
+    Ok(sets)
+}
+
+/// The versions of one platform.
+pub fn version_set(platform: &str, versions: &BTreeMap<String, String>) -> v1::VersionSet {
+    v1::VersionSet { platform: platform.to_owned(), versions: versions.clone().into_iter().collect() }
+}
+
+/// The question how a machine would be patched.
+pub fn patch_query(given: &PatchRules, sets: &VersionSets) -> v1::PatchQuery {
+    let sets = sets.iter().map(|(platform, versions)| version_set(platform, versions));
+    v1::PatchQuery { rules: Some(rules(given)), sets: sets.collect() }
+}
+
+/// Approvers read these texts, so none may hide a part of itself or look like two.
+fn word(field: &str, text: &str) -> Result<String, FieldError> {
+    let word = short(field, text)?;
+    if word.is_empty() || !word.chars().all(|it| it.is_ascii_graphic()) {
+        return Err(FieldError::new(field, format!("{word:?} is not one word of visible ASCII characters")));
+    }
+    Ok(word)
+}
+
+/// Parses a plan. What is only shown is cut, but no group is left out, because the groups decide the scope of a step.
+pub(super) fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
+    let v1::PatchPlan {
+        platform,
+        changes,
+        more_changes,
+        left_out,
+        more_left_out,
+        groups,
+        restarted_units,
+        listed_units,
+        reboot,
+        reboot_left_out,
+    } = plan;
+    at_most("groups", groups.len(), MAX_SERVICES)?;
+    let groups = groups.iter().map(|name| required("groups", name)).collect::<Result<BTreeSet<GroupName>, _>>()?;
+    Ok(PatchPlan {
+        platform: short("platform", &platform)?,
+        more_change_count: more_changes.saturating_add(count_beyond(&changes, MAX_PLAN_ITEMS)),
+        changes: changes.into_iter().take(MAX_PLAN_ITEMS).map(parse_change).collect(),
+        more_left_out_count: more_left_out.saturating_add(count_beyond(&left_out, MAX_PLAN_ITEMS)),
+        left_out: left_out.into_iter().take(MAX_PLAN_ITEMS).map(parse_left_out).collect(),
+        groups: groups.into_iter().collect(),
+        restarted_units: first_units(restarted_units),
+        listed_units: first_units(listed_units),
+        reboot: cut(reboot),
+        reboot_left_out: cut(reboot_left_out),
+    })
+}
+
+fn parse_change(v1::PatchChange { name, from, to, class }: v1::PatchChange) -> PatchChange {
+    PatchChange { name: cut(name), from: cut(from), to: cut(to), class: cut(class) }
+}
+
+fn parse_left_out(v1::LeftOutPackage { name, version, reason, detail }: v1::LeftOutPackage) -> LeftOutPackage {
+    let detail = masked(&detail, MAX_NAME_BYTES, Keep::Begin);
+    LeftOutPackage { name: cut(name), version: cut(version), reason: cut(reason), detail }
+}
+
+fn cut(text: String) -> String {
+    clipped(text, MAX_NAME_BYTES, Keep::Begin)
+}
+
+pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
+    let plan = plan.clone();
+    let change = |PatchChange { name, from, to, class }| v1::PatchChange { name, from, to, class };
+    let left_out =
+        |LeftOutPackage { name, version, reason, detail }| v1::LeftOutPackage { name, version, reason, detail };
+    v1::PatchPlan {
+        platform: plan.platform,
+        changes: plan.changes.into_iter().map(change).collect(),
+        more_changes: plan.more_change_count,
+        left_out: plan.left_out.into_iter().map(left_out).collect(),
+        more_left_out: plan.more_left_out_count,
+        groups: plan.groups.iter().map(ToString::to_string).collect(),
+        restarted_units: plan.restarted_units,
+        listed_units: plan.listed_units,
+        reboot: plan.reboot,
+        reboot_left_out: plan.reboot_left_out,
+    }
+}
+
+pub(super) fn parse_pending(pending: v1::PendingUpdates) -> Result<PendingUpdates, FieldError> {
+    let v1::PendingUpdates {
+        updates,
+        security,
+        unclassified,
+        stale_units,
+        more_stale_units,
+        reboot,
+        lists_refreshed_at,
+        other_updaters,
+        problem,
+    } = pending;
+    let first = |names: Vec<String>| names.into_iter().take(MAX_PENDING_ITEMS).map(cut).collect();
+    Ok(PendingUpdates {
+        update_count: updates,
+        security_count: security,
+        unclassified_count: unclassified,
+        more_stale_unit_count: more_stale_units.saturating_add(count_beyond(&stale_units, MAX_PENDING_ITEMS)),
+        stale_units: first(stale_units),
+        reboot: cut(reboot),
+        lists_refreshed_at: wall_time("lists_refreshed_at", lists_refreshed_at)?,
+        other_updaters: first(other_updaters),
+        problem: masked(&problem, MAX_DETAIL_BYTES, Keep::Begin),
+    })
+}
+
+pub(super) fn pending(pending: &PendingUpdates) -> v1::PendingUpdates {
+    v1::PendingUpdates {
+        updates: pending.update_count,
+        security: pending.security_count,
+        unclassified: pending.unclassified_count,
+        stale_units: pending.stale_units.clone(),
+        more_stale_units: pending.more_stale_unit_count,
+        reboot: pending.reboot.clone(),
+        lists_refreshed_at: pending.lists_refreshed_at.map(timestamp),
+        other_updaters: pending.other_updaters.clone(),
+        problem: pending.problem.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_plan_is_cut_and_keeps_its_counts_and_groups() {
+        let change = v1::PatchChange { name: "x".repeat(10_000), ..Default::default() };
+        let sent = v1::PatchPlan {
+            changes: vec![change; 60],
+            more_changes: 5,
+            left_out: vec![v1::LeftOutPackage::default(); 51],
+            groups: ["web.main", "redis.main", "web.main"].map(str::to_owned).into(),
+            ..Default::default()
+        };
+        let shown = plan(&parse_plan(sent).unwrap());
+        assert_eq!((shown.changes.len(), shown.more_changes), (50, 15));
+        assert_eq!((shown.left_out.len(), shown.more_left_out), (50, 1));
+        assert_eq!(shown.changes[0].name.len(), MAX_NAME_BYTES);
+        assert_eq!(shown.groups, ["redis.main", "web.main"]);
+    }
+}

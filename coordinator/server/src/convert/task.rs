@@ -1,0 +1,56 @@
+//! Patches, runs and drains, which callers see as rollouts.
+
+use rollcall_ident::ClusterTime;
+use rollcall_proto::v1;
+use rollcall_rollout::{Phase, State, Step, Task, task_notes, task_step_waits_on, task_steps_in_order};
+
+use super::job::{job_for, job_outline};
+use super::patch::plan;
+use super::preview::note;
+use super::rollout::{any_head, any_step};
+
+/// Converts a task, with its steps in the order of their turns.
+pub fn task(state: &State, task: &Task, now: ClusterTime) -> v1::Rollout {
+    v1::Rollout {
+        steps: task_steps_in_order(task).into_iter().map(|step| task_step(state, task, step, now)).collect(),
+        notes: task_notes(state, task).into_iter().map(note).collect(),
+        ..task_head(state, task)
+    }
+}
+
+/// Adds a run's script, which an approver must be able to read.
+pub fn add_script(shown: &mut v1::Rollout, task: &Task) {
+    if let Some(details) = &mut shown.task {
+        details.job = Some(job_for(&task.target, None));
+    }
+}
+
+/// Converts a task without the lists that grow with its machines.
+pub fn task_head(state: &State, task: &Task) -> v1::Rollout {
+    let details = v1::TaskDetails {
+        job: Some(job_outline(&task.target)),
+        parallel: task.machines.parallel,
+        groups: task.machines.groups.iter().map(ToString::to_string).collect(),
+        summary: task.target.summary(),
+        like: task.machines.like.map(|id| id.to_string()).unwrap_or_default(),
+    };
+    v1::Rollout { kind: task.kind.to_string(), task: Some(details), ..any_head(state, task) }
+}
+
+/// Converts a task's step. `now` is used for soak progress.
+pub fn task_step(state: &State, task: &Task, step: &Step, now: ClusterTime) -> v1::Step {
+    let machine = step.machine();
+    let machine = v1::MachineStep {
+        plan: machine.plan.as_deref().map(plan),
+        unchanged: machine.is_unchanged,
+        exit_code: machine.exit_code,
+    };
+    let soak = (step.phase == Phase::Verifying).then(|| state.longest_soak(step.node, now)).flatten();
+    let (soaked, needed) = soak.unwrap_or_default();
+    v1::Step {
+        machine: Some(machine),
+        soaked_ms: soaked.0,
+        soak_needed_ms: needed.0,
+        ..any_step(state, step, &task_step_waits_on(state, task, step))
+    }
+}

@@ -1,0 +1,68 @@
+//! The orders and reports of tasks in an agent's session.
+
+use std::sync::Arc;
+
+use rollcall_ident::Fence;
+use rollcall_proto::v1;
+use rollcall_proto::v1::task_report::Event;
+use rollcall_rollout::{Scope, TaskFailure, TaskOrder, TaskProgress, TaskReport, TaskSupport};
+
+use super::agent::{MAX_DETAIL_BYTES, MAX_OUTPUT_BYTES, missing, short};
+use super::field::{Keep, masked};
+use super::job::job_for;
+use super::lock::stage;
+use super::patch::parse_plan;
+use super::{FieldError, required};
+
+pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
+    let TaskOrder { rollout, job, platform, retries, wants_plan, turn } = order;
+    let without_turn = v1::TaskOrder {
+        rollout_id: rollout.to_string(),
+        job: Some(job_for(job, platform.as_deref())),
+        retries: *retries,
+        wants_plan: *wants_plan,
+        ..v1::TaskOrder::default()
+    };
+    let Some(turn) = turn else { return without_turn };
+    v1::TaskOrder {
+        fence: turn.fence.0,
+        stage: stage(turn.stage).into(),
+        accepted: turn.is_accepted,
+        whole_machine: turn.scope == Scope::Machine,
+        groups: match &turn.scope {
+            Scope::Services(groups) => groups.iter().map(ToString::to_string).collect(),
+            Scope::Machine => Vec::new(),
+        },
+        rebooting: turn.is_rebooting,
+        ..without_turn
+    }
+}
+
+pub(super) fn task_support(support: v1::TaskSupport) -> Result<TaskSupport, FieldError> {
+    let v1::TaskSupport { managed, platform } = support;
+    Ok(TaskSupport { is_managed: managed, platform: short("platform", &platform)? })
+}
+
+pub(super) fn task_report(report: v1::TaskReport) -> Result<TaskReport, FieldError> {
+    let v1::TaskReport { rollout_id, retries, fence, event } = report;
+    let shared = |plan| parse_plan(plan).map(Arc::new);
+    let progress = match event.ok_or_else(|| missing("event"))? {
+        Event::Planned(plan) => TaskProgress::Planned(shared(plan)?),
+        Event::Failed(failure) => TaskProgress::Failed(task_failure(failure)?),
+        Event::Accepted(v1::TaskAccepted { plan }) => TaskProgress::Accepted(plan.map(shared).transpose()?),
+        Event::Rebooting(v1::TaskRebooting {}) => TaskProgress::Rebooting,
+        Event::Done(v1::TaskDone { plan }) => TaskProgress::Done(plan.map(shared).transpose()?),
+        Event::NeedsTurn(plan) => TaskProgress::NeedsTurn(shared(plan)?),
+    };
+    Ok(TaskReport { rollout: required("rollout_id", &rollout_id)?, retries, fence: Fence(fence), progress })
+}
+
+fn task_failure(failure: v1::TaskFailure) -> Result<TaskFailure, FieldError> {
+    let v1::TaskFailure { reason, detail, output, exit_code } = failure;
+    Ok(TaskFailure {
+        reason: short("reason", &reason)?,
+        detail: masked(&detail, MAX_DETAIL_BYTES, Keep::Begin),
+        output: masked(&output, MAX_OUTPUT_BYTES, Keep::End),
+        exit_code,
+    })
+}
