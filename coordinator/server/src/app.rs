@@ -15,8 +15,8 @@ use rollcall_proto::v1::{
     log_service_server::LogServiceServer, node_service_server::NodeServiceServer,
     notification_service_server::NotificationServiceServer, package_service_server::PackageServiceServer,
     rollout_service_server::RolloutServiceServer, store_service_server::StoreServiceServer,
-    token_service_server::TokenServiceServer, view_service_server::ViewServiceServer,
-    window_service_server::WindowServiceServer,
+    task_service_server::TaskServiceServer, token_service_server::TokenServiceServer,
+    view_service_server::ViewServiceServer, window_service_server::WindowServiceServer,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -44,8 +44,8 @@ use crate::outbound;
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::services::{
     AccessControl, Agents, Api, Assignments, Channels, ClusterClock, Clusters, Enrolments, Events, Groups, Logs,
-    MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes, Notifications, Packages, Rollouts, Stores, Tokens, Views, Windows,
-    report_health,
+    MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes, Notifications, Packages, Rollouts, Stores, Tasks, Tokens, Views,
+    Windows, report_health,
 };
 use crate::sessions::{LeaderContact, Sessions};
 use crate::store;
@@ -337,6 +337,7 @@ fn services(
         .add_service(limited!(AgentServiceServer::new(Agents { api: api.clone(), sessions: sessions.clone() })))
         .add_service(limited!(GroupServiceServer::new(Groups(api.clone()))))
         .add_service(limited!(RolloutServiceServer::new(Rollouts(api.clone()))))
+        .add_service(limited!(TaskServiceServer::new(Tasks { api: api.clone(), sessions: sessions.clone() })))
         .add_service(limited!(NodeServiceServer::new(Nodes(api.clone()))))
         .add_service(limited!(LogServiceServer::new(Logs { api: api.clone(), sessions: sessions.clone() })))
         .add_service(limited!(TokenServiceServer::new(Tokens(api.clone()))))
@@ -375,6 +376,7 @@ fn names() -> Vec<&'static str> {
         PackageServiceServer::<Packages>::NAME,
         StoreServiceServer::<Stores>::NAME,
         RolloutServiceServer::<Rollouts>::NAME,
+        TaskServiceServer::<Tasks>::NAME,
         NodeServiceServer::<Nodes>::NAME,
         LogServiceServer::<Logs>::NAME,
         TokenServiceServer::<Tokens>::NAME,

@@ -29,6 +29,7 @@ const ARROWS: [(&str, &[&str]); 23] = [
             "rollcall-rollout",
             "rollcall-tls",
             "rollcall-toml",
+            "rollcall-upgrades",
         ],
     ),
     (

@@ -7,6 +7,7 @@ use rollcall_proto::v1;
 use rollcall_rollout::{Adoption, AssignedService, Assignment, AssignmentPatch, Selector};
 
 use super::agent::{at_most, short};
+use super::patch::{parse_rules, parse_sets};
 use super::upgrade::package_versions;
 use super::{FieldError, required};
 
@@ -44,8 +45,8 @@ pub fn assignment_patch(request: &v1::AssignRequest, feature_level: u32) -> Resu
 ///
 /// # Errors
 /// Names the first invalid field.
-pub fn selector(request: &v1::InspectRequest) -> Result<Selector, FieldError> {
-    Ok(Selector { names: patterns(&request.nodes)?, labels: labels(&request.labels)? })
+pub fn selector(nodes: &[String], with_labels: &HashMap<String, String>) -> Result<Selector, FieldError> {
+    Ok(Selector { names: patterns(nodes)?, labels: labels(with_labels)? })
 }
 
 /// Checks the size of a query, which is sent to every agent.
@@ -54,6 +55,10 @@ pub fn selector(request: &v1::InspectRequest) -> Result<Selector, FieldError> {
 /// Names the first invalid field.
 pub fn check_inventory_query(query: &v1::InventoryQuery) -> Result<(), FieldError> {
     query.deploy.iter().filter(|deploy| !deploy.unit.is_empty()).try_for_each(|deploy| unit(&deploy.unit).map(drop))?;
+    if let Some(patch) = &query.patch {
+        parse_rules(patch.rules.as_ref())?;
+        parse_sets(&patch.sets)?;
+    }
     [("packages", &query.packages), ("units", &query.units)].into_iter().try_for_each(|(field, patterns)| {
         at_most(field, patterns.len(), MAX_SELECTORS)?;
         patterns.iter().try_for_each(|pattern| short(field, pattern).map(drop))

@@ -1,5 +1,7 @@
 //! What a task does on each machine.
 
+use std::collections::BTreeMap;
+
 use rollcall_ident::{Millis, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::job::Kind;
@@ -88,13 +90,13 @@ pub(super) fn job_outline(job: &Job) -> v1::Job {
     v1::Job { kind: Some(kind) }
 }
 
-/// The job with its script, and with the versions of `platform`.
+/// The job with its script, and with the versions of `platform`. A platform that the patch lacks gets an empty set.
 pub(super) fn job_for(job: &Job, platform: Option<&str>) -> v1::Job {
     let mut wire = job_outline(job);
     match (job, &mut wire.kind) {
         (Job::Patch(patch), Some(Kind::Patch(wire))) => {
-            let own = platform.and_then(|platform| patch.sets.get_key_value(platform));
-            wire.sets.extend(own.map(|(platform, versions)| version_set(platform, versions)));
+            let none = BTreeMap::new();
+            wire.sets.extend(platform.map(|own| version_set(own, patch.sets.get(own).unwrap_or(&none))));
         }
         (Job::Run(run), Some(Kind::Run(wire))) => wire.script.clone_from(&run.script),
         _ => {}

@@ -62,13 +62,13 @@ pub use patch::{parse_sets, patch_query, version_set};
 pub use policy::policy;
 pub use preview::preview;
 pub use quarantine::quarantined;
-pub use rollout::{rollout, rollout_head, rollout_notes, step};
-pub use started::started_rollout;
+pub use rollout::{rollout_head, rollout_notes, rollout_or_task, step};
+pub use started::{started_rollout, started_task};
 pub use status::{
     compacted, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem, refused,
     retry_later, unknown_outcome,
 };
-pub use task::{add_script, task, task_head, task_step};
-pub use token::token;
+pub use task::{add_script, task};
+pub use token::tokens;
 pub use upgrade::upgrade;
 pub use window::{freeze, group_windows, window};

@@ -1,6 +1,6 @@
 //! Rollouts and their steps.
 
-use rollcall_ident::ClusterTime;
+use rollcall_ident::{ClusterTime, RolloutId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     AlarmKey, Phase, Rollout, RolloutOf, RolloutStatus, Source, State, Step, StepFailure, StepTimings, WaitingOn,
@@ -9,7 +9,13 @@ use rollcall_rollout::{
 
 use super::node::phase;
 use super::preview::note;
-use super::{member, moment, timestamp};
+use super::{member, moment, task, timestamp};
+
+/// Converts the rollout or the task with this id.
+pub fn rollout_or_task(state: &State, id: RolloutId, now: ClusterTime) -> Option<v1::Rollout> {
+    let of_group = state.rollouts().get(&id).map(|found| rollout(state, found, now));
+    of_group.or_else(|| state.tasks().get(&id).map(|found| task(state, found, now)))
+}
 
 /// Converts a rollout, with its steps in update order. `now` is used for soak progress.
 pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollout {

@@ -1,7 +1,7 @@
 //! Tells the caller who started a rollout what it replaces and what it waits for.
 
 use rollcall_proto::v1;
-use rollcall_rollout::{Closed, Phase, Rollout, RolloutStatus, State, WaitingOn, downgrade_warnings};
+use rollcall_rollout::{Closed, Phase, Rollout, RolloutStatus, State, Task, WaitingOn, downgrade_warnings};
 
 use super::rollout::reason;
 
@@ -13,6 +13,16 @@ pub fn started_rollout(state: &State, rollout: &Rollout) -> v1::StartedRollout {
         replaces: replaced_by(state, rollout),
         waits_for: blockers(state, rollout).iter().map(|on| reason(state, on, None)).collect(),
         warnings: downgrade_warnings(state, rollout),
+    }
+}
+
+/// Describes a task that has just started.
+pub fn started_task(state: &State, task: &Task) -> v1::StartedRollout {
+    let blocker = task.waiting.iter().map(|waiting| &waiting.on).filter(|on| !is_normal_progress(on));
+    v1::StartedRollout {
+        rollout_id: task.id.to_string(),
+        waits_for: blocker.map(|on| reason(state, on, None)).collect(),
+        ..v1::StartedRollout::default()
     }
 }
 
@@ -47,6 +57,11 @@ fn blockers(state: &State, rollout: &Rollout) -> Vec<WaitingOn> {
 fn is_normal_progress(on: &WaitingOn) -> bool {
     matches!(
         on,
-        WaitingOn::Nothing | WaitingOn::Prefetching { .. } | WaitingOn::StepRuns { .. } | WaitingOn::Soak { .. }
+        WaitingOn::Nothing
+            | WaitingOn::Planning { .. }
+            | WaitingOn::CommandRuns { .. }
+            | WaitingOn::Prefetching { .. }
+            | WaitingOn::StepRuns { .. }
+            | WaitingOn::Soak { .. }
     )
 }

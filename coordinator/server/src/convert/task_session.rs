@@ -20,7 +20,8 @@ pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
         rollout_id: rollout.to_string(),
         job: Some(job_for(job, platform.as_deref())),
         retries: *retries,
-        wants_plan: *wants_plan,
+        // A plan needs the versions of the platform.
+        wants_plan: *wants_plan && platform.is_some(),
         ..v1::TaskOrder::default()
     };
     let Some(turn) = turn else { return without_turn };

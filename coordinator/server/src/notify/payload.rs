@@ -3,7 +3,9 @@
 use rollcall_ident::{ClusterId, WallTime};
 use rollcall_page::LinkTarget;
 use rollcall_proto::v1;
-use rollcall_rollout::{Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, Profile, State};
+use rollcall_rollout::{
+    Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, Profile, RolloutFacts, State,
+};
 use serde_json::{Value, json};
 
 use super::fit::{for_json, for_slack};
@@ -32,20 +34,21 @@ impl Payload {
         notice: &Notice,
         state: &State,
     ) -> Self {
-        let rollout = notice.rollout();
+        let rollout_id = notice.rollout_id().map(|id| id.to_string());
+        let progress = notice.rollout().map(Progress::of).or_else(|| notice.task().map(Progress::of));
+        let progress = progress.as_ref();
         let data = json!({
             "cluster_id": cluster.to_string(),
             "revision": id.revision.0,
             "groups": notice.groups.iter().map(ToString::to_string).collect::<Vec<_>>(),
             "concern": notice.concern().map(|kind| kind.to_string()),
             "node": notice.node().map(ToString::to_string),
-            "rollout_id": rollout.map(|facts| facts.id.to_string()),
-            "target": rollout.map(|facts| facts.target.to_string()),
-            "status": rollout.map(|facts| facts.status.to_string()),
-            "steps_done": rollout.map(|facts| facts.done_count),
-            "steps_total": rollout.map(|facts| facts.step_count),
+            "rollout_id": rollout_id,
+            "target": progress.map(|progress| &progress.target),
+            "status": progress.map(|progress| &progress.status),
+            "steps_done": progress.map(|progress| progress.done_count),
+            "steps_total": progress.map(|progress| progress.step_count),
         });
-        let rollout_id = rollout.map(|facts| facts.id.to_string());
         let subject = match (&rollout_id, notice.node(), notice.groups.first()) {
             (Some(id), ..) => LinkTarget::Rollout(id),
             (None, Some(node), _) => LinkTarget::Node(node.as_str()),
@@ -118,6 +121,25 @@ impl Payload {
             "unfurl_links": false,
             "unfurl_media": false,
         })
+    }
+}
+
+/// How far a rollout or a task is. A task's target is the summary of its job.
+struct Progress {
+    target: String,
+    status: String,
+    done_count: u64,
+    step_count: u64,
+}
+
+impl Progress {
+    fn of<Kind, Target: ToString>(facts: &RolloutFacts<Kind, Target>) -> Self {
+        Self {
+            target: facts.target.to_string(),
+            status: facts.status.to_string(),
+            done_count: facts.done_count,
+            step_count: facts.step_count,
+        }
     }
 }
 

@@ -275,8 +275,10 @@ impl AccessControl {
 /// Parses a grant that every peer of the cluster can read.
 fn parse_grant(state: &State, grant: Option<v1::Grant>) -> Result<Grant, Status> {
     let grant = convert::access::parse_grant(grant)?;
-    if grant.roles.contains(&Role::Publisher) && !state.has(Feature::ReleaseStore) {
-        return Err(level_too_low("the role publisher", Feature::ReleaseStore, state.feature_level()));
+    for (role, feature) in [(Role::Publisher, Feature::ReleaseStore), (Role::Patcher, Feature::Tasks)] {
+        if grant.roles.contains(&role) && !state.has(feature) {
+            return Err(level_too_low(&format!("the role {role}"), feature, state.feature_level()));
+        }
     }
     Ok(grant)
 }

@@ -6,10 +6,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rollcall_ident::{Feature, NodeId, NodeName, RequestId, Revision};
+use rollcall_ident::{Feature, GroupName, NodeId, NodeName, RequestId, Revision};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    AccessRejection, Actor, Command, LogEntry, Node, Proof, Proposal, Reply, SecurityMode, Stamp, State,
+    AccessRejection, Actor, Command, JobKind, LogEntry, Node, Proof, Proposal, Reply, SecurityMode, Stamp, State,
 };
 use rollcall_tls::secret_input::redact;
 use tokio::time::Instant;
@@ -88,6 +88,27 @@ impl Caller {
     /// When the call arrived: by the leader's clock in a cluster with a CA, and otherwise by this machine's.
     pub fn wall_time(&self) -> rollcall_ident::WallTime {
         self.permission.checked_at.unwrap_or_else(wall_clock)
+    }
+
+    /// Checks that the caller may ask the agents of `group`, or with `None` any agent.
+    pub(super) fn authorize_inspection(&self, state: &State, group: Option<&GroupName>) -> Result<(), Status> {
+        let verdict = state.authorize_inspection(self.proof(), self.arrival_in(state), group);
+        verdict.map_err(|rejection| convert::refused(&rejection))
+    }
+
+    /// Checks that the caller may start such a task on these nodes.
+    pub(super) fn authorize_task<'n>(
+        &self,
+        state: &State,
+        kind: JobKind,
+        nodes: impl IntoIterator<Item = &'n NodeId>,
+    ) -> Result<(), Status> {
+        let verdict = state.authorize_task(self.proof(), self.arrival_in(state), kind, nodes);
+        verdict.map_err(|rejection| convert::refused(&rejection))
+    }
+
+    fn arrival_in(&self, state: &State) -> Stamp {
+        Stamp { wall_time: self.wall_time(), ..state.now() }
     }
 
     /// The proof for an ordinary entry. Those of an open cluster carry none, so that older peers can read them.
@@ -229,7 +250,7 @@ impl Api {
     ) -> Result<State, Status> {
         let proposal =
             Proposal { request_id: None, ..proposal(caller, &view.state, options.unwrap_or_default(), command)? };
-        let entry = LogEntry::new(Stamp { wall_time: caller.wall_time(), ..view.state.now() }, proposal);
+        let entry = LogEntry::new(caller.arrival_in(&view.state), proposal);
         let (mut state, revision) = (State::clone(&view.state), Revision(view.revision.0 + 1));
         let applied = run_blocking(move || match state.apply(revision, &entry).outcome {
             Ok(_) => Ok(state),

@@ -9,7 +9,7 @@ use futures::{Stream, StreamExt as _, stream};
 use rollcall_ident::{GroupName, NodeId, PeerId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::assignment_service_client::AssignmentServiceClient;
-use rollcall_rollout::{Node, Rejection, Stamp, State};
+use rollcall_rollout::{JobKind, Node, Rejection, Selector, State};
 use tokio::time::timeout;
 use tonic::Status;
 use tonic::transport::Channel;
@@ -44,7 +44,7 @@ struct Inspection {
     sessions: Sessions,
     request: v1::InspectRequest,
     query: v1::InventoryQuery,
-    group: GroupName,
+    group: Option<GroupName>,
 }
 
 /// Checks the caller's rights, and begins to ask the nodes that the request selects.
@@ -55,10 +55,29 @@ pub(super) fn start(
     state: &State,
     request: v1::InspectRequest,
 ) -> Result<Answers, Status> {
-    let query = request.query.clone().ok_or_else(|| convert::FieldError::new("query", "is missing"))?;
-    convert::check_inventory_query(&query)?;
-    let group: GroupName = convert::required("query.group", &query.group)?;
-    let nodes = nodes_to_ask(caller, state, &request, &group)?;
+    let query = request.query.as_ref().ok_or_else(|| convert::FieldError::new("query", "is missing"))?;
+    convert::check_inventory_query(query)?;
+    let selector = convert::selector(&request.nodes, &request.labels)?;
+    let is_patch = query.patch.is_some();
+    let is_about_machines = is_patch && query.group.is_empty() && !selector.is_empty();
+    let group = (!is_about_machines).then(|| convert::required("query.group", &query.group)).transpose()?;
+    let nodes = nodes_to_ask(caller, state, &selector, group.as_ref())?;
+    if is_patch {
+        caller.authorize_task(state, JobKind::Patch, nodes.iter().map(|node| &node.id))?;
+    }
+    ask(api, sessions, state, request, group, nodes)
+}
+
+/// Begins to ask `nodes`. Without a group, the query is about whole machines, and the request need not select them.
+pub(super) fn ask(
+    api: &Api,
+    sessions: &Sessions,
+    state: &State,
+    request: v1::InspectRequest,
+    group: Option<GroupName>,
+    nodes: Vec<&Node>,
+) -> Result<Answers, Status> {
+    let query = request.query.clone().unwrap_or_default();
     let inspection =
         Inspection { api: api.clone(), consensus: api.consensus()?, sessions: sessions.clone(), request, query, group };
     let (mut first_answers, asked_in) = (inspection.ask(state, nodes), state.clone());
@@ -94,7 +113,7 @@ impl Inspection {
         for node in nodes {
             let answer =
                 v1::InspectResponse { node_id: node.id.to_string(), node_name: node.name.to_string(), inventory: None };
-            match (obstacle(state, node, &self.group), node.session()) {
+            match (obstacle(state, node, self.group.as_ref()), node.session()) {
                 (None, Some(session)) if session.host == me => local.push((answer, (node.id, session.epoch))),
                 _ if self.request.local_only => {}
                 (None, Some(session)) => remote.entry(session.host).or_default().push(answer),
@@ -114,7 +133,10 @@ impl Inspection {
         for (peer, nodes) in remote {
             let channel = state.peers().get(&peer).and_then(|it| security.channel(peer, &it.address).ok());
             let request = v1::InspectRequest { local_only: true, ..self.request.clone() };
-            streams.push(relay(peer, channel, request, nodes, limit));
+            streams.push(match self.group {
+                Some(_) => relay(peer, channel, request, nodes, limit),
+                None => relay_by_name(peer, channel, &request, &nodes, limit),
+            });
         }
         stream::select_all(streams).boxed()
     }
@@ -151,22 +173,20 @@ pub(super) fn until_stopping<T: Send + 'static>(
 fn nodes_to_ask<'a>(
     caller: &Caller,
     state: &'a State,
-    request: &v1::InspectRequest,
-    name: &GroupName,
+    selector: &Selector,
+    group: Option<&GroupName>,
 ) -> Result<Vec<&'a Node>, Status> {
-    let selector = convert::selector(request)?;
-    let now = Stamp { wall_time: caller.wall_time(), ..state.now() };
-    let authorized = state.authorize_inspection(caller.proof(), now, selector.is_empty().then_some(name));
-    authorized.map_err(|rejection| convert::refused(&rejection))?;
-    if !selector.is_empty() {
+    let members_of = group.filter(|_| selector.is_empty());
+    caller.authorize_inspection(state, members_of)?;
+    let Some(name) = members_of else {
         return Ok(state.nodes().values().filter(|node| selector.matches(node)).collect());
-    }
+    };
     let group = state.groups().get(name).ok_or_else(|| convert::refused(&Rejection::UnknownGroup(name.clone())))?;
     Ok(state.members(group).map(|(node, _)| node).collect())
 }
 
-fn obstacle(state: &State, node: &Node, group: &GroupName) -> Option<&'static str> {
-    if !state.may_join(node.id, group) {
+fn obstacle(state: &State, node: &Node, group: Option<&GroupName>) -> Option<&'static str> {
+    if group.is_some_and(|group| !state.may_join(node.id, group)) {
         return Some("its invitation does not allow this group");
     }
     node.has_old_agent().then_some("its agent is too old; upgrade rollcall-node there")
@@ -175,6 +195,21 @@ fn obstacle(state: &State, node: &Node, group: &GroupName) -> Option<&'static st
 fn with_problem(answer: v1::InspectResponse, problem: &str) -> v1::InspectResponse {
     let inventory = v1::Inventory { problem: problem.to_owned(), ..v1::Inventory::default() };
     v1::InspectResponse { inventory: Some(inventory), ..answer }
+}
+
+/// Names the nodes in each request, so that the peer asks no others.
+fn relay_by_name(
+    peer: PeerId,
+    channel: Option<Channel>,
+    request: &v1::InspectRequest,
+    nodes: &[v1::InspectResponse],
+    limit: Duration,
+) -> Answers {
+    let relay_of = |part: &[v1::InspectResponse]| {
+        let names = part.iter().map(|node| node.node_name.clone()).collect();
+        relay(peer, channel.clone(), v1::InspectRequest { nodes: names, ..request.clone() }, part.to_vec(), limit)
+    };
+    stream::iter(nodes.chunks(MAX_ASKED_AT_ONCE).map(relay_of).collect::<Vec<_>>()).flatten().boxed()
 }
 
 /// Passes on a peer's answers for `nodes`, and answers for those that it leaves out.

@@ -14,6 +14,7 @@ use tonic::Code;
 
 use super::ResponseStream;
 use super::api::Api;
+use super::log_subject::LogSubject;
 use crate::convert;
 use crate::raft::Consensus;
 use crate::sessions::{NOT_CONNECTED, Sessions};
@@ -40,6 +41,7 @@ pub(super) struct MemberLog {
     pub consensus: Consensus,
     pub sessions: Sessions,
     pub node: (NodeId, NodeName),
+    pub subject: LogSubject,
     pub selection: v1::LogSelection,
     /// The caller is a peer, which itself looks for the next session.
     pub is_relayed: bool,
@@ -49,6 +51,9 @@ impl MemberLog {
     /// Asks the agent only when the stream is polled. A follower goes on in the node's next session.
     pub fn read(mut self) -> ResponseStream<v1::ReadLogsResponse> {
         Box::pin(async_stream::stream! {
+            if !self.is_relayed && !self.has_log().await {
+                return;
+            }
             loop {
                 let (session, mut chunks) = self.open(&self.consensus.state().state);
                 let interruption = loop {
@@ -74,6 +79,15 @@ impl MemberLog {
                 return;
             }
         })
+    }
+
+    /// A follower of a task waits for the machine's turn.
+    async fn has_log(&self) -> bool {
+        let mut applied = self.consensus.applied();
+        if self.selection.follow {
+            applied.wait_until(|state| !self.subject.is_to_come(state, self.node.0)).await;
+        }
+        !self.subject.has_spared(&applied.current().state, self.node.0)
     }
 
     fn open(&self, state: &State) -> (Option<Session>, Chunks) {

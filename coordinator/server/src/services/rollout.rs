@@ -1,9 +1,11 @@
 //! `RolloutService`.
 
+use std::cmp::Reverse;
+
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::rollout_service_server::RolloutService;
-use rollcall_rollout::{Command, Rejection, Reply, Rollout, RolloutKind, RolloutVerb, State, Subject, explain};
+use rollcall_rollout::{Command, Rejection, Reply, RolloutKind, RolloutVerb, State, Subject, explain};
 use tonic::{Request, Response, Status};
 
 use super::ResponseStream;
@@ -57,7 +59,7 @@ impl RolloutService for Rollouts {
             Some(upgrade) => Command::StartUpgrade(Box::new(upgrade)),
             None => Command::StartRollout { group, target, digest, kind: RolloutKind::Update },
         };
-        self.start_with(&caller, limit, options, command).await
+        start_with(&self.0, &caller, limit, options, command).await
     }
 
     async fn restart(&self, request: Request<v1::RestartRolloutRequest>) -> Started {
@@ -66,7 +68,7 @@ impl RolloutService for Rollouts {
         let v1::RestartRolloutRequest { group, reboot, options } = request.into_inner();
         self.0.expect_feature(Feature::Restarts, if reboot { "reboot" } else { "restart" })?;
         let command = Command::StartRestart { group: convert::required("group", &group)?, reboots: reboot };
-        self.start_with(&caller, limit, options, command).await
+        start_with(&self.0, &caller, limit, options, command).await
     }
 
     async fn undo(&self, request: Request<v1::UndoRolloutRequest>) -> Started {
@@ -77,7 +79,7 @@ impl RolloutService for Rollouts {
             group: convert::required("group", &group)?,
             to: convert::optional("to_rollout_id", &to_rollout_id)?,
         };
-        self.start_with(&caller, limit, options, command).await
+        start_with(&self.0, &caller, limit, options, command).await
     }
 
     async fn get(&self, request: Request<v1::GetRolloutRequest>) -> Result<Response<v1::GetRolloutResponse>, Status> {
@@ -86,12 +88,16 @@ impl RolloutService for Rollouts {
         let v1::GetRolloutRequest { rollout_id, group, options } = request.into_inner();
         let selector = Selector::parse(&rollout_id, &group)?;
         let view = self.0.read(&caller, options).await?;
-        let rollout = selector.find(&view.state)?;
+        let id = selector.find(&view.state)?;
+        let mut rollout = show(&self.0, &view, id)?;
+        if let Some(task) = view.state.tasks().get(&id) {
+            convert::add_script(&mut rollout, task);
+        }
         let now = self.0.now(&self.0.consensus()?, &view);
         Ok(Response::new(v1::GetRolloutResponse {
             revision: view.revision.0,
             now: Some(convert::moment(now)),
-            rollout: Some(limit.fit_rollout(convert::rollout(&view.state, rollout, now.cluster_time))),
+            rollout: Some(limit.fit_rollout(rollout)),
         }))
     }
 
@@ -107,15 +113,12 @@ impl RolloutService for Rollouts {
         let after = convert::page_token::<RolloutId>(&page_token)?;
         let view = self.0.read(&caller, options).await?;
         let now = self.0.now(&self.0.consensus()?, &view);
-        let behind = view
-            .state
-            .rollouts()
-            .values()
-            .rev()
-            .filter(|rollout| after.is_none_or(|after| rollout.id < after))
-            .filter(|rollout| group.as_ref().is_none_or(|group| rollout.group == *group));
-        let send = |rollout| limit.in_page().fit_rollout(convert::rollout(&view.state, rollout, now.cluster_time));
-        let (rollouts, next_page_token) = convert::page(behind, size, |rollout| rollout.id.to_string(), send);
+        let behind = listed(&view.state, group.as_ref()).into_iter().filter(|id| after.is_none_or(|after| *id < after));
+        let send = |id| {
+            let shown = convert::rollout_or_task(&view.state, id, now.cluster_time);
+            limit.in_page().fit_rollout(shown.expect("the ids are from this state"))
+        };
+        let (rollouts, next_page_token) = convert::page(behind, size, |id| id.to_string(), send);
         Ok(Response::new(v1::ListRolloutsResponse { revision: view.revision.0, rollouts, next_page_token }))
     }
 
@@ -127,7 +130,7 @@ impl RolloutService for Rollouts {
         let v1::WatchRolloutRequest { rollout_id, group } = request.into_inner();
         let selector = Selector::parse(&rollout_id, &group)?;
         let view = self.0.read(&caller, None).await?;
-        let id = selector.find(&view.state)?.id;
+        let id = selector.find(&view.state)?;
         Ok(Response::new(Box::pin(watch(self.0.clone(), self.0.consensus()?, view, id, limit))))
     }
 
@@ -200,26 +203,6 @@ impl RolloutService for Rollouts {
 }
 
 impl Rollouts {
-    /// Starts a rollout and returns it.
-    async fn start_with(
-        &self,
-        caller: &Caller,
-        limit: AnswerLimit,
-        options: Option<v1::WriteOptions>,
-        command: Command,
-    ) -> Started {
-        let written = self.0.write(caller, options, command).await?;
-        let id = match written.reply {
-            Reply::RolloutStarted(id) => id,
-            other => return Err(unexpected(&other)),
-        };
-        let state = &written.view.state;
-        let started = state.rollouts().get(&id).map(|rollout| convert::started_rollout(state, rollout));
-        let answer = v1::StartRolloutResponse { revision: written.revision.0, rollout: None, started };
-        let rollout = limit.beside(&answer).fit_rollout(self.show(&written.view, id)?);
-        Ok(Response::new(v1::StartRolloutResponse { rollout: Some(rollout), ..answer }))
-    }
-
     /// Writes the verb that `make_verb` builds from the request, and returns the updated rollout.
     async fn steer(
         &self,
@@ -248,15 +231,48 @@ impl Rollouts {
         })?;
         let written = self.0.write(&caller, options, Command::Steer { rollout, verb }).await?;
         let Written { revision, view, .. } = written;
-        let rollout = limit.fit_rollout(self.show(&view, rollout)?);
+        let rollout = limit.fit_rollout(show(&self.0, &view, rollout)?);
         Ok(Response::new(v1::RolloutVerbResponse { revision: revision.0, rollout: Some(rollout) }))
     }
+}
 
-    fn show(&self, view: &View, id: RolloutId) -> Result<v1::Rollout, Status> {
-        let now = self.0.now(&self.0.consensus()?, view);
-        let rollout = Selector::Id(id).find(&view.state)?;
-        Ok(convert::rollout(&view.state, rollout, now.cluster_time))
-    }
+/// Starts a rollout or a task, and returns it.
+pub(super) async fn start_with(
+    api: &Api,
+    caller: &Caller,
+    limit: AnswerLimit,
+    options: Option<v1::WriteOptions>,
+    command: Command,
+) -> Started {
+    let written = api.write(caller, options, command).await?;
+    let id = match written.reply {
+        Reply::RolloutStarted(id) => id,
+        other => return Err(unexpected(&other)),
+    };
+    let state = &written.view.state;
+    let started = state.rollouts().get(&id).map(|rollout| convert::started_rollout(state, rollout));
+    let started = started.or_else(|| state.tasks().get(&id).map(|task| convert::started_task(state, task)));
+    let answer = v1::StartRolloutResponse { revision: written.revision.0, rollout: None, started };
+    let rollout = limit.beside(&answer).fit_rollout(show(api, &written.view, id)?);
+    Ok(Response::new(v1::StartRolloutResponse { rollout: Some(rollout), ..answer }))
+}
+
+fn show(api: &Api, view: &View, id: RolloutId) -> Result<v1::Rollout, Status> {
+    let now = api.now(&api.consensus()?, view);
+    convert::rollout_or_task(&view.state, id, now.cluster_time).ok_or_else(|| unknown(id))
+}
+
+fn unknown(id: RolloutId) -> Status {
+    convert::refused(&Rejection::UnknownRollout(id))
+}
+
+/// The rollouts of `group`, or else all rollouts and tasks. The newest comes first.
+fn listed(state: &State, group: Option<&GroupName>) -> Vec<RolloutId> {
+    let rollouts = state.rollouts().values().filter(|rollout| group.is_none_or(|group| rollout.group == *group));
+    let tasks = state.tasks().keys().copied().filter(|_| group.is_none());
+    let mut ids: Vec<RolloutId> = rollouts.map(|rollout| rollout.id).chain(tasks).collect();
+    ids.sort_by_key(|id| Reverse(*id));
+    ids
 }
 
 /// The arguments of a rollout verb.
@@ -283,14 +299,15 @@ impl Selector {
         }
     }
 
-    fn find<'a>(&self, state: &'a State) -> Result<&'a Rollout, Status> {
+    fn find(&self, state: &State) -> Result<RolloutId, Status> {
         match self {
-            Self::Id(id) => state.rollouts().get(id).ok_or_else(|| convert::refused(&Rejection::UnknownRollout(*id))),
+            Self::Id(id) => state.status_of(*id).map(|_| *id).ok_or_else(|| unknown(*id)),
             Self::Of(group) if !state.groups().contains_key(group) => {
                 Err(convert::refused(&Rejection::UnknownGroup(group.clone())))
             }
             Self::Of(group) => state
                 .latest_rollout(group)
+                .map(|rollout| rollout.id)
                 .ok_or_else(|| convert::not_found("unknown_rollout", format!("group {group} has never had a rollout"))),
         }
     }
@@ -298,7 +315,7 @@ impl Selector {
 
 /// Resolves a subject as a rollout id, a group, or a node's name or id, in that order.
 fn resolve(state: &State, subject: &str) -> Option<Subject> {
-    let rollout = subject.parse::<RolloutId>().ok().filter(|id| state.rollouts().contains_key(id));
+    let rollout = subject.parse::<RolloutId>().ok().filter(|id| state.status_of(*id).is_some());
     let group = || subject.parse::<GroupName>().ok().filter(|name| state.groups().contains_key(name));
     rollout
         .map(Subject::Rollout)

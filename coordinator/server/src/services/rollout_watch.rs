@@ -21,10 +21,10 @@ pub fn watch(
         let mut applied = consensus.applied();
         let mut view = first;
         let mut last = None;
-        while let Some(rollout) = view.state.rollouts().get(&id) {
-            let has_ended = !rollout.is_active();
+        loop {
             let now = api.now(&consensus, &view);
-            let shown = convert::rollout(&view.state, rollout, now.cluster_time);
+            let Some(shown) = convert::rollout_or_task(&view.state, id, now.cluster_time) else { break };
+            let has_ended = !view.state.status_of(id).is_some_and(|status| status.is_active());
             // Soak progress alone does not count as a change.
             let compared = without_time(shown.clone());
             if last.as_ref() != Some(&compared) {

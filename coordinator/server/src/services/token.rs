@@ -2,7 +2,7 @@
 
 use rollcall_proto::v1;
 use rollcall_proto::v1::token_service_server::TokenService;
-use rollcall_rollout::{Command, Event};
+use rollcall_rollout::{Command, Event, StepChange};
 use tonic::{Request, Response, Status};
 
 use super::api::{Api, Caller, find_node};
@@ -19,12 +19,10 @@ impl TokenService for Tokens {
         let view = self.0.read(&caller, request.into_inner().options).await?;
         let now = self.0.now(&self.0.consensus()?, &view);
         let state = &view.state;
-        let tokens = state.tokens();
-        let tokens = tokens.iter().map(|(id, token)| convert::token(state, *id, token, now.cluster_time));
         Ok(Response::new(v1::ListTokensResponse {
             revision: view.revision.0,
             now: Some(convert::moment(now)),
-            tokens: tokens.collect(),
+            tokens: convert::tokens(state, now.cluster_time),
             locks: convert::locks(state),
         }))
     }
@@ -43,6 +41,9 @@ impl TokenService for Tokens {
         let events = events_at(&self.0.consensus()?, written.revision, caller.deadline).await;
         let rollout = events.iter().find_map(|event| match event {
             Event::TokenRevoked { rollout, .. } => Some(rollout.to_string()),
+            Event::Task(event) if matches!(event.step(), Some((.., StepChange::Revoked(_)))) => {
+                Some(event.rollout.to_string())
+            }
             _ => None,
         });
         Ok(Response::new(v1::RevokeTokenResponse {

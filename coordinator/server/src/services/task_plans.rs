@@ -1,0 +1,74 @@
+//! Says what a task would do on each of its machines. Only for a patch are the agents asked.
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use rollcall_ident::{GroupName, NodeId};
+use rollcall_proto::v1;
+use rollcall_rollout::{Job, Node, SkipCause, StartTask, State};
+use tonic::Status;
+
+use super::api::Api;
+use super::{ResponseStream, inspection};
+use crate::convert;
+use crate::sessions::{NOT_CONNECTED, Sessions};
+
+/// One answer for each machine, in the order in which they become known.
+pub(super) fn machine_plans(
+    api: &Api,
+    sessions: &Sessions,
+    state: &State,
+    start: &StartTask,
+) -> Result<ResponseStream<v1::MachinePlan>, Status> {
+    let (mut known, mut to_ask) = (Vec::new(), Vec::new());
+    for node in start.nodes.iter().filter_map(|id| state.nodes().get(id)) {
+        match (state.absence_of(node, start.job.kind()), &*start.job) {
+            (Some(cause), _) => known.push(v1::MachinePlan { skipped: cause.to_string(), ..outline(state, node) }),
+            (None, Job::Patch(_)) => to_ask.push(node),
+            (None, job @ (Job::Run(_) | Job::Drain(_))) => {
+                let scope = job.scope_on(node);
+                let drained_groups = running_groups(node, |group| scope.contains(group));
+                known.push(v1::MachinePlan { drained_groups, ..outline(state, node) });
+            }
+        }
+    }
+    let known = stream::iter(known).map(Ok);
+    let Job::Patch(patch) = &*start.job else { return Ok(known.boxed()) };
+    let patch = Some(convert::patch_query(&patch.rules, &patch.sets));
+    let query = v1::InventoryQuery { patch, refresh: true, ..v1::InventoryQuery::default() };
+    let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
+    let answers = inspection::ask(api, sessions, state, request, None, to_ask)?;
+    let state = state.clone();
+    let asked = answers.try_filter_map(move |answer| std::future::ready(Ok(planned(&state, answer))));
+    Ok(known.chain(asked).boxed())
+}
+
+fn outline(state: &State, node: &Node) -> v1::MachinePlan {
+    let needs_approval = |name: &&GroupName| state.groups().get(name).is_some_and(|it| it.policy.approval_required);
+    v1::MachinePlan {
+        node_id: node.id.to_string(),
+        node_name: node.name.to_string(),
+        groups: node.services.keys().map(ToString::to_string).collect(),
+        approvals: node.services.keys().filter(needs_approval).map(ToString::to_string).collect(),
+        ..v1::MachinePlan::default()
+    }
+}
+
+/// The groups in a turn's scope that have something to drain.
+fn running_groups(node: &Node, is_in_scope: impl Fn(&GroupName) -> bool) -> Vec<String> {
+    let running = node.services.iter().filter(|(group, service)| service.release.is_some() && is_in_scope(group));
+    running.map(|(group, _)| group.to_string()).collect()
+}
+
+fn planned(state: &State, answer: v1::InspectResponse) -> Option<v1::MachinePlan> {
+    let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
+    let outline = outline(state, node);
+    let v1::Inventory { patch, problem, .. } = answer.inventory.unwrap_or_default();
+    Some(match patch {
+        Some(plan) => {
+            let is_in_scope = |group: &GroupName| !plan.reboot.is_empty() || plan.groups.contains(&group.to_string());
+            v1::MachinePlan { drained_groups: running_groups(node, is_in_scope), patch: Some(plan), ..outline }
+        }
+        None if problem == NOT_CONNECTED => v1::MachinePlan { skipped: SkipCause::Offline.to_string(), ..outline },
+        None if problem.is_empty() => v1::MachinePlan { problem: "its agent has sent no plan".to_owned(), ..outline },
+        None => v1::MachinePlan { problem, ..outline },
+    })
+}
