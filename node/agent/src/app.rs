@@ -22,6 +22,7 @@ use crate::metrics::Metrics;
 use crate::package::Downloader;
 use crate::service::{FenceFloor, NodeContext, Roster, Sequencer, ServiceError};
 use crate::session::{Outbox, Router, Security, run_session};
+use crate::task::{TaskFolder, TaskRunner};
 
 /// How long open HTTP requests may continue at shutdown.
 const HTTP_GRACE: Duration = Duration::from_secs(1);
@@ -85,11 +86,13 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     tasks.spawn(async move {
         tokio::join!(reporter.sequencer.report_to(&reporter.outbox), locks.run());
     });
+    tasks.spawn(TaskRunner::open(Arc::clone(&node), &layout, roster.services())?.run());
     let own_groups = config.services.iter().map(|service| service.group.to_string()).collect();
     let router = Router::new(
         roster.services(),
-        Inspector::new(Arc::clone(&assignments), own_groups, layout.clone()),
+        Inspector::new(Arc::clone(&node), Arc::clone(&assignments), own_groups, layout.clone()),
         assignments,
+        &layout,
     );
     let http_shutdown = shutdown.child_token();
     let http = config.http.map(|address| {
@@ -132,7 +135,8 @@ pub(crate) fn node_context(
 ) -> Result<NodeContext, DiskError> {
     let machine_id = config.machine_id.clone().map_or_else(machine_id, MachineId::Given);
     let identity = Identity::load_or_create(layout.root(), machine_id.as_str())?;
-    let (journalled, boot_id) = (highest_fence(layout)?, boot_id()?);
+    let journalled = highest_fence(layout)?.max(TaskFolder::of(layout).load_journal()?.fence);
+    let boot_id = boot_id()?;
     let Located { locus, is_from_elsewhere } = memory.locate(layout, &identity.place);
     let is_from_elsewhere = is_from_elsewhere && !identity.is_rewritten;
     if is_from_elsewhere {

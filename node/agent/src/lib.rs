@@ -31,4 +31,5 @@ pub mod service;
 pub mod session;
 mod step;
 pub mod systemd;
+pub mod task;
 pub mod transaction;

@@ -11,6 +11,7 @@ use rollcall_node::config::Config;
 use rollcall_node::contain::run_launcher_if_called;
 use rollcall_node::logs::run_log_reader_if_called;
 use rollcall_node::process::{raise_open_file_limit, withhold_inherited_files};
+use rollcall_node::task::run_keeper_if_called;
 use rollcall_node::transaction::run_worker_if_called;
 use rollcall_node::{app, check, init, join, lock, retire};
 use rollcall_tls::secret_input::{redact, secret_variables, wipe_from_process};
@@ -19,7 +20,8 @@ use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
 
 fn main() -> ExitCode {
-    if let Some(code) = run_launcher_if_called().or_else(run_worker_if_called).or_else(run_log_reader_if_called) {
+    let helpers = [run_launcher_if_called, run_worker_if_called, run_log_reader_if_called, run_keeper_if_called];
+    if let Some(code) = helpers.into_iter().find_map(|run_if_called| run_if_called()) {
         return code;
     }
     let args = Args::read();
@@ -56,9 +58,12 @@ fn run(args: &Args) -> Result<ExitCode> {
         command.run(Args::command())?;
         return Ok(ExitCode::SUCCESS);
     }
-    if let Some(Command::Lock(_)) = &args.command {
+    if let Some(Command::Lock(options)) = &args.command {
         // ORDER: before the config is read. In a hook, ROLLCALL_CONFIG names the service's config.
         lock::command::refuse_in_hook()?;
+        if let Some(data_dir) = lock::command::data_dir_of_task() {
+            return lock::command::run(&data_dir, options, secrets);
+        }
     }
     let path = args.config.as_ref().context("--config FILE (ROLLCALL_CONFIG) is missing")?;
     let config = Config::load(path, args.overrides())?;

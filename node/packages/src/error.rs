@@ -25,7 +25,10 @@ pub(crate) const ABOUT_A_REMOVAL: &str = "pin a version of it that fits in extra
 const LOCK_RETRY: Duration = Duration::from_millis(500);
 
 /// Repeats an attempt for up to `patience` while another program uses the package manager.
-pub(crate) fn retry_while_busy<T>(patience: Duration, attempt: impl Fn() -> Result<T>) -> Result<T> {
+///
+/// # Errors
+/// That of the last attempt.
+pub fn retry_while_busy<T>(patience: Duration, attempt: impl Fn() -> Result<T>) -> Result<T> {
     let begun = Instant::now();
     loop {
         match attempt() {

@@ -30,7 +30,7 @@ mod transaction;
 mod unit_guard;
 mod updates;
 
-pub use error::Error;
+pub use error::{Error, retry_while_busy};
 pub use history::Occasion;
 pub use manager::{Lock, Manager, Offer};
 pub use patch::{

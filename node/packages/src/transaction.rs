@@ -297,7 +297,8 @@ impl Transactions {
             return Err(Error::Failed("the installed packages have changed since the plan was made".to_owned()));
         }
         if !has_begun {
-            let _ = fs::remove_file(self.folders.log());
+            // The caller may keep the log under a second name.
+            let _ = File::options().write(true).truncate(true).open(self.folders.log());
         }
         history.begin(&plan.occasion, &plan.changes);
         self.change(history, &plan.changes, &plan.pins, units)

@@ -22,6 +22,12 @@ impl Fences {
         self.lost
     }
 
+    /// These fences, for a restored journal that may lack what was done under the grants up to `fence`.
+    #[must_use]
+    pub fn doubting(self, fence: Fence) -> Self {
+        Self { lost: self.lost.max(fence), ..self }
+    }
+
     /// Records a journalled fence.
     pub fn raise(&mut self, fence: Fence) {
         self.highest = self.highest.max(fence);

@@ -58,6 +58,8 @@ impl Kind {
     pub const LOG_META: Self = Self { id: 8, version: 1 };
     /// A peer's copy of the CA certificates and the peers' keys.
     pub const PEER_ROSTER: Self = Self { id: 9, version: 1 };
+    /// A node's task journal.
+    pub const TASK_JOURNAL: Self = Self { id: 10, version: 1 };
 }
 
 /// A decoded and verified envelope.

@@ -58,7 +58,7 @@ impl Containers {
 }
 
 /// The descendants of `main`, and the other members of its process group.
-pub(super) fn relatives_of(main: u32) -> Vec<u32> {
+pub(crate) fn relatives_of(main: u32) -> Vec<u32> {
     let tree = ProcessTree::read();
     let is_related =
         |pid| tree.ancestors(pid).any(|pid| pid == main) || read_stat(pid).is_some_and(|stat| stat.group == main);

@@ -12,6 +12,7 @@ mod start;
 
 pub use cgroup::{join_scope_of, remove_empty_cgroups};
 pub use launcher::run_launcher_if_called;
+pub(crate) use members::relatives_of;
 pub use name::Containers;
 pub use scope::is_shutting_down;
 pub use start::{Launch, Reaper};

@@ -4,6 +4,9 @@
 //! data_dir/
 //!   lock                      held while an agent runs
 //!   locks/                    the socket and the record of `rollcall-node lock`
+//!   tasks/journal             what the node has done for patches, runs and drains
+//!   tasks/r42.0/              the work, the outcome and the output of one try
+//!   tasks/packages/           the records of the patches' transactions
 //!   identity, identity.copy   the node's UUID
 //!   session                   cluster id, epoch, endpoints received from the cluster
 //!   tls/, tls.lock            the key and certificates for a secure cluster

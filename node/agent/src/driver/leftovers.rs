@@ -22,7 +22,7 @@ pub(super) async fn stop(context: &ServiceContext, signal: Signal) {
 }
 
 /// Completes when all of these processes have exited.
-pub(super) async fn exited(members: &[ProcessKey]) {
+pub(crate) async fn exited(members: &[ProcessKey]) {
     for member in members {
         if let Some(process) = Process::watch(member.pid).filter(|found| found.start_time() == member.start_time) {
             process.exited().await;

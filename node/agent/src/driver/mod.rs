@@ -12,7 +12,8 @@ mod unit;
 use serde::Deserialize;
 
 pub use backoff::Backoff;
-pub(crate) use output::WRITER_MARK;
+pub(crate) use leftovers::exited as leftovers_exited;
+pub(crate) use output::{OutputSink, WRITER_MARK};
 pub(crate) use record::INSTANCE_MARK;
 pub use record::{Found, find_running};
 pub use rollcall_release::NO_STOP_TIMEOUT;

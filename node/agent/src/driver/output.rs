@@ -30,7 +30,7 @@ pub(crate) const WRITER_MARK: &str = "ROLLCALL_LOG_WRITER";
 const SCRIPT: &str = include_str!("write-log.sh");
 
 /// The destination of a new process's stdout and stderr.
-pub(super) struct OutputSink {
+pub(crate) struct OutputSink {
     end: File,
     log: PathBuf,
     /// The pipe's id and its writer process. `None` if there is no writer; `end` is then the log file.
@@ -42,7 +42,7 @@ impl OutputSink {
     ///
     /// # Errors
     /// The pipe or the log cannot be opened.
-    pub(super) async fn open(log: &Path, account: Option<&Account>, cgroups: Option<PathBuf>) -> io::Result<Self> {
+    pub(crate) async fn open(log: &Path, account: Option<&Account>, cgroups: Option<PathBuf>) -> io::Result<Self> {
         let (reader, end) = open_pipe(account)?;
         let pipe = pipe_id(&end)?;
         let log = log.to_owned();
@@ -56,7 +56,7 @@ impl OutputSink {
     }
 
     /// The pid of the writer.
-    pub(super) fn writer_pid(&self) -> Option<u32> {
+    pub(crate) fn writer_pid(&self) -> Option<u32> {
         self.writer.as_ref().map(|(_, writer)| writer.pid())
     }
 
@@ -64,7 +64,7 @@ impl OutputSink {
     ///
     /// # Errors
     /// The file descriptor cannot be duplicated.
-    pub(super) fn redirect(&self, command: &mut Command) -> io::Result<()> {
+    pub(crate) fn redirect(&self, command: &mut Command) -> io::Result<()> {
         command.stdout(self.end.try_clone()?).stderr(self.end.try_clone()?);
         if let Some((pipe, _)) = &self.writer {
             command.env(PIPE_MARK, pipe.to_string());
@@ -74,7 +74,7 @@ impl OutputSink {
 
     /// Keeps a writer running while the process `service` has the pipe open. `service` is `None` if the start failed.
     /// The returned task finishes when all output is in the log.
-    pub(super) fn supervise_writer(self, service: Option<u32>) -> Option<JoinHandle<()>> {
+    pub(crate) fn supervise_writer(self, service: Option<u32>) -> Option<JoinHandle<()>> {
         let (pipe, writer) = self.writer?;
         Some(tokio::spawn(supervise_writer(Some(writer), pipe, service, self.log)))
     }

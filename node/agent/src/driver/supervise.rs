@@ -89,7 +89,7 @@ impl Supervisor {
     /// Starts the actor. `running` is the process adopted from a previous agent run, if any.
     #[must_use]
     pub fn spawn(context: Arc<ServiceContext>, running: Option<Found>) -> Self {
-        // BOUND: the step engine is the only caller and waits for each answer.
+        // BOUND: the step engine and a task are the only callers, and wait for each answer.
         let (commands, inbox) = mpsc::channel(4);
         let view = context.process.subscribe();
         let actor = Actor::new(context, running);

@@ -110,7 +110,7 @@ pub struct HookEnvironment {
     pub reason: HookReason,
     /// The open step, if any.
     pub step: Option<StepFacts>,
-    /// A step, a lock or a reboot covers the service.
+    /// A step, a lock, a task or a reboot covers the service.
     pub is_in_turn: bool,
 }
 

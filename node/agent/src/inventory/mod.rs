@@ -11,11 +11,13 @@ use tokio::sync::{Mutex, mpsc};
 
 use crate::assignments::Assignments;
 use crate::disk::Layout;
-use crate::service::Services;
+use crate::service::{NodeContext, Services};
+use crate::task::{Planner, TaskFolder};
 
 /// Runs one query at a time, because a refresh takes the package manager's lock.
 #[derive(Debug, Clone)]
 pub struct Inspector {
+    node: Arc<NodeContext>,
     assignments: Arc<Assignments>,
     own_groups: Vec<String>,
     layout: Layout,
@@ -25,8 +27,8 @@ pub struct Inspector {
 impl Inspector {
     /// `own_groups` are those of the agent's config.
     #[must_use]
-    pub fn new(assignments: Arc<Assignments>, own_groups: Vec<String>, layout: Layout) -> Self {
-        Self { assignments, own_groups, layout, turn: Arc::default() }
+    pub fn new(node: Arc<NodeContext>, assignments: Arc<Assignments>, own_groups: Vec<String>, layout: Layout) -> Self {
+        Self { node, assignments, own_groups, layout, turn: Arc::default() }
     }
 
     /// Answers in the background, so heartbeats and reports do not wait for the package manager.
@@ -46,7 +48,15 @@ impl Inspector {
         let service = services.managed.iter().find(|(group, _)| group.as_str() == query.group);
         let service = service.map(|(_, service)| Arc::clone(service.context()));
         let layout = self.layout.clone();
+        let planner = query
+            .patch
+            .is_some()
+            .then(|| Planner::new(Arc::clone(&self.node), services.clone(), &TaskFolder::of(&layout)));
         tokio::spawn(async move {
+            if let Some((asked, planner)) = query.patch.as_ref().zip(planner) {
+                let _turn = turn.lock().await;
+                packages::add_patch(asked, &planner, &mut inventory).await;
+            }
             if let (Some(asked), Ok(group)) = (&query.deploy, query.group.parse())
                 && (inventory.managed || inventory.own_service)
             {

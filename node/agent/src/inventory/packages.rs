@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use rollcall_packages::{FoundPackage, Plan, Survey, SurveyRequest};
-use rollcall_proto::v1::{FoundUnit, InstalledPackage, Inventory, InventoryQuery, PackagePlan, PlanQuery};
+use rollcall_proto::v1::{FoundUnit, InstalledPackage, Inventory, InventoryQuery, PackagePlan, PatchQuery, PlanQuery};
 
 use crate::service::ServiceContext;
+use crate::task::Planner;
 use crate::transaction::{Question, ask, wanted_by_wire};
 
 /// BOUND: the time for a query, without and with a refresh. The peer waits a little longer.
@@ -42,6 +43,20 @@ pub(super) async fn add_packages(query: &InventoryQuery, service: Option<&Servic
             Ok(plan) => inventory.plan = plan,
             Err(problem) => inventory.plan_problem = short(&problem),
         }
+    }
+}
+
+pub(super) async fn add_patch(asked: &PatchQuery, planner: &Planner, inventory: &mut Inventory) {
+    let planned = async {
+        let rules = rollcall_wire::patch_rules(asked.rules.as_ref()).map_err(|error| error.to_string())?;
+        if !inventory.managed {
+            return Err("the node is not managed, so it accepts no patch".to_owned());
+        }
+        planner.plan(&rules, &rollcall_wire::version_sets(&asked.sets)).await
+    };
+    match planned.await {
+        Ok(plan) => inventory.patch = Some(rollcall_wire::patch_plan(plan)),
+        Err(problem) => inventory.problem = short(&problem),
     }
 }
 

@@ -4,7 +4,7 @@ use std::env;
 use std::ffi::OsString;
 use std::fs::{File, TryLockError};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
@@ -19,6 +19,7 @@ use super::processes;
 use super::protocol::{MAX_PURPOSE_CHARS, Request};
 use crate::hooks::HOOK_TOKEN;
 use crate::systemd;
+use crate::task::{TASK_FOLDER, TaskFolder};
 
 /// The command inherits the file lock at this number or above. Scripts reuse low numbers, as in `exec 9>lock`.
 const INHERITED_FD: i32 = 700;
@@ -62,6 +63,12 @@ pub fn refuse_in_hook() -> Result<()> {
     Ok(())
 }
 
+/// The agent's data folder, if this process belongs to the job of a task. A job's environment names no config.
+#[must_use]
+pub fn data_dir_of_task() -> Option<PathBuf> {
+    Some(Path::new(&env::var_os(TASK_FOLDER)?).parent()?.parent()?.to_owned())
+}
+
 /// Runs the command in the node's turn, and returns its exit code. `secrets` are the caller's variables that this
 /// process has overwritten in its own environment.
 ///
@@ -79,7 +86,9 @@ pub fn run(data_dir: &Path, args: &LockArgs, secrets: Vec<(OsString, OsString)>)
     command.args(arguments).envs(secrets);
     let folder = LockFolder::of(data_dir);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    if let Some(file) = file_of_outer_lock(&folder) {
+    if let Some(file) =
+        file_of_outer_lock(&folder).or_else(|| file_of_outer_lock(&TaskFolder::in_data_dir(data_dir).for_locks()))
+    {
         // With a file lock of its own, this command keeps the turn even if the outer one ends first.
         file.lock_shared()?;
         return runtime.block_on(async {
@@ -151,7 +160,7 @@ fn count_reboots(file: &File, change: i64) -> io::Result<()> {
     if change == 0 { Ok(()) } else { file.set_len(file.metadata()?.len().saturating_add_signed(change)) }
 }
 
-/// The command file, if this process descends from a command that still runs under the lock.
+/// The command file, if this process descends from a command that still runs in its turn.
 fn file_of_outer_lock(folder: &LockFolder) -> Option<File> {
     let file = processes::is_inherited(&folder.command_file()).then(|| folder.open_command_file())?.ok()?;
     matches!(file.try_lock(), Err(TryLockError::WouldBlock)).then_some(file)

@@ -54,11 +54,16 @@ pub(super) enum Socket {
 }
 
 #[derive(Debug)]
-pub(super) struct LockFolder(PathBuf);
+pub(crate) struct LockFolder(PathBuf);
 
 impl LockFolder {
     pub fn of(data_dir: &Path) -> Self {
         Self(data_dir.join("locks"))
+    }
+
+    /// Another folder with a command file.
+    pub fn at(folder: PathBuf) -> Self {
+        Self(folder)
     }
 
     /// The file that the caller and its command keep locked. It is empty unless the caller expects a reboot.
@@ -85,7 +90,7 @@ impl LockFolder {
         Ok(outcome.await.map_err(io::Error::other)??.len() > 0)
     }
 
-    pub fn listen(&self, socket: Socket) -> io::Result<UnixListener> {
+    pub(super) fn listen(&self, socket: Socket) -> io::Result<UnixListener> {
         create_dir(&self.0).map_err(io::Error::other)?;
         fs::set_permissions(&self.0, Permissions::from_mode(0o700))?;
         let folder = File::open(&self.0)?;
@@ -93,16 +98,16 @@ impl LockFolder {
         UnixListener::bind(socket.path_in(&folder))
     }
 
-    pub async fn connect(&self, socket: Socket) -> io::Result<UnixStream> {
+    pub(super) async fn connect(&self, socket: Socket) -> io::Result<UnixStream> {
         let folder = File::open(&self.0)?;
         UnixStream::connect(socket.path_in(&folder)).await
     }
 
-    pub fn load_record(&self) -> Result<Option<Record>, DiskError> {
+    pub(super) fn load_record(&self) -> Result<Option<Record>, DiskError> {
         Ok(read_sealed_text(&self.record())?.and_then(|text| serde_json::from_str(&text).ok()))
     }
 
-    pub fn store_record(&self, record: &Record) -> Result<(), DiskError> {
+    pub(super) fn store_record(&self, record: &Record) -> Result<(), DiskError> {
         write_atomic(&self.record(), seal_text(&line(record)).as_bytes())
     }
 

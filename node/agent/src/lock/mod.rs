@@ -20,8 +20,8 @@ mod turn;
 use std::sync::Arc;
 
 use caller::Caller;
-pub(crate) use folder::drain_of_older_agent;
-use folder::{LockFolder, Record, Socket};
+pub(crate) use folder::{LockFolder, drain_of_older_agent};
+use folder::{Record, Socket};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 

@@ -1,10 +1,10 @@
-//! Reads the logs of a service, for a failed step and for `rollcall logs`.
+//! Reads the logs of a service or a task, for a failed step and for `rollcall logs`.
 //!
 //! A child process reads each source: `journalctl`, or this program as a [`reader`] of one file. A full pipe stops that
 //! process, and a file system that hangs blocks only it.
 //!
 //! # Invariants
-//! - Only [`sources`] turns a request into a path.
+//! - Only [`sources`] and `task::output` turn a request into a path.
 //! - A file that a hook has named is opened as the service's user.
 //! - Every line is masked before it is cut, and before it leaves this module.
 
@@ -20,8 +20,9 @@ use serde::{Deserialize, Serialize};
 
 pub use named_file::NamedFile;
 pub use reader::run_log_reader_if_called;
-pub(crate) use reading::read_sources;
+pub(crate) use reading::{Reading, read_sources, read_sources_until};
 pub(crate) use sources::{Source, Subject};
+pub(crate) use tail::tail_of;
 
 /// The lines to read from each source.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]

@@ -11,6 +11,8 @@ use tokio::process::{ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::named_file::LogFile;
 use super::reader::Job;
@@ -39,10 +41,25 @@ pub(crate) struct Reading {
 
 /// Reads the sources one after the other, or all at once to follow them.
 pub(crate) fn read_sources(sources: Vec<Source>, extent: Extent) -> Reading {
+    read_sources_until(sources, extent, std::future::pending())
+}
+
+/// The same, but once `end` completes, the files are followed only to their present ends.
+pub(crate) fn read_sources_until(
+    sources: Vec<Source>,
+    extent: Extent,
+    end: impl Future<Output = ()> + Send + 'static,
+) -> Reading {
     let (sender, entries) = mpsc::channel(QUEUED_ENTRIES);
     let mut tasks = JoinSet::new();
+    let ended = CancellationToken::new();
+    let guard = ended.clone().drop_guard();
+    tasks.spawn(async move {
+        end.await;
+        drop(guard);
+    });
     for sources in sources.chunks(if extent.follows { 1 } else { usize::MAX }).map(<[Source]>::to_vec) {
-        let sink = Sink { sender: sender.clone(), extent };
+        let sink = Sink { sender: sender.clone(), extent, ended: ended.clone() };
         tasks.spawn(async move {
             for source in sources {
                 sink.read(source).await;
@@ -55,6 +72,7 @@ pub(crate) fn read_sources(sources: Vec<Source>, extent: Extent) -> Reading {
 struct Sink {
     sender: mpsc::Sender<Sourced>,
     extent: Extent,
+    ended: CancellationToken,
 }
 
 impl Sink {
@@ -97,9 +115,15 @@ impl Sink {
     }
 
     async fn run(&self, source: Arc<str>, mut command: Command, parse: impl Fn(&[u8]) -> Option<Vec<Entry>>) {
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
         let running = async {
             let mut child = command.spawn()?;
+            // The end of its input tells a file's reader to stop following.
+            let (input, ended) = (child.stdin.take(), self.ended.clone());
+            let _closing = AbortOnDropHandle::new(tokio::spawn(async move {
+                ended.cancelled().await;
+                drop(input);
+            }));
             let mut output = BufReader::new(child.stdout.take().expect("it is piped"));
             while let Some(record) = self.next_record(&mut output).await? {
                 let left_out = || vec![Entry::Note("a line is left out, because it is too long or damaged".to_owned())];

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::{Entry, Extent, Subject, read_sources};
+use super::{Entry, Extent, Source, Subject, read_sources};
 use crate::hooks::TAIL_BYTES;
 use crate::service::ServiceContext;
 
@@ -28,21 +28,26 @@ struct Section {
 impl ServiceContext {
     /// The last lines of the subject's logs, in at most [`TAIL_BYTES`].
     pub(crate) async fn log_tail(&self, subject: Subject) -> String {
-        let extent = Extent { line_count: Some(LINE_COUNT), ..Extent::default() };
-        let mut reading = read_sources(self.log_sources(subject), extent);
-        let mut sections: Vec<Section> = Vec::new();
-        let collecting = async {
-            while let Some((source, entry)) = reading.entries.recv().await {
-                let mut section =
-                    sections.pop_if(|last| last.source == source).unwrap_or(Section { source, ..Section::default() });
-                section.add(entry);
-                sections.push(section);
-            }
-        };
-        // What has arrived by then is still useful.
-        let _ = tokio::time::timeout(READ_LIMIT, collecting).await;
-        join(sections)
+        tail_of(self.log_sources(subject)).await
     }
+}
+
+/// The last lines of these logs, in at most [`TAIL_BYTES`].
+pub(crate) async fn tail_of(sources: Vec<Source>) -> String {
+    let extent = Extent { line_count: Some(LINE_COUNT), ..Extent::default() };
+    let mut reading = read_sources(sources, extent);
+    let mut sections: Vec<Section> = Vec::new();
+    let collecting = async {
+        while let Some((source, entry)) = reading.entries.recv().await {
+            let mut section =
+                sections.pop_if(|last| last.source == source).unwrap_or(Section { source, ..Section::default() });
+            section.add(entry);
+            sections.push(section);
+        }
+    };
+    // What has arrived by then is still useful.
+    let _ = tokio::time::timeout(READ_LIMIT, collecting).await;
+    join(sections)
 }
 
 impl Section {

@@ -124,6 +124,12 @@ impl FenceFloor {
         self.lock().highest()
     }
 
+    /// The fences as they are now.
+    #[must_use]
+    pub fn fences(&self) -> Fences {
+        *self.lock()
+    }
+
     /// See [`Fences::lost`].
     #[must_use]
     pub fn lost(&self) -> Fence {

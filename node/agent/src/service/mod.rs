@@ -13,6 +13,7 @@ mod post_run;
 mod prefetch;
 mod preflight;
 mod release_use;
+mod restart;
 mod roster;
 mod sample;
 mod sequencer;

@@ -72,6 +72,11 @@ impl Sequencer {
         self.sequence.borrow().is_in_turn(group)
     }
 
+    /// Looks at the sequence as it is now.
+    pub fn read<T>(&self, read: impl FnOnce(&Sequence) -> T) -> T {
+        read(&self.sequence.borrow())
+    }
+
     /// Waits until `find` returns a value.
     pub async fn until<T>(&self, mut find: impl FnMut(&Sequence) -> Option<T>) -> T {
         let mut sequence = self.sequence.subscribe();

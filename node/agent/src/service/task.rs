@@ -1,6 +1,6 @@
 //! Starts one service: recovers it from its journal and spawns its tasks.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use rollcall_ident::ReleaseIdent;
@@ -71,6 +71,8 @@ pub enum ServiceError {
 pub struct Service {
     context: Arc<ServiceContext>,
     status: watch::Receiver<ServiceStatus>,
+    /// The driver ends with the engine, even if a handle remains.
+    supervisor: Weak<Supervisor>,
 }
 
 impl Service {
@@ -161,9 +163,13 @@ impl Service {
             hook_says,
             still_drained,
         };
-        let engine = Engine::new(Arc::clone(&context), journal, supervisor, channels);
-        tasks.spawn(engine.run());
-        Self { context, status: status_seen }
+        let supervisor = Arc::new(supervisor);
+        tasks.spawn(Engine::new(Arc::clone(&context), journal, Arc::clone(&supervisor), channels).run());
+        Self { context, status: status_seen, supervisor: Arc::downgrade(&supervisor) }
+    }
+
+    pub(super) fn supervisor(&self) -> Result<Arc<Supervisor>, String> {
+        self.supervisor.upgrade().ok_or_else(|| "the agent does not manage it any more".to_owned())
     }
 
     /// The group.

@@ -14,7 +14,7 @@ use rollcall_proto::v1::{
     AgentMessage, AssignmentOrders, ClusterStatusRequest, Heartbeat, Hello, Orders, PeerMessage, ReadOptions, Refused,
     SessionSecurity, Welcome,
 };
-use rollcall_steps::ReportReply;
+use rollcall_steps::{Report, ReportReply, TaskOrder, TaskSupport};
 use rollcall_tls::{Connector, TrustError};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -27,9 +27,10 @@ use super::log_readers::LogReaders;
 use super::release_list::ReleaseLister;
 use super::security::{Reaction, Security};
 use crate::assignments::Assignments;
-use crate::disk::SessionMemory;
+use crate::disk::{Layout, SessionMemory};
 use crate::inventory::Inspector;
 use crate::service::{NodeContext, Services, wait_for_first_samples};
+use crate::task::TaskFolder;
 
 /// How long a peer has to accept the connection.
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
@@ -63,6 +64,9 @@ pub struct Router {
     assignments: Arc<Assignments>,
     inspector: Inspector,
     releases: ReleaseLister,
+    tasks: TaskFolder,
+    /// What this session has said about tasks.
+    task_support: Option<TaskSupport>,
     /// The revision of the newest orders. Older orders come from a lagging peer and are ignored.
     revision: u64,
 }
@@ -131,8 +135,14 @@ impl SessionEnd {
 impl Router {
     /// Creates a router for `services`.
     #[must_use]
-    pub fn new(services: watch::Receiver<Services>, inspector: Inspector, assignments: Arc<Assignments>) -> Self {
-        Self { services, announced: 0, assignments, inspector, releases: ReleaseLister::default(), revision: 0 }
+    pub fn new(
+        services: watch::Receiver<Services>,
+        inspector: Inspector,
+        assignments: Arc<Assignments>,
+        layout: &Layout,
+    ) -> Self {
+        let (releases, tasks) = (ReleaseLister::default(), TaskFolder::of(layout));
+        Self { services, announced: 0, assignments, inspector, releases, tasks, task_support: None, revision: 0 }
     }
 
     /// Waits for a first health sample of every service.
@@ -147,6 +157,21 @@ impl Router {
         self.assignments.receive(&AssignmentOrders::default());
     }
 
+    /// The orders for tasks, if the node accepts any. Tells the cluster whether it does.
+    fn accepted_tasks(&mut self, orders: &Orders, node: &NodeContext) -> Vec<TaskOrder> {
+        let is_managed = self.assignments.is_managed();
+        let support = TaskSupport { is_managed, platform: rollcall_packages::platform().to_owned() };
+        if Feature::Tasks.is_in(orders.feature_level) && self.task_support.as_ref() != Some(&support) {
+            self.task_support = Some(support.clone());
+            node.outbox.push(Report::TaskSupport(support), None);
+        }
+        let valid = |wire| {
+            let order = rollcall_wire::task_order(wire);
+            order.inspect_err(|error| tracing::error!(%error, "ignoring the invalid order of a task")).ok()
+        };
+        orders.tasks.iter().filter(|_| is_managed).filter_map(valid).collect()
+    }
+
     fn route(&mut self, orders: &Orders, node: &NodeContext) {
         if orders.revision < self.revision {
             tracing::debug!(revision = orders.revision, newest = self.revision, "ignoring orders from a lagging peer");
@@ -154,7 +179,9 @@ impl Router {
         }
         self.revision = orders.revision;
         tracing::debug!(revision = orders.revision, "orders");
+        let tasks = self.accepted_tasks(orders, node);
         node.sequencer.change(|sequence| {
+            sequence.tasks.receive(tasks, Revision(orders.revision));
             sequence.machine = Some(rollcall_wire::machine_orders(orders.machine.as_ref()));
             for member in &mut sequence.members {
                 let wire = orders.groups.iter().find(|wire| wire.group == member.group.as_str());
@@ -289,7 +316,8 @@ impl Session {
         let mut heartbeats = interval(Duration::from_millis(heartbeat_ms));
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut services, announced) = (self.router.services.clone(), self.router.announced);
-        let mut log_readers = LogReaders::default();
+        let mut log_readers = LogReaders::new(Arc::clone(&self.node), self.router.tasks.clone());
+        self.router.task_support = None;
         loop {
             let has_changed = async { services.wait_for(|services| services.generation != announced).await.is_ok() };
             let sent = tokio::select! {

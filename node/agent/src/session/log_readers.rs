@@ -4,6 +4,7 @@
 //! for each reader ahead of a heartbeat or a report.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use rollcall_proto::v1::agent_message::Kind;
@@ -13,8 +14,9 @@ use rollcall_steps::Hook;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::logs::{Entry, Extent, Source, Subject, read_sources};
-use crate::service::Services;
+use crate::logs::{Entry, Extent, Reading, Subject, read_sources, read_sources_until};
+use crate::service::{NodeContext, Services};
+use crate::task::{TaskFolder, task_output};
 
 /// BOUND: the readers of one agent. Each has up to two processes.
 const MAX_READERS: usize = 8;
@@ -23,8 +25,11 @@ const MAX_READERS: usize = 8;
 const CHUNK_BYTES: usize = 16 << 10;
 
 /// The readers of one session, by number. Dropping it ends them.
-#[derive(Default)]
-pub(super) struct LogReaders(BTreeMap<u64, Reader>);
+pub(super) struct LogReaders {
+    node: Arc<NodeContext>,
+    tasks: TaskFolder,
+    readers: BTreeMap<u64, Reader>,
+}
 
 struct Reader {
     /// Takes the number of each query.
@@ -33,20 +38,26 @@ struct Reader {
 }
 
 impl LogReaders {
+    pub fn new(node: Arc<NodeContext>, tasks: TaskFolder) -> Self {
+        Self { node, tasks, readers: BTreeMap::new() }
+    }
+
     /// Answers in the background.
     pub fn answer(&mut self, query: LogQuery, services: &Services, outgoing: &mpsc::Sender<AgentMessage>) {
-        self.0.retain(|_, reader| !reader.queries.is_closed());
+        self.readers.retain(|_, reader| !reader.queries.is_closed());
         let number = query.number;
         let last_entries = match query.action {
             Some(Action::Open(selection)) => match self.open(number, &selection, services, outgoing.clone()) {
                 Ok(()) => return,
                 Err(problem) => vec![LogEntry { kind: Some(log_entry::Kind::Problem(problem)), ..LogEntry::default() }],
             },
-            Some(Action::Next(reader)) if self.0.get(&reader).is_some_and(|it| it.queries.try_send(number).is_ok()) => {
+            Some(Action::Next(reader))
+                if self.readers.get(&reader).is_some_and(|it| it.queries.try_send(number).is_ok()) =>
+            {
                 return;
             }
             Some(Action::Next(_)) | None => Vec::new(),
-            Some(Action::Close(reader)) => return drop(self.0.remove(&reader)),
+            Some(Action::Close(reader)) => return drop(self.readers.remove(&reader)),
         };
         let outgoing = outgoing.clone();
         tokio::spawn(async move { send(&outgoing, number, last_entries).await });
@@ -59,19 +70,28 @@ impl LogReaders {
         services: &Services,
         outgoing: mpsc::Sender<AgentMessage>,
     ) -> Result<(), String> {
-        if self.0.len() >= MAX_READERS {
+        if self.readers.len() >= MAX_READERS {
             return Err(format!("its agent already serves {MAX_READERS} readers of logs; end one of them"));
         }
-        let service = services.managed.iter().find(|(group, _)| group.as_str() == selection.group);
-        let (_, service) = service.ok_or("its agent does not manage this service")?;
-        let sources = service.context().log_sources(subject_of(selection)?);
         let since = selection.since.map(|since| Timestamp::new(since.seconds, since.nanos)).transpose();
         let since = since.map_err(|error| format!("since: {error}"))?;
         let extent = Extent { line_count: selection.lines, since, follows: selection.follow };
         let (queries, numbers) = mpsc::channel(1);
         queries.try_send(number).expect("the channel is new");
-        let task = AbortOnDropHandle::new(tokio::spawn(serve(sources, extent, numbers, outgoing)));
-        self.0.insert(number, Reader { queries, _task: task });
+        let task = if let Some(log_selection::Source::Task(rollout)) = &selection.source {
+            let rollout = rollout.parse().map_err(|error| format!("task: {error}"))?;
+            let (node, folder) = (Arc::clone(&self.node), self.tasks.clone());
+            tokio::spawn(async move {
+                let (sources, end) = task_output(node, &folder, rollout, extent.follows).await;
+                serve(read_sources_until(sources, extent, end), numbers, outgoing).await;
+            })
+        } else {
+            let service = services.managed.iter().find(|(group, _)| group.as_str() == selection.group);
+            let (_, service) = service.ok_or("its agent does not manage this service")?;
+            let sources = service.context().log_sources(subject_of(selection)?);
+            tokio::spawn(serve(read_sources(sources, extent), numbers, outgoing))
+        };
+        self.readers.insert(number, Reader { queries, _task: AbortOnDropHandle::new(task) });
         Ok(())
     }
 }
@@ -84,18 +104,14 @@ fn subject_of(selection: &LogSelection) -> Result<Subject, String> {
             let unknown = || format!("there is no such hook; the hooks are {}", Hook::ALL.map(Hook::name).join(", "));
             hook.map(Subject::Hook).ok_or_else(unknown)
         }
-        None => Err("its agent does not know this kind of log; upgrade rollcall-node there".to_owned()),
+        Some(log_selection::Source::Task(_)) | None => {
+            Err("its agent does not know this kind of log; upgrade rollcall-node there".to_owned())
+        }
     }
 }
 
 /// Answers each query as soon as there is an entry, and the last one with none.
-async fn serve(
-    sources: Vec<Source>,
-    extent: Extent,
-    mut numbers: mpsc::Receiver<u64>,
-    outgoing: mpsc::Sender<AgentMessage>,
-) {
-    let mut reading = read_sources(sources, extent);
+async fn serve(mut reading: Reading, mut numbers: mpsc::Receiver<u64>, outgoing: mpsc::Sender<AgentMessage>) {
     while let Some(number) = numbers.recv().await {
         let mut entries = Vec::new();
         let mut byte_count = 0;

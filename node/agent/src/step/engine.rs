@@ -26,7 +26,7 @@ pub struct Engine {
     pub(super) context: Arc<ServiceContext>,
     pub(super) journal: Arc<Mutex<Journal>>,
     pub(super) orders: watch::Receiver<Option<GroupOrders>>,
-    pub(super) supervisor: Supervisor,
+    pub(super) supervisor: Arc<Supervisor>,
     pub(super) process: watch::Receiver<ProcessView>,
     pub(super) health: watch::Receiver<HealthView>,
     settings: watch::Sender<HealthSettings>,
@@ -74,7 +74,7 @@ impl Engine {
     pub fn new(
         context: Arc<ServiceContext>,
         journal: Arc<Mutex<Journal>>,
-        supervisor: Supervisor,
+        supervisor: Arc<Supervisor>,
         channels: EngineChannels,
     ) -> Self {
         let EngineChannels { orders, health, settings, current, status_requests, hook_says, still_drained } = channels;

@@ -21,3 +21,4 @@ mod unit_link;
 
 pub(crate) use cleanup::{remove_abandoned, remove_release, uninstall};
 pub use engine::{Engine, EngineChannels};
+pub(crate) use reboot::{REBOOT_TRIES, run_reboot_command};

@@ -12,10 +12,7 @@ use super::install::installs;
 use crate::hooks::{Exit, HookReason, HookRun, StepFacts};
 use crate::package::Release;
 use crate::service::{Fetched, Readiness, ServiceContext, new_token, report_readiness};
-use crate::transaction::Task;
-
-/// BOUND: how long a drained service waits for another program to release the package manager.
-const LOCK_PATIENCE: Duration = Duration::from_secs(600);
+use crate::transaction::{LOCK_PATIENCE, Task};
 
 /// BOUND: the least time for taking an installation back, however short the limit of `install` is.
 const LEAST_WAY_BACK_LIMIT: Duration = Duration::from_secs(600);

@@ -18,7 +18,7 @@ use crate::systemd::{is_shutdown_pending, until_shutdown_is_cancelled};
 const REPORT_LIMIT: Duration = Duration::from_secs(5);
 
 /// BOUND: runs of the reboot command. After the last one the step fails, which restarts the service.
-const TRIES: u32 = 3;
+pub(crate) const REBOOT_TRIES: u32 = 3;
 
 /// BOUND: the wait for the other services' drains, if the cluster has not waited for them.
 const DRAIN_LIMIT: Duration = Duration::from_secs(600);
@@ -34,7 +34,7 @@ impl Engine {
         let reported = async move { replied_count.wait_for(|count| *count >= reached).await.map(|_| ()) };
         let _ = self.while_watching_orders(timeout(REPORT_LIMIT, reported)).await?;
         let (mut backoff, mut last) = (Backoff::standard(), String::new());
-        for _ in 0..TRIES {
+        for _ in 0..REBOOT_TRIES {
             if self.await_scheduled_reboot().await? {
                 return self.fail_reboot(FailureReason::RebootFailed, "the scheduled reboot was cancelled").await;
             }
@@ -51,7 +51,7 @@ impl Engine {
         self.await_scheduled_reboot().await?;
         let command = &self.context.node.reboot_command;
         let detail =
-            format!("reboot_command {command:?} was run {TRIES} times and the machine wasn't rebooted: {last}");
+            format!("reboot_command {command:?} was run {REBOOT_TRIES} times and the machine wasn't rebooted: {last}");
         self.fail_reboot(FailureReason::RebootFailed, &detail).await
     }
 
@@ -96,7 +96,7 @@ impl Engine {
     async fn run_reboot_command(&mut self) -> Result<Result<(), String>, JournalError> {
         let before = lock(&self.journal).state().pending_reboot;
         self.append(&[Event::RebootPending(Some((self.step().opened.fence, self.context.node.boot_id)))]).await?;
-        let outcome = self.while_watching_orders(run_command(&self.context.node.reboot_command.clone())).await?;
+        let outcome = self.while_watching_orders(run_reboot_command(&self.context.node.reboot_command.clone())).await?;
         if outcome.is_err() {
             self.append(&[Event::RebootPending(before)]).await?;
         }
@@ -130,7 +130,8 @@ impl Engine {
     }
 }
 
-async fn run_command(command: &[String]) -> Result<(), String> {
+/// Runs the config's `reboot_command` once.
+pub(crate) async fn run_reboot_command(command: &[String]) -> Result<(), String> {
     let (program, arguments) = command.split_first().ok_or("it is empty in the agent's config")?;
     tracing::warn!(?command, "rebooting");
     let mut command = Command::new(program);

@@ -31,7 +31,8 @@ impl Engine {
             self.run_once(release, Hook::PreStop).await?;
         }
         let begun = Instant::now();
-        let stop = stop_or_kill(self.supervisor.clone(), until_kill_ordered(self.orders.clone(), self.step()));
+        let stop =
+            stop_or_kill(Supervisor::clone(&self.supervisor), until_kill_ordered(self.orders.clone(), self.step()));
         let stopped = self.while_watching_orders(stop).await?;
         self.clock.add_stop(begun.elapsed());
         match stopped {

@@ -9,6 +9,9 @@ use tokio::process::Command;
 /// BOUND: one question to systemd.
 const QUERY_LIMIT: Duration = Duration::from_secs(5);
 
+/// BOUND: the wait for the end of a boot.
+const BOOT_LIMIT: Duration = Duration::from_secs(300);
+
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// One look can miss a shutdown that is passing from one stage to the next.
@@ -31,6 +34,13 @@ pub async fn until_shutdown_is_cancelled() {
         tokio::time::sleep(POLL_INTERVAL).await;
         misses = if is_shutdown_pending().await { 0 } else { misses + 1 };
     }
+}
+
+/// Completes when systemd has done the jobs of the boot, or after five minutes.
+pub async fn until_booted() {
+    let mut command = Command::new("systemctl");
+    command.args(["is-system-running", "--wait"]).stdin(Stdio::null()).kill_on_drop(true);
+    let _ = tokio::time::timeout(BOOT_LIMIT, command.output()).await;
 }
 
 /// Whether systemd manages this machine.

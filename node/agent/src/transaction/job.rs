@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rollcall_packages::{Folders, GuardedUnits, Occasion, SurveyRequest, Wanted, Wish};
+use rollcall_packages::{Folders, GuardedUnits, Occasion, PatchWish, RestartRules, SurveyRequest, Wanted, Wish};
 use serde::{Deserialize, Serialize};
 
 /// The worker's argument.
@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 pub(super) enum Job {
     /// Does the task, and then becomes the hook. Standard input may be the package manager's lock.
     Work { folders: Folders, task: Task, hook: Option<PathBuf> },
+    /// Installs the patch that is prepared for this occasion. Standard input may be the package manager's lock.
+    Patch { folders: Folders, occasion: Occasion, units: GuardedUnits },
     /// Prints the answer as JSON.
     Answer(Question),
 }
@@ -43,4 +45,14 @@ pub enum Question {
     Plan(Folders, Wish),
     /// Gives a [`rollcall_packages::Staleness`], for a service with these packages and this main process.
     Stale(Vec<String>, Option<u32>),
+    /// Gives a [`rollcall_packages::PatchPlan`].
+    PlanPatch(Folders, PatchWish),
+    /// Gives the same, downloaded. It refreshes the lists only if they do not lead to the wanted versions.
+    PreparePatch(Folders, PatchWish),
+    /// Gives the units that it has restarted.
+    RestartAfterPatch(Folders, RestartRules),
+    /// Gives a [`rollcall_packages::PatchCheck`].
+    CheckPatch(Folders, RestartRules),
+    /// Removes the downloads, and gives `()`.
+    DiscardPatch(Folders),
 }

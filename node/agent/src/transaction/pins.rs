@@ -22,7 +22,7 @@ pub fn wanted_by_wire(pins: &[v1::PackagePin]) -> Result<Vec<Wanted>, String> {
 }
 
 /// The pins in the manifest, or else those of a pack that installs packages in its own hooks.
-pub(super) fn pins_of(release: &Release) -> Vec<Wanted> {
+pub(crate) fn pins_of(release: &Release) -> Vec<Wanted> {
     if !release.manifest.packages.is_empty() {
         return release.manifest.packages.iter().map(wanted).collect();
     }

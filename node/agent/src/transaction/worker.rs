@@ -7,7 +7,10 @@ use std::path::Path;
 use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
-use rollcall_packages::{Error, Folders, Plan, Transactions, find_stale, run_guarded_systemctl, survey};
+use rollcall_packages::{
+    Error, Folders, GuardedUnits, Occasion, PatchPlan, PatchWish, Plan, Transactions, find_stale, retry_while_busy,
+    run_guarded_systemctl, survey,
+};
 use rustix::process::Signal;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,13 +20,16 @@ use crate::package::hook_command;
 use crate::process::Process;
 
 /// This program, even after an upgrade has replaced its file.
-pub(super) const PROGRAM: &str = "/proc/self/exe";
+pub(crate) const PROGRAM: &str = "/proc/self/exe";
 
 /// The worker's first argument. The second is its job, as JSON.
 const NAME: &str = "package-worker";
 
 /// `EX_TEMPFAIL`, with which a hook asks to be called again.
 const NOT_YET: u8 = 75;
+
+/// BOUND: how long a drained service waits for another program to release the package manager.
+pub(crate) const LOCK_PATIENCE: Duration = Duration::from_secs(600);
 
 /// Acts as the worker, or as the `systemctl` of a package's script, if this process was started as one.
 #[must_use]
@@ -51,6 +57,19 @@ fn run(job: Job) -> Result<(), Error> {
         Job::Answer(Question::Survey(request)) => print_json(&survey(&request)?),
         Job::Answer(Question::Plan(folders, wish)) => print_json(&Transactions::open(folders)?.plan(&wish)?),
         Job::Answer(Question::Stale(packages, pid)) => print_json(&find_stale(&packages, pid)?),
+        Job::Answer(Question::PlanPatch(folders, wish)) => print_json(&Transactions::open(folders)?.plan_patch(&wish)?),
+        Job::Answer(Question::PreparePatch(folders, wish)) => print_json(&prepare_patch(folders, &wish)?),
+        Job::Answer(Question::RestartAfterPatch(folders, rules)) => {
+            print_json(&Transactions::open(folders)?.restart_after_patch(&rules)?)
+        }
+        Job::Answer(Question::CheckPatch(folders, rules)) => {
+            print_json(&Transactions::open(folders)?.check_patch(&rules)?)
+        }
+        Job::Answer(Question::DiscardPatch(folders)) => {
+            Transactions::open(folders)?.discard_patch();
+            print_json(&())
+        }
+        Job::Patch { folders, occasion, units } => install_patch(folders, &occasion, &units),
         Job::Work { folders, task, hook } => {
             let plan = work(folders, task)?;
             hook.map_or(Ok(()), |hook| Err(become_hook(&hook, &plan)))
@@ -65,7 +84,7 @@ fn print_json(answer: &impl Serialize) -> Result<(), Error> {
 
 fn work(folders: Folders, task: Task) -> Result<Plan, Error> {
     let transactions = Transactions::open(folders.clone())?;
-    let lock = || transactions.lock(std::io::stdin().as_fd().try_clone_to_owned().ok().map(File::from));
+    let lock = || transactions.lock(held_lock());
     let (plan, units) = match task {
         Task::Resolve(packages) => return transactions.resolve(&packages),
         Task::Prepare(wish) => {
@@ -97,6 +116,36 @@ fn work(folders: Folders, task: Task) -> Result<Plan, Error> {
     transactions.manager().unlock(lock);
     print_changes("installed", &plan);
     Ok(plan)
+}
+
+fn held_lock() -> Option<File> {
+    std::io::stdin().as_fd().try_clone_to_owned().ok().map(File::from)
+}
+
+fn prepare_patch(folders: Folders, wish: &PatchWish) -> Result<PatchPlan, Error> {
+    let transactions = Transactions::open(folders)?;
+    retry_while_busy(LOCK_PATIENCE, || {
+        match transactions.prepare_patch(&PatchWish { keeps_lists: true, ..wish.clone() }) {
+            Err(Error::Failed(_)) => transactions.prepare_patch(wish),
+            prepared => prepared,
+        }
+    })
+}
+
+/// The arguments with which [`PROGRAM`] installs a prepared patch.
+pub(crate) fn patch_arguments(folders: Folders, occasion: Occasion, units: GuardedUnits) -> Vec<String> {
+    Job::Patch { folders, occasion, units }.to_arguments()
+}
+
+fn install_patch(folders: Folders, occasion: &Occasion, units: &GuardedUnits) -> Result<(), Error> {
+    let patch = folders.prepared_patch().filter(|patch| patch.plan.occasion == *occasion);
+    let patch = patch.ok_or(Error::Failed("the plan of the installation is lost".to_owned()))?;
+    let transactions = Transactions::open(folders)?;
+    // After a power cut nobody holds the lock for the worker, and the boot may have started another updater.
+    let lock = retry_while_busy(LOCK_PATIENCE, || transactions.lock(held_lock()))?;
+    let outcome = transactions.install_patch(&patch, units, &lock);
+    transactions.manager().unlock(lock);
+    outcome.map(|()| print_changes("installed", &patch.plan))
 }
 
 fn print_changes(verb: &str, plan: &Plan) {

@@ -43,7 +43,7 @@ impl Needs {
             let is_futile = !certain.contains(unit) && units.outlive_a_restart(unit, &users[unit]);
             let class = if is_futile {
                 &mut listed
-            } else if units.is_among(unit, &rules.protected) {
+            } else if units.is_among(unit, &rules.protected) && !units.is_only_listed(unit, &[]) {
                 &mut protected
             } else if units.is_only_listed(unit, &rules.protected) {
                 &mut listed

@@ -33,6 +33,26 @@ pub enum TaskAction {
     Confirm(TaskId),
 }
 
+impl TaskAction {
+    /// The try that it is for.
+    #[must_use]
+    pub fn id(&self) -> TaskId {
+        match *self {
+            Self::Plan(id)
+            | Self::Accept(id, _)
+            | Self::Replan(id, _)
+            | Self::Refuse(id, ..)
+            | Self::Start(id)
+            | Self::Await(id)
+            | Self::Resume(id)
+            | Self::Finish(id)
+            | Self::Reboot(id)
+            | Self::AwaitReboot(id)
+            | Self::Confirm(id) => id,
+        }
+    }
+}
+
 impl Tasks {
     /// `None` while there is nothing to do.
     pub(crate) fn action(&self, boot_id: BootId, fences: Fences) -> Option<TaskAction> {
@@ -54,9 +74,7 @@ impl Tasks {
     fn action_of_running(&self, record: &TaskRecord, boot_id: BootId, fences: Fences) -> Option<TaskAction> {
         let own_turn = self.turn().filter(|(order, turn)| order.id == record.id && turn.fence == record.fence);
         let is_acting = own_turn.is_some_and(|(_, turn)| turn.stage == Stage::Act);
-        // A lagging peer does not know the grant yet.
-        let is_unheard_of = self.revision.is_none_or(|revision| revision.0 < record.fence.0);
-        let keeps_turn = record.fence >= fences.highest() && (is_acting || is_unheard_of);
+        let keeps_turn = record.fence >= fences.highest() && (is_acting || !self.has_heard_of(record.fence));
         match record.progress {
             Progress::Working { .. } => Some(TaskAction::Await(record.id)),
             Progress::Interrupted { .. } => keeps_turn.then_some(TaskAction::Resume(record.id)),
@@ -77,7 +95,7 @@ impl Tasks {
         let id = order.id;
         let record = self.journal.get(id);
         if record.is_none_or(|record| record.progress == Progress::Open)
-            && let Some(failure) = lost_work(order.job.kind(), turn, fences)
+            && let Some(failure) = lost_work(order.job.kind(), turn, record, fences)
         {
             return Some(TaskAction::Refuse(id, turn.fence, failure));
         }
@@ -99,8 +117,9 @@ impl Tasks {
 }
 
 /// Fails a job that the journal has not begun, if an older copy of the journal may hide that it has.
-fn lost_work(kind: JobKind, turn: &TaskTurn, fences: Fences) -> Option<TaskFailure> {
-    let is_lost = turn.is_rebooting || (kind == JobKind::Run && turn.fence <= fences.lost());
+fn lost_work(kind: JobKind, turn: &TaskTurn, record: Option<&TaskRecord>, fences: Fences) -> Option<TaskFailure> {
+    let lacks_grant = turn.is_accepted && record.is_none_or(|record| record.fence != turn.fence);
+    let is_lost = turn.is_rebooting || (kind == JobKind::Run && (lacks_grant || turn.fence <= fences.lost()));
     let detail = "the node's data folder is older than this turn, so the job may have run already";
     is_lost.then(|| TaskFailure::new(TaskFault::UnknownOutcome, detail))
 }

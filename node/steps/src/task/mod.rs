@@ -75,6 +75,12 @@ impl Tasks {
         journal
     }
 
+    /// Whether the orders come from a peer that knows this grant. Only then does a missing turn mean that it is over.
+    #[must_use]
+    pub fn has_heard_of(&self, grant: Fence) -> bool {
+        self.revision.is_some_and(|revision| revision.0 >= grant.0)
+    }
+
     /// The order that has a turn.
     #[must_use]
     pub fn turn(&self) -> Option<(&TaskOrder, &TaskTurn)> {

@@ -81,4 +81,14 @@ impl PatchPlan {
         };
         Self { reboot, reboot_left_out, ..self }
     }
+
+    /// The plan for a machine whose boot loader should take `expected`. If a boot has passed that over, the plan says so.
+    #[must_use]
+    pub fn with_kernels(mut self, expected: Option<&str>, running: &str) -> Self {
+        let is_silent = self.reboot.is_empty() && self.reboot_left_out.is_empty();
+        if let Some(expected) = expected.filter(|expected| is_silent && *expected != running) {
+            self.reboot_left_out = format!("kernel {running} runs instead of {expected}");
+        }
+        self
+    }
 }

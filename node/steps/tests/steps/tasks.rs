@@ -157,8 +157,14 @@ fn a_patch_reboots_once_and_only_after_the_cluster_has_heard_of_it() {
 
 #[test]
 fn a_command_of_a_grant_that_the_journal_has_lost_does_not_start() {
-    let mut node = Node::new(run());
-    node.fences.merge_cluster_fence(Fence(7));
+    let mut restored = Node::new(run());
+    restored.record(ID, TaskEvent::Accepted(restored.job.kind(), Fence(7), None));
+    restored.fences = restored.fences.doubting(Fence(7));
+    refuses_to_start(restored);
+    refuses_to_start(Node::new(run()));
+}
+
+fn refuses_to_start(mut node: Node) {
     node.order(ID, Some(turn(7, Stage::Act)));
     let Some(TaskAction::Refuse(ID, fence, failure)) = node.action() else { panic!("{:?}", node.action()) };
     node.record(ID, TaskEvent::Refused(node.job.kind(), fence, failure));
@@ -194,7 +200,9 @@ proptest! {
             let from = node.sequence.boot_id;
             let (id, event) = match (happening, node.action()) {
                 (Happening::Order { retries, fence, stage }, _) => {
-                    node.order(TaskId { retries, ..ID }, Some(turn(fence, stage)));
+                    let id = TaskId { retries, ..ID };
+                    let is_accepted = node.sequence.tasks.journal.get(id).is_some_and(|it| it.fence.0 == fence);
+                    node.order(id, Some(TaskTurn { is_accepted, ..turn(fence, stage) }));
                     continue;
                 }
                 (Happening::Reboot, _) => {

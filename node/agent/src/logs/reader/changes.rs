@@ -33,15 +33,23 @@ impl Changes {
         }
     }
 
-    /// Waits for a change since the last call. Fails when nobody reads `output` any more, as after a crash of the agent.
-    pub fn wait(&self, output: &impl AsFd) -> io::Result<()> {
-        let mut awaited = [PollFd::new(&self.0, PollFlags::IN), PollFd::new(output, PollFlags::empty())];
+    /// Waits for a change since the last call, and returns `false` if `input` is closed instead. Fails when nobody reads
+    /// `output` any more, as after a crash of the agent.
+    pub fn wait(&self, input: &impl AsFd, output: &impl AsFd) -> io::Result<bool> {
+        let mut awaited = [
+            PollFd::new(&self.0, PollFlags::IN),
+            PollFd::new(output, PollFlags::empty()),
+            PollFd::new(input, PollFlags::empty()),
+        ];
         rustix::io::retry_on_intr(|| poll(&mut awaited, None))?;
         if !awaited[1].revents().is_empty() {
             return Err(ErrorKind::BrokenPipe.into());
         }
+        if !awaited[2].revents().is_empty() {
+            return Ok(false);
+        }
         // The caller looks at the files again, so the events themselves don't matter.
         rustix::io::read(&self.0, &mut [0; 4096])?;
-        Ok(())
+        Ok(true)
     }
 }

@@ -88,9 +88,12 @@ impl Job {
         files.read_backlog(self.extent, &mut |entry| print(output, &entry))?;
         while let Some(changes) = &changes {
             output.flush()?;
-            changes.wait(&io::stdout())?;
+            let goes_on = changes.wait(&io::stdin(), &io::stdout())?;
             changes.watch(&self.path)?;
             files.read_news(&mut |entry| print(output, &entry))?;
+            if !goes_on {
+                return files.current.iter_mut().try_for_each(|file| file.end_line(&mut |entry| print(output, &entry)));
+            }
         }
         Ok(())
     }
