@@ -1,6 +1,6 @@
 //! The simulated groups and their releases. Every node runs the first group, and in some runs the second one too.
 
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{GroupName, ReleaseIdent};
 
 /// A service group.
 #[derive(Debug, Clone, Copy)]
@@ -27,6 +27,11 @@ pub const UNANNOUNCED_REBOOT: usize = 3;
 
 /// The target of the final rollout. Nodes start on release 0.
 pub const LAST_RELEASE: usize = 4;
+
+/// The index of the group with this name.
+pub(crate) fn index_of(name: &GroupName) -> usize {
+    GROUPS.iter().position(|group| group.name == name.as_str()).expect("the group is ours")
+}
 
 impl Group {
     /// The release with this index.

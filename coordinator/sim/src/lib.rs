@@ -33,4 +33,5 @@ pub mod run;
 pub mod schedule;
 pub mod setup;
 pub mod shrink;
+pub mod tasks;
 pub mod trace;

@@ -3,13 +3,26 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use rollcall_ident::Fence;
+
 use crate::groups::GROUPS;
-use crate::judge::{Condition, Judge, NO_GROUP};
+use crate::judge::{Condition, Judge, NO_GROUP, PatchLevel};
 use crate::node::Machine;
 
 /// What was last seen of each machine's services.
 #[derive(Default)]
-pub(crate) struct Observer(Vec<[Seen; NO_GROUP + 1]>);
+pub(crate) struct Observer {
+    services: Vec<[Seen; NO_GROUP + 1]>,
+    systems: Vec<SeenSystem>,
+}
+
+/// What was last seen of a machine in a run with tasks.
+#[derive(Default)]
+struct SeenSystem {
+    level: Option<PatchLevel>,
+    /// The grant of the last `node drain` that has succeeded.
+    drained_under: Option<Fence>,
+}
 
 #[derive(Clone, Copy, Default)]
 struct Seen {
@@ -20,11 +33,17 @@ struct Seen {
 impl Observer {
     /// If `depends_on_neighbours`, a stopped service also makes the checks of the other members of its group fail.
     pub fn observe(&mut self, machines: &[Rc<RefCell<Machine>>], judge: &Judge, depends_on_neighbours: bool) {
-        self.0.resize_with(machines.len(), Default::default);
+        self.services.resize_with(machines.len(), Default::default);
+        self.systems.resize_with(machines.len(), Default::default);
+        for (machine, seen) in machines.iter().zip(&mut self.systems).filter(|(it, _)| it.borrow().has_joined) {
+            seen.observe(&mut machine.borrow_mut(), judge);
+        }
         let now_ms = judge.now_ms();
         let has_stopped: [bool; GROUPS.len()] =
-            std::array::from_fn(|group| self.0.iter().any(|seen| seen[group].is_stopped));
-        for (machine, seen) in machines.iter().zip(&mut self.0).filter(|(machine, _)| machine.borrow().has_joined) {
+            std::array::from_fn(|group| self.services.iter().any(|seen| seen[group].is_stopped));
+        for (machine, seen) in
+            machines.iter().zip(&mut self.services).filter(|(machine, _)| machine.borrow().has_joined)
+        {
             let machine = &mut *machine.borrow_mut();
             machine.command.take_if(|(_, ends_at_ms)| *ends_at_ms <= now_ms);
             if machine.services.is_empty() {
@@ -42,6 +61,24 @@ impl Observer {
                 let now = Seen { condition, is_stopped: service.process.is_none() };
                 tell(judge, group, &machine.name, &mut seen[group], now);
             }
+        }
+    }
+}
+
+impl SeenSystem {
+    fn observe(&mut self, machine: &mut Machine, judge: &Judge) {
+        let pids = machine.pids();
+        let Some(system) = &mut machine.system else { return };
+        system.advance(judge.now_ms(), pids);
+        let level = PatchLevel { installed: system.installed, in_use: system.in_use(pids) };
+        if self.level.replace(level) != Some(level) {
+            judge.patched_to(&machine.name, level);
+        }
+        // The operator may now switch the machine off.
+        if let Some(fence) = judge.drained_under(&machine.name).filter(|fence| Some(*fence) > self.drained_under) {
+            self.drained_under = Some(fence);
+            judge.count("nodes drained");
+            machine.show_disturbance(judge, fence, |_| true, false);
         }
     }
 }

@@ -5,6 +5,7 @@ mod advice;
 mod backup;
 mod placement;
 mod recovery;
+mod tasks;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -201,6 +202,7 @@ impl Operator {
             Verb::ReplacePeer(peer) => return self.replace(peer).await,
             Verb::SaveSnapshot => return self.save_snapshot().await,
             Verb::Restore => return self.restore().await,
+            Verb::SteerTask { task, steering } => return self.steer_task(task, steering).await,
             _ => {}
         }
         if let Verb::Repeat(back) = verb {
@@ -208,7 +210,7 @@ impl Operator {
             self.caller.unanswered(back).into_iter().for_each(|id| self.resume_requested(&id));
         }
         if matches!(verb, Verb::Hold(_) | Verb::Release(_) | Verb::Repeat(_) | Verb::Revoke(_) | Verb::Restart { .. })
-            || matches!(verb, Verb::TakeOut { .. } | Verb::BringIn(_) | Verb::LetGo(_))
+            || matches!(verb, Verb::TakeOut { .. } | Verb::BringIn(_) | Verb::LetGo(_) | Verb::StartTask(_))
         {
             self.caller.issue(verb, &v1::Rollout::default()).await;
             return;
@@ -226,6 +228,12 @@ impl Operator {
     async fn steer(&mut self, verb: Verb, rollout: &v1::Rollout) {
         if matches!(verb, Verb::Resume | Verb::Retry | Verb::Abort | Verb::Promote) {
             self.resume_requested(&rollout.rollout_id);
+        }
+        if let (Verb::Retry, Ok(id)) = (verb, rollout.rollout_id.parse()) {
+            self.judge.jobs(|jobs| {
+                jobs.retry_requested(id);
+                None
+            });
         }
         let outcome = self.caller.issue(verb, rollout).await;
         if let (Verb::Pause | Verb::Stop, Outcome::Done(revision)) = (verb, &outcome)

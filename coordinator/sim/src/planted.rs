@@ -8,6 +8,8 @@
 pub enum Planted {
     /// The agent does not sync the start record of a hook that must not run twice.
     UnsyncedMark = 1,
+    /// The agent does not sync the start record of a run's command.
+    UnsyncedStart,
 }
 
 #[cfg(debug_assertions)]

@@ -3,14 +3,18 @@
 use rollcall_proto::v1;
 use rollcall_proto::v1::node_service_client::NodeServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
+use rollcall_proto::v1::task_service_client::TaskServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
 use rollcall_proto::v1::window_service_client::WindowServiceClient;
+use rollcall_steps::RebootRule;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::groups::Group;
+use crate::groups::{GROUPS, Group};
 use crate::machines::EPOCH_MS;
+use crate::node::{PLATFORM, Package, REBOOT_COMMAND};
 use crate::schedule::Verb;
+use crate::tasks::{Job, TaskRequest};
 
 fn node_name(node: usize) -> String {
     format!("n{}", node + 1)
@@ -35,6 +39,12 @@ pub(crate) async fn ask(
         Verb::Restart { reboots } => {
             let request = v1::RestartRolloutRequest { group: group.name.to_owned(), reboot: reboots, options };
             RolloutServiceClient::new(channel).restart(request).await.map(|answer| answer.into_inner().revision)
+        }
+        Verb::StartTask(TaskRequest { job, node, parallel }) => {
+            let job = Some(v1::Job { kind: Some(job_kind(job, at_ms)) });
+            let nodes = node.into_iter().map(node_name).collect();
+            let request = v1::TaskRequest { job, nodes, parallel, options, ..Default::default() };
+            TaskServiceClient::new(channel).start(request).await.map(|answer| answer.into_inner().revision)
         }
         Verb::Undo => {
             let request = v1::UndoRolloutRequest { group: group.name.to_owned(), options, ..Default::default() };
@@ -75,6 +85,36 @@ pub(crate) async fn ask(
             let node = if let Verb::Skip(node) = verb { node_name(node) } else { String::new() };
             let request = v1::RolloutVerbRequest { rollout_id, options, node, ..Default::default() };
             steer(channel, verb, request).await
+        }
+    }
+}
+
+fn job_kind(job: Job, at_ms: u64) -> v1::job::Kind {
+    let command = |program: &str| v1::RunJob { arguments: vec![program.to_owned()], ..Default::default() };
+    match job {
+        Job::Patch { versions, reboot } => {
+            let reboot = match reboot {
+                RebootRule::IfNeeded => "if-needed",
+                RebootRule::Never => "never",
+                RebootRule::Always => "always",
+            };
+            let packages = Package::ALL.into_iter().filter(|package| versions[*package] > 0);
+            let versions = packages.map(|package| (package.to_string(), versions[package].to_string())).collect();
+            v1::job::Kind::Patch(v1::PatchJob {
+                rules: Some(v1::PatchRules { reboot: reboot.to_owned(), ..Default::default() }),
+                sets: vec![v1::VersionSet { platform: PLATFORM.to_owned(), versions }],
+                timeout_ms: 0,
+            })
+        }
+        Job::Run { reboots } => v1::job::Kind::Run(command(if reboots { REBOOT_COMMAND } else { "fstrim" })),
+        Job::RunInGroup { group, restarts } => v1::job::Kind::Run(v1::RunJob {
+            group: GROUPS[group].name.to_owned(),
+            restart: restarts,
+            ..command("true")
+        }),
+        Job::Drain { for_ms, waives_majority } => {
+            let until_ms = for_ms.map(|for_ms| EPOCH_MS + at_ms + for_ms);
+            v1::job::Kind::Drain(v1::DrainJob { until_ms, waive_majority: waives_majority })
         }
     }
 }

@@ -359,7 +359,7 @@ impl Run<'_> {
             && !(self.judge.is_at_rest() && self.nodes.iter().all(|it| it.borrow().is_at_rest()))
         {
             if self.judge.now_ms() > until_ms {
-                self.report_timeout("a lock, a drain or an open disruption is left");
+                self.report_timeout("a lock, a drain, a task or an open disruption is left");
             }
             self.step()?;
         }

@@ -6,6 +6,7 @@ use rollcall_ident::FreezeId;
 use rollcall_steps::Hook;
 
 use crate::placement::Statement;
+use crate::tasks::{Steering, TaskRequest};
 
 /// A kind of fault. Each run enables some kinds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -45,6 +46,11 @@ pub enum Kind {
     Labels,
     Restores,
     Packages,
+    Patches,
+    Runs,
+    Drains,
+    /// The kinds that the seed chooses.
+    Drawn,
 }
 
 impl Kind {
@@ -56,6 +62,9 @@ impl Kind {
 
     /// The kinds whose events [`crate::changes`] draws.
     pub const CHANGES: [Self; 5] = [Self::Checks, Self::Failovers, Self::Joins, Self::Labels, Self::Restores];
+
+    /// The kinds whose events [`crate::tasks`] draws.
+    pub const TASKS: [Self; 3] = [Self::Patches, Self::Runs, Self::Drains];
 
     /// The other kinds that a seed draws from. Every third seed also has `Access`.
     pub const DRAWN: [Self; 17] = [
@@ -109,7 +118,7 @@ pub enum Fault {
     KillAgent { node: usize, for_ms: u64 },
     /// A node's machine loses its power.
     CutNodePower { node: usize, for_ms: u64, is_silent: bool },
-    /// The next node to start `hook` loses power, or its agent crashes, `after_ms` later.
+    /// The next node to start `hook` loses power, or its agent crashes, `after_ms` later. A job counts as `install`.
     DieInHook { hook: Hook, after_ms: u64, for_ms: u64, is_power: bool },
     /// A service crashes.
     CrashService { node: usize },
@@ -220,6 +229,12 @@ pub enum Verb {
     BringIn(usize),
     LetGo(usize),
     Promote,
+    StartTask(TaskRequest),
+    /// Steers one of the active tasks, counted round from the oldest.
+    SteerTask {
+        task: usize,
+        steering: Steering,
+    },
     TransferLeader(usize),
     ReplacePeer(usize),
     SaveSnapshot,

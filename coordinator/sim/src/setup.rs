@@ -15,6 +15,7 @@ use crate::judge::Limits;
 use crate::node::HookRates;
 use crate::placement::{self, Placement};
 use crate::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
+use crate::tasks::{self, Tasks};
 
 /// The releases that the schedule rolls out. The last release is reserved for the final rollout.
 const STARTED: std::ops::Range<usize> = 1..LAST_RELEASE;
@@ -47,7 +48,7 @@ pub struct Setup {
     pub tick_ms: u64,
     /// How many nodes.
     pub nodes: usize,
-    /// How many further nodes run no service, and only take locks.
+    /// How many further nodes run no service, and only take locks and tasks.
     pub plain_nodes: usize,
     /// The last of the `nodes`, if it joins late.
     pub joiner: Option<Joiner>,
@@ -61,6 +62,8 @@ pub struct Setup {
     pub needs_majority: bool,
     /// The members' sets, roles and domains, if they have any.
     pub placement: Option<Placement>,
+    /// Present if the run has patches, runs or drains.
+    pub tasks: Option<Tasks>,
     /// How many groups share every node: 1 or 2.
     pub groups: usize,
     /// Whether the cluster is secured before the faults begin.
@@ -121,13 +124,12 @@ impl Setup {
         let nodes = if is_wide { 6 } else { rng.random_range(2..=4) };
         let max_unavailable = rng.random_range(if is_wide { 2..=5 } else { 1..=2.min(nodes - 1) });
         let faults_ms = rng.random_range(if is_wide { 15_000..30_000 } else { 20_000..60_000 });
-        let mut kinds = match (only, is_wide) {
-            ([], true) => placement::draw_kinds(rng),
-            ([], false) => draw_kinds(rng),
-            _ => only.to_vec(),
-        };
-        if only.is_empty() {
+        let is_drawn = only.is_empty() || only.contains(&Kind::Drawn);
+        let mut kinds: Vec<_> = only.iter().copied().filter(|kind| *kind != Kind::Drawn).collect();
+        if is_drawn {
+            kinds.extend(if is_wide { placement::draw_kinds(rng) } else { draw_kinds(rng) });
             kinds.extend(changes::draw_kinds(seed, size));
+            kinds.extend(tasks::draw_kinds(seed));
         }
         kinds.retain(|kind| peers > 1 || *kind != Kind::Amnesia);
         // A restore leaves one peer, and a simulated cluster has no CA key.
@@ -154,9 +156,11 @@ impl Setup {
             longest_ms: *[200, 400, 2_000].choose(rng).expect("the list is not empty"),
         };
         let drift = |rng: &mut StdRng| if kinds.contains(&Kind::Clock) { rng.random_range(-20_000..20_000) } else { 0 };
-        let has = |kind, by_seed| kinds.contains(&kind) || (only.is_empty() && !is_wide && by_seed);
+        let has = |kind, by_seed| kinds.contains(&kind) || (is_drawn && !is_wide && by_seed);
         let has_dependents = has(Kind::Dependents, seed % 5 == 1);
-        let has_packages = kinds.contains(&Kind::Packages) || (only.is_empty() && seed % 5 == 4);
+        let has_packages = kinds.contains(&Kind::Packages) || (is_drawn && seed % 5 == 4);
+        let tasks = Tasks::draw(seed, nodes, &kinds);
+        let takes_machines = kinds.contains(&Kind::Locks) || tasks.is_some();
         let mut setup = Self {
             seed,
             peers,
@@ -166,16 +170,16 @@ impl Setup {
                 Size::Wide => 100,
             },
             nodes,
-            plain_nodes: if kinds.contains(&Kind::Locks) && !is_wide && seed.is_multiple_of(4) { 2 } else { 0 },
+            plain_nodes: if takes_machines && !is_wide && seed.is_multiple_of(4) { 2 } else { 0 },
             joiner: Joiner::draw(seed, nodes, &kinds),
             depends_on_neighbours: kinds.contains(&Kind::Neighbours),
             has_dependents,
             has_packages,
             needs_majority: has(Kind::Majority, seed.is_multiple_of(3)) && nodes >= 3,
             placement: Placement::draw(seed, nodes, &kinds),
+            tasks,
             groups: if kinds.contains(&Kind::Reboots) || has_dependents || has_packages { 2 } else { 1 },
-            is_secure: kinds.contains(&Kind::Access)
-                || (only.is_empty() && size == Size::Full && seed.is_multiple_of(3)),
+            is_secure: kinds.contains(&Kind::Access) || (is_drawn && size == Size::Full && seed.is_multiple_of(3)),
             repairs_by_hand: stream(seed, "repairs").random(),
             max_parallel: rng.random_range(if is_wide { 2..=5 } else { 1..=2 }),
             max_unavailable,
@@ -237,6 +241,7 @@ impl Setup {
         }
         events.extend(self.placement.iter().flat_map(|placement| placement.draw_events(self, kinds)));
         events.extend(changes::draw_events(self, kinds));
+        events.extend(tasks::draw_events(self, kinds));
         // No seed draws this kind. `Hooks` delays the reboots of single nodes.
         if kinds.contains(&Kind::LateReboots) {
             events.extend((0..self.nodes).map(|node| (0, Fault::DelayReboots { node, by_ms: 20_000 })));
@@ -248,6 +253,7 @@ impl Setup {
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
                 && !Kind::CHANGES.contains(kind)
+                && !Kind::TASKS.contains(kind)
         };
         let faults: Vec<_> = kinds.iter().filter(is_scheduled).collect();
         let pace_ms = rng.random_range(1_500..10_000);
@@ -377,7 +383,11 @@ impl Setup {
             | Kind::Joins
             | Kind::Labels
             | Kind::Restores
-            | Kind::Packages => {
+            | Kind::Packages
+            | Kind::Patches
+            | Kind::Runs
+            | Kind::Drains
+            | Kind::Drawn => {
                 unreachable!("{kind:?} is not scheduled")
             }
             Kind::Planner => Fault::WrongGrant { node },

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use rollcall_sim::groups::{ANNOUNCED_REBOOT, UNANNOUNCED_REBOOT};
-use rollcall_sim::node::HookRates;
+use rollcall_sim::node::{HookRates, Package, PackageVersions};
 use rollcall_sim::run::{Report, run};
 use rollcall_sim::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
 use rollcall_sim::setup::{Setup, Size};
+use rollcall_sim::tasks::{Job, TaskRequest, Tasks};
+use rollcall_steps::{Hook, RebootRule};
 
 /// Plain `scripts/test` asks for a sample of each search, because its simulator is not optimised.
 fn is_sample() -> bool {
@@ -27,11 +29,13 @@ fn shared_machines(faults: &[(u64, Fault)]) -> Report {
 fn run_with(base: Setup, faults: &[(u64, Fault)]) -> Report {
     let numbered = faults.iter().cloned().enumerate();
     let schedule = numbered.map(|(number, (at_ms, fault))| Event { number, at_ms, fault }).collect();
+    let starts_task = faults.iter().any(|(_, fault)| matches!(fault, Fault::Command(_, Verb::StartTask(_))));
     let setup = Setup {
         nodes: 3,
         plain_nodes: 0,
         depends_on_neighbours: false,
         has_dependents: false,
+        tasks: starts_task.then_some(Tasks { has_last_patch: false, has_faults: false, old_agent: None }),
         max_parallel: 1,
         max_unavailable: 1,
         rates: HookRates::default(),
@@ -98,6 +102,50 @@ fn locks_and_a_round_of_reboots_take_turns_on_shared_machines() {
         "{:?}",
         report.counts
     );
+}
+
+fn start_task(job: Job, node: Option<usize>) -> Fault {
+    Fault::Command(0, Verb::StartTask(TaskRequest { job, node, parallel: 3 }))
+}
+
+fn patch_of(package: Package) -> Fault {
+    let mut versions = PackageVersions::default();
+    versions[package] = 2;
+    start_task(Job::Patch { versions, reboot: RebootRule::IfNeeded }, None)
+}
+
+/// Asserts that the run has violated nothing, and has these counts.
+#[track_caller]
+fn assert_counts<const N: usize>(report: &Report, expected: [(&str, u64); N]) {
+    assert_eq!(report.violation, None);
+    assert_eq!(expected.map(|(what, _)| (what, count(report, what))), expected, "{:?}", report.counts);
+}
+
+#[test]
+fn patch_drains_only_the_service_that_it_restarts_and_a_repeat_takes_no_turn() {
+    let report = shared_machines(&[100, 14_000].map(|at_ms| (at_ms, patch_of(Package::LibApp))));
+    assert_counts(&report, [("tasks succeeded", 2), ("turns of tasks", 3), ("passive steps", 3), ("reboots", 0)]);
+}
+
+#[test]
+fn reboot_that_shows_only_after_the_installation_takes_a_second_turn() {
+    let report = shared_machines(&[(100, patch_of(Package::Firmware))]);
+    assert_counts(&report, [("tasks succeeded", 1), ("turns of tasks", 6), ("reboots", 3)]);
+}
+
+#[test]
+fn command_that_a_power_cut_interrupts_runs_again_only_after_the_advised_retry() {
+    let power_cut = Fault::DieInHook { hook: Hook::Install, after_ms: 0, for_ms: 1_000, is_power: true };
+    let report = shared_machines(&[(0, power_cut), (100, start_task(Job::Run { reboots: false }, None))]);
+    assert_counts(&report, [("unknown outcomes", 1), ("commands of runs", 4), ("tasks succeeded", 1)]);
+}
+
+#[test]
+fn drained_node_stays_drained_through_a_power_cut_until_it_is_brought_in() {
+    let drain = start_task(Job::Drain { for_ms: None, waives_majority: false }, Some(1));
+    let power_cut = Fault::CutNodePower { node: 1, for_ms: 2_000, is_silent: false };
+    let report = shared_machines(&[(100, drain), (6_000, power_cut)]);
+    assert_counts(&report, [("nodes drained", 1), ("passive steps", 2), ("rollouts succeeded", 2)]);
 }
 
 #[test]

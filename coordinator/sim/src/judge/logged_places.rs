@@ -70,6 +70,7 @@ impl LoggedPlaces {
         };
         state.disruptions().is_empty()
             && state.locks().is_empty()
+            && state.open_tasks().next().is_none()
             && state.active_rollout(&self.group).is_none()
             && self.members(state).all(|member| is_ready(&member))
     }
@@ -116,7 +117,7 @@ impl LoggedPlaces {
         let rollout = state.active_rollout(&self.group).filter(|_| self.relabelled.is_empty())?;
         rollout.waiting.as_ref().filter(|waiting| waiting.on.name() == "set_budget_exhausted")?;
         let is_up = |node: &Node, service: &Service| {
-            let is_idle = node.hold.is_none() && !state.disruptions().contains_key(&node.id);
+            let is_idle = node.hold.is_none() && !node.is_drained() && !state.disruptions().contains_key(&node.id);
             is_idle && node.session().is_some() && service.health == Health::Healthy
         };
         // A step that reboots also waits for the sets of the machine's other service.

@@ -4,7 +4,7 @@ use rollcall_ident::{Fence, ReleaseIdent, RolloutId};
 use rollcall_rollout::Stage;
 
 use super::serving::Verdict;
-use super::{Condition, Inner, Judge, NO_GROUP, Trail};
+use super::{Condition, Inner, Judge, NO_GROUP, PatchLevel, Trail, Violation};
 use crate::placement::{Place, Statement};
 
 impl Judge {
@@ -45,6 +45,31 @@ impl Judge {
         }
     }
 
+    /// Judges the start of a member's `undrain`.
+    pub fn undrains(&self, node: &str) {
+        if let Some(fence) = self.drained_under(node) {
+            self.report(Violation::new("I-58", format_args!("{node} undrains, although {fence} has left it drained")));
+        }
+    }
+
+    /// The grant under which `node drain` has left the node drained, unless that was before a restore.
+    #[must_use]
+    pub fn drained_under(&self, node: &str) -> Option<Fence> {
+        let Inner { jobs, restored_at, .. } = &*self.lock();
+        jobs.drained_under(node).filter(|fence| restored_at.is_none_or(|revision| revision.0 < fence.0))
+    }
+
+    /// Records the true versions of a machine's packages.
+    pub fn patched_to(&self, node: &str, level: PatchLevel) {
+        self.lock().jobs.observed(node, level);
+    }
+
+    /// Judges the start of a task's command or installation.
+    pub fn job_begins(&self, node: &str, task: RolloutId) {
+        self.lock().witnesses[0].job_begins(node);
+        self.jobs(|jobs| jobs.begins(node, task));
+    }
+
     /// Records that a member's `undrain` has not succeeded.
     pub fn undrain_failed(&self, node: &str, fence: Fence) {
         let Inner { witnesses, serving, .. } = &mut *self.lock();
@@ -52,7 +77,7 @@ impl Judge {
         serving[self.group].undrain_failed(node, fence);
     }
 
-    /// Records that the packages of another group's step have broken this group's member.
+    /// Records that the packages of another group's step or of a patch have broken this group's member.
     pub fn broken_by_packages(&self, node: &str, rollout: RolloutId, fence: Fence) {
         let Inner { neighbours, serving, .. } = &mut *self.lock();
         if serving[self.group].was_healthy_at_b(node, fence) {

@@ -3,11 +3,13 @@
 //! Each group has a [`Witness`], which checks the hooks that nodes run, and a [`Trail`], which checks the log's events.
 //! [`Serving`] checks that enough of its members serve, [`Versions`] that none goes back unasked, and [`Turns`] that each
 //! agrees to go down. `Neighbours` checks that a step stops at a member that it has broken.
+//! [`Jobs`] checks what the machines do for tasks.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles.
 //! The judge also holds the run's clock.
 
 mod forecast;
+mod jobs;
 mod logged_places;
 mod members;
 mod neighbours;
@@ -31,9 +33,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rollcall_ident::{Fence, Revision};
 use rollcall_proto::v1;
-use rollcall_rollout::{ChainedRecord, Event, HistoryRecord, LockChange, LockPhase, RolloutStatus, State};
+use rollcall_rollout::{
+    ChainedRecord, Event, HistoryRecord, JobKind, LockChange, LockPhase, Phase, RolloutStatus, State, StepChange,
+    TaskChange, TaskEvent,
+};
 use rollcall_steps::Hook;
 
+pub use jobs::{Jobs, PatchLevel};
 pub use rights::Rights;
 pub use serving::{Condition, Serving};
 pub use states::States;
@@ -92,6 +98,7 @@ struct Inner {
     /// One for each group, and one for the nodes without any.
     serving: [Serving; NO_GROUP + 1],
     versions: [Versions; GROUPS.len()],
+    jobs: Jobs,
     states: States,
     writes: Writes,
     rights: Rights,
@@ -123,6 +130,7 @@ impl Judge {
                 None => Serving::new(None, Limits { max_unavailable: 1, budgets: None, ..limits(GROUPS[0]) }),
             }),
             versions: GROUPS.map(Versions::new),
+            jobs: Jobs::default(),
             states: States::new(setup.peers),
             writes: Writes::default(),
             rights: Rights::default(),
@@ -145,6 +153,7 @@ impl Judge {
 
     /// Shows the judge a state, from which it reads the members' reports and the commit points.
     pub fn reached(&self, state: &State) {
+        self.jobs(|jobs| jobs.reached(state));
         let Inner { trails, serving, restored_at, .. } = &mut *self.lock();
         serving.iter_mut().for_each(|serving| serving.reached(state));
         if restored_at.is_none() {
@@ -252,6 +261,12 @@ impl Judge {
             let Inner { turns, at_ms, .. } = &mut *self.lock();
             see(&mut turns[self.group], *at_ms)
         };
+        found.into_iter().for_each(|violation| self.report(violation));
+    }
+
+    /// Like [`Self::witness`], for the jobs of tasks.
+    pub fn jobs(&self, see: impl FnOnce(&mut Jobs) -> Option<Violation>) {
+        let found = see(&mut self.lock().jobs);
         found.into_iter().for_each(|violation| self.report(violation));
     }
 
@@ -404,8 +419,12 @@ impl Inner {
             Event::TokenRevoked { name, .. }
             | Event::RecoveryWaived { name, .. }
             | Event::Lock { name, change: LockChange::Entered(LockPhase::Revoked), .. } => {
-                self.turns.iter_mut().for_each(|turns| turns.revoked(name.as_str(), up_to));
-                self.serving.iter_mut().for_each(|serving| serving.revoked(name.as_str(), up_to));
+                self.revoked(name.as_str(), up_to)
+            }
+            Event::Task(task) => {
+                if let Some((_, name, StepChange::Revoked(_))) = task.step() {
+                    self.revoked(name.as_str(), up_to);
+                }
             }
             Event::StepSkipped { group, name, .. } => {
                 let own = self.turns.iter_mut().zip(GROUPS).filter(|(_, of)| of.name == group.as_str());
@@ -413,6 +432,11 @@ impl Inner {
             }
             _ => {}
         }
+    }
+
+    fn revoked(&mut self, node: &str, up_to: Fence) {
+        self.turns.iter_mut().for_each(|turns| turns.revoked(node, up_to));
+        self.serving.iter_mut().for_each(|serving| serving.revoked(node, up_to));
     }
 
     fn follow_trails(&mut self, record: &ChainedRecord) -> Vec<Violation> {
@@ -434,6 +458,20 @@ fn counter_of(event: &Event) -> Option<&'static str> {
         Event::Lock { change: LockChange::TakenOver, .. } => Some("turns taken over"),
         Event::StepFailed { reason, .. } if reason == "neighbour_unhealthy" => Some("steps failed for a neighbour"),
         Event::RolloutEnded { status: RolloutStatus::Succeeded, .. } => Some("rollouts succeeded"),
+        Event::Task(event) => counter_of_task(event),
+        _ => None,
+    }
+}
+
+fn counter_of_task(event: &TaskEvent) -> Option<&'static str> {
+    match (&event.change, event.step().map(|(.., change)| change)) {
+        (TaskChange::Started { .. }, _) => Some("tasks started"),
+        (TaskChange::Ended(RolloutStatus::Succeeded), _) => Some("tasks succeeded"),
+        (_, Some(StepChange::Granted(_))) => Some("turns of tasks"),
+        (_, Some(StepChange::Entered(Phase::Succeeded))) if event.kind == JobKind::Patch => Some("machines patched"),
+        (_, Some(StepChange::Failed(failure))) if failure.reason == "unknown_outcome" => Some("unknown outcomes"),
+        (_, Some(StepChange::Failed(_))) => Some("steps of tasks failed"),
+        (_, Some(StepChange::Skipped(_))) => Some("machines skipped"),
         _ => None,
     }
 }

@@ -5,11 +5,11 @@
 use std::collections::BTreeSet;
 
 use rollcall_ident::RolloutId;
-use rollcall_rollout::{Event, Phase};
+use rollcall_rollout::{Event, Phase, StepChange};
 
 use super::Violation;
 
-/// The members of one group that another group's steps have broken, and that have passed no check since.
+/// The members of one group that another group's steps or patches have broken, and that have passed no check since.
 #[derive(Default)]
 pub(super) struct Neighbours {
     broken: BTreeSet<(String, RolloutId)>,
@@ -32,11 +32,17 @@ impl Neighbours {
                 self.broken.retain(|(_, broken_by)| broken_by != rollout);
                 None
             }
-            Event::StepEntered { rollout, name, phase: Phase::Succeeded, .. } => {
-                let what = || format!("{rollout} goes on after {name}, whose other service its packages have broken");
-                self.broken.contains(&(name.to_string(), *rollout)).then(|| Violation::new("I-53", what()))
-            }
+            Event::StepEntered { rollout, name, phase: Phase::Succeeded, .. } => self.succeeds(name.as_str(), *rollout),
+            Event::Task(task) => match task.step()? {
+                (_, name, StepChange::Entered(Phase::Succeeded)) => self.succeeds(name.as_str(), task.rollout),
+                _ => None,
+            },
             _ => None,
         }
+    }
+
+    fn succeeds(&self, node: &str, rollout: RolloutId) -> Option<Violation> {
+        let what = || format!("{rollout} goes on after {node}, whose other service its packages have broken");
+        self.broken.contains(&(node.to_owned(), rollout)).then(|| Violation::new("I-53", what()))
     }
 }

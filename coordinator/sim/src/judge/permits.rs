@@ -48,6 +48,8 @@ pub(super) struct Permit {
     pub continues_turn: Option<Fence>,
     /// The members whose reports are known for sure, by name.
     pub members: BTreeMap<String, Known>,
+    /// The members that an operator had taken out with `node drain`.
+    pub drained: BTreeMap<String, Absence>,
 }
 
 /// The decisions of a run, as they concern one group or the nodes without a group.
@@ -104,7 +106,10 @@ impl Permits {
             let known = |node: &Node| Some((node.name.to_string(), self.known(node.id, [&before, state])?));
             let mut earlier_turns = self.involved_under.get(id).into_iter().flatten();
             let was_involved = earlier_turns.any(|fence| (open.first_fence..open.fence).contains(fence));
+            let drained = [&before, state].into_iter().flat_map(|it| it.nodes().values());
+            let drained = drained.filter(|node| node.is_drained());
             let permit = Permit {
+                drained: drained.map(|it| (it.name.to_string(), self.absence(it.id, [&before, state]))).collect(),
                 knew_up_to: before.revision(),
                 continues_turn: was_involved.then_some(open.first_fence),
                 members: state.nodes().values().filter_map(known).collect(),
@@ -141,19 +146,23 @@ impl Permits {
             _ if service.instance.is_none() => Report::Down,
             _ => Report::Critical,
         };
+        let absence = self.absence(id, states);
+        let is_voter = before.facts.voters.is_some() && service.facts.voters.is_some();
+        Some(Known { report, absence, is_voter, is_let_go: earlier.is_let_go || node.is_let_go })
+    }
+
+    fn absence(&self, id: NodeId, states: [&State; 2]) -> Absence {
         // `node out` promises a majority only once the node's last turn has ended.
         let is_in_turn = states.iter().any(|state| state.disruptions().contains_key(&id));
         // A member that the active rollout has updated counts as usual, so nobody has promised a majority beside it.
-        let mut active = states.iter().filter_map(|state| state.active_rollout(group));
+        let mut active = states.iter().filter_map(|state| state.active_rollout(self.group.as_ref()?));
         let counts_again = active.any(|rollout| self.stepped_while_out.contains(&(id, rollout.id)));
-        let absence = match (&earlier.out, &node.out) {
-            (None, None) => Absence::Counts,
-            (Some(old), Some(new)) if old == new && !new.waives_majority && !is_in_turn && !counts_again => {
+        match states.map(|state| state.nodes().get(&id).and_then(|node| node.out.as_ref())) {
+            [None, None] => Absence::Counts,
+            [Some(old), Some(new)] if old == new && !new.waives_majority && !is_in_turn && !counts_again => {
                 Absence::KeepsMajority
             }
             _ => Absence::Waived,
-        };
-        let is_voter = before.facts.voters.is_some() && service.facts.voters.is_some();
-        Some(Known { report, absence, is_voter, is_let_go: earlier.is_let_go || node.is_let_go })
+        }
     }
 }

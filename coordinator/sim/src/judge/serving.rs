@@ -4,7 +4,7 @@
 //!
 //! - At the commit point, its last report was no worse than that of the member that goes. Rollcall then could not tell
 //!   the two apart, or could not know yet. This never excuses a member that Rollcall itself had taken away.
-//! - An operator has waived it: with `node out`, `node let-go`, a health override or a revoked turn.
+//! - An operator has waived it: with `node out`, `node drain`, `node let-go`, a health override or a revoked turn.
 //! - The member that goes is unhealthy, and has not come back from its own last turn. Its repair may go at any cost.
 //!
 //! It shares no code with the gate, and reads none of its indexes.
@@ -186,7 +186,8 @@ impl Serving {
             let position = &member.position;
             let is_needed = member.has_worked || self.group.is_none();
             if is_needed && taken_under.is_some_and(|fence| member.revoked < fence && fence.0 <= permit.knew_up_to.0) {
-                return Some(Missing { name, position, absence: Absence::Counts });
+                let absence = permit.drained.get(name).copied().unwrap_or(Absence::Counts);
+                return Some(Missing { name, position, absence });
             }
             let known = permit.members.get(name).filter(|known| known.report > own)?;
             (!works || taken_under.is_some()).then_some(Missing { name, position, absence: known.absence })

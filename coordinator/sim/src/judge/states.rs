@@ -67,9 +67,11 @@ impl States {
         peers.iter().all(|peer| self.last.get(peer).map(|state| state.revision().0) == self.newest)
     }
 
-    /// Whether no peer knows of a lock or an open disruption.
+    /// Whether no peer knows of a lock, an open disruption or an open task.
     pub fn is_at_rest(&self) -> bool {
-        self.last.values().all(|state| state.locks().is_empty() && state.disruptions().is_empty())
+        self.last.values().all(|state| {
+            state.locks().is_empty() && state.disruptions().is_empty() && state.open_tasks().next().is_none()
+        })
     }
 
     /// Forgets a restarted peer's last state, because its next one may be older.

@@ -6,7 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Fence, RolloutId};
-use rollcall_rollout::{ChainedRecord, Event, HistoryRecord, LockChange, LockPhase, PauseCause, Phase, RolloutStatus};
+use rollcall_rollout::{
+    ChainedRecord, Event, HistoryRecord, JobKind, LockChange, LockPhase, PauseCause, Phase, RolloutStatus, StepChange,
+    TaskEvent,
+};
 
 use super::Violation;
 use super::trail_placement::PlacementTrail;
@@ -185,7 +188,11 @@ impl Trail {
             Event::NodeHeld { name, .. } => self.member(name).is_held = true,
             Event::NodeReleased { name, .. } => self.member(name).is_held = false,
             Event::NodeTakenOut { name, .. } => self.member(name).is_out = true,
-            Event::NodeBroughtIn { name, .. } => self.member(name).is_out = false,
+            Event::NodeBroughtIn { name, .. } => {
+                let member = self.member(name);
+                (member.is_out, member.is_drained) = (false, false);
+            }
+            Event::Task(task) => found.extend(self.follow_task(task).map(|(rule, what)| entry.violation(rule, what))),
             Event::Lock { name, change, .. } => {
                 found.extend(self.follow_lock(name.as_str(), *change).map(|(rule, what)| entry.violation(rule, what)))
             }
@@ -216,6 +223,33 @@ impl Trail {
             (_, Some(held), _) => Some(("I-02", format!("{what}, and it holds {held}"))),
             (_, _, true) => Some(("R8", format!("{what}, and an operator holds it"))),
             _ => None,
+        }
+    }
+
+    /// Returns the rule that a task's turn violates at its grant or at a commit point, if any. It counts like a lock.
+    fn follow_task(&mut self, event: &TaskEvent) -> Option<(&'static str, String)> {
+        let (_, name, change) = event.step()?;
+        let id = event.rollout;
+        let member = self.member(name);
+        let phase = match change {
+            StepChange::Entered(phase) => *phase,
+            StepChange::Failed(_) => Phase::Failed,
+            StepChange::Skipped(_) => Phase::Skipped,
+            StepChange::Granted(_) | StepChange::Forced(_) | StepChange::Revoked(_) => return None,
+        };
+        member.is_drained |= (event.kind, phase) == (JobKind::Drain, Phase::Succeeded);
+        if !phase.holds_token() {
+            member.task.take_if(|task| *task == id);
+            return None;
+        }
+        member.is_unfinished = true;
+        let other = member.task.replace(id).filter(|other| *other != id);
+        let what = format!("{name} is {phase} in {id}");
+        match (other, member.token) {
+            _ if matches!(phase, Phase::Rebooting | Phase::Verifying) => None,
+            (Some(other), _) => Some(("R11", format!("{what}, in the middle of {other}"))),
+            (_, Some(held)) => Some(("I-02", format!("{what}, and it holds {held}"))),
+            _ => member.is_held.then(|| ("R8", format!("{what}, and an operator holds it"))),
         }
     }
 
@@ -329,6 +363,9 @@ impl Trail {
         }
         if let Some(held) = member.token {
             return Some(("I-02", format!("{what}, and holds {held}")));
+        }
+        if let Some(task) = member.task {
+            return Some(("R11", format!("{what}, in the middle of {task}")));
         }
         if member.is_held {
             return Some(("R8", format!("{what}, and an operator holds it")));

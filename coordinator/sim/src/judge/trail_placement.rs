@@ -283,6 +283,7 @@ impl PlacementTrail {
             | Event::SessionClosed { .. }
             | Event::RoleChanged { .. }
             | Event::Lock { .. }
+            | Event::Task(_)
             | Event::NodeHeld { .. }
             | Event::NodeTakenOut { .. }
             | Event::NodeBroughtIn { .. }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Fence, ReleaseIdent};
+use rollcall_ident::{Fence, ReleaseIdent, RolloutId};
 use rollcall_rollout::{PauseCause, Phase};
 
 /// A member according to the log.
@@ -15,10 +15,14 @@ pub(super) struct Member {
     pub is_held: bool,
     /// An operator has taken its node out.
     pub is_out: bool,
+    /// `node drain` has done that.
+    pub is_drained: bool,
     /// Its current release, or `None` if it was never provisioned.
     pub release: Option<ReleaseIdent>,
     pub token: Option<Fence>,
     pub is_locked: bool,
+    /// The task in which it has its turn.
+    pub task: Option<RolloutId>,
     /// Its last step or lock may have left it unverified. The next step then takes that turn over, out of order.
     pub is_unfinished: bool,
     /// A step has given up on its reboot, which may still be pending. Its turn is then open too.
@@ -51,9 +55,9 @@ impl Member {
             && (!self.is_healthy || (self.is_unfinished && self.has_failed_undrain))
     }
 
-    /// Whether it is away, unhealthy or held.
+    /// Whether it is away, unhealthy, held or drained.
     pub fn is_unavailable(&self) -> bool {
-        self.release.is_some() && !(self.is_present && self.is_healthy && !self.is_held)
+        self.release.is_some() && !(self.is_present && self.is_healthy && !self.is_held && !self.is_drained)
     }
 
     /// Whether it counts against the budget: it has a token or a lock, or is unavailable and not out.
@@ -90,7 +94,7 @@ impl LoggedRollout {
         let is_ahead = |name: &str, member: &Member| {
             let is_queued = self.steps.get(name).is_none_or(|step| step.phase == Phase::Queued);
             let has_way_to_go = member.release.is_some() && member.release != self.target;
-            name < node && is_queued && has_way_to_go && !member.is_held
+            name < node && is_queued && has_way_to_go && !member.is_held && !member.is_drained
         };
         members.iter().find(|(name, member)| is_ahead(name, member)).map(|(name, _)| name.as_str())
     }
@@ -103,7 +107,8 @@ impl LoggedRollout {
             return None;
         }
         let is_before = |name: &str, step: &LoggedStep| {
-            let is_free = members.get(name).is_some_and(|member| !member.is_held && !member.is_broken());
+            let is_free =
+                members.get(name).is_some_and(|member| !member.is_held && !member.is_drained && !member.is_broken());
             // A retried rollback step has a new fence.
             let is_first_try = step.fence == step.forward && own.fence == own.forward;
             name != node

@@ -160,6 +160,11 @@ impl Witness {
         repeats.then(|| Violation::new("R6", format_args!("{what}, as start number {}", starts.begun)))
     }
 
+    /// Records the start of a task's job, which triggers the faults that wait for `install`.
+    pub(super) fn job_begins(&mut self, node: &str) {
+        self.fresh.push((node.to_owned(), Hook::Install));
+    }
+
     /// The hook starts since the last call.
     pub fn take_fresh(&mut self) -> Vec<(String, Hook)> {
         std::mem::take(&mut self.fresh)

@@ -9,8 +9,8 @@ use tokio::sync::{Notify, watch};
 use tokio::task::spawn_local;
 
 use super::service::Service;
-use super::{Machine, lock, session};
-use crate::judge::{Judge, NO_GROUP};
+use super::{Machine, lock, session, tasks};
+use crate::judge::Judge;
 
 /// The agent's in-memory state. Only `machine` survives an agent crash.
 pub(super) struct Agent {
@@ -23,7 +23,7 @@ pub(super) struct Agent {
     pub sequence: watch::Sender<Sequence>,
     /// The orders that the sequence derives for each service.
     pub orders: Vec<watch::Sender<Option<GroupOrders>>>,
-    /// Makes the agent repeat its report on the machine.
+    /// Makes the agent repeat its reports on the machine and its tasks.
     pub new_session: Notify,
 }
 
@@ -52,14 +52,17 @@ pub async fn run(machine: Rc<RefCell<Machine>>, endpoints: Vec<String>, judge: J
     });
     let services: Vec<_> = (0..groups).map(|group| Service::start(&agent, group)).collect();
     lock::start(&agent);
+    tasks::start(&agent);
     spawn_local(report_machine(agent.clone()));
     session::run(agent, &services, endpoints).await;
     Ok(())
 }
 
 /// Reports each change of the sequence, and repeats the report in each session and in each phase of a lock.
+/// A report on a task is sent when it appears, and again in each session.
 async fn report_machine(agent: Rc<Agent>) {
     let (mut sequence, mut reported) = (agent.sequence.subscribe(), None);
+    let mut reported_tasks = Vec::new();
     loop {
         let current = {
             let sequence = sequence.borrow_and_update();
@@ -69,9 +72,17 @@ async fn report_machine(agent: Rc<Agent>) {
             agent.report(Report::Machine(Box::new(report)), None);
             reported = current;
         }
+        let tasks = {
+            let sequence = sequence.borrow();
+            sequence.tasks.reports(sequence.boot_id)
+        };
+        for report in tasks.iter().filter(|report| !reported_tasks.contains(*report)) {
+            agent.report(Report::Task(Box::new(report.clone())), None);
+        }
+        reported_tasks = tasks;
         tokio::select! {
             biased;
-            () = agent.new_session.notified() => reported = None,
+            () = agent.new_session.notified() => (reported, reported_tasks) = (None, Vec::new()),
             _ = sequence.changed() => {}
         }
     }
@@ -103,19 +114,7 @@ impl Agent {
 
     /// Shows the judge that a command or a reboot begins. `own` is the service whose step it is.
     pub fn takes_machine(&self, fence: Fence, own: Option<usize>, skips_drain: bool) {
-        let machine = self.machine.borrow();
-        if machine.services.is_empty() {
-            self.judge.for_group(NO_GROUP).stops(&self.name, fence);
-        }
-        for (group, service) in machine.services.iter().enumerate().filter(|(group, _)| Some(*group) != own) {
-            let traffic = &mut service.borrow_mut().traffic;
-            let has_agreed = skips_drain || (traffic.is_ready && traffic.is_drained);
-            // While it stays drained, later work need not ask it again, even if it was stopped and not asked now.
-            traffic.is_ready |= traffic.is_drained;
-            traffic.must_soak = Some(fence);
-            self.judge.for_group(group).turns(|turns, _| turns.disturbed(&self.name, fence, has_agreed));
-            self.judge.for_group(group).stops(&self.name, fence);
-        }
+        self.machine.borrow().show_disturbance(&self.judge, fence, |group| Some(group) != own, skips_drain);
     }
 
     /// The highest fence across all services.

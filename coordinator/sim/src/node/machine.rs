@@ -1,18 +1,20 @@
 //! A node's machine: everything that survives an agent crash.
 
 use std::cell::RefCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rollcall_ident::{BootId, Fence};
-use rollcall_steps::Turn;
+use rollcall_steps::{Instance, Turn};
 use tokio::sync::Notify;
 
 use super::packages::Packages;
+use super::system::{Pids, System};
 use super::{ServiceModel, model};
-use crate::groups::GROUPS;
+use crate::groups::{GROUPS, index_of};
+use crate::judge::{Judge, NO_GROUP};
 use crate::placement::Place;
 use crate::schedule::{Effect, LockRequest};
 use crate::setup::{Setup, stream};
@@ -27,6 +29,10 @@ pub struct Machine {
     pub services: Vec<Rc<RefCell<ServiceModel>>>,
     /// Its system packages, in a run whose releases install some.
     pub(super) packages: Option<Packages>,
+    /// What tasks work on, in a run that has some.
+    pub system: Option<System>,
+    /// Its agent is from before tasks.
+    pub has_old_agent: bool,
     /// False until the agent of a late joiner starts.
     pub has_joined: bool,
     /// Its labels, and what its services said at the start.
@@ -76,6 +82,8 @@ impl Machine {
             id: format!("00000000-0000-4000-8000-{number:012x}"),
             services: models.into_iter().map(|model| Rc::new(RefCell::new(model))).collect(),
             packages: setup.has_packages.then(|| Packages::new(stream(setup.seed, &format!("packages {number}")))),
+            system: setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it.has_faults)),
+            has_old_agent: setup.tasks.is_some_and(|tasks| tasks.old_agent == Some(number - 1)),
             has_joined: joiner.is_none(),
             place: place.cloned().unwrap_or_default(),
             tick_ms: setup.tick_ms,
@@ -100,6 +108,50 @@ impl Machine {
     /// One of the services, chosen at random.
     pub fn any_service(&mut self) -> Rc<RefCell<ServiceModel>> {
         self.services[self.rng.random_range(0..self.services.len())].clone()
+    }
+
+    /// The process of the group's service.
+    #[must_use]
+    pub fn instance_of(&self, group: usize) -> Option<Instance> {
+        Some(self.services.get(group)?.borrow().process.as_ref()?.instance.clone())
+    }
+
+    /// The process id of each service.
+    #[must_use]
+    pub fn pids(&self) -> Pids {
+        std::array::from_fn(|group| Some(self.services.get(group)?.borrow().process.as_ref()?.instance.pid))
+    }
+
+    /// Whether the group's service has ever run.
+    #[must_use]
+    pub fn is_provisioned(&self, group: usize) -> bool {
+        self.services[group].borrow().has_started()
+    }
+
+    /// These groups, and those whose units stop with theirs.
+    pub fn with_dependents(&self, groups: impl IntoIterator<Item = usize>) -> BTreeSet<usize> {
+        let mut all = BTreeSet::new();
+        for group in groups {
+            all.insert(group);
+            all.extend(self.services[group].borrow().facts.dependent_groups.iter().map(index_of));
+        }
+        all
+    }
+
+    /// Shows the judge that work under `fence` disturbs some of the services, or a machine that has none.
+    pub fn show_disturbance(&self, judge: &Judge, fence: Fence, is_taken: impl Fn(usize) -> bool, skips_drain: bool) {
+        if self.services.is_empty() {
+            judge.for_group(NO_GROUP).stops(&self.name, fence);
+        }
+        for (group, service) in self.services.iter().enumerate().filter(|(group, _)| is_taken(*group)) {
+            let traffic = &mut service.borrow_mut().traffic;
+            let has_agreed = skips_drain || (traffic.is_ready && traffic.is_drained);
+            // While it stays drained, later work need not ask it again, even if it was stopped and not asked now.
+            traffic.is_ready |= traffic.is_drained;
+            traffic.must_soak = Some(fence);
+            judge.for_group(group).turns(|turns, _| turns.disturbed(&self.name, fence, has_agreed));
+            judge.for_group(group).stops(&self.name, fence);
+        }
     }
 
     /// The id of the current boot.
@@ -152,6 +204,7 @@ impl Machine {
     /// Cuts the power to every service.
     pub fn cut_power(&mut self) {
         self.services.iter().for_each(|service| service.borrow_mut().cut_power());
+        self.system.iter_mut().for_each(System::cut_power);
         self.boot_again();
     }
 
@@ -164,12 +217,14 @@ impl Machine {
     fn boot_again(&mut self) {
         (self.pending_reboot, self.command, self.boot) = (None, None, self.boot + 1);
         self.callers.clear();
+        self.system.iter_mut().for_each(System::boot_again);
     }
 
     /// Turns off the random faults of every service. A service that a command has broken stays so.
     pub fn heal(&mut self, now_ms: u64) {
         self.reboot_delay_ms = 0;
         self.packages.iter_mut().for_each(Packages::heal);
+        self.system.iter_mut().for_each(System::heal);
         self.callers.iter_mut().for_each(|(request, _)| request.effect = Effect::Nothing);
         self.services.iter().for_each(|service| service.borrow_mut().heal(now_ms));
     }

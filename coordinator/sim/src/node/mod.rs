@@ -10,11 +10,16 @@ mod lock;
 mod machine;
 mod model;
 mod packages;
+mod patch;
 mod phases;
 mod service;
 mod session;
+mod system;
+mod tasks;
 mod undrain;
 
 pub use agent::run;
 pub use machine::Machine;
 pub use model::{HookRates, Process, ServiceModel};
+pub use system::{PLATFORM, Package, PackageVersions};
+pub use tasks::REBOOT_COMMAND;

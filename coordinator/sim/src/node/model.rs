@@ -17,6 +17,9 @@ pub const HOOK_TIMEOUT_MS: u64 = 10_000;
 /// BOUND: step reports kept for duplication, about two steps' worth.
 const REMEMBERED: usize = 16;
 
+/// The process ids of a service follow this one.
+const FIRST_PID: u32 = 100;
+
 /// How often hooks and services misbehave, per 1,000 runs.
 #[derive(Debug, Clone, Copy)]
 pub struct HookRates {
@@ -198,7 +201,7 @@ impl ServiceModel {
             announced_reboot: if_shared(ANNOUNCED_REBOOT),
             unannounced_reboot: if_shared(UNANNOUNCED_REBOOT),
             boot: 1,
-            next_pid: 100,
+            next_pid: FIRST_PID,
             rng: StdRng::seed_from_u64(seed),
         };
         if let Some(first) = first {
@@ -261,6 +264,12 @@ impl ServiceModel {
         });
         self.process = Some(Process { instance: instance.clone(), healthy_at_ms, crashes_at_ms, flaps_ms });
         instance
+    }
+
+    /// Whether it has ever had a process.
+    #[must_use]
+    pub fn has_started(&self) -> bool {
+        self.next_pid > FIRST_PID
     }
 
     /// Whether a health check would pass now.

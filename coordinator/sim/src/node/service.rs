@@ -189,7 +189,10 @@ impl Service {
                 self.judge.drains(&self.name, fence);
             }
             (Hook::Drain, Some(exit)) => traffic.is_drained |= exit == Exit::Ok,
-            (Hook::Undrain, None) => (traffic.is_ready, traffic.is_drained) = (false, false),
+            (Hook::Undrain, None) => {
+                (traffic.is_ready, traffic.is_drained) = (false, false);
+                self.judge.undrains(&self.name);
+            }
             (Hook::Undrain, Some(Exit::Ok)) => traffic.drained_by = None,
             (Hook::Undrain, Some(_)) => self.judge.undrain_failed(&self.name, self.state.borrow().fence),
             _ => {}

@@ -3,17 +3,18 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use rollcall_ident::{Fence, Revision};
+use rollcall_ident::{Feature, Fence, Revision};
 use rollcall_proto::v1;
 use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::peer_message::Kind as In;
-use rollcall_steps::{GroupOrders, ReportReply};
+use rollcall_steps::{GroupOrders, Report, ReportReply, TaskSupport};
 use tokio::sync::mpsc;
 use tokio::time::{interval, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
+use super::PLATFORM;
 use super::agent::Agent;
 use super::service::Service;
 use crate::network::dial;
@@ -103,6 +104,7 @@ async fn session(
     let mut heartbeats = interval(Duration::from_millis(welcome.heartbeat_interval_ms.clamp(50, 60_000)));
     // A hello has no facts. As the agent's `repeat_facts` does, report them once the cluster stores them.
     let mut with_facts: Vec<_> = services.iter().filter(|it| it.model.borrow().facts != Default::default()).collect();
+    let mut owes_support = takes_tasks(agent);
     loop {
         if agent.sequence.borrow().machine.as_ref().is_some_and(|machine| machine.services.is_some()) {
             with_facts.drain(..).for_each(|service| service.resend_status());
@@ -110,10 +112,16 @@ async fn session(
         let sent = tokio::select! {
             biased;
             message = incoming.message() => match message {
-                Ok(Some(message)) => match receive(agent, services, message, revision) {
-                    Some(end) => return end,
-                    None => true,
-                },
+                Ok(Some(message)) => {
+                    if allows_tasks(&message) && std::mem::take(&mut owes_support) {
+                        let support = TaskSupport { is_managed: true, platform: PLATFORM.to_owned() };
+                        agent.report(Report::TaskSupport(support), None);
+                    }
+                    match receive(agent, services, message, revision) {
+                        Some(end) => return end,
+                        None => true,
+                    }
+                }
                 Ok(None) | Err(_) => return End::Broken,
             },
             () = agent.outgoing.notified() => {
@@ -130,6 +138,15 @@ async fn session(
             return End::Broken;
         }
     }
+}
+
+fn takes_tasks(agent: &Agent) -> bool {
+    let machine = agent.machine.borrow();
+    machine.system.is_some() && !machine.has_old_agent
+}
+
+fn allows_tasks(message: &v1::PeerMessage) -> bool {
+    matches!(&message.kind, Some(In::Orders(orders)) if Feature::Tasks.is_in(orders.feature_level))
 }
 
 fn to_peer(kind: Out) -> v1::AgentMessage {
@@ -172,7 +189,7 @@ fn hello(agent: &Agent, services: &[Rc<Service>]) -> v1::Hello {
         machine_id: format!("m-{}", machine.name),
         identity_locus: format!("disk-{}", machine.name),
         boot_id: machine.boot_id().to_string(),
-        agent_version: "sim".to_owned(),
+        agent_version: if machine.has_old_agent { "0.3.0" } else { "sim" }.to_owned(),
         services: services
             .iter()
             .map(|service| rollcall_wire::service_status(service.status.borrow().clone()))
@@ -215,7 +232,10 @@ fn receive(agent: &Agent, services: &[Rc<Service>], message: v1::PeerMessage, re
 /// Passes the orders to the sequence. Invalid orders are a bug in the coordinator, so they panic.
 fn deliver(agent: &Agent, all: &v1::Orders) {
     let convert = |wire| rollcall_wire::group_orders(wire).expect("the coordinator sends valid orders").1;
+    let tasks = all.tasks.iter().filter(|_| takes_tasks(agent)).map(rollcall_wire::task_order);
+    let tasks = tasks.collect::<Result<_, _>>().expect("the coordinator sends valid orders");
     agent.change(|sequence| {
+        sequence.tasks.receive(tasks, Revision(all.revision));
         sequence.machine = Some(rollcall_wire::machine_orders(all.machine.as_ref()));
         for member in &mut sequence.members {
             let wire = all.groups.iter().find(|orders| orders.group == member.group.as_str());

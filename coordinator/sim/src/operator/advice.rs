@@ -25,9 +25,9 @@ const STANDSTILL_MS: u64 = 60_000;
 /// How often the operator follows the same advice before it tries the next.
 const MAX_TRIES: u32 = 2;
 
-/// What `explain` says of a group whose work is not done.
+/// What `explain` says of a group or a task whose work is not done.
 pub(super) struct Answer {
-    /// The group's index.
+    /// The group's index, or 0 for a task.
     pub group: usize,
     /// Whether its last rollout has begun.
     pub is_last: bool,
@@ -47,7 +47,7 @@ pub(super) struct Chooser {
     repairs_by_hand: bool,
     /// The second group stops with the first. No release of the first repairs it, so the operator always does.
     has_dependents: bool,
-    /// The same holds for each group whose service the packages of the other can break.
+    /// The same holds for each group whose service the packages of the other, or a patch, can break.
     has_packages: bool,
     is_restored: bool,
     /// The node that stays without power, and so can't follow any advice.
@@ -60,6 +60,7 @@ pub(super) struct Chooser {
 impl Chooser {
     pub fn new(setup: &Setup, is_restored: bool, absent: Option<usize>) -> Self {
         let Setup { repairs_by_hand, has_dependents, has_packages, .. } = *setup;
+        let has_packages = has_packages || setup.tasks.is_some_and(|tasks| tasks.has_last_patch);
         Self { repairs_by_hand, has_dependents, has_packages, is_restored, absent, ..Self::default() }
     }
 

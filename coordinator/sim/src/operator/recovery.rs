@@ -1,5 +1,5 @@
 //! What the operator does after the faults: it follows the advice of `explain` until every rollout has ended. Then one
-//! more rollout of each group must reach every member.
+//! more rollout of each group must reach every member, and in runs with patches one more patch every machine.
 
 use rollcall_proto::v1;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
@@ -13,7 +13,7 @@ use crate::schedule::Verb;
 /// The number of recent writes resent after the faults, to check that their outcomes survived.
 const REPEATED: usize = 6;
 
-/// When a group's work is done.
+/// When a group's work is done. With each goal, every task must end too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Goal {
     /// It has no active rollout, and no member that keeps another release.
@@ -29,6 +29,7 @@ impl Operator {
             self.issue(Verb::Repeat(back)).await;
         }
         self.follow_advice(Goal::Idle).await;
+        self.bring_in_drained().await;
         if self.removed_in_doubt {
             // A new leader completes its predecessor's membership change, which may have happened only now.
             self.complete_peers().await;
@@ -44,6 +45,7 @@ impl Operator {
                 }
             }
         }
+        self.start_last_patch().await;
         self.follow_advice(Goal::Updated).await;
         if self.control.absent.take().is_some() {
             self.await_catch_up().await;
@@ -55,7 +57,7 @@ impl Operator {
     async fn follow_advice(&mut self, goal: Goal) {
         let mut chooser = Chooser::new(&self.setup, self.has_restored, self.control.absent.get());
         loop {
-            let (revision, answers) = self.explain_groups(goal).await;
+            let (revision, answers) = self.explain_work(goal).await;
             if answers.is_empty() {
                 return;
             }
@@ -72,8 +74,8 @@ impl Operator {
         }
     }
 
-    /// Asks about each group that has not reached `goal`. Also returns the latest revision of the answers.
-    async fn explain_groups(&mut self, goal: Goal) -> (u64, Vec<Answer>) {
+    /// Asks about each group that has not reached `goal`, and each active task. Also returns the latest revision of the answers.
+    async fn explain_work(&mut self, goal: Goal) -> (u64, Vec<Answer>) {
         let mut revision = 0;
         let mut answers = Vec::new();
         for (index, group) in GROUPS[..self.setup.groups].iter().enumerate() {
@@ -87,12 +89,7 @@ impl Operator {
             if is_idle && is_updated {
                 continue;
             }
-            let explain = |channel| async move {
-                let request = v1::ExplainRequest { subject: group.name.to_owned(), options: None };
-                let answer = RolloutServiceClient::new(channel).explain(request).await?.into_inner();
-                Ok((answer.revision, answer))
-            };
-            let answer = self.caller.read(explain).await.unwrap_or_default();
+            let answer = self.explain(group.name).await;
             if is_idle && goal == Goal::Idle && answer.chain.iter().all(|link| link.reason != "member_kept") {
                 continue;
             }
@@ -100,7 +97,21 @@ impl Operator {
             let is_last = found.target == last && !(is_idle && goal == Goal::Idle);
             answers.push(Answer { group: index, is_last, chain: answer.chain });
         }
+        for task in self.active_tasks().await {
+            let answer = self.explain(&task.rollout_id).await;
+            revision = revision.max(answer.revision);
+            answers.push(Answer { group: 0, is_last: goal == Goal::Updated, chain: answer.chain });
+        }
         (revision, answers)
+    }
+
+    async fn explain(&mut self, subject: &str) -> v1::ExplainResponse {
+        let explain = |channel| async move {
+            let request = v1::ExplainRequest { subject: subject.to_owned(), options: None };
+            let answer = RolloutServiceClient::new(channel).explain(request).await?.into_inner();
+            Ok((answer.revision, answer))
+        };
+        self.caller.read(explain).await.unwrap_or_default()
     }
 
     async fn perform(&mut self, deed: Deed) {

@@ -1,0 +1,152 @@
+//! Plans, installs and finishes a patch on the modelled system.
+
+use std::time::Duration;
+
+use rollcall_ident::Fence;
+use rollcall_steps::{
+    JobKind, PatchChange, PatchJob, PatchPlan, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOutcome,
+    TaskTurn,
+};
+use tokio::time::sleep;
+
+use super::agent::Agent;
+use super::system::{PLATFORM, Package, PackageVersions};
+use super::tasks::{failure, name_of};
+
+impl Agent {
+    /// Plans and downloads a patch without a turn.
+    pub(super) async fn download(&self, action: &TaskAction, id: TaskId) {
+        let Some(result) = self.prepare(action, id, 2_000).await else { return };
+        if result.is_ok() {
+            self.judge.jobs(|jobs| {
+                jobs.downloaded(&self.name, id.rollout);
+                None
+            });
+        }
+        self.change(|sequence| sequence.tasks.note_plan(id, result));
+    }
+
+    /// Plans again, and accepts the grant.
+    pub(super) async fn plan_again(&self, action: &TaskAction, id: TaskId, fence: Fence) {
+        self.system(|system| system.maybe_load_library());
+        match self.prepare(action, id, 600).await {
+            Some(Ok(plan)) => {
+                if !self.turn().covers(&plan) {
+                    self.judge.count("plans grown before a turn");
+                }
+                self.record(id, TaskEvent::Accepted(JobKind::Patch, fence, Some(plan))).await;
+            }
+            Some(Err(failure)) => self.record(id, TaskEvent::Refused(JobKind::Patch, fence, failure)).await,
+            None => {}
+        }
+    }
+
+    /// `None` if another action has become due meanwhile.
+    async fn prepare(
+        &self,
+        action: &TaskAction,
+        id: TaskId,
+        longest_ms: u64,
+    ) -> Option<Result<PatchPlan, TaskFailure>> {
+        let rollcall_steps::Job::Patch(job) = self.job(id) else { unreachable!("only a patch has a plan") };
+        let takes_ms = 20 + self.system(|system| system.draw(longest_ms));
+        self.unless_overtaken(action, sleep(Duration::from_millis(takes_ms))).await?;
+        let fails = self.system(|system| system.has_fault(0.03));
+        Some(if fails { Err(failure(TaskFault::NotPrepared)) } else { Ok(self.plan(&job)) })
+    }
+
+    /// What the patch would do now. It also makes up for the restarts and the reboot that earlier ones have left.
+    fn plan(&self, job: &PatchJob) -> PatchPlan {
+        let machine = self.machine.borrow();
+        let system = machine.system.as_ref().expect("only a machine with a system gets tasks");
+        let wanted = versions_of(job);
+        let changed = || system.installed.below(wanted);
+        let change = |package: Package| PatchChange {
+            name: package.to_string(),
+            from: system.installed[package].to_string(),
+            to: wanted[package].to_string(),
+            class: "other".to_owned(),
+        };
+        let must_restart = |group: &usize| {
+            let has_old_files = system.replaced_in(*group, machine.pids()).next().is_some();
+            machine.is_provisioned(*group) && (has_old_files || changed().any(|it| system.uses(*group, it)))
+        };
+        let groups = machine.with_dependents((0..machine.services.len()).filter(must_restart));
+        let cause = changed().find(|package| *package == Package::Kernel).or(system.awaiting_boot());
+        let plan = PatchPlan {
+            platform: PLATFORM.to_owned(),
+            changes: changed().map(change).collect(),
+            groups: groups.into_iter().map(name_of).collect(),
+            ..PatchPlan::default()
+        };
+        plan.with_reboot(job.rules.reboot, cause.map(|package| package.to_string()))
+    }
+
+    fn turn(&self) -> TaskTurn {
+        self.sequence.borrow().tasks.turn().expect("the action is one of a turn").1.clone()
+    }
+
+    pub(super) async fn start_installation(&self, id: TaskId, job: &PatchJob) {
+        self.system(|system| system.maybe_load_library());
+        let plan = self.plan(job);
+        if !self.turn().covers(&plan) {
+            self.judge.count("plans grown in a turn");
+            return self.end_job(id, TaskOutcome::NeedsTurn(plan)).await;
+        }
+        self.system(|system| system.transaction = versions_of(job));
+        self.install(id, Some(plan)).await;
+    }
+
+    /// Starts the stored transaction. As a fault, it breaks a service.
+    pub(super) async fn install(&self, id: TaskId, plan: Option<PatchPlan>) {
+        self.system(|system| system.process = None);
+        self.judge.count(if plan.is_some() { "installations" } else { "installations resumed" });
+        let boot_id = self.machine.borrow().boot_id();
+        self.record(id, TaskEvent::Begun(boot_id, plan)).await;
+        let fence = self.record_of(id).fence;
+        let ends_at_ms = self.start_process(id);
+        let breaks_service = self.system(|system| system.has_fault(0.05));
+        let machine = &mut *self.machine.borrow_mut();
+        if machine.services.is_empty() {
+            machine.show_disturbance(&self.judge, fence, |_| true, false);
+            machine.command = Some((fence, ends_at_ms));
+        } else if breaks_service {
+            let group = usize::try_from(machine.draw(machine.services.len() as u64)).unwrap_or(0);
+            if let Some(instance) = machine.instance_of(group) {
+                machine.services[group].borrow_mut().broken_in = Some(instance.release);
+                self.judge.for_group(group).broken_by_packages(&self.name, id.rollout, fence);
+            }
+        }
+    }
+
+    /// Orders the reboot, or restarts what is owed. What the turn does not cover needs another one.
+    pub(super) async fn finish_patch(&self, id: TaskId, job: &PatchJob) {
+        let done = self.record_of(id).plan.unwrap_or_default();
+        let reboot = self.plan(job).reboot;
+        if !reboot.is_empty() && self.turn().is_whole_machine {
+            self.judge.count("reboots of patches");
+            let from = self.machine.borrow().boot_id();
+            let plan = Some(PatchPlan { reboot, ..done });
+            return self.record(id, TaskEvent::RebootBegun { from, kernel: None, failure: None, plan }).await;
+        }
+        let restarted = self.restart_owed(id).await;
+        let rest = self.plan(job);
+        let outcome = match restarted {
+            Err(failure) => TaskOutcome::Failed(failure),
+            Ok(()) if rest.groups.is_empty() && rest.reboot.is_empty() => TaskOutcome::Done(Some(done)),
+            Ok(()) => {
+                self.judge.count(if rest.reboot.is_empty() {
+                    "restarts that show late"
+                } else {
+                    "reboots that show late"
+                });
+                TaskOutcome::NeedsTurn(rest)
+            }
+        };
+        self.end_job(id, outcome).await;
+    }
+}
+
+fn versions_of(job: &PatchJob) -> PackageVersions {
+    PackageVersions::parse(job.sets.iter().filter(|set| set.platform == PLATFORM).flat_map(|set| &set.versions))
+}
