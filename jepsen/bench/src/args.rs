@@ -74,6 +74,9 @@ pub enum Part {
     /// Size, speed and cost of the web page, and the number of notifications, in a rollout over many nodes.
     #[value(name = "P12", alias = "web")]
     Web,
+    /// Cost of each machine of a patch, by the number of machines.
+    #[value(name = "P13", alias = "patch")]
+    Patch,
     /// An agent with ten services, and a step through systemd. Needs root.
     Drivers,
 }

@@ -9,6 +9,7 @@ mod against;
 mod args;
 mod client;
 mod connection;
+mod cost;
 mod drive;
 mod drivers;
 mod etcd;
@@ -19,6 +20,7 @@ mod handshakes;
 mod helper;
 mod idle;
 mod machine_info;
+mod patch;
 mod reads;
 mod report;
 mod rollcall;
@@ -126,5 +128,6 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::Shards => shards::measure(quick).await,
         Part::Sets => sets::measure(quick).await,
         Part::Web => web::measure(quick).await,
+        Part::Patch => patch::measure(quick).await,
     }
 }

@@ -1,6 +1,5 @@
 //! Measures the cost of a step with budgets for replica sets, by the number of simulated members and of their sets.
 
-mod cost;
 mod placement;
 
 use anyhow::{Context, Result, ensure};
@@ -8,16 +7,13 @@ use rollcall_harness::binaries::Binaries;
 use rollcall_jepsen::check::width;
 use rollcall_proto::v1;
 
+use crate::cost::{Cost, FLAT, Reading, idle_cores};
 use crate::fleet::{FIRST, Instruction, PACKAGE, SECOND};
 use crate::report::Findings;
 use crate::rollout::{GROUP, SimulatedGroup, limits};
 use crate::row::{Row, number};
 use crate::turns::{as_outages, turns};
-use cost::{Cost, Reading, idle_cores};
 pub use placement::Placement;
-
-/// A cost is flat if it grows by at most this factor.
-const FLAT: f64 = 1.5;
 
 /// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {

@@ -9,6 +9,9 @@ use crate::rollcall::Rollcall;
 use crate::sessions::cpu;
 use crate::times::ms;
 
+/// A cost is flat if it grows by at most this factor.
+pub const FLAT: f64 = 1.5;
+
 const IDLE_SECONDS: usize = 3;
 
 /// The peers' counters at one time.
