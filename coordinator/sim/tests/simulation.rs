@@ -130,7 +130,8 @@ fn patch_drains_only_the_service_that_it_restarts_and_a_repeat_takes_no_turn() {
 #[test]
 fn reboot_that_shows_only_after_the_installation_takes_a_second_turn() {
     let report = shared_machines(&[(100, patch_of(Package::Firmware))]);
-    assert_counts(&report, [("tasks succeeded", 1), ("turns of tasks", 6), ("reboots", 3)]);
+    // One of the machines lacks the package, and takes no turn.
+    assert_counts(&report, [("machines patched", 3), ("turns of tasks", 4), ("reboots", 2)]);
 }
 
 #[test]
