@@ -26,6 +26,7 @@ mod state_files;
 mod step;
 mod strangers;
 mod support;
+mod tasks;
 mod transfers;
 mod verbs;
 mod walk;

@@ -166,6 +166,13 @@ impl TaskRecord {
     fn apply(&mut self, event: TaskEvent) {
         let failed = |failure| Progress::Ended(TaskOutcome::Failed(failure));
         let (progress, plan) = match (event, &self.progress) {
+            // A turn that only restarts or reboots completes the installation of the one before, and reports that too.
+            (TaskEvent::Accepted(_, _, Some(plan)), Progress::Ended(TaskOutcome::NeedsTurn(earlier)))
+                if plan.changes.is_empty() =>
+            {
+                let plan = PatchPlan { changes: earlier.changes.clone(), more_changes: earlier.more_changes, ..plan };
+                (Progress::Open, Some(plan))
+            }
             (TaskEvent::Accepted(_, _, Some(plan)), _) if self.begins_anew() => (Progress::Open, Some(plan)),
             (TaskEvent::Accepted(..), _) => return,
             (TaskEvent::Refused(_, _, failure), _) => (failed(failure), None),

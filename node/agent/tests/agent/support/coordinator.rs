@@ -1,5 +1,7 @@
 //! A scripted coordinator. It pushes orders, records and acknowledges reports, and can drive a step.
 
+mod tasks;
+
 use std::io::ErrorKind;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -11,8 +13,8 @@ use rollcall_proto::v1::peer_message::Kind as ToAgent;
 use rollcall_proto::v1::report::Kind as Reported;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_proto::v1::{
-    AgentMessage, Go, GroupOrders, Health, Hello, Orders, PeerMessage, Phase, Refused, Report, ReportAnswer,
-    ServiceStatus, StepOrder, Welcome,
+    AgentMessage, Go, GroupOrders, Health, Hello, LogChunk, LogQuery, Orders, PeerMessage, Phase, Refused, Report,
+    ReportAnswer, ServiceStatus, StepOrder, Welcome,
 };
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -33,6 +35,10 @@ pub struct Said {
     pub reports: Vec<Report>,
     revision: u64,
     orders: GroupOrders,
+    /// The orders beside those of the group.
+    for_node: Orders,
+    log_queries: Vec<LogQuery>,
+    log_chunks: Vec<LogChunk>,
     /// Whether each report advances the step.
     auto: bool,
     /// The furthest point to advance to.
@@ -410,23 +416,28 @@ async fn host(
     let _ = outgoing.send(message(ToAgent::Welcome(welcome))).await;
     let mut changes = coordinator.said.subscribe();
     let mut pushed = 0;
+    let mut query_count = said.log_queries.len();
     loop {
-        let (revision, orders, life, highest_fence) = {
+        let (revision, orders, life, query) = {
             let said = changes.borrow_and_update();
             let mut orders = said.orders.clone();
             let logged = said.logged();
             orders.step.iter_mut().for_each(|step| step.phase = logged.into());
-            (said.revision, orders, said.life, said.known_fence())
+            let orders = Orders { groups: vec![orders], highest_fence: said.known_fence(), ..said.for_node.clone() };
+            (said.revision, orders, said.life, said.log_queries.get(query_count).cloned())
         };
         if life != said.life {
             return;
         }
         if revision != pushed {
             pushed = revision;
-            let orders = Orders { revision, groups: vec![orders], highest_fence, ..Orders::default() };
-            if outgoing.send(message(ToAgent::Orders(orders))).await.is_err() {
+            if outgoing.send(message(ToAgent::Orders(Orders { revision, ..orders }))).await.is_err() {
                 return;
             }
+        }
+        if let Some(query) = query {
+            query_count += 1;
+            let _ = outgoing.send(message(ToAgent::LogQuery(query))).await;
         }
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
@@ -435,6 +446,9 @@ async fn host(
                     if let Some(answer) = coordinator.hear(report) {
                         let _ = outgoing.send(message(ToAgent::Answer(answer))).await;
                     }
+                }
+                Ok(Some(AgentMessage { kind: Some(FromAgent::LogChunk(chunk)) })) => {
+                    coordinator.said.send_modify(|said| said.log_chunks.push(chunk));
                 }
                 Ok(Some(_)) => {}
                 Ok(None) | Err(_) => return,
