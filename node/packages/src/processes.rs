@@ -5,8 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use serde::{Deserialize, Serialize};
 
 /// The folders in which packages have programs and libraries. Temporary and generated code lies elsewhere.
@@ -89,6 +91,16 @@ impl Users {
 
 pub(crate) fn stale_units() -> Vec<StaleUnit> {
     Users::of_replaced_files().by_unit.into_iter().map(|(unit, pids)| StaleUnit { unit, pid: pids[0] }).collect()
+}
+
+/// Returns when all of the processes have ended, or after `limit`.
+pub(crate) fn await_exits(pids: &[u32], limit: Duration) {
+    let deadline = Instant::now() + limit;
+    let open = |pid: &u32| pidfd_open(Pid::from_raw((*pid).try_into().ok()?)?, PidfdFlags::empty()).ok();
+    for process in pids.iter().filter_map(open) {
+        let left = deadline.saturating_duration_since(Instant::now()).try_into().unwrap_or_default();
+        let _ = poll(&mut [PollFd::new(&process, PollFlags::IN)], Some(&left));
+    }
 }
 
 /// The service that this process belongs to.

@@ -27,6 +27,8 @@ pub(super) struct Debt {
     pub invocation: Option<String>,
     /// The rollout that has tried the restart.
     pub tried_by: Option<String>,
+    /// The unit was active after the restart. It is owed another only if it fails while that rollout lasts.
+    pub has_come_back: bool,
 }
 
 impl Owed {
@@ -52,7 +54,9 @@ impl Owed {
 
     pub fn add<'a>(&mut self, units: impl IntoIterator<Item = &'a str>) {
         for unit in units {
-            self.units.entry(unit.to_owned()).or_default().invocation = None;
+            let debt = self.units.entry(unit.to_owned()).or_default();
+            debt.invocation = None;
+            debt.has_come_back = false;
         }
     }
 
@@ -67,6 +71,9 @@ impl Owed {
     /// restart by this `rollout` is dead, however it has ended.
     pub fn forget_settled(&mut self, units: &Units, rollout: Option<&str>) {
         self.units.retain(|unit, debt| match units.get(unit, "ActiveState") {
+            state if debt.has_come_back => {
+                state == "failed" && debt.tried_by.as_deref() == rollout && units.get(unit, "LoadState") == "loaded"
+            }
             "active" | "reloading" => debt.invocation.as_ref().is_none_or(|it| it == units.get(unit, "InvocationID")),
             _ if matches!(units.get(unit, "LoadState"), "masked" | "not-found" | "") => false,
             "inactive" => debt.tried_by.is_some() && debt.tried_by.as_deref() == rollout,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
 
 use super::kernels::Kernels;
 use super::outcome::{PatchCheck, RebootCause};
@@ -11,9 +12,12 @@ use super::wish::RestartRules;
 use crate::error::{Error, Result};
 use crate::manager::Manager;
 use crate::plan::{Change, listed};
-use crate::processes::{Users, own_unit};
+use crate::processes::{Users, await_exits, own_unit};
 use crate::systemd;
 use crate::transaction::{Folders, Transactions};
+
+/// How long a restarted process must live. systemd calls most services active before their program has read its settings.
+const TRIAL: Duration = Duration::from_secs(1);
 
 /// The units that need a restart, by what happens to them.
 pub(super) struct Needs {
@@ -96,7 +100,7 @@ impl Transactions {
         }
         let reach: Vec<String> = reach.into_iter().map(str::to_owned).collect();
         restart(&roots, &reach);
-        settle(owed, records, &reach, &rollout).map(|()| reach)
+        settle(owed, records, &reach).map(|()| reach)
     }
 
     /// Tells what is left to do. It changes nothing.
@@ -139,11 +143,26 @@ fn restart(roots: &[&str], reach: &[String]) {
     }
 }
 
-fn settle(mut owed: Owed, records: &Path, restarted: &[String], rollout: &str) -> Result<()> {
-    let units = Units::load(owed.units.keys(), &[])?;
-    owed.forget_settled(&units, Some(rollout));
+/// Notes which of the units have come back, and names the others.
+fn settle(mut owed: Owed, records: &Path, restarted: &[String]) -> Result<()> {
+    let before = Units::load(restarted, &[])?;
+    let main_pids: Vec<u32> = restarted.iter().filter_map(|unit| before.get(unit, "MainPID").parse().ok()).collect();
+    await_exits(&main_pids, TRIAL);
+    let after = Units::load(restarted, &[])?;
+    let mut dead = Vec::new();
+    for (unit, debt) in owed.units.iter_mut().filter(|(unit, _)| restarted.contains(unit)) {
+        let invocation = after.get(unit, "InvocationID");
+        debt.has_come_back = matches!(after.get(unit, "ActiveState"), "active" | "reloading")
+            && invocation == before.get(unit, "InvocationID")
+            && debt.invocation.as_deref() != Some(invocation);
+        if !debt.has_come_back {
+            dead.push(unit.clone());
+            // A unit that systemd starts again and again is active at times.
+            debt.invocation.take_if(|_| after.is_up(unit));
+        }
+    }
     owed.store(records)?;
-    let dead = listed(restarted.iter().filter(|unit| owed.units.contains_key(*unit)));
+    let dead = listed(dead);
     if dead.is_empty() {
         return Ok(());
     }
