@@ -79,6 +79,8 @@ pub enum Part {
     Patch,
     /// An agent with ten services, and a step through systemd. Needs root.
     Drivers,
+    /// A patch of nine machines under load, compared with Ansible. Needs root.
+    Ansible,
 }
 
 impl Args {

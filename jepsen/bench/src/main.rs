@@ -6,6 +6,7 @@
 //! Every acknowledged write is read back and verified.
 
 mod against;
+mod ansible;
 mod args;
 mod client;
 mod connection;
@@ -66,7 +67,7 @@ async fn main() -> ExitCode {
     let (mut found, mut failed) = (Findings::default(), Vec::new());
     for part in args.chosen() {
         let name = part.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
-        if part == Part::Drivers && args.parts.is_empty() && !nix::unistd::geteuid().is_root() {
+        if matches!(part, Part::Drivers | Part::Ansible) && args.parts.is_empty() && !nix::unistd::geteuid().is_root() {
             eprintln!("{name} is left out: it needs root");
             continue;
         }
@@ -123,6 +124,7 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::Rollout => rollout::measure(quick).await,
         Part::Start => start::measure(quick).await,
         Part::Drivers => drivers::measure(quick).await,
+        Part::Ansible => ansible::measure(quick).await,
         Part::Idle => idle::measure(quick).await,
         Part::Store => store::measure(quick).await,
         Part::Shards => shards::measure(quick).await,

@@ -3,6 +3,7 @@
 //!
 //! - [`cluster`] starts and kills [peers](peer) and [agents](agent), and [`secure`] enrols them.
 //! - [`binaries`] locates the programs, and [`run_dir`] holds their data.
+//! - [`machines`] boots Debian machines with systemd.
 //! - [`api`] calls the peers, and [`depot`] provides releases.
 //! - [`process`], [`procfs`] and [`ports`] wrap the operating system.
 //!
@@ -17,6 +18,7 @@ pub mod cgroups;
 pub mod cluster;
 pub mod depot;
 pub mod interrupt;
+pub mod machines;
 pub mod markup;
 pub mod peer;
 pub mod ports;

@@ -1,7 +1,5 @@
 //! Follows the task pages on fresh machines, counts the reader's commands, and watches the services from outside.
 
-use std::process::Command;
-
 use rollcall_jepsen::clock::Clock;
 use rollcall_jepsen::redis::ledger::{Fate, Ledger};
 use rollcall_jepsen::redis::load::Load;
@@ -138,10 +136,9 @@ fn with_versions(path: &str, versions: &[(&str, &str)]) -> Page {
 
 /// The machines have no network, so these Debian packages and their dependencies go into their apt source.
 fn machines_offering(packages: &[&str]) -> SystemdMachines {
-    let download = Command::new(tree::root().join("jepsen/tests/machines/download")).args(packages).output().unwrap();
-    assert!(download.status.success(), "can't download {packages:?}: {}", String::from_utf8_lossy(&download.stderr));
+    let downloads = rollcall_harness::machines::download(&tree::root(), packages).unwrap();
     let machines = SystemdMachines::start();
-    machines.run(&format!("publish_downloads '{}'", String::from_utf8(download.stdout).unwrap().trim()));
+    machines.run(&format!("publish_downloads '{downloads}'"));
     machines
 }
 

@@ -1,0 +1,115 @@
+//! Patches `libssl3` on nine machines with systemd under load, with Rollcall and with Ansible in turn. Needs root.
+
+mod clients;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use rollcall_harness::machines::{Machines, download};
+use serde_json::Value;
+
+use crate::report::Findings;
+use crate::row::Row;
+use crate::times::median;
+use clients::{Clients, Seen};
+
+/// The first machine, the other replicas with the web servers, and the primaries. Ansible's batches are the same.
+const WAVES: [u32; 3] = [1, 5, 3];
+
+/// `--reinstall` also downloads a `libssl3` that the machines have already.
+const PACKAGES: [&str; 7] =
+    ["libssl3", "nginx", "openssh-server", "python3-apt", "needrestart", "ansible-core", "--reinstall"];
+
+/// One patch of all machines.
+struct Patched {
+    seconds: f64,
+    restarts: usize,
+    seen: Seen,
+}
+
+/// Runs the benchmark.
+pub async fn measure(quick: bool) -> Result<Findings> {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let downloads = download(&repository, &PACKAGES)?;
+    let (send, result) = tokio::sync::oneshot::channel();
+    // Only this thread and its own runtime enter the machines' network.
+    std::thread::spawn(move || {
+        let measured = Machines::start(&repository).and_then(|machines| {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            runtime.block_on(compare(&Site(Arc::new(machines)), &downloads, if quick { 1 } else { 10 }))
+        });
+        let _ = send.send(measured);
+    });
+    result.await?
+}
+
+async fn compare(site: &Site, downloads: &str, soak_seconds: u32) -> Result<Findings> {
+    site.run(format!("set_up {soak_seconds} '{downloads}'")).await?;
+    let serial = site.patch(1, "rollcall", "1").await?;
+    let step = site.median_step_seconds().await?;
+    let ansible_serial = site.patch(2, "ansible", &format!("1 {soak_seconds}")).await?;
+    let parallel = site.patch(3, "rollcall", "9").await?;
+    let ansible_batches = site.patch(4, "ansible", &format!("'{WAVES:?}' {soak_seconds}")).await?;
+
+    let mut rows = compared("serial", "--parallel 1, beside Ansible's serial: 1", &serial, &ansible_serial);
+    rows.extend(compared("parallel", "--parallel 9, beside Ansible's batches", &parallel, &ansible_batches));
+    let waves = Row::new("ansible.waves", "--parallel 9, beside its waves times a serial step", parallel.seconds, "s")
+        .beside(WAVES.len() as f64 * step)
+        .note(format!("{} waves of {step:.1} s", WAVES.len()));
+    // With a short soak, the time before the first step outweighs the waves.
+    rows.push(if soak_seconds < 10 { waves } else { waves.at_most_times(1.35) });
+    Ok(Findings { rows })
+}
+
+fn compared(id: &str, what: &str, rollcall: &Patched, ansible: &Patched) -> Vec<Row> {
+    let count = |name: &str, what: &str, of: fn(&Patched) -> usize| {
+        Row::new(format!("ansible.{id}.{name}"), what, of(rollcall) as f64, "").beside(of(ansible) as f64)
+    };
+    vec![
+        Row::new(format!("ansible.{id}"), format!("patch of nine machines: {what}"), rollcall.seconds, "s")
+            .beside(ansible.seconds)
+            .at_most_times(1.0),
+        count("restarts", "restarts of services", |it| it.restarts),
+        count("shard", "most members of one shard down at once", |it| it.seen.most_down_in_a_shard).at_most(1.0),
+        count("writes", "acknowledged writes, all read back", |it| it.seen.acknowledged_writes),
+        count("redis", "failed Redis writes", |it| it.seen.failed_writes),
+        count("web", "failed web requests", |it| it.seen.failed_web_requests),
+    ]
+}
+
+/// The machines, with the functions of `site.sh`.
+struct Site(Arc<Machines>);
+
+impl Site {
+    async fn run(&self, command: String) -> Result<String> {
+        let machines = Arc::clone(&self.0);
+        let script = format!(". common.sh; . pages.sh; . ../../bench/src/ansible/site.sh; {command}");
+        let (code, output) = tokio::task::spawn_blocking(move || machines.run(&script, &[])).await??;
+        ensure!(code == 0, "`{command}` printed:\n{output}");
+        Ok(output)
+    }
+
+    /// Publishes the update with this number, and installs it under load.
+    async fn patch(&self, number: u32, tool: &str, arguments: &str) -> Result<Patched> {
+        self.run(format!("prepare {tool} {number}")).await?;
+        let (clients, began) = (Clients::start().await?, Instant::now());
+        self.run(format!("patch_with_{tool} {arguments}")).await?;
+        let seconds = began.elapsed().as_secs_f64();
+        eprintln!("         patch {number} of 4, with {tool}, took {seconds:.1} s");
+        let seen = clients.stop().await.with_context(|| format!("patch {number}, with {tool}"))?;
+        self.run(format!("expect_patched {number}")).await?;
+        Ok(Patched { seconds, restarts: self.run("print_restarts".to_owned()).await?.lines().count(), seen })
+    }
+
+    /// The median step of Rollcall's last patch.
+    async fn median_step_seconds(&self) -> Result<f64> {
+        let printed = self.run("cat $SITE/patch.json".to_owned()).await?;
+        let last = serde_json::Deserializer::from_str(&printed).into_iter::<Value>().last();
+        let patch = last.context("the patch printed nothing")??;
+        let steps = patch["steps"].as_array().with_context(|| format!("no steps in {patch}"))?;
+        let seconds = |step: &Value| Some(step["timings"]["total_ms"].as_f64()? / 1_000.0);
+        Ok(median(steps.iter().map(seconds).collect::<Option<_>>().context("a step has no time")?))
+    }
+}
