@@ -29,8 +29,9 @@ set_up_ansible() {
     on_each "$SERVERS" systemctl start ssh
     for machine in $SERVERS; do
         install -D -m 600 "$SITE/$WORKSTATION/root/.ssh/id_ed25519.pub" "$SITE/$machine/root/.ssh/authorized_keys"
-        # These scans take time, and find nothing on such machines.
-        printf '$nrconf{%s} = 0;\n' interpscan kernelhints ucodehints >"$SITE/$machine/etc/needrestart/conf.d/quick.conf"
+        # The scans take time and find nothing here, and a restart of networkd can cut the network.
+        printf '$nrconf%s = 0;\n' '{interpscan}' '{kernelhints}' '{ucodehints}' '{override_rc}{qr(^systemd-networkd)}' \
+            >"$SITE/$machine/etc/needrestart/conf.d/careful.conf"
         on $WORKSTATION sh -c "ssh-keyscan -t ed25519 10.0.0.${machine#m} >>.ssh/known_hosts"
     done
 }
@@ -69,7 +70,7 @@ prepare() {
         on_each "$SERVERS" systemctl stop rollcall-node
     fi
     for machine in $SERVERS; do
-        on "$machine" systemctl list-units --type service --state running --plain --no-legend | cut -d' ' -f1 >"$SITE/state/$machine/running"
+        print_services "$machine" >"$SITE/state/$machine/services"
         on "$machine" journalctl --quiet --lines 0 --show-cursor | sed 's/^-- cursor: //' >"$SITE/state/$machine/cursor"
     done
 }
@@ -94,11 +95,19 @@ expect_patched() {
     done
 }
 
-# Prints a line for each start, since `prepare`, of a service that ran then.
+# Prints each running service of the machine, with the id of its present start.
+print_services() {
+    on "$1" systemctl show --state running --property Id,InvocationID '*.service' | awk -v RS= '{ print $1, $2 }' | sort
+}
+
+# Prints a line for each restart, since `prepare`, of a service that ran then. The journal shows repeated ones, but it
+# loses entries while journald itself restarts.
 print_restarts() {
-    local machine
+    local machine unit count
     for machine in $SERVERS; do
-        on "$machine" journalctl --after-cursor "$(<"$SITE/state/$machine/cursor")" JOB_RESULT=done JOB_TYPE=start JOB_TYPE=restart \
-            --grep ^Started --output cat --output-fields UNIT | grep -Fxf "$SITE/state/$machine/running" || true
+        for unit in $(print_services "$machine" | comm -13 - "$SITE/state/$machine/services" | grep -oP '\bId=\K\S+'); do
+            count=$(on "$machine" journalctl --after-cursor "$(<"$SITE/state/$machine/cursor")" --output cat UNIT="$unit" | grep -c ^Started || true)
+            seq -f "$unit %g" $((count > 1 ? count : 1))
+        done
     done
 }
