@@ -91,6 +91,7 @@ fn left_out_reason(package: &LeftOutView) -> String {
         "blocked" => "blocked by dependencies",
         "removes" => "would remove another package",
         "not_security" => "no security update",
+        "not_offered" => "the machine's sources lack the version of this patch",
         "not_in_set" => "not among the versions of this patch",
         other => other,
     };

@@ -41,6 +41,10 @@ pub(super) fn versions_like(
         return Err(FieldError::new("like", format!("{id} is not a patch")).into());
     };
     expect_success_before(task, Millis(min_age_ms), now)?;
+    if let Some(step) = task.steps.values().find(|step| step.phase == Phase::Skipped && step.failures > 0) {
+        let name = state.nodes().get(&step.node).map_or_else(|| step.node.to_string(), |node| node.name.to_string());
+        return Err(refusal("like_untried", format!("{id} has failed on {name}, which an operator then skipped")));
+    }
     let succeeded = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
     let tried: BTreeSet<&str> = succeeded.filter_map(|step| Some(&*step.machine().plan.as_ref()?.platform)).collect();
     let mut sets = patch.sets.clone();

@@ -94,7 +94,7 @@ impl Service {
         Err(end.summary(hook))
     }
 
-    fn state(&self) -> ServiceState {
+    pub(crate) fn state(&self) -> ServiceState {
         self.context().node.sequencer.read(|sequence| {
             let member = sequence.members.iter().find(|member| member.group == *self.group());
             member.map(|member| member.state.clone()).unwrap_or_default()

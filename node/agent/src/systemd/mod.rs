@@ -10,5 +10,8 @@ pub use bus::{Bus, BusError};
 pub use companions::{Companions, check_with_companions, is_trigger};
 pub use journal::{last_output, sync_journal};
 pub use rollcall_ident::UnitName;
-pub use shutdown::{is_running, is_shutdown_pending, until_booted, until_shutdown_is_cancelled};
+pub use shutdown::{
+    is_running, is_shutdown_pending, is_shutdown_pending_since, shutdown_schedule, until_booted,
+    until_shutdown_is_cancelled,
+};
 pub use state::{UnitCommand, UnitState};

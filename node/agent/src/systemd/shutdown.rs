@@ -19,10 +19,21 @@ const MISSES_FOR_CANCELLATION: u32 = 3;
 
 /// Whether systemd has scheduled or begun a shutdown.
 pub async fn is_shutdown_pending() -> bool {
+    is_shutdown_pending_since("").await
+}
+
+/// The time and kind of the scheduled shutdown, in systemd's words. Empty if there is none.
+#[must_use]
+pub fn shutdown_schedule() -> String {
+    std::fs::read_to_string("/run/systemd/shutdown/scheduled").unwrap_or_default()
+}
+
+/// Whether systemd has begun a shutdown, or has scheduled another one than `earlier`, a [`shutdown_schedule`].
+pub async fn is_shutdown_pending_since(earlier: &str) -> bool {
     let manager = "org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager";
     // ORDER: a shutdown is scheduled, then delayed by inhibitors, then carried out.
     is_running()
-        && (Path::new("/run/systemd/shutdown/scheduled").exists()
+        && (!["", earlier].contains(&shutdown_schedule().as_str())
             || prints("busctl", &format!("get-property {manager} PreparingForShutdown"), "b true").await
             || prints("systemctl", "is-system-running", "stopping").await)
 }

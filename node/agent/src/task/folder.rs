@@ -131,6 +131,11 @@ impl TryFolder {
         self.0.join("agent-restarted")
     }
 
+    /// The shutdown that was scheduled before the command of a run began.
+    pub fn earlier_shutdown(&self) -> PathBuf {
+        self.0.join("earlier-shutdown")
+    }
+
     /// A full disk loses the remark.
     pub fn append_remark(&self, text: &str) {
         let _ = fs::create_dir_all(&self.0)

@@ -35,12 +35,12 @@ impl Planner {
 
     /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
     pub async fn plan(&self, rules: &PatchRules, sets: &[VersionSet]) -> Result<PatchPlan, String> {
-        let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..self.wish(rules) };
+        let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..self.wish(rules)? };
         let patch = ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
         self.describe(&patch, rules, BTreeSet::new()).await
     }
 
-    /// Plans and downloads the versions of a task. A platform without a set gets none.
+    /// Plans and downloads the versions of a task.
     pub(super) async fn prepare(
         &self,
         rollout: RolloutId,
@@ -48,7 +48,10 @@ impl Planner {
         sets: &[VersionSet],
         limit: Duration,
     ) -> Result<rollcall_packages::PatchPlan, String> {
-        let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), ..self.wish(rules) };
+        if !sets.iter().any(|set| set.platform == platform()) {
+            return Err(format!("this patch has no versions for {}: skip this machine, and patch again", platform()));
+        }
+        let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), ..self.wish(rules)? };
         ask(Question::PreparePatch(self.folders.clone(), wish), limit).await
     }
 
@@ -65,23 +68,29 @@ impl Planner {
         ask(Question::CheckPatch(self.folders.clone(), self.restart_rules(rules)), QUESTION_LIMIT).await
     }
 
-    fn wish(&self, rules: &PatchRules) -> PatchWish {
+    /// Fails unless the agent knows the packages and units of all groups. A patch would treat them as nobody's.
+    fn wish(&self, rules: &PatchRules) -> Result<PatchWish, String> {
+        if let Some((group, problem)) = self.services.problems.first_key_value() {
+            return Err(format!("the agent has not taken up {group}, so a patch could disturb it: {problem}"));
+        }
         let mut adopted = Vec::new();
         for (group, service) in &self.services.managed {
-            let pins = service.current_release().map(|release| pins_of(&release)).unwrap_or_default();
+            let release = service.state().current.map(|_| service.current_release()).transpose();
+            let release = release.map_err(|why| format!("can't tell which packages {group} has adopted: {why}"))?;
+            let pins = release.map(|release| pins_of(&release)).unwrap_or_default();
             adopted.extend(pins.into_iter().map(|pin| Adopted { group: group.to_string(), names: pin.names }));
         }
-        PatchWish {
+        Ok(PatchWish {
             is_security_only: rules.is_security_only,
             exclude: rules.exclude.clone(),
             adopted,
             no_restart: rules.no_restart.clone(),
             ..PatchWish::default()
-        }
+        })
     }
 
     pub(super) fn restart_rules(&self, rules: &PatchRules) -> RestartRules {
-        RestartRules { protected: self.units(), no_restart: rules.no_restart.clone() }
+        RestartRules { protected: self.units(), no_restart: rules.no_restart.clone(), is_for_dependencies: false }
     }
 
     /// The units of the services.
@@ -182,6 +191,7 @@ fn left_out(update: &LeftOut) -> LeftOutPackage {
         Omission::Removes(names) => ("removes", names.join(" ")),
         Omission::Adopted(group) => ("adopted", group.clone()),
         Omission::NotSecurity => ("not_security", String::new()),
+        Omission::NotOffered => ("not_offered", String::new()),
         Omission::NotListed => ("not_in_set", String::new()),
     };
     LeftOutPackage { name: update.name.clone(), version: update.to.clone(), reason: reason.to_owned(), detail }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use rollcall_steps::{Job, Progress, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder, TaskOutcome};
+use rollcall_steps::{Job, JobKind, Progress, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder, TaskOutcome};
 
 use super::TaskRunner;
 use crate::driver::Backoff;
 use crate::step::{REBOOT_TRIES, run_reboot_command};
-use crate::systemd::{is_shutdown_pending, until_shutdown_is_cancelled};
+use crate::systemd::{is_shutdown_pending_since, shutdown_schedule, until_shutdown_is_cancelled};
 
 impl TaskRunner {
     /// Returns only if the machine stays up.
@@ -16,15 +16,17 @@ impl TaskRunner {
         let patience = Duration::from_millis(self.node.reboot_patience.0);
         let mut backoff = Backoff::standard();
         let mut last = String::new();
+        // Somebody else's shutdown may be hours away.
+        let earlier = shutdown_schedule();
         for _ in 0..REBOOT_TRIES {
-            if is_shutdown_pending().await {
+            if is_shutdown_pending_since(&earlier).await {
                 break;
             }
             let outcome = run_reboot_command(command).await;
             tokio::time::sleep(if outcome.is_ok() { patience } else { backoff.next_delay() }).await;
             last = outcome.err().unwrap_or_else(|| format!("it is still up {patience:?} after the command succeeded"));
         }
-        let detail = if is_shutdown_pending().await {
+        let detail = if is_shutdown_pending_since(&earlier).await {
             until_shutdown_is_cancelled().await;
             "the scheduled reboot was cancelled".to_owned()
         } else {
@@ -44,6 +46,10 @@ impl TaskRunner {
             revoked.await;
         }
         until_shutdown_is_cancelled().await;
+        let record = self.record_of(id);
+        if record.kind == JobKind::Run && matches!(record.progress, Progress::Rebooting { failure: None, .. }) {
+            return TaskEvent::Worked(self.restarts_of_run(id).await);
+        }
         TaskEvent::RebootCancelled
     }
 

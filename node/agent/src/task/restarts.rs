@@ -25,8 +25,8 @@ impl TaskRunner {
         groups.iter().map(owed).collect()
     }
 
-    /// Stops the services whose restart is still owed, and those of `more`. Then does `meanwhile`, and starts them again
-    /// whatever has failed.
+    /// Stops the services whose restart is still owed, and those of `more`. If there are any, it does `meanwhile`, and
+    /// starts them again whatever has failed.
     pub(super) async fn restart_services(
         &self,
         order: &TaskOrder,
@@ -47,7 +47,7 @@ impl TaskRunner {
                 break;
             }
         }
-        if problems.is_empty() {
+        if problems.is_empty() && !due.is_empty() {
             problems.extend(meanwhile.await.err());
         }
         // CRASH: the next agent starts a stopped service as usual, and that counts as its restart.

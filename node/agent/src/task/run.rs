@@ -12,7 +12,7 @@ use rollcall_steps::{
 use super::keeper::{End, Outcome, Work};
 use super::{TaskRunner, failed};
 use crate::disk::{DiskError, write_private};
-use crate::systemd::is_shutdown_pending;
+use crate::systemd::{is_shutdown_pending_since, shutdown_schedule};
 
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -43,6 +43,7 @@ impl TaskRunner {
             id,
             &Work { program, is_script, arguments, has_clean_environment: true, environment, timeout_ms },
         )?;
+        write_private(&self.folder.of_try(id).earlier_shutdown(), shutdown_schedule().as_bytes())?;
         if is_script {
             write_private(&script, &job.script)?;
             fs::set_permissions(&script, Permissions::from_mode(0o700)).map_err(DiskError::new("write", &script))?;
@@ -75,7 +76,8 @@ impl TaskRunner {
         announces_reboot: bool,
     ) -> TaskEvent {
         let failure = failure_of(outcome.end);
-        if is_same_boot && (announces_reboot || is_shutdown_pending().await) {
+        let earlier = fs::read_to_string(self.folder.of_try(id).earlier_shutdown()).unwrap_or_default();
+        if is_same_boot && (announces_reboot || is_shutdown_pending_since(&earlier).await) {
             self.say(id, "the node keeps its turn until it has rebooted");
             return TaskEvent::RebootBegun { from: self.node.boot_id, kernel: None, failure, plan: None };
         }
@@ -88,7 +90,7 @@ impl TaskRunner {
     }
 
     /// A restarted agent learns from the orders whether the run restarts a service.
-    async fn restarts_of_run(&self, id: TaskId) -> Vec<OwedRestart> {
+    pub(super) async fn restarts_of_run(&self, id: TaskId) -> Vec<OwedRestart> {
         let granted = self.record_of(id).fence;
         self.node.sequencer.until(|sequence| sequence.tasks.has_heard_of(granted).then_some(())).await;
         match self.order(id).map(|order| order.job) {

@@ -37,10 +37,13 @@ pub fn run_worker_if_called() -> Option<ExitCode> {
     let arguments: Vec<String> = std::env::args_os().skip(1).map(|it| it.to_string_lossy().into_owned()).collect();
     let job = match &arguments[..] {
         [name, guard, rest @ ..] if name == "guarded-systemctl" => return Some(run_guarded_systemctl(guard, rest)),
-        [name, job] if name == NAME => serde_json::from_str(job).map_err(|error| Error::Failed(error.to_string())),
+        [name] if name == NAME => serde_json::from_reader(std::io::stdin().lock()),
+        [name, job] if name == NAME => serde_json::from_str(job),
         _ => return None,
     };
-    let Err(error) = job.and_then(run) else { return Some(ExitCode::SUCCESS) };
+    let Err(error) = job.map_err(|error| Error::Failed(error.to_string())).and_then(run) else {
+        return Some(ExitCode::SUCCESS);
+    };
     // The agent shows the last line.
     println!("{}", error.to_string().replace('\n', " "));
     Some(if matches!(error, Error::Busy(_)) { NOT_YET.into() } else { ExitCode::FAILURE })
@@ -188,10 +191,14 @@ impl Drop for Asked {
 /// The cause, for an operator.
 pub async fn ask<T: DeserializeOwned>(question: Question, limit: Duration) -> Result<T, String> {
     let failed = |error: std::io::Error| format!("can't ask the package manager: {error}");
-    let output = rustix::fs::memfd_create("answer", rustix::fs::MemfdFlags::CLOEXEC).map_err(|it| failed(it.into()))?;
-    let mut output = File::from(output);
+    let in_memory = |name| rustix::fs::memfd_create(name, rustix::fs::MemfdFlags::CLOEXEC).map(File::from);
+    let mut output = in_memory("answer").map_err(|error| failed(error.into()))?;
+    // The versions of a patch can exceed the size of one argument.
+    let input = in_memory("question").map_err(|error| failed(error.into()))?;
+    let job = serde_json::to_vec(&Job::Answer(question)).map_err(|error| failed(error.into()))?;
+    std::os::unix::fs::FileExt::write_all_at(&input, &job, 0).map_err(failed)?;
     let mut command = std::process::Command::new(PROGRAM);
-    command.args(Job::Answer(question).to_arguments()).stdin(Stdio::null()).stdout(output.try_clone().map_err(failed)?);
+    command.arg(NAME).stdin(input).stdout(output.try_clone().map_err(failed)?);
     let mut asked = Asked(None);
     let worker = asked.0.insert(Process::spawn(&mut command).await.map_err(|error| error.to_string())?);
     let exited = tokio::time::timeout(limit, worker.exited()).await;

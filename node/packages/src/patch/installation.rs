@@ -32,7 +32,7 @@ impl Transactions {
         let changes = patch.plan.changes.iter().filter(|change| !has_begun || !is_overtaken(change)).cloned().collect();
         let plan = Plan { changes, ..patch.plan.clone() };
         if history.unfinished().is_some() || !plan.changes.iter().all(|change| installed.is_done(change)) {
-            self.owe_restarts_to(&plan.shipped_units)?;
+            self.owe_restarts_to(&[&plan.shipped_units[..], &patch.restarted_units].concat())?;
             let units = GuardedUnits { deferred_in: Some(Owed::notes_file(records)), ..units.clone() };
             let outcome = self.install(&plan, &units, lock);
             self.forget_doubts()?;
@@ -46,10 +46,11 @@ impl Transactions {
         Ok(())
     }
 
-    /// A script that calls `systemctl` by its full path leaves no note, so each changed service is owed a restart.
-    fn owe_restarts_to(&self, shipped: &[String]) -> Result<()> {
+    /// A script that calls `systemctl` by its full path leaves no note, so each changed service is owed a restart. So is
+    /// each user of a changed library, which shows if it fails after a reboot.
+    fn owe_restarts_to(&self, units: &[String]) -> Result<()> {
         let records = &self.folders.records;
-        let running = systemd::running_among(shipped);
+        let running = systemd::running_among(units);
         let units = Units::load(&running, &[])?;
         let mut owed = Owed::load(records);
         owed.add(running.iter().map(String::as_str).filter(|unit| units.get(unit, "SubState") == "running"));

@@ -80,6 +80,8 @@ pub enum Omission {
     NotSecurity,
     /// The exact list does not have it.
     NotListed,
+    /// The exact list has a version that no source of this machine offers.
+    NotOffered,
 }
 
 /// Why a machine needs a reboot.
@@ -132,6 +134,7 @@ impl fmt::Display for Omission {
             Self::Removes(names) => write!(f, "would remove {}", names.join(" ")),
             Self::Adopted(group) => write!(f, "adopted by {group}"),
             Self::NotSecurity => f.write_str("not a security update"),
+            Self::NotOffered => f.write_str("not offered"),
             Self::NotListed => f.write_str("not in the list"),
         }
     }

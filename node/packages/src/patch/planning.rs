@@ -167,7 +167,7 @@ impl Transactions {
         plan.using_units = Users::of(&files).by_unit.into_keys().collect();
         let stale = Users::of_replaced_files();
         let users = Users::of_these_or_replaced(&files);
-        let rules = RestartRules { protected: Vec::new(), no_restart: wish.no_restart.clone() };
+        let rules = RestartRules { no_restart: wish.no_restart.clone(), ..RestartRules::default() };
         let owed = Owed::load(&self.folders.records);
         let needs = Needs::find(owed, Some(&wish.occasion.rollout), &users.by_unit, &plan.shipped_units, &rules)?;
         let reach: BTreeSet<&str> = needs.restarted.iter().flat_map(|unit| needs.units.reach_of(unit)).collect();

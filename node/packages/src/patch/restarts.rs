@@ -81,7 +81,8 @@ impl Transactions {
         let stale = Users::of_replaced_files();
         // A script's own reload may have been suppressed.
         systemd::order(if stale.has_init() { "daemon-reexec" } else { "daemon-reload" }, &[])?;
-        let Needs { units, mut owed, restarted, .. } = Needs::at_present(&self.folders, &stale, rules)?;
+        let Needs { units, mut owed, mut restarted, .. } = Needs::at_present(&self.folders, &stale, rules)?;
+        restarted.retain(|unit| !rules.is_for_dependencies || units.is_needed_by(unit, &rules.protected));
         let is_gone = |unit: &&str| matches!(units.get(unit, "LoadState"), "not-found" | "masked");
         let (gone, roots): (Vec<&str>, Vec<&str>) = units.roots_among(&restarted).into_iter().partition(is_gone);
         // The new version has dropped these units, and its script was denied their stop.

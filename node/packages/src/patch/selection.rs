@@ -116,14 +116,23 @@ impl Selector<'_> {
         }
     }
 
-    fn wanted(&self) -> Result<Vec<Pin>> {
-        let is_withdrawn = |pin: &&Pin| {
+    /// The listed upgrades of installed packages that no source of this machine has.
+    fn missing(&self) -> impl Iterator<Item = &Pin> {
+        self.wish.versions.iter().flatten().filter(|pin| {
             let is_ahead = |now: &String| *now != pin.version && (self.is_lower)(now, &pin.version);
             self.newer(&pin.name, &pin.version).is_none()
                 && self.installed.version_of(&pin.name).is_some_and(is_ahead)
                 && self.ban_on(&pin.name).is_none()
+        })
+    }
+
+    fn wanted(&self) -> Result<Vec<Pin>> {
+        // Any other missing version may come from a source that only other machines have.
+        let is_replaced = |pin: &&Pin| {
+            let mut versions = self.updates.get(&pin.name).into_iter().flatten();
+            versions.any(|it| it.standing == Standing::Offered && (self.is_lower)(&pin.version, &it.version))
         };
-        let withdrawn = listed(self.wish.versions.iter().flatten().filter(is_withdrawn));
+        let withdrawn = listed(self.missing().filter(is_replaced));
         if !withdrawn.is_empty() {
             return Err(Error::Failed(format!(
                 "no source of this machine offers {withdrawn} any more: start a new patch, or exclude it"
@@ -229,7 +238,9 @@ impl Selector<'_> {
     fn left_out(&self, search: &Search) -> Vec<LeftOut> {
         let reached: BTreeMap<&String, &String> =
             search.changes.iter().filter_map(|change| Some((&change.name, change.to.as_ref()?))).collect();
-        let left_out = self.updates.iter().filter_map(|(name, versions)| {
+        let missing: Vec<LeftOut> = self.missing().filter_map(|pin| self.not_offered(pin)).collect();
+        let others = self.updates.iter().filter(|(name, _)| !missing.iter().any(|it| it.name == **name));
+        let left_out = others.filter_map(|(name, versions)| {
             let refusal = search.refused.iter().find(|(pin, _)| pin.name == *name && !reached.contains_key(name));
             let (newer, reason) = match refusal {
                 Some((pin, reason)) => (self.newer(name, &pin.version)?, reason.clone()),
@@ -241,7 +252,12 @@ impl Selector<'_> {
             let from = self.installed.version_of(name)?.clone();
             Some(LeftOut { name: name.clone(), from, to: newer.version.clone(), urgency: newer.urgency, reason })
         });
-        left_out.collect()
+        missing.iter().cloned().chain(left_out).collect()
+    }
+
+    fn not_offered(&self, pin: &Pin) -> Option<LeftOut> {
+        let (from, urgency) = (self.installed.version_of(&pin.name)?.clone(), Urgency::Unclassified);
+        Some(LeftOut { name: pin.name.clone(), from, to: pin.version.clone(), urgency, reason: Omission::NotOffered })
     }
 
     fn newest_omitted<'v>(&self, name: &str, versions: &'v [Newer]) -> Option<(&'v Newer, Omission)> {

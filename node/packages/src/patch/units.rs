@@ -21,7 +21,7 @@ const NEVER_RESTARTED: &str = "\
 const PROPAGATING: [&str; 4] = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf"];
 
 const PROPERTIES: &str = "Id,Names,LoadState,ActiveState,SubState,Type,KillMode,MainPID,InvocationID,RefuseManualStart,\
-                          RefuseManualStop,RequiredBy,RequisiteOf,BoundBy,ConsistsOf";
+                          RefuseManualStop,Transient,TriggeredBy,RequiredBy,RequisiteOf,BoundBy,ConsistsOf";
 
 /// Some units, and all that restart with them, by their real names.
 pub(super) struct Units {
@@ -81,10 +81,27 @@ impl Units {
         self.has_name(unit, |name| names.iter().any(|it| it == name))
     }
 
+    /// Whether the unit does one piece of work and then ends, as a timer's backup or the server of one connection does.
+    fn is_job(&self, unit: &str) -> bool {
+        let is_started_by = |kind: &str| self.get(unit, "TriggeredBy").split_whitespace().any(|it| it.ends_with(kind));
+        (self.get(unit, "Type") == "oneshot" && self.get(unit, "ActiveState") == "activating")
+            || self.get(unit, "Transient") == "yes"
+            || is_started_by(".timer")
+            || (unit.contains('@') && is_started_by(".socket"))
+    }
+
+    /// Whether a unit among `names` can't run without this one, whether it runs now or not.
+    pub fn is_needed_by(&self, unit: &str, names: &[String]) -> bool {
+        let (mut seen, mut open) = (BTreeSet::new(), vec![unit]);
+        while let Some(next) = open.pop() {
+            open.extend(self.dependents_of(next).filter(|it| seen.insert(*it)));
+        }
+        seen.iter().any(|it| self.is_among(it, names))
+    }
+
     /// Whether the unit itself must not be restarted. A job that is under way would run twice.
     pub fn is_forbidden(&self, unit: &str) -> bool {
-        let is_running_job = self.get(unit, "Type") == "oneshot" && self.get(unit, "ActiveState") == "activating";
-        is_running_job || self.has_name(unit, |name| self.forbidden.matches(name))
+        self.is_job(unit) || self.has_name(unit, |name| self.forbidden.matches(name))
     }
 
     /// Whether its restart would be refused, or would reach a unit that must not be restarted or is `protected`.
@@ -138,6 +155,9 @@ mod tests {
             "mine@1.service",
             "auditd.service RefuseManualStop=yes",
             "backup.service Type=oneshot ActiveState=activating",
+            "nightly.service TriggeredBy=nightly.timer",
+            "run-u7.service Transient=yes",
+            "rsync@3.service TriggeredBy=rsync.socket",
             "below-group.service ConsistsOf=group.service",
             "group.service",
             "free.service BoundBy=lxc.service",
@@ -153,6 +173,13 @@ mod tests {
     fn a_unit_that_restarts_with_another_gets_no_restart_of_its_own() {
         let units = units(&["a", "b RequiredBy=a", "c BoundBy=d", "d BoundBy=c", "e"], &[]);
         assert_eq!(units.roots_among(&units.known.keys().cloned().collect()), ["b", "c", "e"]);
+    }
+
+    #[test]
+    fn a_stopped_unit_still_needs_its_dependencies() {
+        let units = units(&["base RequiredBy=proxy", "proxy BoundBy=db", "db ActiveState=inactive", "app"], &[]);
+        let needed: Vec<_> = units.known.keys().filter(|unit| units.is_needed_by(unit, &["db".to_owned()])).collect();
+        assert_eq!(needed, ["base", "proxy"]);
     }
 
     #[test]

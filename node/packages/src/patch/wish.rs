@@ -42,4 +42,6 @@ pub struct RestartRules {
     pub protected: Vec<String>,
     /// As in [`PatchWish`].
     pub no_restart: Vec<String>,
+    /// Restart only what a protected unit needs. The others may in turn need a protected unit that is stopped now.
+    pub is_for_dependencies: bool,
 }

@@ -127,7 +127,13 @@ impl Tasks {
             };
             return Some(TaskReport { id: order.id, fence: Fence::default(), news });
         };
-        let record = self.journal.get(order.id).filter(|record| record.fence == turn.fence)?;
+        let Some(record) = self.journal.get(order.id).filter(|record| record.fence == turn.fence) else {
+            // The node never acts on such a turn, and nothing else ends it.
+            let is_overtaken = turn.stage == Stage::Act && turn.fence < self.journal.fence;
+            let detail = "the cluster was restored to an earlier turn, whose outcome this node no longer has";
+            let news = TaskNews::Ended(TaskOutcome::Failed(TaskFailure::new(TaskFault::UnknownOutcome, detail)));
+            return is_overtaken.then_some(TaskReport { id: order.id, fence: turn.fence, news });
+        };
         let news = match &record.progress {
             _ if turn.stage > Stage::Act => return None,
             // No service need drain for a job that has failed.

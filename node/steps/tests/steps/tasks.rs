@@ -82,6 +82,15 @@ impl Node {
 }
 
 #[test]
+fn a_restore_into_the_first_of_two_turns_ends_that_turn() {
+    let mut node = Node::working(patch());
+    node.record(ID, TaskEvent::Ended(TaskOutcome::NeedsTurn(PatchPlan::default())));
+    node.record(ID, TaskEvent::Accepted(node.job.kind(), Fence(9), Some(PatchPlan::default())));
+    node.order(ID, Some(turn(7, Stage::Act)));
+    assert_eq!((node.action(), node.fault()), (None, Some(TaskFault::UnknownOutcome)));
+}
+
+#[test]
 fn a_patch_is_planned_without_a_turn_and_again_for_each_grant() {
     let mut node = Node::new(patch());
     node.order(ID, None);

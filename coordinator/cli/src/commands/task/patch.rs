@@ -1,5 +1,7 @@
 //! `rollcall patch`: installs the pending updates of whole machines.
 
+use std::collections::BTreeSet;
+
 use clap::ValueEnum;
 use rollcall_ident::{Millis, RolloutId};
 use rollcall_proto::v1;
@@ -41,7 +43,7 @@ pub struct PatchArgs {
     #[arg(long, value_name = "if-needed|never|always", default_value = "if-needed", hide_possible_values = true)]
     reboot: Reboot,
     /// Install exactly the versions of this earlier patch
-    #[arg(long, value_name = "ROLLOUT")]
+    #[arg(long, value_name = "ROLLOUT", conflicts_with = "security")]
     like: Option<RolloutId>,
     /// With --like: how long ago that patch must have succeeded, like 24h
     #[arg(long, value_name = "DURATION", requires = "like")]
@@ -83,6 +85,7 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
     };
     let mut task = plan_everywhere(request, args, app).await?;
     if args.like.is_some() {
+        refuse_withdrawn(&task)?;
         return Ok(task);
     }
     let mut sets = VersionSets::default();
@@ -103,6 +106,19 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
         "warning: the machines are offered different versions of {disputed}; the patch takes the highest"
     ));
     plan_everywhere(task.request, args, app).await
+}
+
+/// A version that only some machines lack comes from a source of the others. One that no machine can get is gone.
+fn refuse_withdrawn(task: &Task) -> Result<(), Failure> {
+    let changes = plans_of(task).flat_map(|(_, plan)| &plan.changes);
+    let offered: BTreeSet<_> = changes.map(|change| (&change.name, &change.to)).collect();
+    let problems = plans_of(task).filter_map(|(node, plan)| {
+        let missing = plan.left_out.iter().filter(|it| it.reason == "not_offered");
+        let gone = missing.filter(|it| !offered.contains(&(&it.name, &it.version)));
+        let gone: Vec<String> = gone.map(|it| format!("{}={}", it.name, it.version)).collect();
+        (!gone.is_empty()).then(|| (node, format!("no source of this machine offers {}", gone.join(" "))))
+    });
+    refuse_problems("versions of that patch are gone; leave their packages out with --exclude", problems)
 }
 
 async fn plan_everywhere(request: v1::TaskRequest, args: &PatchArgs, app: &App) -> Result<Task, Failure> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rollcall_ident::GroupName;
-use rollcall_packages::PatchCheck;
+use rollcall_packages::{PatchCheck, RestartRules};
 use rollcall_steps::{
     PatchJob, PatchPlan, RebootRule, TaskEvent, TaskFailure, TaskFault, TaskOrder, TaskOutcome, TaskTurn,
 };
@@ -97,18 +97,25 @@ impl TaskRunner {
             }
         }
         let mut units: BTreeSet<String> = plan.restarted_units.iter().cloned().collect();
-        let other_units = async {
-            let question = Question::RestartAfterPatch(planner.folders.clone(), planner.restart_rules(&job.rules));
-            let restarted: Vec<String> = ask(question, RESTART_LIMIT).await?;
-            if !restarted.is_empty() {
-                self.say(order.id, &format!("restarted {}", restarted.join(" ")));
-            }
-            units.extend(restarted);
-            Ok(())
-        };
-        self.restart_services(order, &self.owed_restarts(&unforeseen), other_units).await?;
+        let rules = planner.restart_rules(&job.rules);
+        let dependencies = self.restart_units(order, RestartRules { is_for_dependencies: true, ..rules.clone() });
+        let meanwhile = async { dependencies.await.map(|restarted| units.extend(restarted)) };
+        self.restart_services(order, &self.owed_restarts(&unforeseen), meanwhile).await?;
+        // ORDER: another unit may need one of the services in order to start.
+        let others = self.restart_units(order, rules).await;
+        units.extend(others.map_err(|why| TaskFailure::new(TaskFault::RestartFailed, why))?);
         plan.groups.extend(unforeseen);
         Ok(PatchPlan { restarted_units: units.into_iter().collect(), ..plan })
+    }
+
+    /// Restarts units that belong to no group, and returns them.
+    async fn restart_units(&self, order: &TaskOrder, rules: RestartRules) -> Result<Vec<String>, String> {
+        let restarted: Vec<String> =
+            ask(Question::RestartAfterPatch(self.folder.packages(), rules), RESTART_LIMIT).await?;
+        if !restarted.is_empty() {
+            self.say(order.id, &format!("restarted {}", restarted.join(" ")));
+        }
+        Ok(restarted)
     }
 
     /// The cluster verifies the services. This checks the kernel, and the other units that were owed a restart.

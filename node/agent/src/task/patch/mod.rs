@@ -158,10 +158,10 @@ impl TaskRunner {
         let folder = self.folder.of_try(record.id);
         let detail = match outcome.end {
             End::Exited(0) => {
-                let groups = record.plan.iter().flat_map(|plan| plan.groups.clone()).collect();
+                let groups: BTreeSet<GroupName> = record.plan.iter().flat_map(|plan| plan.groups.clone()).collect();
                 // The drivers must know the services' processes.
                 let services = self.services.borrow().clone();
-                for service in services.managed.into_values() {
+                for service in groups.iter().filter_map(|group| services.managed.get(group)) {
                     service.settled_instance().await;
                 }
                 return TaskEvent::Worked(self.owed_restarts(&groups));

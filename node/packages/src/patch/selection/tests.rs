@@ -152,6 +152,14 @@ fn a_withdrawn_version_is_an_error_unless_it_is_excluded() {
 }
 
 #[test]
+fn a_version_from_a_source_of_other_machines_is_left_out() {
+    let mut machine = Machine::with_updates("behind current fine");
+    machine.updates.remove("current");
+    let expected = ["fine=3", "behind=4: not offered", "current=4: not offered"];
+    assert_eq!(machine.describe(&exactly("behind=4 current=4 fine=3")), expected);
+}
+
+#[test]
 fn a_bad_pattern_is_an_error() {
     let wish = PatchWish { exclude: vec!["lib[".to_owned()], ..PatchWish::default() };
     assert!(Machine::with_updates("a").select(&wish).unwrap_err().to_string().starts_with("lib[ is no pattern"));
