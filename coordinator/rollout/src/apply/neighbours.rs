@@ -11,7 +11,7 @@ use super::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::disruption::{Affected, Soak};
 use crate::model::policy::Policy;
-use crate::model::state::{DeadlineKey, NEIGHBOUR_UNHEALTHY, Node, Phase};
+use crate::model::state::{DeadlineKey, NEIGHBOUR_UNHEALTHY, Node, PackageChange, Phase};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::soak::Observation;
@@ -83,15 +83,19 @@ impl Transition<'_> {
     pub(super) fn conclude_neighbours(&mut self, id: RolloutId, node: NodeId) {
         match self.step(id, node).awaited_neighbour().map(|(group, check)| (group.clone(), check.due)) {
             None => {
-                for name in std::mem::take(&mut self.step_mut(id, node).neighbours).keys() {
-                    self.state.groups.get_mut(name).into_iter().for_each(|it| it.broken_by_packages.put(node, None));
-                }
+                self.note_neighbours_passed(id, node);
                 self.enter(id, node, Phase::Succeeded);
                 self.apply_kill_action(id, node);
             }
             Some(_) if self.is_obsolete(id, node) => self.end_obsolete_step(id, node),
             Some((group, Some(due))) if due <= self.clock() => self.fail_for_neighbour(id, node, &group),
             Some((_, due)) => self.state.deadlines.put(DeadlineKey::HealthyDeadline(id, node), due),
+        }
+    }
+
+    pub(super) fn note_neighbours_passed(&mut self, id: RolloutId, node: NodeId) {
+        for name in std::mem::take(&mut self.step_mut(id, node).neighbours).keys() {
+            self.state.groups.get_mut(name).into_iter().for_each(|it| it.broken_by_packages.put(node, None));
         }
     }
 
@@ -105,7 +109,9 @@ impl Transition<'_> {
 
     pub(super) fn fail_for_neighbour(&mut self, id: RolloutId, node: NodeId, group: &GroupName) {
         let detail = self.neighbour_problem(&self.state.nodes[&node], group);
-        self.note_breaking_changes(node, group);
+        if let Some(plan) = &self.state.disruptions[&node].plan {
+            self.note_breaking_changes(node, group, plan.changes.clone());
+        }
         self.fail_step_for_service(id, node, group, NEIGHBOUR_UNHEALTHY, detail);
     }
 
@@ -121,10 +127,9 @@ impl Transition<'_> {
 
     /// Until the member is well again, a step with one of these changes needs room in its group's budget. The member may
     /// still count as healthy, because its check is slow or `failure_threshold` tolerates its failures.
-    fn note_breaking_changes(&mut self, node: NodeId, name: &GroupName) {
-        let Some(plan) = self.state.disruptions[&node].plan.clone() else { return };
+    pub(super) fn note_breaking_changes(&mut self, node: NodeId, name: &GroupName, changes: Vec<PackageChange>) {
         let Some(group) = self.state.groups.get_mut(name) else { return };
-        group.broken_by_packages.insert(node, plan.changes.clone());
+        group.broken_by_packages.insert(node, changes);
         self.touch(name);
     }
 

@@ -117,7 +117,9 @@ fn meets_conditions(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> 
     }
     let scope_of_task = task.map(TaskStep::scope);
     for (group, _) in state.groups_of(node) {
-        let verdict = if scope_of_task.as_ref().is_some_and(|scope| !scope.contains(&group.name)) {
+        let is_spared = scope_of_task.as_ref().is_some_and(|scope| !scope.contains(&group.name))
+            && !task.is_some_and(|task| package_plans::patch_may_break(task, group));
+        let verdict = if is_spared {
             // A job as root can harm any service, so a closed group stops it too.
             is_open(state.openness_of(group).closed)
         } else if is_passive(group) {

@@ -7,6 +7,7 @@ use rollcall_ident::{Feature, GroupName, NodeId};
 use crate::model::answer::WaitingOn;
 use crate::model::state::{Effect, Group, IndexedPlan, PackageChange, Phase, Rollout, State, StepSet, Way};
 use crate::rules::candidate::Candidate;
+use crate::rules::task_step::TaskStep;
 
 /// BOUND: the broken members whose changes a plan is compared with. Each has paused a rollout.
 const MAX_COMPARED: usize = 16;
@@ -50,11 +51,23 @@ pub(crate) fn moves_are_approved(step: &Candidate<'_>) -> Result<(), WaitingOn> 
 
 /// Whether the step installs a package version that has broken a member of `neighbour` on another machine.
 pub(crate) fn may_break(step: &Candidate<'_>, neighbour: &Group) -> bool {
-    let is_exposed = step.step.way == Way::Forward && !neighbour.broken_by_packages.contains_key(&step.node.id);
-    let Some(plan) = step.plan().filter(|_| is_exposed && neighbour.name != step.group.name) else { return false };
-    let is_planned =
-        |change: &PackageChange| plan.changes.iter().any(|it| it.name == change.name && it.to == change.to);
-    neighbour.broken_by_packages.values().take(MAX_COMPARED).flatten().any(is_planned)
+    let is_exposed = step.step.way == Way::Forward && neighbour.name != step.group.name;
+    let Some(plan) = step.plan().filter(|_| is_exposed) else { return false };
+    breaking_changes(neighbour, step.node.id)
+        .any(|change| plan.changes.iter().any(|it| it.name == change.name && it.to == change.to))
+}
+
+/// Like [`may_break`], for a patch.
+pub(crate) fn patch_may_break(step: &TaskStep<'_>, neighbour: &Group) -> bool {
+    let Some(plan) = &step.step.machine().plan else { return false };
+    breaking_changes(neighbour, step.node.id)
+        .any(|change| plan.changes.iter().any(|it| it.name == change.name && Some(&it.to) == change.to.as_ref()))
+}
+
+/// The changes that have broken members of `group`. A step on such a member's own machine can do no further harm.
+fn breaking_changes(group: &Group, node: NodeId) -> impl Iterator<Item = &PackageChange> {
+    let broken = Some(&group.broken_by_packages).filter(|broken| !broken.contains_key(&node));
+    broken.into_iter().flat_map(|broken| broken.values().take(MAX_COMPARED)).flatten()
 }
 
 /// What [`Rollout::awaited_groups`] should be. A rollout that has not begun first waits for all plans, so that an

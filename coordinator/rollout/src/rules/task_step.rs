@@ -7,7 +7,7 @@ use rollcall_ident::{Feature, GroupName, NodeId, NodeName, natural_key};
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::disruption::Scope;
 use crate::model::state::{Group, Node, Phase, RolloutStatus, Service, SkipCause, State, Step};
-use crate::model::task::{Duty, Job, JobKind, MachineKind, Readiness, Task, TaskPlace};
+use crate::model::task::{Duty, Job, JobKind, MachineKind, Readiness, RunJob, Task, TaskPlace};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
 
@@ -65,6 +65,14 @@ impl<'a> TaskStep<'a> {
         Some(sets.as_slice())
     }
 
+    /// Why the task skips the step at once.
+    pub fn inability(&self) -> Option<SkipCause> {
+        let Job::Run(RunJob { group: Some(group), .. }) = &*self.task.target else {
+            return self.state.inability_of(self.node);
+        };
+        self.state.inability_of(self.node).or((!self.node.services.contains_key(group)).then_some(SkipCause::Left))
+    }
+
     /// Whether the cluster lacks a patch's plan for this try.
     pub fn wants_plan(&self) -> bool {
         self.task.kind == JobKind::Patch && self.step.phase == Phase::Queued && !self.step.machine().is_planned
@@ -74,10 +82,10 @@ impl<'a> TaskStep<'a> {
         let node = self.node;
         if self.state.absence_of(node, self.task.kind).is_some() {
             Readiness::Absent
+        } else if node.session().is_some() && (self.wants_plan() || node.task_support.is_none()) {
+            Readiness::Unplanned
         } else if node.session().is_none() || node.hold.is_some() {
             Readiness::Stalled
-        } else if self.wants_plan() || node.task_support.is_none() {
-            Readiness::Unplanned
         } else {
             Readiness::Ready
         }
@@ -90,9 +98,16 @@ impl<'a> TaskStep<'a> {
         }
         let (scope, readiness) = (self.scope(), self.readiness());
         let groups = self.state.groups_of(self.node).map(|(it, _)| (it.name.clone(), scope.contains(&it.name)));
-        let kind = MachineKind { is_routine: !self.is_repair(), duty: self.duty(), groups: groups.collect() };
+        let kind = MachineKind {
+            is_routine: !self.is_repair(),
+            is_untouched: !self.step.is_disturbed,
+            duty: self.duty(),
+            groups: groups.collect(),
+        };
+        // A replica that is planned again after a retry is about to go.
+        let is_coming = readiness <= Readiness::Unplanned && self.node.hold.is_none();
         let mut replicas = Vec::new();
-        for (group, _) in self.disturbed().filter(|(_, service)| readiness == Readiness::Ready && !service.primary) {
+        for (group, _) in self.disturbed().filter(|(_, service)| is_coming && !service.primary) {
             let sets = self.sets_in(group).map_or_else(|| vec![String::new()], <[String]>::to_vec);
             replicas.extend(sets.into_iter().map(|set| (group.name.clone(), set)));
         }

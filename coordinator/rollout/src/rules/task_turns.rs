@@ -2,7 +2,7 @@
 
 use crate::model::answer::{Cause, WaitingOn};
 use crate::model::state::{Phase, RolloutStatus, State};
-use crate::model::task::{JobKind, Task, TaskPlace};
+use crate::model::task::{JobKind, MachineKind, Task, TaskPlace};
 use crate::rules::gate::Point;
 use crate::rules::task_step::{TaskStep, task_has_room, task_moves};
 
@@ -24,7 +24,7 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
     for first in queue.first_of_each_kind() {
         for step in queue.of_kind(first).take(limit).filter_map(step_at) {
             let Err(on) = step.admit(Point::Grant) else { return Ok(step) };
-            let stops_all = first.kind.is_routine && stops_whole_kind(&on);
+            let stops_all = first.kind.is_routine && stops_whole_kind(&on, &first.kind);
             // The leader acts on this reason, so it must not be hidden.
             if reason.is_none() || matches!(on, WaitingOn::LeaderMoves { .. }) {
                 reason = Some(on);
@@ -39,12 +39,14 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
 }
 
 /// Whether the reason also holds for every other healthy machine with the same groups.
-fn stops_whole_kind(on: &WaitingOn) -> bool {
+fn stops_whole_kind(on: &WaitingOn, kind: &MachineKind) -> bool {
     match on {
-        WaitingOn::MachineNeeded { on, .. } => stops_whole_kind(on),
-        _ => {
-            matches!(on, WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. } | WaitingOn::BudgetExhausted { .. })
+        // Outside the scope, a budget stops only the machines with certain changes.
+        WaitingOn::MachineNeeded { group, on, .. } if matches!(*on.0, WaitingOn::BudgetExhausted { .. }) => {
+            kind.groups.iter().any(|(name, goes_down)| name == group && *goes_down)
         }
+        WaitingOn::MachineNeeded { on, .. } => stops_whole_kind(on, kind),
+        _ => matches!(on, WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. }),
     }
 }
 

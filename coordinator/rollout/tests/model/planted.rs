@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 10] = [
+const NOT_OF_THE_MODEL: [Planted; 12] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
@@ -27,6 +27,8 @@ const NOT_OF_THE_MODEL: [Planted; 10] = [
     Planted::DowngradesUnasked,
     Planted::PlanIgnored,
     Planted::NeighboursUnchecked,
+    Planted::TaskUnprepared,
+    Planted::GrownPlanGoesOn,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.

@@ -33,7 +33,7 @@ pub fn actions(state: &State, rollout: RolloutId) -> String {
 fn all_advice(world: &World) -> Vec<(String, AdviceList)> {
     let state = &world.state;
     let nodes = state.nodes().keys().map(|id| Subject::Node(*id));
-    let rollouts = state.rollouts().keys().map(|id| Subject::Rollout(*id));
+    let rollouts = state.rollouts().keys().chain(state.tasks().keys()).map(|id| Subject::Rollout(*id));
     let groups = state.groups().keys().map(|name| Subject::Group(name.clone()));
     let links = nodes.chain(rollouts).chain(groups).flat_map(|subject| explain(state, &subject).unwrap());
     let findings = diagnose(state, state.now()).into_iter().map(|finding| (finding.text, finding.advice));
@@ -62,8 +62,10 @@ pub fn assert_advice_is_sound(world: &World) {
 pub fn assert_way_out_is_named(world: &World) {
     let state = &world.state;
     let active = state.groups().keys().filter_map(|group| state.active_rollout(group));
-    for rollout in active.filter(|rollout| !rollout.status.is_moving() || rollout.is_blocked(state)) {
-        let link = explain(state, &Subject::Rollout(rollout.id)).unwrap().remove(0);
+    let rollouts = active.filter(|it| !it.status.is_moving() || it.is_blocked(state)).map(|it| it.id);
+    let tasks = state.open_tasks().filter(|it| it.is_active() && (!it.status.is_moving() || it.is_blocked(state)));
+    for id in rollouts.chain(tasks.map(|it| it.id)) {
+        let link = explain(state, &Subject::Rollout(id)).unwrap().remove(0);
         let mut actions = link.advice.as_slice().iter().map(|advice| &advice.action);
         assert!(actions.any(|action| action.command(state).is_some()), "{}: {}", link.text, link.advice);
     }

@@ -19,6 +19,9 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     if let Some(command) = crate::maintenance::notify::command(world, words) {
         return Some(world.propose(command));
     }
+    if let ["task", words @ ..] = words {
+        return Some(world.propose(crate::maintenance::tasks::command(world, words)));
+    }
     let group = world.group.clone();
     Some(world.propose(match *words {
         ["group", ref settings @ ..] => {
@@ -79,8 +82,8 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     }))
 }
 
-/// Parses a command for the group's latest rollout.
-fn verb(world: &World, words: &[&str]) -> Option<RolloutVerb> {
+/// Parses a command for a rollout.
+pub fn verb(world: &World, words: &[&str]) -> Option<RolloutVerb> {
     Some(match *words {
         ["approve"] => RolloutVerb::Approve,
         ["deny"] => RolloutVerb::Deny,
@@ -140,7 +143,7 @@ fn standing(words: &str) -> (PeerId, PeerStanding) {
 }
 
 /// Parses a wall time given as a duration after [`MIDNIGHT`].
-fn at(after_midnight: &str) -> WallTime {
+pub fn at(after_midnight: &str) -> WallTime {
     WallTime(MIDNIGHT + after_midnight.parse::<Millis>().unwrap().0)
 }
 

@@ -134,8 +134,11 @@ impl Transition<'_> {
     fn follow_machine(&mut self, id: RolloutId, node: NodeId) {
         let task = &self.state.tasks[&id];
         let Some(step) = task.steps.get(&node).filter(|step| !step.phase.is_settled()) else { return };
-        let inability = self.state.nodes.get(&node).map_or(Some(SkipCause::Left), |it| self.state.inability_of(it));
-        match inability.filter(|cause| task.is_active() && (step.phase == Phase::Queued || *cause == SkipCause::Left)) {
+        let inability = match TaskStep::new(self.state, task, node) {
+            Some(current) => current.inability().filter(|_| step.phase == Phase::Queued),
+            None => Some(SkipCause::Left),
+        };
+        match inability.filter(|_| task.is_active()) {
             _ if step.phase.holds_token() => self.follow_presence(id, node),
             Some(cause) => self.skip_task_step(id, node, cause),
             None => self.place_task_step(id, node),

@@ -7,7 +7,7 @@ use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::disruption::{Affected, Stage, Work};
 use crate::model::notify::NoticeKind;
 use crate::model::state::{
-    DeadlineKey, NEIGHBOUR_UNHEALTHY, PauseCause, Phase, Presence, RolloutStatus, SkipCause, StepFailure,
+    DeadlineKey, NEIGHBOUR_UNHEALTHY, PackageChange, PauseCause, Phase, Presence, RolloutStatus, SkipCause, StepFailure,
 };
 use crate::model::task::{Job, StepChange, TaskChange};
 use crate::model::testing::planted::{Planted, is_planted};
@@ -60,7 +60,6 @@ impl Transition<'_> {
     fn begin_job(&mut self, id: RolloutId, node: NodeId) {
         self.state.deadlines.clear(&DeadlineKey::TaskTimeout(node));
         let (job, member) = (self.state.tasks[&id].target.clone(), &self.state.nodes[&node]);
-        // A retry checks these again, so that a service which an earlier turn has broken is not forgotten.
         let is_checked = |group: &&GroupName| {
             matches!(*job, Job::Patch(_))
                 && !is_planted(Planted::NeighboursUnchecked)
@@ -69,7 +68,9 @@ impl Transition<'_> {
         let checked: Vec<GroupName> = member.services.keys().filter(is_checked).cloned().collect();
         let step = self.step_mut(id, node);
         step.is_disturbed = true;
-        step.neighbours.extend(checked.into_iter().map(|group| (group, Affected::default())));
+        // A retry checks those of earlier turns afresh, so that a service which one has broken is not forgotten.
+        let earlier = std::mem::take(&mut step.neighbours).into_keys();
+        step.neighbours = earlier.chain(checked).map(|group| (group, Affected::default())).collect();
         if let Job::Drain(drain) = &*job {
             return self.leave_drained(id, node, drain);
         }
@@ -112,16 +113,22 @@ impl Transition<'_> {
                 } else {
                     ("healthy_deadline", Cause::StillWaitsFor.because(open.waits_for_service(member, group).causes()))
                 };
-                self.fail_task_step(id, node, reason, detail, member.services[group].facts.log_tail.clone());
+                let (group, output) = (group.clone(), member.services[group].facts.log_tail.clone());
+                if let Some(plan) = step.machine().plan.as_ref().filter(|plan| !plan.changes.is_empty())
+                    && !self.is_healthy(member, &group)
+                {
+                    let changes = plan.changes.iter().map(PackageChange::from).collect();
+                    self.note_breaking_changes(node, &group, changes);
+                }
+                self.fail_task_step(id, node, reason, detail, output);
             }
             _ => self.state.deadlines.put(DeadlineKey::TaskTimeout(node), awaited.and_then(|(_, it)| it.due)),
         }
     }
 
     fn finish_task_turn(&mut self, id: RolloutId, node: NodeId) {
-        let step = self.step_mut(id, node);
-        step.neighbours.clear();
-        if step.machine().needs_turn {
+        self.note_neighbours_passed(id, node);
+        if self.step(id, node).machine().needs_turn {
             return self.end_task_turn(id, node, Phase::Queued);
         }
         self.task_mut(id).machines.is_proven = true;

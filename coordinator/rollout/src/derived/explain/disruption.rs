@@ -40,9 +40,10 @@ pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> 
 /// agent does not report that again.
 pub(super) fn lost_step_advice(state: &State, on: &WaitingOn) -> Option<Advice> {
     let names = if let WaitingOn::MachineNeeded { on, .. } = on { on.nodes() } else { on.nodes() };
-    let may_be_lost = |open: &Disruption| open.step().is_some() && state.is_recovered_since(open.fence);
+    let may_be_lost =
+        |node: &&Node| state.work_of(node.id).is_some() && state.is_recovered_since(state.disruptions[&node.id].fence);
     let mut nodes = names.iter().filter_map(|name| state.node_named(name));
-    let node = nodes.find(|node| state.disruptions.get(&node.id).is_some_and(may_be_lost))?;
+    let node = nodes.find(may_be_lost)?;
     let revoke = Advice::new("check the machine and run", Action::Revoke { node: node.name.clone(), force: true });
     Some(revoke.when(format!("if the step of {} had ended before the cluster was restored,", node.name)))
 }

@@ -3,7 +3,7 @@
 use rollcall_ident::NodeName;
 
 use super::advice::{GIVE_UP, confirmation_advice, freeze_advice, make_drainable, release};
-use super::disruption::recovery_advice;
+use super::disruption::{lost_step_advice, recovery_advice};
 use super::member::{away_advice, let_go_advice, repair};
 use super::placement::budget_advice;
 use super::{Chain, MAX_STEPS, with_detail};
@@ -32,7 +32,7 @@ pub fn task_steps_in_order(task: &Task) -> Vec<&Step> {
 
 /// Every way to end the task's wait for `on`. It has only commands that the state accepts.
 pub(crate) fn task_advice(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
-    let advice = remedies(state, on, task);
+    let advice = remedies(state, on, task).or(lost_step_advice(state, on));
     let needs_work = advice.has(|it| matches!(it, Action::Manual | Action::Repair { .. } | Action::StartAgent { .. }));
     let may_give_up = needs_work || matches!(task.status, RolloutStatus::Paused | RolloutStatus::AwaitingApproval);
     advice.or(may_give_up.then(|| Advice::run(Action::Stop { rollout: task.id }).when(GIVE_UP))).accepted_by(state)
@@ -86,7 +86,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
             let step = state.node_named(node).and_then(|node| TaskStep::new(state, task, node.id));
             step.map(|step| failure_remedies(&step)).unwrap_or_default().or(skip(node))
         }
-        WaitingOn::Planning { .. } => wait("wait for the downloads"),
+        WaitingOn::Planning { nodes } => wait("wait for the downloads").or(nodes.named().first().map(skip)),
         WaitingOn::CommandRuns { node } => {
             wait("wait for the command").or(Advice::shown_by(format!("rollcall logs {rollout} {node}"), "its output"))
         }

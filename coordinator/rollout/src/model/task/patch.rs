@@ -6,6 +6,7 @@ use bincode::{Decode, Encode, record};
 use rollcall_ident::{GroupName, WallTime};
 
 use super::job::quoted;
+use crate::model::state::PackageChange;
 
 /// The version of each package, for each platform such as `debian-12/amd64`.
 pub type VersionSets = BTreeMap<String, BTreeMap<String, String>>;
@@ -145,6 +146,13 @@ impl PatchRules {
             text += &format!(", reboot {}", self.reboot);
         }
         text
+    }
+}
+
+impl From<&PatchChange> for PackageChange {
+    fn from(change: &PatchChange) -> Self {
+        let from = Some(change.from.clone()).filter(|from| !from.is_empty());
+        Self { name: change.name.clone(), from, to: Some(change.to.clone()) }
     }
 }
 

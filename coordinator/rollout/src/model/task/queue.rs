@@ -46,6 +46,8 @@ pub(crate) enum Readiness {
 pub(crate) struct MachineKind {
     /// Every service that the step takes down is healthy.
     pub is_routine: bool,
+    /// No earlier turn has changed it. A machine is finished before the next one begins, so that the first proves the job.
+    pub is_untouched: bool,
     pub duty: Duty,
     /// The machine's groups, and whether the step takes each down.
     pub groups: Vec<(GroupName, bool)>,

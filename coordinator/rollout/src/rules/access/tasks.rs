@@ -6,7 +6,7 @@ use super::Identity;
 use super::authorize::{Rules, Verdict};
 use crate::model::access::{Proof, Role, SecurityMode};
 use crate::model::log::{RolloutVerb, Stamp};
-use crate::model::state::{PauseCause, State};
+use crate::model::state::State;
 use crate::model::task::{JobKind, Task, TaskRejection};
 
 impl State {
@@ -59,8 +59,8 @@ impl Rules<'_> {
                 let group = awaited().find(|group| is_covered(group)).or(awaited().next());
                 return group.map_or(Ok(()), |group| self.covers(Some(group)));
             }
-            // A second pause replaces the end of the first.
-            RolloutVerb::Pause { .. } => !task.pause_causes.contains(&PauseCause::Operator),
+            // A pause with an end replaces an earlier pause, or the time at which the task would have paused itself.
+            RolloutVerb::Pause { until } => until.is_none(),
             RolloutVerb::Stop | RolloutVerb::Abort => true,
             RolloutVerb::Resume { .. }
             | RolloutVerb::Promote { .. }

@@ -19,6 +19,14 @@ machine a
 dba start 1 digest 1
 settle healthy";
 
+/// From level 7 on, an admin's run waits on a machine of another group.
+const TASK_SETUP: &str = "person www operator,publisher,approver,patcher groups=web.*
+in redis.second
+ada group approval_required=true
+machine m
+manage m
+ada task run m";
+
 /// What both teams do. Upper-case words are replaced at random.
 const COMMANDS: &[&str] = &[
     "group channel=CHANNEL",
@@ -39,12 +47,27 @@ const COMMANDS: &[&str] = &[
 const MORE_COMMANDS: &[&str] =
     &["delete-group", "delete-channel CHANNEL", "freeze all", "hold a", "set-health a unhealthy", "pause", "skip a"];
 
-const CHOICES: [(&str, &[&str]); 2] = [("CHANNEL", &["stable", "prod"]), ("NUMBER", &["1", "2", "3"])];
+/// What `www` tries beside each command of `web`. It has the same limit, and every role but `admin`.
+const TASK_COMMANDS: &[&str] = &[
+    "task patch NODES",
+    "task run NODES",
+    "task drain NODES",
+    "task on m approve",
+    "task on m deny",
+    "task on m pause",
+    "task on m skip m",
+    "task on m abort",
+];
 
-/// What `redis.default` runs, fetches and is barred from.
+const CHOICES: [(&str, &[&str]); 3] =
+    [("CHANNEL", &["stable", "prod"]), ("NUMBER", &["1", "2", "3"]), ("NODES", &["a", "m", "w", "aw"])];
+
+/// What `redis.default` runs, fetches and is barred from, and the tasks on the machines of `redis.*`.
 fn view(scenario: &mut Scenario) -> Vec<String> {
     scenario.expect("in redis.default");
-    ["target", "status", "running", "fetches a", "barred 1", "barred 2", "barred 3"].map(|it| scenario.query(it)).into()
+    let of_group = ["target", "status", "running", "fetches a", "barred 1", "barred 2", "barred 3"];
+    let of_tasks = ["tasks-on a", "tasks-on m"].into_iter().filter(|_| !scenario.world.state.tasks().is_empty());
+    of_group.into_iter().chain(of_tasks).map(|it| scenario.query(it)).collect()
 }
 
 /// Runs the current group's rollout, and no other, until it pauses or ends. Only its first step can fail.
@@ -111,6 +134,12 @@ fn compare(fresh: &World, seed: u32) -> Result<BTreeSet<&'static str>, String> {
         {
             accepted.insert(command);
         }
+        if is_web && !fresh.state.tasks().is_empty() {
+            let command = TASK_COMMANDS[dice.next().unwrap() % TASK_COMMANDS.len()];
+            let line = fill(&format!("www {command}"), &CHOICES, &mut dice);
+            accepted.extend(beside.line(&line).is_ok().then_some(command));
+            history.push(line);
+        }
         let (expected, found) = (view(&mut alone), view(&mut beside));
         if expected != found {
             return Err(format!("seed {seed}: {found:?} instead of {expected:?} after {history:#?}"));
@@ -121,7 +150,7 @@ fn compare(fresh: &World, seed: u32) -> Result<BTreeSet<&'static str>, String> {
 
 fn histories(level: u32) -> impl Iterator<Item = Result<BTreeSet<&'static str>, String>> {
     let mut fresh = Scenario { world: World::at_level(level), last: None };
-    fresh.expect(SETUP);
+    fresh.expect(&if level < 7 { SETUP.to_owned() } else { format!("{SETUP}\n{TASK_SETUP}") });
     (0..120).map(move |seed| compare(&fresh.world, seed))
 }
 
@@ -132,6 +161,7 @@ fn limited_key_changes_nothing_in_a_group_outside_its_limit() {
     for command in COMMANDS.iter().filter(|command| !is_exception(command) && !command.starts_with("quarantine")) {
         assert!(accepted.contains(command), "no history has an accepted `{command}`");
     }
+    assert!(accepted.contains("task patch NODES") && accepted.contains("task run NODES"), "{accepted:?}");
 }
 
 #[test]

@@ -37,6 +37,7 @@ scenarios!(
     shared_packages,
     shared_reboots,
     package_plans,
+    tasks,
     digests,
     store,
     store_needs,

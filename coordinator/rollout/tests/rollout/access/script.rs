@@ -10,7 +10,7 @@ use rollcall_rollout::{
     Patterns, PendingCaller, PrefetchReport, Proof, Recovery, Rejection, Report, RolloutKind, Subject, diagnose,
     explain,
 };
-use rollcall_rollout::{Archive, ArchiveFormat, StoreCommand, StoredFile, Upgrade};
+use rollcall_rollout::{Archive, ArchiveFormat, StoreCommand, StoredFile, Task, TaskSupport, Upgrade};
 
 use crate::script;
 use crate::support::{MIDNIGHT, World, agent, release};
@@ -93,6 +93,13 @@ impl Scenario {
                 world.machine(name).agent.get_or_insert_default();
                 agent::report_change(world, name);
                 world.plan_packages(name, plan);
+            }
+            ["manage", name] => {
+                world.machine(name).agent.get_or_insert_default();
+                self.expect(&format!("{name} connect {name}"));
+                (self.world.proof, self.world.actor) = (Proof::Claimed, "rollcall".to_owned());
+                let support = TaskSupport { is_managed: true, platform: String::new() };
+                return self.world.report(name, Report::TaskSupport(support));
             }
             ["run"] => world.run(true),
             ["plan"] => drop(world.plan()),
@@ -198,6 +205,12 @@ impl Scenario {
                 let orders = world.orders(name).and_then(|orders| orders.prefetch).into_iter();
                 let digest = |digest: Option<Digest>| digest.map_or("none".to_owned(), |it| it.0[0].to_string());
                 orders.map(|it| format!("{} digest {}", it.release.version(), digest(it.digest))).collect()
+            }
+            ("tasks-on", name) => {
+                let own = state.tasks().values().filter_map(|task| Some((task, task.steps.get(&world.id(name))?)));
+                let waits_on = |task: &Task| task.waiting.as_ref().map_or("-", |waiting| waiting.on.name());
+                own.map(|(task, step)| format!("{} {} {} {}", task.kind, task.status, step.phase, waits_on(task)))
+                    .collect()
             }
             ("stored", _) => state.store().releases().keys().map(|it| it.version().to_owned()).collect(),
             ("settings", version) => state.store().releases()[&release(version)].settings.values().cloned().collect(),

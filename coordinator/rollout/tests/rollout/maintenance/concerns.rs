@@ -12,7 +12,8 @@ use rollcall_rollout::{
 
 use super::fleet::Fleet;
 use super::notify::{CONSENT, records};
-use super::properties::{FACTS, FAULTS, HARMLESS, history, perform};
+use super::properties::{FACTS, FAULTS, HARMLESS, history, history_with, perform};
+use super::tasks::{TASK_FAULTS, TASKS};
 use crate::support::World;
 
 /// The list, like `[error group_down, decision approval]`.
@@ -67,10 +68,12 @@ fn assert_views_agree(state: &State) {
         let is_it = |it: &Concern| it.severity == ConcernSeverity::Error && it.text(state).subject == finding.subject;
         assert!(list.iter().any(is_it), "{list:?} lacks {finding:?}");
     }
-    for rollout in state.rollouts().values() {
-        let has = |kind| list.iter().any(|it| it.subject == Subject::Rollout(rollout.id) && it.kind == kind);
-        assert_eq!(has(ConcernKind::Paused), rollout.status == RolloutStatus::Paused);
-        assert_eq!(has(ConcernKind::Blocked), rollout.is_blocked(state));
+    let rollouts = state.rollouts().values().map(|it| (it.id, it.status, it.is_blocked(state)));
+    let tasks = state.tasks().values().map(|it| (it.id, it.status, it.is_blocked(state)));
+    for (id, status, is_blocked) in rollouts.chain(tasks) {
+        let has = |kind| list.iter().any(|it| it.subject == Subject::Rollout(id) && it.kind == kind);
+        assert_eq!(has(ConcernKind::Paused), status == RolloutStatus::Paused);
+        assert_eq!(has(ConcernKind::Blocked), is_blocked);
     }
     for node in state.nodes().values() {
         assert!(node.out.is_none() || list.iter().all(|it| it.subject != Subject::Node(node.id)), "{list:?}");
@@ -97,8 +100,8 @@ type Heard = (ConcernKind, String);
 
 fn heard_in(notice: &Notice) -> Option<Heard> {
     let kind = notice.concern()?;
-    let subject = match (notice.rollout(), notice.node()) {
-        (Some(rollout), _) => format!("rollout {}", rollout.id),
+    let subject = match (notice.rollout_id(), notice.node()) {
+        (Some(rollout), _) => format!("rollout {rollout}"),
         (None, Some(node)) => format!("node {node}"),
         (None, None) => format!("group {}", notice.groups[0]),
     };
@@ -139,10 +142,12 @@ fn assert_messages_agree(world: &World, name: &str, wants: impl Fn(ConcernKind) 
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 36, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     #[test]
-    fn list_doctor_explain_and_messages_agree(lines in history([HARMLESS, FAULTS, FACTS, CONSENT, TROUBLE].concat())) {
+    fn list_doctor_explain_and_messages_agree(
+        lines in history_with([HARMLESS, FAULTS, FACTS, CONSENT, TROUBLE].concat(), [TASKS, TASK_FAULTS].concat()),
+    ) {
         let mut fleet = Fleet::new();
         fleet.expect("upgrade a b c d; receiver all; receiver pager * paused,agent_dead");
         for line in lines {

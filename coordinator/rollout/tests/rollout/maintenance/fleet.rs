@@ -12,6 +12,7 @@ use rollcall_rollout::{
     RolloutKind, Stage, StepEvent, Subject, known_level, orders_for, preview, redundancy_without,
 };
 
+use super::tasks::Host;
 use crate::support::agent::{self, Caller, Effect, Setback, Suffers};
 use crate::support::shared_machines::{self, NAMES, etcd};
 use crate::support::{World, group, release};
@@ -22,6 +23,8 @@ pub struct Fleet {
     pub world: World,
     /// The locks of the agents of version 0.2.
     pub jobs: BTreeMap<String, Job>,
+    /// What tasks find and do on the machines of upgraded agents.
+    pub hosts: BTreeMap<String, Host>,
     /// The reboot command of an upgraded agent only schedules the reboot.
     delays_reboots: bool,
 }
@@ -45,7 +48,7 @@ impl Fleet {
 
     pub fn at_level(level: u32) -> Self {
         let world = shared_machines::populate(World::at_level(level), &NAMES, Default::default());
-        let mut fleet = Self { world, jobs: BTreeMap::new(), delays_reboots: false };
+        let mut fleet = Self { world, jobs: BTreeMap::new(), hosts: BTreeMap::new(), delays_reboots: false };
         fleet.world.confirms = true;
         fleet.expect("start 1; claim a; claim b; claim c; claim d");
         fleet
@@ -87,6 +90,9 @@ impl Fleet {
             ["run-all"] => self.world.run_to_end(true),
             ["settle"] => self.settle(),
             ["says" | "fetches" | "downloads", ..] => return self.perform_fact(&words),
+            ["needs" | "job" | "pending" | "unmanaged" | "old" | "bare" | "joins", ..] => {
+                return self.perform_on_hosts(&words);
+            }
             ["claim", name] => return self.report_claim(name),
             ["old-report", name] => return self.world.report(name, Report::Machine(None)),
             ["connect", name] => return self.world.connect(name).outcome.map(drop),
@@ -197,8 +203,13 @@ impl Fleet {
     pub fn down(&mut self, group: &GroupName) -> Vec<&'static str> {
         let unhealthy = shared_machines::down(&mut self.world, group);
         let is_drained = |name: &str| self.jobs.get(name).is_some_and(|job| job.is_drained);
-        let is_down =
-            |name: &&str| unhealthy.contains(name) || is_drained(name) || self.world.machines[*name].is_down(group);
+        let is_at_work = |name: &str| self.hosts.get(name).is_some_and(|host| host.stops(group));
+        let is_down = |name: &&str| {
+            unhealthy.contains(name)
+                || is_drained(name)
+                || is_at_work(name)
+                || self.world.machines[*name].is_down(group)
+        };
         NAMES.into_iter().filter(is_down).collect()
     }
 
@@ -253,6 +264,7 @@ impl Fleet {
             ("explain", "") => advice::chain(state, &Subject::Group(world.group.clone())),
             ("explain", name) => advice::chain(state, &Subject::Node(world.id(name))),
             ("advice", _) => advice::actions(state, rollout().id),
+            ("task", query) => self.task_query(query),
             _ => panic!("unknown query {query}"),
         }
     }
@@ -290,7 +302,9 @@ impl Fleet {
         }
         if self.is_upgraded(name) {
             let boots = self.world.machines[name].awaits_reboot() && !self.delays_reboots;
-            return boots.then(|| agent::boot(&mut self.world, name)).is_some() || agent::act(&mut self.world, name);
+            return boots.then(|| agent::boot(&mut self.world, name)).is_some()
+                || agent::act(&mut self.world, name)
+                || self.hosts.entry(name.to_owned()).or_default().act(&mut self.world, name);
         }
         let boot = self.world.machines[name].boot;
         let mut is_busy = self.act_for_lock(name);
@@ -347,8 +361,9 @@ impl Fleet {
 
     /// Runs the planner and the agents until they are idle.
     fn run(&mut self) {
+        let names: Vec<String> = self.world.machines.keys().cloned().collect();
         let is_idle =
-            (0..500).any(|_| self.world.plan().is_empty() & !NAMES.map(|name| self.act(name)).contains(&true));
+            (0..500).any(|_| self.world.plan().is_empty() & (names.iter().filter(|name| self.act(name)).count() == 0));
         assert!(is_idle, "the cluster never becomes idle");
     }
 

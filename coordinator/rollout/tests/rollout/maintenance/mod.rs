@@ -8,6 +8,7 @@ pub mod notify;
 mod packages;
 mod properties;
 mod restore;
+pub mod tasks;
 mod waves;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -75,7 +76,8 @@ pub fn logs() -> Vec<Log> {
     let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE), run(UNLIMITED, UNDRAINABLE)].concat();
     let messages = [run(SUBSCRIBED, NOTIFY), run(SUBSCRIBED, RECEIVERS)].concat();
     let concerns = [run(SUBSCRIBED, CONCERN_MESSAGES), vec![concerns_at_the_raise()]].concat();
-    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, packages::logs()].concat()
+    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, packages::logs(), tasks::logs()]
+        .concat()
 }
 
 #[test]

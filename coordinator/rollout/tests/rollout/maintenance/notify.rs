@@ -9,7 +9,8 @@ use rollcall_rollout::{
 };
 
 use super::fleet::Fleet;
-use super::properties::{FACTS, FAULTS, HARMLESS, history, perform};
+use super::properties::{FACTS, FAULTS, HARMLESS, history, history_with, perform};
+use super::tasks::{TASK_FAULTS, TASKS};
 use crate::level_change::restored;
 use crate::support::World;
 
@@ -128,18 +129,22 @@ proptest! {
     }
 
     #[test]
-    fn offered_verbs_are_those_that_apply_accepts(lines in history([HARMLESS, FAULTS, CONSENT].concat())) {
+    fn offered_verbs_are_those_that_apply_accepts(
+        lines in history_with([HARMLESS, FAULTS, CONSENT].concat(), [TASKS, TASK_FAULTS].concat()),
+    ) {
         let mut fleet = Fleet::new();
         fleet.expect("upgrade a b c d; start 3");
         for (index, line) in lines.iter().enumerate() {
             perform(&mut fleet, line);
             let (state, verbs) = (&fleet.world.state, verbs(&fleet.world));
             let rollout = state.latest_rollout(&crate::support::group()).unwrap().id;
-            let command = Command::Steer { rollout, verb: verbs[index % verbs.len()].clone() };
-            let proposal = Proposal { actor: Actor("ann".to_owned()), ..Proposal::internal(command) };
-            let entry = LogEntry::new(state.now(), proposal.clone());
-            let outcome = state.clone().apply(Revision(state.revision().0 + 1), &entry).outcome;
-            prop_assert_eq!(state.would_accept(&proposal), outcome.is_ok(), "{:?}: {:?}", proposal.command, outcome);
+            for rollout in state.tasks().keys().next_back().copied().into_iter().chain([rollout]) {
+                let command = Command::Steer { rollout, verb: verbs[index % verbs.len()].clone() };
+                let proposal = Proposal { actor: Actor("ann".to_owned()), ..Proposal::internal(command) };
+                let entry = LogEntry::new(state.now(), proposal.clone());
+                let outcome = state.clone().apply(Revision(state.revision().0 + 1), &entry).outcome;
+                prop_assert_eq!(state.would_accept(&proposal), outcome.is_ok(), "{:?}: {:?}", proposal.command, outcome);
+            }
         }
     }
 }

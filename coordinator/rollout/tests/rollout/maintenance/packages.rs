@@ -1,4 +1,4 @@
-//! Golden scripts for package plans, in `tests/packages`. They run on a [`Fleet`].
+//! Golden scripts for package plans, in `tests/packages`. They run on a [`Fleet`], as those of tasks do.
 //!
 //! A command prints its refusal, and the events that decide a step or a rollout. `? QUERY` prints the whole answer, and
 //! `in GROUP: COMMAND` runs one command in another group.
@@ -7,7 +7,7 @@ use rollcall_ident::{NodeId, Revision};
 use rollcall_rollout::{Event, Phase, PlanNote, State, Subject, diagnose, package_notes, preview};
 
 use super::fleet::Fleet;
-use super::{Log, UPGRADE};
+use super::{Log, UPGRADE, tasks};
 use crate::golden::{assert_golden, explained, previewed, replay_with, scripts_in};
 use crate::support::{World, agent, release};
 
@@ -21,7 +21,7 @@ pub fn logs() -> Vec<Log> {
 }
 
 /// Returns the output, and the log of each fleet. The command `new` begins with a fresh one.
-fn replay(script: &str) -> (String, Vec<Log>) {
+pub fn replay(script: &str) -> (String, Vec<Log>) {
     let mut fresh = Fleet::new();
     fresh.expect(UPGRADE);
     fresh.expect("group min_healthy_time=0s; in etcd.main; group min_healthy_time=0s; in redis.default");
@@ -76,7 +76,8 @@ fn answer(fleet: &Fleet, query: &str) -> String {
         notes.iter().map(|note| format!("{} on {}: {}\n", note.kind, note.nodes, note.text)).collect()
     };
     match query.split_once(' ').unwrap_or((query, "")) {
-        ("explain", _) => explained(world, &Subject::Rollout(rollout().id)),
+        ("explain", "") => explained(world, &Subject::Rollout(rollout().id)),
+        ("explain", name) => explained(world, &Subject::Node(world.id(name))),
         ("notes", _) => notes(package_notes(state, rollout())),
         ("plan", version) => {
             previewed(world, version) + &notes(preview(state, &world.group, &release(version)).unwrap().notes)
@@ -85,6 +86,7 @@ fn answer(fleet: &Fleet, query: &str) -> String {
             let findings = diagnose(state, state.now()).into_iter().filter(|finding| finding.check == check);
             findings.map(|it| format!("{} {}: {} → {}\n", it.severity, it.subject, it.text, it.advice)).collect()
         }
+        ("task", query) => fleet.task_query(query),
         ("scope", name) => format!("scope of {name}: {}\n", scope(state, world.id(name))),
         ("asked", name) => {
             format!("{name} must check {}: {}\n", world.group, world.orders(name).unwrap().check_request.is_some())
@@ -106,6 +108,7 @@ fn decisive_events(world: &World, mut state: State) -> String {
     let events = entries.flat_map(|(revision, entry)| state.apply(*revision, entry).record.events);
     let is_decisive = |event: &Event| match event {
         Event::StepEntered { phase, .. } => matches!(phase, Phase::Granted | Phase::Queued | Phase::Succeeded),
+        Event::Task(event) => tasks::is_decisive(event),
         other => ["rollout_", "rollback_", "move_", "step_failed"].iter().any(|kind| other.name().starts_with(kind)),
     };
     events.filter(is_decisive).map(|event| format!("{event}\n")).collect()

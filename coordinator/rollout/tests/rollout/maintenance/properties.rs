@@ -6,6 +6,7 @@ use proptest::test_runner::RngSeed;
 use rollcall_rollout::{orders_changed, orders_for};
 
 use super::fleet::{Fleet, groups};
+use super::tasks::{TASK_FAULTS, TASKS};
 use crate::advice::{assert_advice_is_sound, assert_way_out_is_named};
 use crate::level_change::restored;
 use crate::support::shared_machines::NAMES;
@@ -103,6 +104,13 @@ pub fn history(commands: Vec<&'static str>) -> impl Strategy<Value = Vec<String>
     prop::collection::vec((command, select(&NAMES[..])).prop_map(|(line, name)| line.replace('N', name)), 0..150)
 }
 
+/// Like [`history`]. A third of the histories also has `tasks`, and begins with the first of them.
+pub fn history_with(commands: Vec<&'static str>, tasks: Vec<&'static str>) -> impl Strategy<Value = Vec<String>> {
+    let first = tasks[0].to_owned();
+    let mixed = history([&commands[..], &tasks, &tasks].concat());
+    prop_oneof![2 => history(commands), 1 => mixed.prop_map(move |lines| [vec![first.clone()], lines].concat())]
+}
+
 /// The nodes that get a new agent: all of them, or any.
 fn upgraded() -> impl Strategy<Value = String> {
     prop_oneof![Just(NAMES.to_vec()), subsequence(NAMES.to_vec(), 0..NAMES.len())].prop_map(|names| names.join(" "))
@@ -114,16 +122,16 @@ pub fn perform(fleet: &mut Fleet, line: &str) {
     line.split(';').for_each(|command| drop(fleet.perform(command)));
     let changed = orders_changed(&before, &fleet.world.state);
     for id in before.nodes().keys().filter(|id| !changed.contains(id)) {
-        let [was, is] = [&before, &fleet.world.state].map(|state| orders_for(state, *id).unwrap().machine);
-        assert_eq!(was, is, "after {line}");
+        let [was, is] = [&before, &fleet.world.state].map(|state| orders_for(state, *id).unwrap());
+        assert_eq!((was.machine, was.tasks), (is.machine, is.tasks), "after {line}");
     }
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 32, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     #[test]
-    fn no_group_loses_two_members_and_every_lock_ends(lines in history(HARMLESS.to_vec()), upgraded in upgraded()) {
+    fn no_group_loses_two_members_and_every_lock_ends(lines in history_with(HARMLESS.to_vec(), TASKS.to_vec()), upgraded in upgraded()) {
         let mut fleet = Fleet::new();
         fleet.expect(&format!("upgrade {upgraded}"));
         for line in lines {
@@ -135,9 +143,12 @@ proptest! {
         for name in NAMES {
             perform(&mut fleet, &format!("release {name};connect {name};claim {name};hook {name} passes"));
         }
-        for _ in NAMES {
+        fleet.expect("job abcd quick");
+        for _ in 0..8 {
+            perform(&mut fleet, "settle;node-in a;node-in b;node-in c;node-in d");
             fleet.expect("settle; end a; end b; end c; end d; settle");
         }
+        prop_assert!(fleet.world.state.open_tasks().all(|task| !task.status.is_moving()), "{}", fleet.query("task explain"));
         fleet.expect("? locks => - - - -; ? open => - - - -");
         prop_assert!(fleet.jobs.is_empty() && fleet.world.state.tokens().is_empty());
     }
@@ -159,7 +170,7 @@ proptest! {
     /// The linter runs after every entry.
     #[test]
     fn updates_under_faults_keep_the_invariants_and_survive_snapshots(
-        lines in history([HARMLESS, FAULTS, FACTS, &["start 13", "run", "run"]].concat()),
+        lines in history_with([HARMLESS, FAULTS, FACTS, &["start 13", "run", "run"]].concat(), [TASKS, TASK_FAULTS].concat()),
         upgraded in upgraded(),
     ) {
         let mut fleet = Fleet::new();
@@ -175,7 +186,7 @@ proptest! {
     /// The linter compares the lanes and the layout with a scan after every entry.
     #[test]
     fn sets_domains_and_nodes_out_keep_the_invariants_and_survive_snapshots(
-        lines in history([HARMLESS, FAULTS, PLACEMENT, &["start 3", "start 13", "run", "run"]].concat()),
+        lines in history_with([HARMLESS, FAULTS, PLACEMENT, &["start 3", "start 13", "run", "run"]].concat(), [TASKS, TASK_FAULTS].concat()),
         upgraded in upgraded(),
     ) {
         let mut fleet = Fleet::new();

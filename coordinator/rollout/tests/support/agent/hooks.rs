@@ -107,7 +107,7 @@ pub(super) fn call_next(world: &mut World, name: &str) -> bool {
 
 /// Undrains a service that the cluster has stopped waiting for.
 pub(super) fn undrain_without_orders(world: &mut World, name: &str) -> bool {
-    let is_free = !world.state.disruptions().contains_key(&world.machines[name].id);
+    let is_free = !world.state.disruptions().contains_key(&world.machines[name].id) && orders(world, name).1.is_empty();
     let mut services = world.machine(name).services.values_mut().filter(|_| is_free);
     services.find(|it| it.is_drained && it.bad_hook.is_none()).map(|it| it.call(Fence(0), Stage::Undrain)).is_some()
 }

@@ -3,6 +3,9 @@
 //! Each scenario runs at two sizes and counts map reads and allocations for each stage, so the result does not depend on timing.
 //! `--nocapture` prints the costs.
 
+mod packages;
+mod tasks;
+
 use std::cell::Cell;
 
 use rollcall_ident::{
@@ -12,18 +15,17 @@ use rollcall_ident::{
 use crate::derived::doctor::diagnose;
 use crate::derived::explain::{explain, turns};
 use crate::derived::orders::orders_changed;
-use crate::derived::plan::{package_notes, plan, preview};
+use crate::derived::plan::{plan, preview};
 use crate::model::answer::Reply;
 use crate::model::concern::Subject;
 use crate::model::log::{
-    Actor, CheckedStatus, Command, FetchedReport, Hello, LogEntry, NodeReport, PrefetchReport, Proposal, Report,
-    RolloutVerb, ServiceStatus, StepEvent, StepReport,
+    Actor, CheckedStatus, Command, Hello, LogEntry, NodeReport, PrefetchReport, Proposal, Report, RolloutVerb,
+    ServiceStatus, StepEvent, StepReport,
 };
 use crate::model::placement::SetReport;
 use crate::model::policy::{Amount, FailureAction, Mode, OfflinePolicy, OnDemote, PolicyPatch, Ratio, TimeoutAction};
 use crate::model::state::{
-    FetchFacts, GroupPatch, Health, Instance, PackageChange, PackagePlan, PeerFacts, Rollout, RolloutKind,
-    RolloutStatus, ServiceFacts, State, StepTimings,
+    GroupPatch, Health, Instance, PeerFacts, Rollout, RolloutKind, RolloutStatus, ServiceFacts, State, StepTimings,
 };
 use crate::rules::invariants::check;
 use crate::rules::level::known_level;
@@ -258,9 +260,13 @@ fn sizes() -> [u128; 2] {
     }
 }
 
-/// Fails if a stage costs a third more per member in the larger group. That margin allows for deeper trees.
 fn assert_flat(policy: PolicyPatch, scenario: impl Fn(&mut Fleet)) {
-    let [small, large] = sizes().map(|size| {
+    assert_flat_between(sizes(), policy, scenario);
+}
+
+/// Fails if a stage costs a third more per member in the larger group. That margin allows for deeper trees.
+fn assert_flat_between(sizes: [u128; 2], policy: PolicyPatch, scenario: impl Fn(&mut Fleet)) {
+    let [small, large] = sizes.map(|size| {
         let mut fleet = Fleet::new(size, policy.clone());
         scenario(&mut fleet);
         fleet.costs
@@ -444,51 +450,6 @@ fn failure_domains_with_a_node_out() {
         fleet.start(2);
         fleet.fetch();
         fleet.read();
-        fleet.stage("update", Fleet::update);
-        assert_eq!(fleet.rollout().status, RolloutStatus::Succeeded);
-    });
-}
-
-/// Reports a plan that moves another group, and differs from that of every other member.
-fn report_plan(fleet: &mut Fleet, node: NodeId, moved: &GroupName) {
-    let plan = PackagePlan {
-        changes: vec![PackageChange { name: "redis".to_owned(), from: Some(node.to_string()), to: None }],
-        affected_groups: vec![moved.clone()],
-        moved_groups: vec![moved.clone()],
-        ..PackagePlan::default()
-    };
-    let release = fleet.rollout().target.clone();
-    let prefetch = PrefetchReport { group: group(), release, rollback: true, outcome: Ok(Digest([1; 32])) };
-    let facts = FetchFacts { rollout: Some(fleet.rollout().id), plan: Some(plan.into()), ..FetchFacts::default() };
-    fleet.report(node, Report::Fetched(Box::new(FetchedReport { prefetch, reboots: false, facts })));
-}
-
-#[test]
-fn plans_that_all_differ_and_need_an_approval() {
-    assert_flat(PolicyPatch::default(), |fleet| {
-        let moved: GroupName = "redis.second".parse().unwrap();
-        let patch = GroupPatch {
-            name: moved.clone(),
-            package: "acme/redis".parse().ok(),
-            channel: None,
-            update_condition: None,
-            policy: PolicyPatch { approval_required: Some(true), ..PolicyPatch::default() },
-            config: None,
-            windows: None,
-        };
-        fleet.run(Command::DeclareGroup { patch: patch.into() });
-        fleet.start(2);
-        fleet.each("plans", |fleet, node| report_plan(fleet, node, &moved));
-        assert_eq!(fleet.rollout().status, RolloutStatus::AwaitingApproval);
-        fleet.each("status", |fleet, node| fleet.report_healthy(node, release(1)));
-        fleet.stage("notes", |fleet| {
-            let notes = package_notes(&fleet.state, fleet.rollout());
-            let of_packages = notes.iter().filter(|note| note.kind == "packages");
-            let counts: Vec<_> = of_packages.map(|it| it.nodes.named().len() + it.nodes.more() as usize).collect();
-            assert_eq!(counts, [1, 1, 1, 1, 1, 1, 1, 1, fleet.nodes.len() - 8]);
-        });
-        fleet.read();
-        fleet.verb(RolloutVerb::Approve);
         fleet.stage("update", Fleet::update);
         assert_eq!(fleet.rollout().status, RolloutStatus::Succeeded);
     });

@@ -1,0 +1,141 @@
+//! Golden scripts for patches, runs and drains, in `tests/tasks`, and the commands and queries that they add to a [`Fleet`].
+//!
+//! Each letter of `NODES` is a node.
+
+mod host;
+mod properties;
+
+use std::sync::Arc;
+
+use rollcall_ident::NodeId;
+use rollcall_rollout::{
+    Command, DrainJob, Job, PatchJob, PendingUpdates, Phase, Rejection, Report, RunJob, StartTask, Step, StepChange,
+    Subject, TaskEvent, task_notes,
+};
+
+pub use self::host::Host;
+pub use self::properties::{TASK_FAULTS, TASKS};
+use super::fleet::Fleet;
+use super::{Log, packages};
+use crate::golden::{assert_golden, explained, scripts_in};
+use crate::script;
+use crate::support::{World, agent};
+
+#[test]
+fn task_scripts_match_their_golden_output() {
+    assert_golden(scripts_in("tests/tasks"), |script| packages::replay(script).0);
+}
+
+pub fn logs() -> Vec<Log> {
+    scripts_in("tests/tasks").iter().flat_map(|(_, script)| packages::replay(script).1).collect()
+}
+
+fn each(names: &str) -> impl Iterator<Item = &str> {
+    names.split_inclusive(char::is_alphabetic)
+}
+
+/// Parses what follows `task`: `patch NODES [PARALLEL]`, `run NODES [PARALLEL] [--group] [--restart]`,
+/// `drain NODES [UNTIL] [--waive-majority]`, a verb for the latest task, or `on NODE VERB` for the node's latest.
+pub fn command(world: &World, words: &[&str]) -> Command {
+    let has = |option| words.contains(&option);
+    let value = words.get(2).filter(|word| !word.starts_with("--"));
+    let job = match words[0] {
+        "patch" => {
+            let versions = [("libssl3".to_owned(), "2.0".to_owned())].into();
+            Job::Patch(PatchJob { sets: [("debian-12/amd64".to_owned(), versions)].into(), ..PatchJob::default() })
+        }
+        "run" => Job::Run(RunJob {
+            arguments: vec!["fstrim".to_owned(), "two words".to_owned()],
+            group: has("--group").then(|| world.group.clone()),
+            restarts: has("--restart"),
+            ..RunJob::default()
+        }),
+        "drain" => {
+            Job::Drain(DrainJob { until: value.map(|it| script::at(it)), waives_majority: has("--waive-majority") })
+        }
+        _ => return steering(world, words),
+    };
+    let id = |name| world.machines.get(name).map_or(NodeId([99; 16]), |machine| machine.id);
+    let nodes = each(words.get(1).unwrap_or(&"")).map(id).collect();
+    let parallel = value.and_then(|count| count.parse().ok()).unwrap_or(1);
+    Command::StartTask(StartTask { job: Arc::new(job), nodes, parallel, like: None }.into())
+}
+
+fn steering(world: &World, words: &[&str]) -> Command {
+    let (node, words) = if let ["on", name, verb @ ..] = words { (Some(world.id(name)), verb) } else { (None, words) };
+    let tasks = world.state.tasks().values().filter(|task| node.is_none_or(|node| task.steps.contains_key(&node)));
+    let verb = script::verb(world, words).unwrap_or_else(|| panic!("unknown verb {words:?}"));
+    Command::Steer { rollout: tasks.last().map(|task| task.id).unwrap_or_default(), verb }
+}
+
+/// Leaves out the phases that only lead to the job or follow it.
+pub fn is_decisive(event: &TaskEvent) -> bool {
+    use Phase::{Draining, Preparing, Verifying};
+    !matches!(event.step(), Some((.., StepChange::Granted(_) | StepChange::Entered(Preparing | Draining | Verifying))))
+}
+
+impl Fleet {
+    /// Performs `needs NODES WORDS` and `job NODES WORDS` of [`Host`], `pending NODES COUNT [UPDATER…]`, `unmanaged NODES`,
+    /// and `old NODES` for an older agent. `joins NODES` adds members of the group, and `bare NODES` machines without one.
+    pub fn perform_on_hosts(&mut self, words: &[&str]) -> Result<(), Rejection> {
+        each(words[1]).try_for_each(|name| {
+            let (world, host) = (&mut self.world, self.hosts.entry(name.to_owned()).or_default());
+            match words[0] {
+                "needs" => host.set_needs(&words[2..]),
+                "job" => host.set_course(&words[2..]),
+                "unmanaged" => return host::support(world, name, false),
+                "pending" => {
+                    let other_updaters = words[3..].iter().map(|it| (*it).to_owned()).collect();
+                    let update_count = words[2].parse().unwrap();
+                    let pending = PendingUpdates { update_count, other_updaters, ..PendingUpdates::default() };
+                    return world.report(name, Report::Pending(pending.into()));
+                }
+                "old" => {
+                    world.machine(name).agent = None;
+                    world.connect(name);
+                }
+                kind => {
+                    let mut copy = world.clone();
+                    copy.connect(name);
+                    world.machines = copy.machines;
+                    world.machine(name).services.retain(|_, _| kind == "joins");
+                    agent::install(world, name);
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Answers a query about the latest task, or about all machines.
+    pub fn task_query(&self, query: &str) -> String {
+        let (world, state) = (&self.world, &self.world.state);
+        let task = || state.tasks().values().next_back().unwrap();
+        let list = |text: &dyn Fn(&str, NodeId) -> Option<String>| {
+            let texts = world.machines.iter().filter_map(|(name, it)| Some(format!("{name} {}", text(name, it.id)?)));
+            format!("{query}: {}\n", texts.collect::<Vec<_>>().join(", "))
+        };
+        match query {
+            "explain" => explained(world, &Subject::Rollout(task().id)),
+            "notes" => task_notes(state, task()).iter().map(|it| format!("{}: {}\n", it.kind, it.text)).collect(),
+            "steps" => list(&|_, id| task().steps.get(&id).map(described)),
+            "starts" => list(&|name, _| Some(self.hosts.get(name)?.starts.get(&task().id)?.to_string())),
+            "out" => list(&|_, id| {
+                let node = state.nodes().get(&id)?;
+                node.out.as_ref().map(|_| if node.is_drained() { "drained" } else { "not drained" }.to_owned())
+            }),
+            "pending" => list(&|_, id| Some(state.nodes()[&id].pending.as_ref()?.update_count.to_string())),
+            _ => panic!("unknown query {query}"),
+        }
+    }
+}
+
+fn described(step: &Step) -> String {
+    let machine = step.machine();
+    let remarks = [
+        machine.is_unchanged.then(|| "unchanged".to_owned()),
+        step.skipped.map(|cause| cause.to_string()),
+        machine.exit_code.map(|code| format!("exit {code}")),
+        step.failure.as_ref().filter(|_| step.phase == Phase::Failed).map(|it| format!("output {:?}", it.output)),
+    ];
+    remarks.into_iter().flatten().fold(step.phase.to_string(), |text, remark| format!("{text} ({remark})"))
+}

@@ -1,0 +1,137 @@
+//! The commands that tasks add to random histories, and what holds of tasks in any history and across levels and restores.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use rollcall_ident::{ClusterId, Fence, PeerId, RolloutId};
+use rollcall_rollout::{Actor, Command, Recovery, Report, RolloutVerb, TaskProgress, TaskReport};
+
+use super::super::UPGRADE;
+use super::super::fleet::Fleet;
+use super::super::properties::{FAULTS, HARMLESS, history, perform};
+use crate::support::shared_machines::NAMES;
+
+/// Like [`HARMLESS`].
+pub const TASKS: &[&str] = &[
+    "needs abcd redis.default;task patch abcd 3",
+    "task patch N",
+    "task run abcd 2",
+    "task run abcd --group --restart",
+    "task drain N",
+    "node-in N",
+    "needs N etcd.main",
+    "needs N",
+    "needs N reboot",
+    "needs N redis.default late-reboot",
+    "job N slow",
+    "job N downloads",
+    "job N quick",
+    "pending N 3 unattended-upgrades",
+    "task pause",
+    "task resume",
+    "task stop",
+    "run",
+];
+
+/// Like [`FAULTS`].
+pub const TASK_FAULTS: &[&str] = &[
+    "job N fails",
+    "job N lost",
+    "job N no-mirror",
+    "job N etcd.main",
+    "job N restless",
+    "unmanaged N",
+    "task retry",
+    "task on N retry",
+    "task retry --skip-drain",
+    "task skip N",
+    "task abort",
+    "as ben;task approve;as ann",
+];
+
+/// The retries that operators have asked of each task.
+fn retries(fleet: &Fleet) -> BTreeMap<RolloutId, u32> {
+    let mut counts = BTreeMap::new();
+    for (_, entry) in &fleet.world.log {
+        if let Command::Steer { rollout, verb: RolloutVerb::Retry { .. } | RolloutVerb::RetryPast { .. } } =
+            entry.proposal.command.without_proof()
+        {
+            *counts.entry(*rollout).or_default() += 1;
+        }
+    }
+    counts
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 24, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+
+    #[test]
+    fn only_a_retry_repeats_a_command(
+        lines in history([HARMLESS, FAULTS, TASK_FAULTS, &["job N slow", "job N quick"], &["run", "task resume"].repeat(4)].concat()),
+    ) {
+        let mut fleet = Fleet::new();
+        fleet.expect(&format!("{UPGRADE}; task run abcd 2"));
+        let id = *fleet.world.state.tasks().first().unwrap().0;
+        for line in lines {
+            perform(&mut fleet, &line);
+            let allowed = 1 + retries(&fleet).get(&id).unwrap_or(&0);
+            for (name, host) in &fleet.hosts {
+                prop_assert!(host.starts.get(&id).is_none_or(|count| *count <= allowed), "{name} after {line}");
+            }
+        }
+    }
+}
+
+#[test]
+fn tasks_and_their_reports_need_level_7() {
+    let mut fleet = Fleet::at_level(6);
+    fleet.expect(UPGRADE);
+    fleet.expect("task patch a => level_too_low; unmanaged a => level_too_low; pending a 1 => level_too_low");
+    fleet.world.raise_level();
+    fleet.expect("pending a 1; task run a; settle; ? task steps => a succeeded");
+}
+
+#[test]
+fn report_of_an_earlier_grant_or_try_moves_nothing() {
+    let mut fleet = Fleet::new();
+    fleet.expect(&format!("{UPGRADE}; job a fails; task run a; settle"));
+    let (id, a) = (*fleet.world.state.tasks().first().unwrap().0, fleet.world.id("a"));
+    let fence = |fleet: &Fleet| fleet.world.state.tasks()[&id].steps[&a].fence.unwrap();
+    let earlier = fence(&fleet);
+    fleet.expect("job a slow; task retry; run");
+    for (retries, fence) in [(0, earlier), (1, earlier), (0, fence(&fleet)), (1, Fence(0))] {
+        let report = TaskReport { rollout: id, retries, fence, progress: TaskProgress::Done(None) };
+        drop(fleet.world.report("a", Report::Task(report.into())));
+        fleet.expect("? task steps => a installing");
+    }
+}
+
+#[test]
+fn restored_task_waits_for_the_freeze_and_offers_to_revoke_its_turn() {
+    let mut fleet = Fleet::new();
+    fleet.expect(&format!("{UPGRADE}; job a slow; task run ab; run; ? task explain => not revoke"));
+    let world = &mut fleet.world;
+    let (last, wall_time) = (world.state.revision(), world.wall_time());
+    let recovery = Recovery { cluster_id: ClusterId([8; 16]), peer: Some(PeerId(1)), address: String::new() };
+    let freeze = world.state.recover(last, wall_time, &Actor::coordinator(), None, &recovery).freeze;
+    NAMES.into_iter().for_each(|name| drop(world.connect(name)));
+    fleet.expect(&format!(
+        "? task explain => if the step of a had ended before the cluster was restored
+         job a quick; settle
+         ? task steps => a succeeded (exit 0), b queued
+         ? task explain => rollcall freeze lift {freeze}
+         lift {freeze}; settle
+         ? task starts => a 1, b 1"
+    ));
+}
+
+#[test]
+fn active_and_ended_tasks_are_bounded() {
+    let mut fleet = Fleet::new();
+    fleet.expect(&format!("{UPGRADE}; task patch a; run"));
+    (0..35).for_each(|_| fleet.expect("task run a; task stop"));
+    assert_eq!(fleet.world.state.tasks().len(), 1 + 30, "runs must not push the patch out");
+    (0..64).for_each(|_| fleet.expect("task run a"));
+    fleet.expect("task patch a => too_many_tasks; task stop; task patch a");
+}
