@@ -21,6 +21,7 @@ mod app_rollout;
 mod app_rollout_verbs;
 mod app_standard;
 mod app_survival;
+mod app_tasks;
 mod app_verbs;
 mod audit_process;
 mod environment_variables;

@@ -1,0 +1,125 @@
+//! Which machines a patch asks, and which versions it fixes.
+
+use rollcall_proto::v1;
+use rollcall_proto::v1::job::Kind;
+use rollcall_proto::v1::report;
+
+use super::machine::{DEBIAN, Machine, PACKAGE, Setup};
+use super::{GROUP, assert_refused, await_status, patch, plan, run, start, succeed, verb};
+use crate::app_support::agent::{Identity, Session};
+use crate::app_support::cluster::{Cluster, declare};
+
+const ROCKY: &str = "rocky-9/x86_64";
+
+/// The platform and the version in the order for each job that the machine has begun.
+fn installed(machine: &Machine) -> Vec<(String, String)> {
+    let sets_of =
+        |job: &v1::Job| if let Some(Kind::Patch(patch)) = &job.kind { patch.sets.clone() } else { Vec::new() };
+    machine.diary().jobs.values().flat_map(sets_of).map(|set| (set.platform, set.versions[PACKAGE].clone())).collect()
+}
+
+fn version(platform: &str, version: &str) -> (String, String) {
+    (platform.to_owned(), version.to_owned())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn patch_asks_only_its_machines_on_any_peer_and_installs_the_highest_version_of_each_platform() {
+    let cluster = Cluster::steady(2).await;
+    let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
+    declare(peer, GROUP).await;
+    let behind = Setup { offer: "3.0.9", ..Setup::new(1, GROUP) }.start(&addresses[..1]).await;
+    let ahead = Setup { offer: "3.0.10", ..Setup::new(2, GROUP) }.start(&addresses[1..]).await;
+    let rocky = Setup { platform: ROCKY, offer: "3.2-1", ..Setup::new(3, GROUP) }.start(&addresses[1..]).await;
+    let unselected = Setup::new(4, GROUP).start(&addresses[1..]).await;
+
+    let plans = plan(peer, patch(&["web-[1-3]"])).await.unwrap();
+    let offers: Vec<_> = plans.values().map(|machine| &machine.patch.as_ref().unwrap().changes[0].to).collect();
+    assert_eq!(offers, ["3.0.9", "3.0.10", "3.2-1"]);
+    assert_eq!(plans["web-2"].drained_groups, [GROUP]);
+    assert!(ahead.diary().queries[0].refresh);
+    assert!(peer.consensus().state().state.tasks().is_empty());
+
+    let done = succeed(peer, patch(&["web-[1-3]"])).await;
+    assert_eq!(installed(&behind), [version(DEBIAN, "3.0.10")]);
+    assert_eq!(installed(&ahead), [version(DEBIAN, "3.0.10")]);
+    assert_eq!(installed(&rocky), [version(ROCKY, "3.2-1")]);
+    assert_eq!(unselected.diary().queries, []);
+    assert_eq!((done.kind.as_str(), done.group.as_str()), ("patch", ""));
+    assert_eq!(done.task.unwrap().groups, [GROUP]);
+    assert_eq!(done.steps[0].machine.as_ref().unwrap().plan.as_ref().unwrap().changes[0].to, "3.0.10");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn patch_like_another_needs_its_success_its_age_and_its_platform() {
+    let cluster = Cluster::steady(1).await;
+    let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
+    declare(peer, GROUP).await;
+    let _staging = Setup { offer: "3.0.9", ..Setup::new(1, GROUP) }.start(&addresses).await;
+    let production = Setup { offer: "3.0.10", ..Setup::new(2, GROUP) }.start(&addresses).await;
+    let _rocky = Setup { platform: ROCKY, exit_code: 1, ..Setup::new(3, GROUP) }.start(&addresses).await;
+    let like = |id: &str, node| v1::TaskRequest { like: id.to_owned(), ..patch(&[node]) };
+
+    let first = start(peer, patch(&["web-1", "web-3"])).await.unwrap();
+    await_status(peer, &first, v1::RolloutStatus::Paused).await;
+    assert_refused(start(peer, like(&first, "web-2")).await, "like_untried", "has not succeeded");
+    peer.rollouts().await.skip(v1::RolloutVerbRequest { node: "web-3".to_owned(), ..verb(&first) }).await.unwrap();
+    await_status(peer, &first, v1::RolloutStatus::Succeeded).await;
+
+    let day_old = v1::TaskRequest { min_age_ms: 86_400_000, ..like(&first, "web-2") };
+    assert_refused(plan(peer, day_old).await, "like_too_young", "try again in");
+    assert_refused(plan(peer, like(&first, "web-3")).await, "like_untried", ROCKY);
+    assert_refused(plan(peer, like("r1", "web-2")).await, "unknown_rollout", "r1");
+    let command = succeed(peer, run(&["web-1"])).await.rollout_id;
+    assert_refused(plan(peer, like(&command, "web-2")).await, "invalid_argument", "is not a patch");
+    assert_eq!(production.diary().queries, []);
+
+    let plans = plan(peer, like(&first, "web-2")).await.unwrap();
+    assert_eq!(plans["web-2"].patch.as_ref().unwrap().changes[0].to, "3.0.9");
+    let second = succeed(peer, like(&first, "web-2")).await;
+    assert_eq!(second.task.unwrap().like, first);
+    assert_eq!(installed(&production), [version(DEBIAN, "3.0.9")]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn machine_that_cannot_plan_keeps_a_patch_from_starting() {
+    let cluster = Cluster::steady(1).await;
+    let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
+    let _sound = Setup::new(1, GROUP).start(&addresses).await;
+    let _broken = Setup { problem: "the mirror is down", ..Setup::new(2, GROUP) }.start(&addresses).await;
+
+    assert_eq!(plan(peer, patch(&[])).await.unwrap()["web-2"].problem, "the mirror is down");
+    assert_refused(start(peer, patch(&[])).await, "not_planned", "web-2 can't plan the patch: the mirror is down");
+    assert!(peer.consensus().state().state.tasks().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn machine_that_stays_away_is_planned_as_offline() {
+    let cluster = Cluster::steady(1).await;
+    let peer = &cluster.peers[0];
+    drop(Session::open(&peer.address, Identity::new(1, GROUP).hello()).await.unwrap());
+
+    let machine = &plan(peer, patch(&[])).await.unwrap()["web-1"];
+    assert_eq!((machine.skipped.as_str(), machine.problem.as_str()), ("offline", ""));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn node_shows_its_pending_updates_within_their_bounds() {
+    let cluster = Cluster::steady(1).await;
+    let peer = &cluster.peers[0];
+    let mut session = Session::open(&peer.address, Identity::new(1, GROUP).hello()).await.unwrap();
+    assert_eq!(peer.node("web-1").await.pending, None);
+
+    let units: Vec<String> = (10..35).map(|number| format!("unit-{number}.service")).collect();
+    let sent = v1::PendingUpdates {
+        updates: 7,
+        security: 2,
+        stale_units: units.clone(),
+        more_stale_units: 1,
+        reboot: "a new kernel".to_owned(),
+        lists_refreshed_at: Some(prost_types::Timestamp { seconds: 1_780_000_000, nanos: 0 }),
+        ..Default::default()
+    };
+    assert_eq!(session.report(report::Kind::Pending(sent.clone())).await.refusal, "");
+    let kept = v1::PendingUpdates { stale_units: units[..20].to_vec(), more_stale_units: 6, ..sent };
+    assert_eq!(peer.node("web-1").await.pending, Some(kept));
+}
