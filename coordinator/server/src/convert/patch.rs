@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use prost::Message as _;
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use rollcall_rollout::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
@@ -17,6 +18,9 @@ const MAX_PATTERNS: usize = 64;
 /// BOUND: the platforms of one patch, and the versions of each.
 const MAX_SETS: usize = 16;
 const MAX_VERSIONS: usize = 5_000;
+
+/// BOUND: the bytes of one set. An agent must accept orders with one for each active task.
+const MAX_SET_BYTES: usize = 512 << 10;
 
 /// BOUND: the units and the updaters that the state keeps for each node.
 const MAX_PENDING_ITEMS: usize = 20;
@@ -58,7 +62,11 @@ pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
 pub fn parse_sets(given: &[v1::VersionSet]) -> Result<VersionSets, FieldError> {
     at_most("sets", given.len(), MAX_SETS)?;
     let mut sets = VersionSets::new();
-    for v1::VersionSet { platform, versions } in given {
+    for set in given {
+        let v1::VersionSet { platform, versions } = set;
+        if set.encoded_len() > MAX_SET_BYTES {
+            return Err(FieldError::new("sets", format!("has more than {} KiB for one platform", MAX_SET_BYTES >> 10)));
+        }
         at_most("sets.versions", versions.len(), MAX_VERSIONS)?;
         let versions =
             versions.iter().map(|(name, version)| Ok((word("sets.versions", name)?, word("sets.versions", version)?)));
@@ -194,6 +202,24 @@ pub(super) fn pending(pending: &PendingUpdates) -> v1::PendingUpdates {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn versions_that_are_too_large_repeated_or_unreadable_are_refused() {
+        let set = |count, version: &str| v1::VersionSet {
+            platform: "debian-12/amd64".to_owned(),
+            versions: (0..count).map(|number| (format!("lib{number}"), version.to_owned())).collect(),
+        };
+        assert_eq!(parse_sets(&[set(MAX_VERSIONS, "1:3.0.17-1~deb12u2")]).unwrap().len(), 1);
+        for (sets, words) in [
+            (vec![set(MAX_VERSIONS + 1, "1")], "too many"),
+            (vec![set(MAX_VERSIONS, &"1".repeat(200))], "512 KiB"),
+            (vec![set(1, "1"), set(1, "2")], "twice"),
+            (vec![set(1, "1, openssh-server 2")], "not one word"),
+        ] {
+            let error = parse_sets(&sets).unwrap_err();
+            assert!(error.problem.contains(words), "{error}");
+        }
+    }
 
     #[test]
     fn long_plan_is_cut_and_keeps_its_counts_and_groups() {

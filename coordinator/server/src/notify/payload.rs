@@ -173,7 +173,8 @@ fn advice_in_json(advice: &v1::Advice) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use rollcall_rollout::Action;
+    use rollcall_ident::{Revision, RolloutId};
+    use rollcall_rollout::{Action, Actor, JobKind, NoticeKind, RolloutStatus, Stamp, TaskFacts, Topic};
 
     use super::*;
 
@@ -202,6 +203,34 @@ mod tests {
             json!(["revoke", "a", true, "budget"])
         );
         assert_eq!(last["command"], json!(["rollcall", "token", "revoke", "a", "--force"]));
+    }
+
+    #[test]
+    fn message_about_a_task_has_its_id_its_job_and_its_progress() {
+        let facts = TaskFacts {
+            id: RolloutId(42),
+            kind: JobKind::Patch,
+            target: "security updates".to_owned(),
+            status: RolloutStatus::Succeeded,
+            done_count: 8,
+            step_count: 9,
+            pause: None,
+            waiting: None,
+            node: None,
+            detail: "every machine is done".into(),
+            by: None,
+            reason: None,
+        };
+        let notice = Notice { kind: NoticeKind::Finished, groups: Vec::new(), topic: Topic::Task(Box::new(facts)) };
+        let revision = Revision(50);
+        let actor = Actor::coordinator();
+        let record = HistoryRecord { revision, stamp: Stamp::default(), actor, reason: None, events: Vec::new() };
+        let id = MessageId { revision, index: 0 };
+        let data = &Payload::of(ClusterId([1; 16]), id, &record, &notice, &State::default()).json_body()["data"];
+        assert_eq!(
+            json!([data["rollout_id"], data["target"], data["status"], data["steps_done"], data["steps_total"]]),
+            json!(["r42", "security updates", "succeeded", 8, 9])
+        );
     }
 
     #[test]

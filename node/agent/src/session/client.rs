@@ -46,8 +46,11 @@ const WELCOME_LIMIT: Duration = Duration::from_secs(10);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEPALIVE_LIMIT: Duration = Duration::from_secs(2);
 
-/// BOUND: the size of a message. Orders name a few groups, and a failure carries at most 4 KiB of output.
+/// BOUND: the size of a message to the peer. A failure carries at most 4 KiB of output.
 const MESSAGE_BYTES: usize = 1 << 20;
+
+/// BOUND: the size of a message from the peer. Orders have up to 64 tasks, each with a script or 512 KiB of versions.
+const ORDERS_BYTES: usize = 40 << 20;
 
 /// BOUND: messages waiting to be written to the connection.
 const OUTGOING: usize = 64;
@@ -276,7 +279,7 @@ impl Session {
         let channel = connect(endpoint, connector).await?;
         self.read_feature_level(&channel).await?;
         let mut client = AgentServiceClient::new(channel)
-            .max_decoding_message_size(MESSAGE_BYTES)
+            .max_decoding_message_size(ORDERS_BYTES)
             .max_encoding_message_size(MESSAGE_BYTES);
         let (outgoing, stream) = mpsc::channel(OUTGOING);
         let hello = AgentMessage { kind: Some(Out::Hello(self.hello())) };
