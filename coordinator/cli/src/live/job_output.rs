@@ -49,7 +49,7 @@ impl<'a> JobOutput<'a> {
     }
 
     /// Follows the commands that run, and shows the remaining lines of those that have ended.
-    pub async fn update(&mut self, rollout: &RolloutView, screen: &Screen<'_>) -> Result<(), Failure> {
+    pub async fn update(&mut self, rollout: &RolloutView, screen: &mut Screen<'_>) -> Result<(), Failure> {
         if rollout.kind != "run" || !screen.is_for_people() {
             return Ok(());
         }
@@ -64,7 +64,10 @@ impl<'a> JobOutput<'a> {
                     self.streams.insert(turn, stream);
                 }
             } else if self.finished.insert(turn.clone()) && !skips_past {
+                // ORDER: a command's lines come between the start of its phase and the next phase.
+                screen.step(step, Some("installing"))?;
                 self.finish(&turn, step, screen).await?;
+                screen.step(step, None)?;
             }
         }
         Ok(())

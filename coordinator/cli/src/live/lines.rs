@@ -40,13 +40,12 @@ impl<'a> Lines<'a> {
 
     /// Prints the changes in a new state.
     pub fn update(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
-        let is_first = self.header.is_empty();
         if !self.is_connected {
             self.is_connected = true;
             self.output.note("connected again");
         }
         for step in &rollout.steps {
-            self.step(step, is_first)?;
+            self.step(step, None)?;
             self.step_waits(rollout, step)?;
         }
         self.waits("", &rollout.rollout_id, rollout.now_at.as_deref(), rollout.waiting_on.as_ref())?;
@@ -72,7 +71,9 @@ impl<'a> Lines<'a> {
         }
     }
 
-    fn step(&mut self, step: &StepView, is_first: bool) -> Result<(), Failure> {
+    /// Prints the new phases of a step. With `until`, it keeps those after that phase for a later call.
+    pub fn step(&mut self, step: &StepView, until: Option<&str>) -> Result<(), Failure> {
+        let is_first = self.header.is_empty() && !self.printed.contains_key(&step.node_id);
         let mut phases: Vec<_> =
             step.history.iter().map(|time| (time.phase.as_str(), time.entered_at.as_deref())).collect();
         if phases.last().is_none_or(|(phase, _)| *phase != step.phase) {
@@ -81,8 +82,9 @@ impl<'a> Lines<'a> {
         let printed = self.printed.entry(step.node_id.clone()).or_default();
         // In the first state, print only the current phase.
         let from = if is_first { phases.len() - 1 } else { (*printed).min(phases.len()) };
-        *printed = phases.len();
-        for (index, (phase, at)) in phases.iter().enumerate().skip(from) {
+        let last = phases.iter().rposition(|(phase, _)| Some(*phase) == until);
+        *printed = last.map_or(phases.len(), |last| last + 1).max(from);
+        for (index, (phase, at)) in phases.iter().enumerate().take(*printed).skip(from) {
             if *phase == "queued" && is_first {
                 continue;
             }

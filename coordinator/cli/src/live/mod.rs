@@ -30,7 +30,7 @@ use crate::config::is_capable_terminal;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{Output, duration};
 use crate::table::{paused_by_line, step_note};
-use crate::view::{At, RolloutView};
+use crate::view::{At, RolloutView, StepView};
 
 /// How often durations and soak progress are redrawn.
 const TICK: Duration = Duration::from_millis(100);
@@ -158,8 +158,7 @@ impl Watch<'_> {
             if self.last.is_none() {
                 self.screen.begin(&view.item)?;
             }
-            // ORDER: a command's last lines come before the end of its step.
-            self.job_output.update(&view.item, &self.screen).await?;
+            self.job_output.update(&view.item, &mut self.screen).await?;
             self.screen.update(&view)?;
             if view.item.is_ended() {
                 return Ok(Some(view.item));
@@ -309,6 +308,11 @@ impl<'a> Screen<'a> {
     /// Lets `print` write lines that stay.
     fn interject<T>(&self, print: impl FnOnce() -> T) -> T {
         if let Self::Bars(bars) = self { bars.suspend(print) } else { print() }
+    }
+
+    /// Lets a log show a step's phases around the output of its command.
+    fn step(&mut self, step: &StepView, until: Option<&str>) -> Result<(), Failure> {
+        if let Self::Lines(lines) = self { lines.step(step, until) } else { Ok(()) }
     }
 
     fn begin(&self, rollout: &RolloutView) -> Result<(), Failure> {

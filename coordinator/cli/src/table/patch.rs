@@ -32,7 +32,7 @@ fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 6] {
         (None, None) => String::new(),
     };
     [
-        ("updates", change_lines(page, plan)),
+        ("installs", change_lines(page, plan)),
         ("left out", left_out_lines(page, plan)),
         ("services", with(&plan.groups, "drained, restarted and verified")),
         ("restarts", list(&plan.restarted_units)),
