@@ -10,12 +10,14 @@ use crate::tool::{read, tool};
 
 const NEEDRESTART_FILE: &str = "/etc/needrestart/needrestart.conf";
 const NEEDRESTART_FOLDER: &str = "/etc/needrestart/conf.d";
+const APT_JOB_FOLDER: &str = "/etc/systemd/system/apt-daily-upgrade.service.d";
 const DNF_AUTOMATIC_FILE: &str = "/etc/dnf/automatic.conf";
 
 /// Where they are switched on and off.
-pub(super) const SETTINGS: [&str; 5] = [
+pub(super) const SETTINGS: [&str; 6] = [
     "/etc/systemd/system/timers.target.wants",
     "/etc/apt/apt.conf.d",
+    APT_JOB_FOLDER,
     DNF_AUTOMATIC_FILE,
     NEEDRESTART_FILE,
     NEEDRESTART_FOLDER,
@@ -50,7 +52,9 @@ pub(super) fn active() -> Vec<Updater> {
     let runs = |name: &str| timers.iter().any(|timer| timer.strip_suffix(".timer") == Some(name));
     let text_of = |file: &Path| fs::read_to_string(file).unwrap_or_default();
     let mut active = Vec::new();
-    if runs("apt-daily-upgrade") && Path::new("/usr/bin/unattended-upgrade").exists() {
+    let mut drop_ins = fs::read_dir(APT_JOB_FOLDER).into_iter().flatten().flatten().map(|it| it.path());
+    let stands_back = drop_ins.any(|it| it.extension().is_some_and(|end| end == "conf") && is_skipped(&text_of(&it)));
+    if runs("apt-daily-upgrade") && !stands_back && Path::new("/usr/bin/unattended-upgrade").exists() {
         let settings = read(&mut tool("apt-config", ["dump", "APT::Periodic"])).unwrap_or_default();
         active.extend(upgrades_unattended(&settings).then_some(Updater::UnattendedUpgrades));
     }
@@ -83,6 +87,12 @@ fn upgrades_unattended(settings: &str) -> bool {
         && last_value(settings, "APT::Periodic::Unattended-Upgrade").is_some_and(|interval| interval != "0")
 }
 
+/// Whether a drop-in makes its unit skip its work because a file exists.
+fn is_skipped(drop_in: &str) -> bool {
+    let mut files = drop_in.lines().filter_map(|line| line.trim().strip_prefix("ConditionPathExists=!"));
+    files.any(|file| Path::new(file).exists())
+}
+
 fn applies_updates(settings: &str) -> bool {
     last_value(settings, "apply_updates").is_some_and(|it| ["yes", "true", "on", "1"].contains(&&*it.to_lowercase()))
 }
@@ -108,6 +118,7 @@ mod tests {
         assert!(upgrades_unattended(on));
         assert!(!upgrades_unattended(&format!("{on}APT::Periodic::Enable \"0\";")));
         assert!(!upgrades_unattended("APT::Periodic::Unattended-Upgrade \"0\";") && !upgrades_unattended(""));
+        assert!(is_skipped("[Unit]\nConditionPathExists=!/proc") && !is_skipped("ConditionPathExists=!/proc/none"));
         assert!(applies_updates("[commands]\napply_updates = True") && !applies_updates("apply_updates = no"));
         let (debian, ubuntu) = ("DPkg::Post-Invoke {\"apt-pinvoke\"};", "DPkg::Post-Invoke {\"apt-pinvoke -m u\"};");
         assert!(restarts_unasked("#$nrconf{restart} = 'i';", ubuntu) && !restarts_unasked("", debian));
