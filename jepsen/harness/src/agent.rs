@@ -36,6 +36,9 @@ pub struct AgentConfig {
     /// The machine id, if not the system's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub machine_id: Option<String>,
+    /// Whether the node accepts assignments and tasks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub managed: bool,
     /// The reboot command. Empty selects the agent's default.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reboot_command: Vec<String>,

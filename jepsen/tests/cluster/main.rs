@@ -43,6 +43,7 @@ mod store;
 mod stored_data;
 mod stuck;
 mod support;
+mod tasks;
 mod teams;
 mod traced_cluster;
 mod uploads;
