@@ -98,6 +98,15 @@ groups:
             It waits on `{{ $labels.reason }}`. Run `rollcall explain {{ $labels.group }}` for the command that
             continues it.
 
+      - alert: RollcallTaskWaits
+        expr: max by (job, rollout, kind) (rollcall_concern{rollout!=""}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The patch, run or drain {{ $labels.rollout }} in {{ $labels.job }} has needed a person for an hour.
+          description: Its concern is `{{ $labels.kind }}`. Run `rollcall explain {{ $labels.rollout }}`.
+
   - name: rollcall-members
     rules:
       - alert: RollcallGroupDown
@@ -138,6 +147,28 @@ groups:
         annotations:
           summary: The agent of {{ $labels.node }} in {{ $labels.job }} has no session with a peer.
           description: The node uses the budget of its groups. Run `journalctl -u rollcall-node` on that machine.
+
+  - name: rollcall-updates
+    rules:
+      # A nightly patch clears each need in time. Units on replaced files raise nothing, because a patch only lists some.
+      - alert: RollcallMachineUnpatched
+        expr: |
+          max by (job, node, need) (
+            label_replace(rollcall_node_security_updates > 0, "need", "security updates", "", "")
+            or label_replace(rollcall_node_unclassified_updates > 0, "need", "unclassified updates", "", "")
+            or label_replace(rollcall_node_reboot_due > 0, "need", "a reboot", "", "")
+            or label_replace(
+              time() - rollcall_node_package_lists_timestamp_seconds > 7 * 86400, "need", "new package lists", "", ""
+            )
+          )
+        for: 2d
+        labels:
+          severity: warning
+        annotations:
+          summary: Machine {{ $labels.node }} in {{ $labels.job }} has needed {{ $labels.need }} for two days.
+          description: >-
+            Run `rollcall patch --dry-run --nodes {{ $labels.node }}`. It shows what a patch would do, and what it
+            leaves out.
 
   - name: rollcall-notifications
     rules:

@@ -26,7 +26,14 @@ const ACTIONS: [(&str, &str, &str); 17] = [
     ("hold", "Hold", "The node gets no new step. It counts as unavailable in its groups."),
     ("release", "Release", "The node can get steps again."),
     ("out", "Take out", "While the node is unavailable, its groups go on without it."),
-    ("in", "Bring in", "The node counts again, and catches up."),
+    ("in", "Bring in", "The node counts again, and catches up. A drained one is verified and undrained."),
+];
+
+/// What the actions do that differ for a task.
+const EFFECTS_ON_TASK: [(&str, &str); 3] = [
+    ("pause", "No further machine starts. One that has begun its job finishes."),
+    ("retry", "The job runs again where it has failed. That repeats a command."),
+    ("stop", "No further machine starts. One that has begun its job finishes, and nothing is taken back."),
 ];
 
 /// A submitted form.
@@ -146,6 +153,9 @@ fn form(action: &v1::Action, revision: u64, back: &Route) -> Markup {
     let Some((name, label, effect)) = ACTIONS.into_iter().find(|(name, ..)| *name == action.name) else {
         return html! {};
     };
+    let is_of_task = action.group.is_empty() && !action.rollout_id.is_empty();
+    let on_task = EFFECTS_ON_TASK.into_iter().find(|(known, _)| is_of_task && *known == name);
+    let effect = on_task.map_or(effect, |(_, effect)| effect);
     let is_of_step = !action.node.is_empty() && !action.rollout_id.is_empty();
     let names_subject = is_of_step || (!action.node.is_empty() && back.view != ViewName::Node);
     let subject = match (name, action.node.as_str()) {

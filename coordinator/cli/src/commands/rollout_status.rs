@@ -6,13 +6,13 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{ListArgs, ReadArgs, RolloutSubject};
 use crate::client::{read_options, rollouts};
-use crate::commands::group;
+use crate::commands::{group, status};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::live;
 use crate::output::{Page, View};
 use crate::view::{At, List, RolloutView};
 
-/// Show a rollout node by node; by default, each group's active or latest rollout
+/// Show a rollout node by node; by default, each group's active or latest rollout, and the active tasks
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -71,7 +71,7 @@ pub async fn fetch(subject: &RolloutSubject, read: &ReadArgs, app: &App) -> Resu
     Ok(At { revision: response.revision, item: RolloutView::from(rollout).at_moment(response.now.as_ref()) })
 }
 
-/// Each group's active or else latest rollout, in full.
+/// Each group's active or else latest rollout, and the active tasks, in full.
 #[derive(Debug, serde::Serialize)]
 #[serde(transparent)]
 struct Overview(List<RolloutView>);
@@ -100,6 +100,10 @@ async fn fetch_overview(read: ReadArgs, app: &App) -> Result<Overview, Failure> 
             Err(Failure::Refused { .. }) if group.active_rollout_id.is_none() => {}
             Err(failure) => return Err(failure),
         }
+    }
+    for id in status::active_task_ids(app).await? {
+        let task = id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
+        list.items.push(fetch(&task, &read, app).await?.item);
     }
     Ok(Overview(list))
 }

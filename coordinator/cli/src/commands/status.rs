@@ -66,6 +66,18 @@ async fn fetch(query: v1::OverviewQuery, app: &App) -> Result<v1::View, Failure>
     app.client.call(request_for(query), async |channel, request| views(channel).get(request).await).await
 }
 
+/// The ids of the first few active tasks. A peer without views has no tasks either.
+pub async fn active_task_ids(app: &App) -> Result<Vec<String>, Failure> {
+    let tasks = match fetch(v1::OverviewQuery::default(), app).await.map(|view| view.content) {
+        Ok(Some(Content::Overview(overview))) => overview.tasks,
+        Ok(_) => return Err(Failure::incomplete_answer("the overview")),
+        Err(Failure::Refused { reason, .. }) if reason == Failure::UNIMPLEMENTED => Vec::new(),
+        Err(failure) => return Err(failure),
+    };
+    let active = tasks.into_iter().filter_map(|task| task.rollout).filter(|task| task.ended_at.is_none());
+    Ok(active.map(|task| task.rollout_id).collect())
+}
+
 /// Asks the other peers if one has no leader. It may only be cut off from them.
 async fn fetch_current(query: &v1::OverviewQuery, app: &App) -> Result<v1::View, Failure> {
     let mut view = fetch(query.clone(), app).await?;

@@ -54,5 +54,5 @@ impl<'a> StatusScreen<'a> {
 fn essence_of(status: &StatusView) -> Value {
     let peers: Vec<_> =
         status.peers.iter().map(|it| (&it.peer_id, it.voter, it.leader, it.reachable, &it.version)).collect();
-    json!([status.cluster_name, status.current, status.concerns, status.groups, peers])
+    json!([status.cluster_name, status.current, status.concerns, status.groups, status.tasks, status.pending, peers])
 }

@@ -3,9 +3,12 @@
 use rollcall_ident::escape_controls;
 
 use super::cluster::peers_table;
-use super::{MAX_LISTED, NONE, or_none};
+use super::{MAX_LISTED, NONE, counted, or_none};
 use crate::output::{Cell, Page, Tone, View, cell, millis, table_with_optional, wrap};
-use crate::view::{At, ConcernView, GroupSummaryView, StatusView, short_release};
+use crate::view::{
+    At, ConcernView, GroupSummaryView, PendingTotalsView, RolloutSummaryView, StatusView, TaskSummaryView,
+    short_release,
+};
 
 /// BOUND: these keep the usual answer on one screen. `-o wide` shows everything.
 const MAX_CONCERNS: usize = 10;
@@ -28,6 +31,21 @@ impl View for At<StatusView> {
             blocks.push(table_with_optional(page, header, &["NEEDS"], &["TARGET"], groups.iter().map(group_row)));
             blocks.extend(more);
         }
+        if !status.tasks.is_empty() {
+            blocks.push(table_with_optional(
+                page,
+                ["TASK", "ROLLOUT", "JOB"],
+                &[],
+                &[],
+                status.tasks.iter().map(task_row),
+            ));
+            blocks.extend(
+                (status.more_tasks > 0)
+                    .then(|| format!("and {} more; `rollcall rollout list` shows all", status.more_tasks)),
+            );
+        }
+        blocks
+            .extend(status.pending.as_ref().map(|pending| wrap(&pending_text(pending), page.width.max(20)).join("\n")));
         blocks.push(peers_table(page, &status.peers));
         blocks.join("\n\n")
     }
@@ -85,13 +103,37 @@ fn indented(text: &str, page: &Page) -> Vec<String> {
     wrap(&escape_controls(text), room).into_iter().map(|line| format!("  {line}")).collect()
 }
 
+fn pending_text(totals: &PendingTotalsView) -> String {
+    let counts = [
+        (totals.with_updates, "updates"),
+        (totals.with_security, "security updates"),
+        (totals.with_unclassified, "unclassified updates"),
+        (totals.with_stale_units, "units to restart"),
+        (totals.with_reboot, "a reboot due"),
+        (totals.with_old_lists, "package lists over a week old"),
+        (totals.unknown, "unknown updates"),
+    ];
+    let parts = counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} with {what}"));
+    let machines = counted(totals.reporting as usize, "machine");
+    match parts.collect::<Vec<_>>().join(", ").as_str() {
+        "" => format!("no update is pending on {machines}"),
+        parts => format!("of {machines}: {parts}; `rollcall node list` names them"),
+    }
+}
+
+fn rollout_cell(rollout: &RolloutSummaryView) -> Cell {
+    let is_blocked = rollout.waiting_on.as_ref().is_some_and(|waiting| waiting.blocked);
+    let status = if is_blocked { "blocked" } else { &rollout.status };
+    let words = status.replace('_', " ");
+    cell(format!("{} {words} {}/{}", rollout.rollout_id, rollout.steps_done, rollout.steps_total), Tone::of(status))
+}
+
+fn task_row(task: &TaskSummaryView) -> [Cell; 3] {
+    [cell(&task.kind, Tone::Plain), rollout_cell(&task.rollout), cell(escape_controls(&task.summary), Tone::Plain)]
+}
+
 fn group_row(group: &GroupSummaryView) -> [Cell; 5] {
-    let rollout = group.rollout.as_ref().map_or(cell(NONE, Tone::Plain), |rollout| {
-        let is_blocked = rollout.waiting_on.as_ref().is_some_and(|waiting| waiting.blocked);
-        let status = if is_blocked { "blocked" } else { &rollout.status };
-        let words = status.replace('_', " ");
-        cell(format!("{} {words} {}/{}", rollout.rollout_id, rollout.steps_done, rollout.steps_total), Tone::of(status))
-    });
+    let rollout = group.rollout.as_ref().map_or(cell(NONE, Tone::Plain), rollout_cell);
     let standings: Vec<String> = group.standings.iter().map(|(name, count)| format!("{count} {name}")).collect();
     let has_trouble = ["unhealthy", "failed"].iter().any(|standing| group.standings.contains_key(*standing));
     let members = if standings.is_empty() { "none".to_owned() } else { standings.join(", ") };

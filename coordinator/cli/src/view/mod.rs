@@ -65,7 +65,7 @@ pub use rollout::{History, RolloutView};
 pub use sets::SetsView;
 pub use snapshot::{MissingReleaseView, RefoundedView, SavedReleasesView, SavedSnapshotView, SnapshotView};
 pub use start::{StartView, StartedView};
-pub use status::{ConcernView, GroupSummaryView, StatusView};
+pub use status::{ConcernView, GroupSummaryView, PendingTotalsView, RolloutSummaryView, StatusView, TaskSummaryView};
 pub use step::StepView;
 pub use store::{DownloadView, StoreLimitsView, StoredView, UploadView};
 pub use task::{DrainJobView, MachinePlanView, PatchJobView, RunJobView, TaskView, is_missed};

@@ -23,6 +23,11 @@ pub struct StatusView {
     pub concerns: Vec<ConcernView>,
     /// Those with an active rollout first.
     pub groups: Vec<GroupSummaryView>,
+    /// The first few active tasks, newest first.
+    pub tasks: Vec<TaskSummaryView>,
+    pub more_tasks: u32,
+    /// `None` unless an agent reports on system packages.
+    pub pending: Option<PendingTotalsView>,
     pub peers: Vec<PeerView>,
     /// The errors of `doctor` that are no concerns, if its checks of this revision have ended.
     #[serde(skip)]
@@ -72,12 +77,38 @@ pub struct RolloutSummaryView {
     pub steps_total: u32,
 }
 
+/// A patch, a run or a drain in one line.
+#[derive(Debug, Serialize)]
+pub struct TaskSummaryView {
+    pub kind: String,
+    pub summary: String,
+    #[serde(flatten)]
+    pub rollout: RolloutSummaryView,
+}
+
+/// The number of nodes by what waits for a patch on them.
+#[derive(Debug, Serialize)]
+pub struct PendingTotalsView {
+    pub reporting: u32,
+    pub unknown: u32,
+    pub with_updates: u32,
+    pub with_security: u32,
+    pub with_unclassified: u32,
+    pub with_stale_units: u32,
+    pub with_reboot: u32,
+    pub with_old_lists: u32,
+}
+
 impl StatusView {
     /// `overview` is the content of `view`.
     pub fn of(view: v1::View, overview: v1::Overview) -> Self {
         let doctor = overview.doctor.filter(|doctor| doctor.revision >= view.revision);
         let findings = doctor.iter().flat_map(|doctor| &doctor.findings);
+        let tasks: Vec<_> = overview.tasks.into_iter().filter_map(TaskSummaryView::if_active).collect();
         Self {
+            more_tasks: overview.active_tasks_total.saturating_sub(u32::try_from(tasks.len()).unwrap_or(u32::MAX)),
+            tasks,
+            pending: overview.pending.map(PendingTotalsView::from),
             other_error_count: findings.filter(|finding| finding.severity == "error").count(),
             now_at: wall(view.now.as_ref()),
             now_at_cluster_ms: cluster_ms(view.now.as_ref()),
@@ -119,13 +150,7 @@ impl From<v1::Concern> for ConcernView {
 
 impl From<v1::GroupSummary> for GroupSummaryView {
     fn from(group: v1::GroupSummary) -> Self {
-        let rollout = group.rollout.map(|rollout| RolloutSummaryView {
-            status: rollout.status().short_name(),
-            rollout_id: rollout.rollout_id,
-            waiting_on: WaitingOnView::from_wire(rollout.waiting_on),
-            steps_done: group.steps_done,
-            steps_total: group.steps_total,
-        });
+        let rollout = RolloutSummaryView::of(&group);
         Self {
             name: group.name,
             target: empty_as_none(group.target),
@@ -133,6 +158,42 @@ impl From<v1::GroupSummary> for GroupSummaryView {
             standings: group.standings.into_iter().map(|standing| (standing.name, standing.count)).collect(),
             needs: empty_as_none(group.needs),
             rollout,
+        }
+    }
+}
+
+impl RolloutSummaryView {
+    fn of(summary: &v1::GroupSummary) -> Option<Self> {
+        let rollout = summary.rollout.as_ref()?;
+        Some(Self {
+            status: rollout.status().short_name(),
+            rollout_id: rollout.rollout_id.clone(),
+            waiting_on: WaitingOnView::from_wire(rollout.waiting_on.clone()),
+            steps_done: summary.steps_done,
+            steps_total: summary.steps_total,
+        })
+    }
+}
+
+impl TaskSummaryView {
+    fn if_active(summary: v1::GroupSummary) -> Option<Self> {
+        let rollout = RolloutSummaryView::of(&summary)?;
+        let active = summary.rollout.filter(|rollout| rollout.ended_at.is_none())?;
+        Some(Self { kind: active.kind, summary: active.task?.summary, rollout })
+    }
+}
+
+impl From<v1::PendingTotals> for PendingTotalsView {
+    fn from(totals: v1::PendingTotals) -> Self {
+        Self {
+            reporting: totals.reporting,
+            unknown: totals.unknown,
+            with_updates: totals.with_updates,
+            with_security: totals.with_security,
+            with_unclassified: totals.with_unclassified,
+            with_stale_units: totals.with_stale_units,
+            with_reboot: totals.with_reboot,
+            with_old_lists: totals.with_old_lists,
         }
     }
 }

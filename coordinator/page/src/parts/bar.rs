@@ -28,12 +28,17 @@ pub fn standings(group: &v1::GroupSummary) -> Markup {
         ul.legend {
             @for standing in &group.standings {
                 @let (tone, sign) = tone_of(&standing.name);
-                @let members = Route { standing: standing.name.clone(), ..Route::of_group(&group.name) };
+                @let members = Route { standing: standing.name.clone(), ..own_route(group) };
                 li { span.(tone) aria-hidden="true" { (sign) " " } a href=(members.href()) { (standing.count) " " (standing_label(&standing.name)) } }
             }
             @if group.member_count == 0 { li { "No members" } }
         }
     }
+}
+
+fn own_route(summary: &v1::GroupSummary) -> Route {
+    let task = summary.rollout.as_ref().filter(|rollout| rollout.task.is_some());
+    task.map_or_else(|| Route::of_group(&summary.name), |task| Route::of_rollout(&task.rollout_id))
 }
 
 /// A queued member may be healthy too. The standing `healthy` also means that nothing is left to do.

@@ -6,15 +6,16 @@ use rollcall_proto::v1;
 use super::words::{node_links, plain, spaced};
 
 /// BOUND: bytes of one note. `rollout status` has the whole text.
-const MAX_NOTE_BYTES: usize = 1_000;
+pub const MAX_NOTE_BYTES: usize = 1_000;
 
-pub fn changes(notes: &[v1::PlanNote]) -> Markup {
+/// Each note is cut after `max_bytes`.
+pub fn changes(notes: &[v1::PlanNote], max_bytes: usize) -> Markup {
     html! {
         dl.changes {
             @for of_kind in notes.chunk_by(|one, other| one.kind == other.kind) {
                 dt { (label(&of_kind[0].kind)) }
                 @for note in of_kind {
-                    @let text = &note.text[..note.text.floor_char_boundary(MAX_NOTE_BYTES)];
+                    @let text = &note.text[..note.text.floor_char_boundary(max_bytes)];
                     dd {
                         (plain(text)) @if text.len() < note.text.len() { "…" }
                         @if !note.nodes.is_empty() { span.soft { " on " (node_links(&note.nodes, note.more_nodes)) } }
@@ -32,6 +33,8 @@ fn label(kind: &str) -> String {
         "config" => "Keys of [config]",
         "packages" => "Installs",
         "restarted_units" => "Also restarts",
+        "restarted_groups" => "Drains and restarts",
+        "reboot" => "Reboots for",
         "affected_groups" => "Also drains",
         "moved_groups" => "Also moves",
         "stale_units" => "Leaves on old files",
@@ -52,7 +55,7 @@ mod tests {
             more_nodes: 9_999,
             text: "<b>.service".to_owned(),
         };
-        let shown = changes(&[note]).into_string();
+        let shown = changes(&[note], MAX_NOTE_BYTES).into_string();
         for part in ["node-1", "and 9999 more", "Also restarts", "&lt;b&gt;.service"] {
             assert!(shown.contains(part), "{shown}");
         }

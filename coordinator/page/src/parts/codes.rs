@@ -6,22 +6,27 @@
 use super::words::plain;
 
 /// The reasons of failures, pauses and skips, and the statuses of rollouts.
-const CODES: [(&str, &str); 31] = [
+const CODES: [(&str, &str); 40] = [
+    ("agent_too_old", "its agent is too old"),
     ("awaiting_approval", "awaiting approval"),
     ("awaiting_promotion", "awaiting promotion"),
     ("catch_up", "catch-up"),
+    ("command_failed", "the command failed"),
+    ("command_timeout", "the command took too long"),
     ("crash_loop", "the service keeps crashing"),
     ("failure_ratio", "too many members have failed"),
     ("give_back", "it gives its turn back"),
     ("hook_failed", "a hook failed"),
     ("hook_not_executable", "a hook can't be executed"),
     ("hook_timeout", "a hook took too long"),
+    ("install_failed", "the installation failed"),
     ("journal_behind", "the agent's journal is behind"),
     ("member_unhealthy", "an updated member is unhealthy"),
     ("neighbour_unhealthy", "another service on the machine is unhealthy"),
     ("no_way_back", "a member could not be rolled back"),
     ("node_away", "a node is away"),
     ("not_begun", "it had not begun"),
+    ("not_prepared", "the patch could not be prepared"),
     ("not_rebooted", "the machine did not reboot"),
     ("not_restarted", "the service did not restart"),
     ("nothing_before", "it ran nothing before"),
@@ -29,14 +34,18 @@ const CODES: [(&str, &str); 31] = [
     ("package_unavailable", "the release is unavailable"),
     ("reboot_failed", "the reboot failed"),
     ("reboot_refused", "the reboot was refused"),
+    ("restart_failed", "a restart failed"),
     ("rollback_failed", "the rollback failed"),
     ("rolled_back", "rolled back"),
     ("rolling_back", "rolling back"),
     ("service_killed", "a service was killed"),
+    ("stale_files", "replaced files are still in use"),
     ("step_failed", "a step failed"),
     ("stop_failed", "the service did not stop"),
     ("turned_back", "it was cancelled"),
     ("unit_failed", "the unit failed"),
+    ("unknown_outcome", "the command's outcome is unknown"),
+    ("wrong_kernel", "it runs another kernel"),
     ("wrong_version", "it runs the wrong version"),
 ];
 

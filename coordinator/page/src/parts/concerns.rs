@@ -4,15 +4,17 @@ use maud::{Markup, html};
 use rollcall_proto::v1;
 
 use super::ahead::followers;
-use super::changes::changes;
+use super::changes::{MAX_NOTE_BYTES, changes};
 use super::codes::in_words;
+use super::job::job;
 use super::words::{advice, age, badge, group_link, node_link, rollout_link};
 
 /// One concern, with `details` above its buttons.
 pub fn card(concern: &v1::Concern, now: Option<v1::Moment>, details: &Markup, buttons: &Markup) -> Markup {
     let is_error = concern.severity == "error";
     let useful: Vec<&v1::Advice> = concern.advice.iter().filter(|advice| advice.action != "none").collect();
-    let id = format!("concern-{}-{}-{}", concern.kind, concern.group, concern.node);
+    let owner = if concern.group.is_empty() { &concern.rollout_id } else { &concern.group };
+    let id = format!("concern-{}-{owner}-{}", concern.kind, concern.node);
     html! {
         article.card.needs.(if is_error { "bad" } else { "warn" }) id=(id) {
             p.why { (badge(&concern.severity)) " " (in_words(&concern.summary)) }
@@ -44,14 +46,29 @@ pub fn unless_offered(actions: &[v1::Action], concerns: &[v1::Concern]) -> Vec<v
     actions.iter().filter(|action| !is_offered(action)).cloned().collect()
 }
 
+/// What stands above a concern's buttons, if `summary` has its rollout. Otherwise a link takes the place of Approve,
+/// because nobody approves without seeing what changes.
+pub fn grounds_of(concern: &v1::Concern, summary: Option<&v1::GroupSummary>, actions: &mut Vec<v1::Action>) -> Markup {
+    if let Some(summary) = summary.filter(|summary| is_about(concern, summary)) {
+        return grounds(summary);
+    }
+    actions.retain(|action| action.name != "approve");
+    html! { @if concern.kind == "approval" { p { (rollout_link(&concern.rollout_id)) " shows what there is to approve." } } }
+}
+
+pub fn is_about(concern: &v1::Concern, summary: &v1::GroupSummary) -> bool {
+    summary.rollout.as_ref().is_some_and(|rollout| rollout.rollout_id == concern.rollout_id)
+}
+
 /// What a person must know to approve or promote the group's rollout.
 pub fn grounds(group: &v1::GroupSummary) -> Markup {
     let Some(rollout) = &group.rollout else { return html! {} };
-    match rollout.status() {
-        v1::RolloutStatus::AwaitingApproval if !rollout.notes.is_empty() => {
-            html! { p { strong { "What changes:" } } (changes(&rollout.notes)) }
+    match (rollout.status(), &rollout.task) {
+        (v1::RolloutStatus::AwaitingApproval, Some(task)) => job(rollout, task),
+        (v1::RolloutStatus::AwaitingApproval, None) if !rollout.notes.is_empty() => {
+            html! { p { strong { "What changes:" } } (changes(&rollout.notes, MAX_NOTE_BYTES)) }
         }
-        v1::RolloutStatus::AwaitingPromotion => followers(group),
+        (v1::RolloutStatus::AwaitingPromotion, _) => followers(group),
         _ => html! {},
     }
 }

@@ -9,5 +9,7 @@ pub mod codes;
 pub mod concerns;
 pub mod events;
 pub mod filters;
+pub mod job;
+pub mod patch;
 pub mod timeline;
 pub mod words;

@@ -1,12 +1,13 @@
-//! The phases of steps on one time axis.
+//! The phases of steps on one time axis. `kind` is always that of the steps' rollout.
 
 use maud::{Markup, html};
+use rollcall_proto::v1;
 use rollcall_proto::v1::Phase;
-use rollcall_proto::{ShortName as _, v1};
 
 use super::axis::Axis;
 use super::codes::meaning;
-use super::words::{badge, brief, configured_version, duration, node_link, plain};
+use super::patch::result;
+use super::words::{badge, brief, configured_version, duration, node_link, phase_word, plain};
 
 /// BOUND: a step that was retried often shows only its latest phases.
 const MAX_SPANS: usize = 14;
@@ -51,7 +52,7 @@ fn stage_of(span: &Span) -> &'static str {
     }
 }
 
-pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
+pub fn timeline(kind: &str, steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
     let rows: Vec<(&v1::Step, Vec<Span>)> =
         steps.iter().map(|step| (step, spans(step, now.map_or(0, |now| now.cluster_time_ms)))).collect();
     let times = |spans: &[Span]| spans.iter().map(|span| (span.from_ms, span.to_ms)).collect();
@@ -59,9 +60,14 @@ pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
     let percent = |share: f64| share * (100.0 - LEAST_WIDTH);
     // One path for all cuts keeps a row small.
     let cuts: String = axis.cuts().map(|share| format!("M{:.1} 0v1", percent(share))).collect();
+    let work = match kind {
+        "patch" => "install and restart",
+        "run" => "run",
+        _ => "stop, install and start",
+    };
     html! {
         ul.legend {
-            @for (stage, meaning) in [("before", "ready and drain"), ("down", "stop, install and start"), ("after", "verify")] {
+            @for (stage, meaning) in [("before", "ready and drain"), ("down", work), ("after", "verify")] {
                 li { span.key.(stage) aria-hidden="true" {} (meaning) }
             }
             @if rows.iter().flat_map(|(_, spans)| spans).any(|span| span.has_failed) {
@@ -72,7 +78,7 @@ pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
         ol.timeline {
             @for (step, spans) in &rows {
                 li id={ "step-" (step.node_id) } {
-                    div { (node_link(&step.node_name)) " " (step_badge(step)) }
+                    div { (node_link(&step.node_name)) " " (step_badge(kind, step)) }
                     svg aria-hidden="true" viewBox="0 0 100 1" preserveAspectRatio="none" {
                         @for span in spans {
                             @let x = percent(axis.position(span.from_ms));
@@ -81,7 +87,7 @@ pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
                         }
                         @if !cuts.is_empty() { path.cuts d=(cuts) {} }
                     }
-                    p.soft { (in_words(step, spans)) }
+                    p.soft { (in_words(kind, step, spans)) }
                 }
             }
         }
@@ -89,18 +95,24 @@ pub fn timeline(steps: &[v1::Step], now: Option<v1::Moment>) -> Markup {
 }
 
 /// The step's phases with their durations, without a bar.
-pub fn summary(step: &v1::Step, now: Option<v1::Moment>) -> String {
-    in_words(step, &spans(step, now.map_or(0, |now| now.cluster_time_ms)))
+pub fn summary(kind: &str, step: &v1::Step, now: Option<v1::Moment>) -> String {
+    in_words(kind, step, &spans(step, now.map_or(0, |now| now.cluster_time_ms)))
 }
 
-fn in_words(step: &v1::Step, spans: &[Span]) -> String {
+fn in_words(kind: &str, step: &v1::Step, spans: &[Span]) -> String {
     let [from, to] = [&step.from, &step.to].map(|release| configured_version(release));
-    let mut facts = vec![if from.is_empty() || from == to { to } else { format!("{from} → {to}") }];
+    let mut facts = match &step.machine {
+        Some(machine) => result(machine),
+        None if from.is_empty() || from == to => vec![to],
+        None => vec![format!("{from} → {to}")],
+    };
     facts.extend((step.way == "back").then(|| "rollback".to_owned()));
     facts.extend((step.attempt > 1).then(|| format!("attempt {}", step.attempt)));
     let of_attempt = spans.rsplit(|span| span.phase == Phase::Granted).next().unwrap_or_default();
     facts.extend(
-        of_attempt.iter().map(|span| format!("{} {}", span.phase.short_name(), duration(span.to_ms - span.from_ms))),
+        of_attempt
+            .iter()
+            .map(|span| format!("{} {}", phase_word(kind, span.phase), duration(span.to_ms - span.from_ms))),
     );
     if step.soak_needed_ms > 0 {
         facts.push(format!("healthy for {} of {}", duration(step.soaked_ms), duration(step.soak_needed_ms)));
@@ -115,34 +127,34 @@ pub fn was_cancelled(step: &v1::Step) -> bool {
     step.failure.as_ref().is_some_and(|failure| rollcall_proto::is_cancellation(&failure.reason))
 }
 
-pub fn step_badge(step: &v1::Step) -> Markup {
+pub fn step_badge(kind: &str, step: &v1::Step) -> Markup {
     match step.phase() {
         Phase::Failed if was_cancelled(step) => badge("cancelled"),
         Phase::Succeeded if step.way == "back" => badge("went_back"),
-        phase => phase_badge(phase),
+        phase => phase_badge(kind, phase),
     }
 }
 
-pub fn phase_badge(phase: Phase) -> Markup {
+pub fn phase_badge(kind: &str, phase: Phase) -> Markup {
     if is_working(phase) {
-        return html! { span.badge.busy { span aria-hidden="true" { "▸ " } (phase.short_name()) } };
+        return html! { span.badge.busy { span aria-hidden="true" { "▸ " } (phase_word(kind, phase)) } };
     }
-    badge(&phase.short_name())
+    badge(&phase_word(kind, phase))
 }
 
-/// Why a step has failed, with the end of its hook's output.
-pub fn failure(step: &v1::Step) -> Markup {
+/// Why a step has failed, with the end of the output of its hook or its package manager.
+pub fn failure(kind: &str, step: &v1::Step) -> Markup {
     html! {
         @if let Some(failure) = &step.failure {
             div.failure {
                 p {
                     (node_link(&step.node_name))
                     @if step.phase() == Phase::Failed { " failed" } @else { " failed earlier" }
-                    " while " (failure.phase().short_name()) ": " strong { (meaning(&failure.reason)) }
+                    " while " (phase_word(kind, failure.phase())) ": " strong { (meaning(&failure.reason)) }
                     @if !failure.detail.is_empty() { ": " (plain(&failure.detail)) }
                 }
                 @if !failure.output.is_empty() {
-                    pre tabindex="0" role="group" aria-label={ "The hook's last output on " (step.node_name) } {
+                    pre tabindex="0" role="group" aria-label={ "The last output on " (step.node_name) } {
                         (super::words::output(&failure.output))
                     }
                 }

@@ -114,15 +114,26 @@ pub fn status(rollout: &v1::Rollout) -> String {
 
 /// Like [`status`], for the rollout of a group's summary, which also knows of holds and freezes without an end.
 pub fn status_in(group: &v1::GroupSummary, rollout: &v1::Rollout) -> String {
-    if group.needs == "blocked" && rollout.ended_at.is_none() { group.needs.clone() } else { status(rollout) }
+    let is_its_own = group.concerns.first().is_none_or(|first| first.rollout_id == rollout.rollout_id);
+    if group.needs == "blocked" && is_its_own && rollout.ended_at.is_none() {
+        group.needs.clone()
+    } else {
+        status(rollout)
+    }
 }
 
-/// `update to 1.2`, or `restart`. A target with a `[config]` names it, because nothing else may differ.
+/// `update to 1.2`, `restart`, or `run: fstrim -a`. A target with a `[config]` names it, because nothing else may differ.
 pub fn purpose(rollout: &v1::Rollout) -> String {
-    match rollout.kind.as_str() {
-        kind @ ("restart" | "reboot") => kind.to_owned(),
-        kind => format!("{} to {}", kind.replace('_', "-"), configured_version(&rollout.target)),
+    match (rollout.kind.as_str(), &rollout.task) {
+        (kind @ ("restart" | "reboot" | "drain"), _) => kind.to_owned(),
+        (kind, Some(task)) => format!("{kind}: {}", plain(&task.summary)),
+        (kind, None) => format!("{} to {}", kind.replace('_', "-"), configured_version(&rollout.target)),
     }
+}
+
+/// A phase of a step in a rollout of this kind. A run installs nothing.
+pub fn phase_word(kind: &str, phase: v1::Phase) -> String {
+    if kind == "run" && phase == v1::Phase::Installing { "running".to_owned() } else { phase.short_name() }
 }
 
 pub fn node_link(name: &str) -> Markup {

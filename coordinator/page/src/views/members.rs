@@ -56,7 +56,7 @@ fn tile(row: &v1::MemberRow, group: &v1::GroupSummary) -> Markup {
         li.member.(if is_blocking { "bad" } else { tone }) id={ "member-" (member.node_id) } {
             div {
                 (node_link(&member.node_name))
-                @if shows_phase { (phase_badge(row.phase())) } @else {
+                @if shows_phase { (phase_badge("", row.phase())) } @else {
                     span.badge.(tone) { span aria-hidden="true" { (sign) " " } (standing_label(&row.standing)) }
                 }
             }

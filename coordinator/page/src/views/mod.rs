@@ -6,6 +6,7 @@ mod node;
 mod nodes;
 mod overview;
 mod rollout;
+mod task;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use rollcall_proto::v1;
@@ -47,7 +48,9 @@ fn draw(route: &Route, view: &v1::View, has_actions: bool) -> Drawn {
     let input = Input { route, view };
     let Drawn { title, headline, parts } = match &view.content {
         Some(Content::Overview(content)) => overview::draw(&input, content),
-        Some(Content::Rollout(content)) => rollout::draw(&input, content),
+        Some(Content::Rollout(content)) => {
+            task::draw(&input, content).unwrap_or_else(|| rollout::draw(&input, content))
+        }
         Some(Content::Nodes(content)) => nodes::draw(&input, content),
         Some(Content::Node(content)) => node::draw(&input, content),
         Some(Content::History(content)) => history::draw(&input, content),

@@ -1,4 +1,4 @@
-//! One node: its services, its steps and its events.
+//! One node: its services, its pending updates, its steps and its events.
 
 use maud::{Markup, html};
 use rollcall_proto::{ShortName as _, v1};
@@ -7,8 +7,9 @@ use super::nodes::{labels, state};
 use super::{Drawn, Input};
 use crate::parts::chain::explanation;
 use crate::parts::events::events;
+use crate::parts::patch::{pending_facts, plan};
 use crate::parts::timeline::{failure, step_badge, summary, was_cancelled};
-use crate::parts::words::{badge, group_link, moment, plain, rollout_link};
+use crate::parts::words::{badge, group_link, moment, plain, purpose, rollout_link};
 use crate::route::{Route, ViewName};
 
 /// BOUND: the failures that are shown with their hook's output.
@@ -24,6 +25,7 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::NodeView) -> Drawn {
     let parts = vec![
         ("head", head),
         ("services", services(&node)),
+        ("pending", pending(input, &node, &content.rollouts)),
         ("steps", steps(input, &content.rollouts)),
         ("events", html! { h2 { "Events" } (events(&content.history.clone().unwrap_or_default(), &history)) }),
     ];
@@ -70,6 +72,19 @@ fn service_card(service: &v1::NodeServiceState) -> Markup {
     }
 }
 
+/// What waits for a patch, and the plan of the latest patch.
+fn pending(input: &Input<'_>, node: &v1::Node, rollouts: &[v1::Rollout]) -> Markup {
+    let latest =
+        rollouts.iter().find_map(|rollout| Some((rollout, rollout.steps.first()?.machine.as_ref()?.plan.as_ref()?)));
+    html! {
+        @if node.pending.is_some() || latest.is_some() { h2 { "Updates" } }
+        @if let Some(pending) = &node.pending { div.card { (fact_list(&pending_facts(pending, input.view.now))) } }
+        @if let Some((patch, its_plan)) = latest {
+            details.card #plan { summary { "Its plan in patch " (patch.rollout_id) } (plan(its_plan)) }
+        }
+    }
+}
+
 fn fact_list(facts: &[(&str, String)]) -> Markup {
     html! { dl.facts { @for (name, value) in facts { @if !value.is_empty() { div { dt { (name) } dd { (plain(value)) } } } } } }
 }
@@ -85,14 +100,14 @@ fn steps(input: &Input<'_>, rollouts: &[v1::Rollout]) -> Markup {
                     @for (rollout, step) in steps() {
                         tr {
                             td.soft { (moment(step.phase_since)) }
-                            td { (rollout_link(&rollout.rollout_id)) " of " (rollout.group) }
-                            td { (step_badge(step)) }
-                            td.main { (summary(step, input.view.now)) }
+                            td { (rollout_link(&rollout.rollout_id)) @if rollout.task.is_some() { " " (purpose(rollout)) } @else { " of " (rollout.group) } }
+                            td { (step_badge(&rollout.kind, step)) }
+                            td.main { (summary(&rollout.kind, step, input.view.now)) }
                         }
                     }
                 }
             }
-            @for (_, step) in steps().filter(|(_, step)| step.failure.is_some() && !was_cancelled(step)).take(MAX_FAILURES) { (failure(step)) }
+            @for (rollout, step) in steps().filter(|(_, step)| step.failure.is_some() && !was_cancelled(step)).take(MAX_FAILURES) { (failure(&rollout.kind, step)) }
         }
     }
 }

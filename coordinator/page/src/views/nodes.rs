@@ -5,6 +5,7 @@ use rollcall_proto::{ShortName as _, v1};
 
 use super::{Drawn, Input};
 use crate::parts::filters;
+use crate::parts::patch::pending_in_brief;
 use crate::parts::timeline::phase_badge;
 use crate::parts::words::{advice, badge, brief, counted, group_link, node_link, version};
 use crate::route::ViewName;
@@ -12,8 +13,18 @@ use crate::route::ViewName;
 /// BOUND: the services in one row. The node's own view has all.
 const MAX_SERVICES: usize = 6;
 
-const CONDITIONS: [(&str, &str); 5] =
-    [("", "any"), ("away", "away"), ("unhealthy", "unhealthy"), ("held", "held"), ("out", "out")];
+const CONDITIONS: [(&str, &str); 10] = [
+    ("", "any"),
+    ("away", "away"),
+    ("unhealthy", "unhealthy"),
+    ("held", "held"),
+    ("out", "out"),
+    ("updates", "has updates"),
+    ("security", "has security updates"),
+    ("restart", "has units to restart"),
+    ("reboot", "needs a reboot"),
+    ("old_lists", "has old package lists"),
+];
 
 pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
     let route = input.route;
@@ -24,6 +35,7 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
         (filters::choice("Condition", "condition", &route.condition, &CONDITIONS))
     };
     let headline = counted(content.range.map_or(0, |range| range.total), "node");
+    let has_pending = content.nodes.iter().any(|node| node.pending.is_some());
     let list = html! {
         h1 { (headline) }
         (filters::form(ViewName::Nodes, "Nodes", &fields))
@@ -31,8 +43,8 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
             p.empty { @if is_filtered { "No node matches." } @else { (advice("No node has joined. `rollcall invite node` adds one to a secure cluster.")) } }
         } @else {
             table {
-                thead { tr { th { "Node" } th { "State" } th { "Services" } th { "Labels" } } }
-                tbody { @for node in &content.nodes { (row(node, content.get_phases(&node.node_id))) } }
+                thead { tr { th { "Node" } th { "State" } th { "Services" } @if has_pending { th { "Updates" } } th { "Labels" } } }
+                tbody { @for node in &content.nodes { (row(input, content, node, has_pending)) } }
             }
         }
         (filters::pager(content.range, route))
@@ -40,11 +52,13 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
     Drawn { title: "Nodes".to_owned(), headline, parts: vec![("list", list)] }
 }
 
-fn row(node: &v1::Node, phase: Option<v1::Phase>) -> Markup {
+fn row(input: &Input<'_>, content: &v1::NodesView, node: &v1::Node, has_pending: bool) -> Markup {
+    let phase = content.get_phases(&node.node_id);
+    let kind = content.task_kinds.get(&node.node_id).map_or("", String::as_str);
     html! {
         tr id={ "node-" (node.node_id) } {
             td { (node_link(&node.name)) }
-            td { (state(node)) @if let Some(phase) = phase { " " (phase_badge(phase)) } }
+            td { (state(node)) @if let Some(phase) = phase { " " (phase_badge(kind, phase)) } }
             td.main {
                 @for service in node.services.iter().take(MAX_SERVICES) {
                     @let member = service.member.clone().unwrap_or_default();
@@ -52,13 +66,14 @@ fn row(node: &v1::Node, phase: Option<v1::Phase>) -> Markup {
                 }
                 @if node.services.len() > MAX_SERVICES { div.soft { "and " (node.services.len() - MAX_SERVICES) " more" } }
             }
+            @if has_pending { td { @if let Some(pending) = &node.pending { (pending_in_brief(pending, input.view.now)) } } }
             td.soft { (brief(&labels(node))) }
         }
     }
 }
 
 pub(super) fn state(node: &v1::Node) -> Markup {
-    html! { (badge(&node.presence)) @if node.hold.is_some() { " " (badge("held")) } @if node.out.is_some() { " " (badge("out")) } }
+    html! { (badge(&node.presence)) @if node.hold.is_some() { " " (badge("held")) } @if node.out.is_some() { " " (badge("out")) } @if node.drained { " " (badge("drained")) } }
 }
 
 pub(super) fn labels(node: &v1::Node) -> String {

@@ -7,9 +7,9 @@ use super::{Drawn, Input};
 use crate::parts::chain::{explanation, sentence};
 use crate::parts::codes::in_words;
 use crate::parts::words::{
-    advice, badge, brief, group_link, node_link, plain, purpose, rollout_link, status_in, subject,
+    advice, badge, brief, group_link, moment, node_link, plain, purpose, rollout_link, status_in, subject,
 };
-use crate::parts::{bar, concerns, filters};
+use crate::parts::{bar, concerns, filters, patch};
 use crate::route::ViewName;
 
 const OPEN: &str = " Anybody who reaches a peer can start a rollout. To secure it, run `sudo rollcall cluster secure` on a peer's machine.";
@@ -34,6 +34,11 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
         ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (list) }),
         ("doctor", doctor(input, &findings, overview.doctor.is_some())),
         ("groups", groups(input, overview)),
+        ("tasks", tasks(overview)),
+        (
+            "pending",
+            html! { @if let Some(totals) = &overview.pending { h2 { "Pending updates" } div.card { (patch::totals(totals)) } } },
+        ),
         ("restrictions", restrictions(overview)),
         ("peers", peers(&overview.peers)),
     ];
@@ -44,11 +49,9 @@ fn concerns(input: &Input<'_>, overview: &v1::Overview) -> Markup {
     let more = (overview.concerns_total as usize).saturating_sub(overview.concerns.len());
     html! {
         @for (concern, mut actions) in concerns::buttons_of(&overview.concerns) {
-            @let is_its_rollout = |rollout: &v1::Rollout| rollout.rollout_id == concern.rollout_id;
-            @let group = overview.needing.iter().find(|group| group.rollout.as_ref().is_some_and(is_its_rollout));
-            // Nobody approves without seeing what changes.
-            @let () = actions.retain(|action| action.name != "approve" || group.is_some());
-            (concerns::card(concern, input.view.now, &group.map(concerns::grounds).unwrap_or_default(), &input.actions(&actions)))
+            @let group = overview.needing.iter().find(|group| concerns::is_about(concern, group));
+            @let grounds = concerns::grounds_of(concern, group, &mut actions);
+            (concerns::card(concern, input.view.now, &grounds, &input.actions(&actions)))
         }
         @if more > 0 { p { "And " (more) " more. " code { "rollcall status" } " lists them." } }
     }
@@ -141,6 +144,31 @@ fn groups(input: &Input<'_>, overview: &v1::Overview) -> Markup {
             }
         }
         (filters::pager(overview.range, input.route))
+    }
+}
+
+fn tasks(overview: &v1::Overview) -> Markup {
+    let more = (overview.active_tasks_total as usize).saturating_sub(overview.tasks.len());
+    html! {
+        @if !overview.tasks.is_empty() {
+            h2 { "Patches, runs and drains" }
+            table {
+                thead { tr { th { "Started" } th { "Task" } th { "Status" } th { "Machines" } th { "By" } } }
+                tbody {
+                    @for (summary, task) in overview.tasks.iter().filter_map(|summary| Some((summary, summary.rollout.as_ref()?))) {
+                        @let standings: Vec<_> = summary.standings.iter().map(|it| format!("{} {}", it.count, it.name)).collect();
+                        tr id={ "task-" (task.rollout_id) } {
+                            td.soft { (moment(task.started_at)) }
+                            td.main { (rollout_link(&task.rollout_id)) " " (purpose(task)) }
+                            td { (badge(&status_in(summary, task))) }
+                            td { (standings.join(", ")) }
+                            td { (plain(&task.started_by)) }
+                        }
+                    }
+                }
+            }
+            @if more > 0 { p.soft { "And " (more) " more that are active. " code { "rollcall rollout list" } " has all." } }
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use rollcall_proto::v1;
 use super::members::members;
 use super::{Drawn, Input};
 use crate::parts::chain::{causes, explanation};
-use crate::parts::changes::changes;
+use crate::parts::changes::{MAX_NOTE_BYTES, changes};
 use crate::parts::timeline::{failure, timeline, was_cancelled};
 use crate::parts::words::{badge, moment, node_link, plain, purpose, rollout_link, spaced, status, status_in};
 use crate::parts::{ahead, bar, concerns};
@@ -20,7 +20,7 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Drawn {
     };
     let parts = vec![
         ("head", head(input, &group, content)),
-        ("failures", failures(&content.failures)),
+        ("failures", failures(&group, &content.failures)),
         ("changes", what_changes(&group)),
         ("ahead", what_lies_ahead(&group, content)),
         ("members", members(input, &group, content)),
@@ -53,13 +53,13 @@ fn head(input: &Input<'_>, group: &v1::GroupSummary, content: &v1::RolloutView) 
 }
 
 /// The group's concerns, or else the explanation. The actions that no concern has come last.
-fn why(input: &Input<'_>, group: &v1::GroupSummary) -> Markup {
+pub(super) fn why(input: &Input<'_>, group: &v1::GroupSummary) -> Markup {
     let now = input.view.now;
     let other_actions = concerns::unless_offered(&group.actions, &group.concerns);
     let is_in_need = !group.needs.is_empty();
     html! {
-        @for (concern, actions) in concerns::buttons_of(&group.concerns) {
-            @let grounds = if concern.rollout_id.is_empty() { html! {} } else { concerns::grounds(group) };
+        @for (concern, mut actions) in concerns::buttons_of(&group.concerns) {
+            @let grounds = concerns::grounds_of(concern, Some(group), &mut actions);
             (concerns::card(concern, now, &grounds, &input.actions(&actions)))
         }
         @if group.concerns.is_empty() {
@@ -74,10 +74,11 @@ fn why(input: &Input<'_>, group: &v1::GroupSummary) -> Markup {
     }
 }
 
-fn failures(steps: &[v1::Step]) -> Markup {
+pub(super) fn failures(group: &v1::GroupSummary, steps: &[v1::Step]) -> Markup {
+    let kind = group.rollout.as_ref().map_or("", |rollout| &rollout.kind);
     // A peer older than 0.4 also lists the cancelled ones.
     let failed: Vec<&v1::Step> = steps.iter().filter(|step| !was_cancelled(step)).collect();
-    html! { @if !failed.is_empty() { h2 { "Failures" } @for step in failed { (failure(step)) } } }
+    html! { @if !failed.is_empty() { h2 { "Failures" } @for step in failed { (failure(kind, step)) } } }
 }
 
 /// Until the approval, the changes stand beside its button.
@@ -86,7 +87,7 @@ fn what_changes(group: &v1::GroupSummary) -> Markup {
     html! {
         @if let Some(rollout) = group.rollout.as_ref().filter(is_shown) {
             h2 { @if rollout.ended_at.is_some() { "Changes of " (rollout.rollout_id) } @else { "What changes" } }
-            div.card { (changes(&rollout.notes)) }
+            div.card { (changes(&rollout.notes, MAX_NOTE_BYTES)) }
         }
     }
 }
@@ -101,13 +102,13 @@ fn what_lies_ahead(group: &v1::GroupSummary, content: &v1::RolloutView) -> Marku
     }
 }
 
-fn steps(input: &Input<'_>, group: &v1::GroupSummary, steps: &[v1::Step]) -> Markup {
+pub(super) fn steps(input: &Input<'_>, group: &v1::GroupSummary, steps: &[v1::Step]) -> Markup {
     html! {
-        @if group.rollout.is_some() {
+        @if let Some(rollout) = &group.rollout {
             h2 { "Steps" }
             @if steps.is_empty() { p.empty { "No step has begun." } } @else {
                 div.card {
-                    (timeline(steps, input.view.now))
+                    (timeline(&rollout.kind, steps, input.view.now))
                     @if steps.len() < group.steps_done as usize { p.soft { "These are the latest " (steps.len()) " steps." } }
                 }
             }
@@ -115,7 +116,7 @@ fn steps(input: &Input<'_>, group: &v1::GroupSummary, steps: &[v1::Step]) -> Mar
     }
 }
 
-fn people(group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {
+pub(super) fn people(group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {
     let Some(rollout) = &group.rollout else { return html! {} };
     let events = Route { rollout: rollout.rollout_id.clone(), ..Route::to(ViewName::History) };
     html! {
@@ -135,7 +136,7 @@ fn people(group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {
         }
         p { a href=(events.href()) { "All events of " (rollout.rollout_id) } }
         @if content.rollouts.len() > 1 {
-            h2 { "Rollouts of this group" }
+            h2 { @if rollout.task.is_some() { "Tasks of this kind" } @else { "Rollouts of this group" } }
             table {
                 thead { tr { th { "Started" } th { "Rollout" } th { "Status" } th { "By" } } }
                 tbody {

@@ -2,7 +2,7 @@
 
 use rollcall_proto::v1::*;
 
-use super::{document, exits, texts};
+use super::{document, exits, task, texts};
 use crate::fake::Fake;
 use crate::{samples, stdout};
 
@@ -37,5 +37,33 @@ fn nodes_show_what_is_pending_and_never_count_unknown_updates_as_zero() {
         }
         let list = document(&exits(&fake, "node list -o json", 0));
         assert_eq!(list["items"][0]["pending"]["unclassified"], pending.unclassified);
+    }
+}
+
+#[test]
+fn status_shows_the_active_tasks_and_counts_the_machines_that_need_a_patch() {
+    let summary =
+        |rollout| GroupSummary { rollout: Some(rollout), steps_done: 1, steps_total: 6, ..Default::default() };
+    let active = task(job::Kind::Run(RunJob::default()), RolloutStatus::Running, Vec::new());
+    let ended = Rollout { rollout_id: "r7".to_owned(), ended_at: samples::ago(1_000), ..active.clone() };
+    let patched = PendingTotals { reporting: 6, ..Default::default() };
+    for (totals, said) in [
+        (patched, "no update is pending on 6 machines"),
+        (PendingTotals { unknown: 1, ..patched }, "of 6 machines: 1 with unknown updates;"),
+        (PendingTotals { with_updates: 4, with_reboot: 1, ..patched }, "4 with updates, 1 with a reboot due;"),
+    ] {
+        let tasks = vec![summary(active.clone()), summary(ended.clone())];
+        let overview = Overview { tasks, active_tasks_total: 1, pending: Some(totals), ..Default::default() };
+        let fake = Fake::start();
+        fake.script().tasks.views =
+            vec![View { current: true, content: Some(view::Content::Overview(overview)), ..Default::default() }];
+        let text = stdout(&exits(&fake, "status", 0)).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(
+            text.contains(said) && text.contains("run r42 running 1/6 fstrim -a") && !text.contains("r7"),
+            "{text}"
+        );
+        let status = document(&exits(&fake, "status -o json", 0));
+        assert_eq!(status["tasks"][0]["rollout_id"], "r42");
+        assert_eq!(status["pending"]["with_updates"], totals.with_updates);
     }
 }

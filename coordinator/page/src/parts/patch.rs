@@ -1,0 +1,132 @@
+//! What waits for a patch on a machine, and what a patch does to it.
+
+use maud::{Markup, html};
+use rollcall_proto::v1;
+
+use super::words::{brief, counted, duration, plain, spaced};
+use crate::route::{Route, ViewName};
+
+/// The nodes that need something, each number with a link to them.
+pub fn totals(totals: &v1::PendingTotals) -> Markup {
+    let conditions = [
+        (totals.with_updates, "updates", "Have updates"),
+        (totals.with_security, "security", "Have security updates"),
+        (totals.with_stale_units, "restart", "Have units to restart"),
+        (totals.with_reboot, "reboot", "Need a reboot"),
+        (totals.with_old_lists, "old_lists", "Have lists over a week old"),
+    ];
+    html! {
+        dl.facts {
+            div { dt { "Reporting" } dd { (counted(totals.reporting, "node")) } }
+            @for (count, condition, label) in conditions {
+                @let nodes = Route { condition: condition.to_owned(), ..Route::to(ViewName::Nodes) };
+                div { dt { (label) } dd { @if count == 0 { "none" } @else { a href=(nodes.href()) { (counted(count, "node")) } } } }
+            }
+            @if totals.with_unclassified > 0 { div { dt { "Have unclassified updates" } dd { (counted(totals.with_unclassified, "node")) } } }
+            @if totals.unknown > 0 { div { dt { "Could not look" } dd { (counted(totals.unknown, "node")) } } }
+        }
+    }
+}
+
+/// One node's cell in a list.
+pub fn pending_in_brief(pending: &v1::PendingUpdates, now: Option<v1::Moment>) -> Markup {
+    if !pending.problem.is_empty() {
+        return html! { "unknown: " (brief(&pending.problem)) };
+    }
+    let stale_count = total(&pending.stale_units, pending.more_stale_units);
+    html! {
+        div { (updates(pending)) }
+        @if stale_count > 0 { div { (counted(stale_count, "unit")) " to restart" } }
+        @if !pending.reboot.is_empty() { div { strong { "a reboot is due" } } }
+        div.soft { "lists " (age_of_lists(pending, now)) }
+    }
+}
+
+/// The facts of one node's view. Those that do not apply are empty.
+pub fn pending_facts(pending: &v1::PendingUpdates, now: Option<v1::Moment>) -> Vec<(&'static str, String)> {
+    if !pending.problem.is_empty() {
+        return vec![("Unknown", pending.problem.clone())];
+    }
+    let more =
+        if pending.more_stale_units > 0 { format!(" and {} more", pending.more_stale_units) } else { String::new() };
+    vec![
+        ("Pending", updates(pending)),
+        ("Units to restart", pending.stale_units.join(", ") + &more),
+        ("A reboot is due", pending.reboot.clone()),
+        ("Package lists", age_of_lists(pending, now)),
+        ("Outside the budgets", pending.other_updaters.join(", ")),
+    ]
+}
+
+/// With unclassified updates, it never claims that none is for security.
+fn updates(pending: &v1::PendingUpdates) -> String {
+    let classes = match (pending.security, pending.unclassified) {
+        _ if pending.updates == 0 => return "no updates".to_owned(),
+        (security, 0) => format!("{security} security"),
+        (0, unclassified) => format!("{unclassified} unclassified"),
+        (security, unclassified) => format!("{security} security, {unclassified} unclassified"),
+    };
+    format!("{} ({classes})", counted(pending.updates, "update"))
+}
+
+/// In whole hours, so that a live list seldom changes.
+fn age_of_lists(pending: &v1::PendingUpdates, now: Option<v1::Moment>) -> String {
+    let Some(refreshed) = pending.lists_refreshed_at else { return "never refreshed".to_owned() };
+    let now = now.and_then(|now| now.wall_time).unwrap_or_default();
+    match u64::try_from(now.seconds.saturating_sub(refreshed.seconds) / 3600).unwrap_or(0) {
+        0 => "under an hour old".to_owned(),
+        hours => format!("{} old", duration(hours.saturating_mul(3_600_000))),
+    }
+}
+
+fn total<T>(named: &[T], more_count: u32) -> u32 {
+    u32::try_from(named.len()).unwrap_or(u32::MAX).saturating_add(more_count)
+}
+
+/// What a task does or has done on a machine, in a few words.
+pub fn result(machine: &v1::MachineStep) -> Vec<String> {
+    let mut facts = Vec::from_iter(machine.unchanged.then(|| "nothing to do".to_owned()));
+    facts.extend(machine.exit_code.map(|code| format!("exit code {code}")));
+    let Some(plan) = &machine.plan else { return facts };
+    let (change_count, left_out_count) =
+        (total(&plan.changes, plan.more_changes), total(&plan.left_out, plan.more_left_out));
+    let restarts = [&plan.groups[..], &plan.restarted_units[..]].concat().join(", ");
+    facts.extend((change_count > 0).then(|| counted(change_count, "update")));
+    facts.extend((!restarts.is_empty()).then(|| format!("restart of {}", brief(&restarts))));
+    facts.extend((!plan.reboot.is_empty()).then(|| "reboot".to_owned()));
+    facts.extend((left_out_count > 0).then(|| format!("{left_out_count} left out")));
+    facts.extend((!plan.reboot_left_out.is_empty()).then(|| "a reboot stays due".to_owned()));
+    facts
+}
+
+/// A machine's plan with its packages.
+pub fn plan(plan: &v1::PatchPlan) -> Markup {
+    let change = |change: &v1::PatchChange| {
+        let from = if change.from.is_empty() { "new".to_owned() } else { change.from.clone() };
+        let class = if change.class == "other" { String::new() } else { format!(" ({})", change.class) };
+        format!("{} {from} → {}{class}", change.name, change.to)
+    };
+    let left_out = |package: &v1::LeftOutPackage| {
+        let detail = if package.detail.is_empty() { String::new() } else { format!(" ({})", package.detail) };
+        format!("{} {}: {}{detail}", package.name, package.version, spaced(&package.reason))
+    };
+    let line = |text: String| Vec::from_iter((!text.is_empty()).then_some(text));
+    let rows = [
+        ("Installs", plan.changes.iter().map(change).collect(), plan.more_changes),
+        ("Leaves out", plan.left_out.iter().map(left_out).collect(), plan.more_left_out),
+        ("Drains and restarts", line(plan.groups.join(", ")), 0),
+        ("Also restarts", line(plan.restarted_units.join(", ")), 0),
+        ("Leaves on old files", line(plan.listed_units.join(", ")), 0),
+        ("Reboots for", line(plan.reboot.clone()), 0),
+        ("Does not reboot for", line(plan.reboot_left_out.clone()), 0),
+    ];
+    html! {
+        dl.changes {
+            @for (label, lines, more_count) in rows.iter().filter(|(_, lines, _)| !lines.is_empty()) {
+                dt { (label) }
+                @for line in lines { dd { (plain(line)) } }
+                @if *more_count > 0 { dd.soft { "and " (more_count) " more" } }
+            }
+        }
+    }
+}
