@@ -212,28 +212,95 @@ expect_postgresql() {
     [ "$(property m5 postgresql@15-main ActiveEnterTimestampMonotonic)" -lt "$(property m4 postgresql@15-main ActiveEnterTimestampMonotonic)" ]
 }
 
-# Publishes a new nginx and a package that asks for a reboot, and starts the job on all web servers at once.
+# Redis on all machines with an update pending, nginx on three, and PostgreSQL on two.
+adopt_three_services() {
+    local group
+    start_redis_cluster
+    start_nginx
+    start_postgresql
+    rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster --yes
+    rollcall adopt web --nodes 'm[4-6]' --package nginx --check http://localhost/ --yes
+    rollcall adopt db --nodes 'm[4-5]' --pack postgresql --yes
+    for group in redis web db; do hurry $group; done
+}
+
+# Publishes a libssl3 above all others, and notes each machine's boot.
+publish_openssl() {
+    local machine newest
+    on_each "$ALL" apt-get -qq update
+    newest=$(on m1 apt-cache policy libssl3 | sed -n 's/ *Candidate: //p')
+    publish_copies "$newest+1" : libssl3
+    for machine in $ALL; do boot_id "$machine" >"$SITE/$machine.boot"; done
+}
+
+# units_on_replaced_libraries MACHINE
+units_on_replaced_libraries() {
+    on "$1" sh -c 'grep -ls "\.so[.0-9]* (deleted)" /proc/[0-9]*/maps | cut -d/ -f3 | xargs -r ps -o unit= -p' | sort -u
+}
+
+# Only Redis is left to upgrade, only the listed units use a replaced library, and no machine has rebooted.
+expect_patched() {
+    local machine unit plan
+    for machine in $ALL; do
+        expect '*+1' installed_version "$machine" libssl3
+        expect $'redis-server\nredis-tools' eval "on $machine apt-get -s dist-upgrade | awk '/^Inst/ { print \$2 }' | sort"
+        expect "$(cat "$SITE/$machine.boot")" boot_id "$machine"
+        plan=$(rollcall patch --dry-run --nodes "$machine" -o wide)
+        for unit in $(units_on_replaced_libraries "$machine"); do
+            expect "*only listed*$unit*" echo "$plan"
+        done
+        expect 2 grep -c 'Running mode=cluster' "$SITE/$machine/var/log/redis/redis-server.log"
+    done
+    for machine in m4 m5; do
+        expect 42 on "$machine" sudo -iu postgres psql -Atc 'TABLE kept'
+    done
+}
+
+# A run changes the configuration of nginx and restarts it, and leaves Redis on the same machines alone.
+expect_run_to_reconfigure_nginx() {
+    local machine
+    rollcall run --group web --restart --yes -- sh -c 'echo "add_header X-Run yes;" >/etc/nginx/conf.d/run.conf'
+    for machine in $WEB; do
+        expect '*X-Run: yes*' curl -fsSI --noproxy '*' "http://10.0.0.${machine#m}/"
+        expect 2 grep -c 'Running mode=cluster' "$SITE/$machine/var/log/redis/redis-server.log"
+    done
+}
+
+# Publishes a new nginx, and a package of the web servers that asks for a reboot. Then starts the timer's unit twice.
 run_nightly_job() {
-    local machine version nginx
+    local machine version nginx rollouts
     local -A boots
     version=$(installed_version m4 iproute2)+1 nginx=$(installed_version m4 nginx)
     publish_copies "$version" 'printf "#!/bin/sh\ntouch /run/reboot-required\n" | install /dev/stdin DEBIAN/postinst' iproute2
     publish_nginx "$nginx+1"
-    for machine in $WEB; do
+    for machine in $ALL; do
         boots[$machine]=$(boot_id "$machine")
-        echo 'Unattended-Upgrade::Origins-Pattern { "site=*"; }; APT::Periodic::Unattended-Upgrade "1";' \
-            >"$SITE/$machine/etc/apt/apt.conf.d/99test"
     done
-    on_each "$WEB" apt-get -qq update
-    on_each "$WEB" systemctl start --no-block apt-daily-upgrade
+    expect active on m1 systemctl is-active nightly-patch.timer
+    on m1 systemctl start nightly-patch || { on m1 journalctl -u nightly-patch -o cat; return 1; }
     for machine in $WEB; do
-        eventually has_rebooted "$machine" "${boots[$machine]}"
-    done
-    eventually expect '*no tokens*' rollcall token list
-    for machine in $WEB; do
+        has_rebooted "$machine" "${boots[$machine]}"
         expect "$version" installed_version "$machine" iproute2
         expect "$nginx" installed_version "$machine" nginx
     done
+    fails has_rebooted m1 "${boots[m1]}"
+    rollouts=$(rollcall rollout list)
+    on m1 systemctl start nightly-patch
+    [ "$rollouts" = "$(rollcall rollout list)" ]
+}
+
+# expect_debians_job_to_return MACHINE: unattended-upgrades installs an update only once the agent is removed.
+expect_debians_job_to_return() {
+    local old
+    install_from_debian "$1" unattended-upgrades
+    old=$(installed_version "$1" nginx)
+    echo 'Unattended-Upgrade::Origins-Pattern { "site=*"; }; APT::Periodic::Unattended-Upgrade "1";' \
+        >"$SITE/$1/etc/apt/apt.conf.d/99test"
+    on "$1" systemctl start apt-daily-upgrade
+    expect "$old" installed_version "$1" nginx
+    on "$1" apt-get -qqy remove rollcall-node
+    on "$1" systemctl start apt-daily-upgrade
+    expect "$old+1" installed_version "$1" nginx
 }
 
 has_rebooted() {

@@ -31,6 +31,7 @@ pages! {
     packs_page_works: "docs/packs.md",
     restarts_page_works: "docs/restarts.md",
     rollouts_page_works: "docs/rollouts.md",
+    run_page_works: "docs/run.md",
     security_page_works: "docs/security.md",
     store_page_works: "docs/store.md",
     teams_page_works: "docs/teams.md",

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# Gives the example nodes the labels that docs/budgets.md uses.
+# Gives the example nodes the labels that docs/budgets.md uses, and lets them be drained.
 
 # relabel NUMBER SHARD ZONE: restarts the node's agent with these labels.
 relabel() {
     crash "node-$1"
-    { echo "labels = { shard = '$2', zone = '$3' }"; cat node.toml.plain; } >node.toml
+    { echo 'managed = true'; echo "labels = { shard = '$2', zone = '$3' }"; cat node.toml.plain; } >node.toml
     start_node "$1"
     eventually holds ".labels.shard == \"$2\" and .services[0].member.health == \"healthy\"" node get "node-$1"
 }

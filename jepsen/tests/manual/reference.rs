@@ -116,6 +116,13 @@ fn doctor_tables_list_every_check() {
 }
 
 #[test]
+fn troubleshooting_lists_every_failure_of_a_task() {
+    let source = tree::read("node/steps/src/task/report.rs");
+    let arms = source.split_once("impl TaskFault {").unwrap().1.split_once("\n}").unwrap().0;
+    assert_lists("docs/troubleshooting.md", &["Failures of patches and runs"], arms.split('"').skip(1).step_by(2));
+}
+
+#[test]
 fn api_tables_list_every_rpc_with_its_request_fields() {
     let page = Page::load("proto/README.md");
     let mut files = FileDescriptorSet::decode(rollcall_proto::DESCRIPTOR_SET).unwrap().file;

@@ -11,13 +11,14 @@ use crate::page::Page;
 
 const INSTALL_PAGE: &str = "docs/install.md";
 const SYSTEMD_PAGE: &str = "docs/systemd.md";
-pub const PAGES: [&str; 8] = [
+pub const PAGES: [&str; 9] = [
     INSTALL_PAGE,
     SYSTEMD_PAGE,
     tasks::REDIS_PAGE,
     tasks::NGINX_PAGE,
     tasks::DEPLOY_PAGE,
     tasks::POSTGRESQL_PAGE,
+    tasks::PATCHING_PAGE,
     tasks::NIGHTLY_PAGE,
     tasks::PROVISIONING_PAGE,
 ];

@@ -17,6 +17,7 @@ pub const REDIS_PAGE: &str = "docs/redis.md";
 pub const NGINX_PAGE: &str = "docs/nginx.md";
 pub const DEPLOY_PAGE: &str = "docs/deploy.md";
 pub const POSTGRESQL_PAGE: &str = "docs/postgresql.md";
+pub const PATCHING_PAGE: &str = "docs/patching.md";
 pub const NIGHTLY_PAGE: &str = "docs/nightly.md";
 pub const PROVISIONING_PAGE: &str = "docs/provisioning.md";
 
@@ -30,10 +31,11 @@ const MAX_EXECUTIONS: usize = 18;
 fn readme_opens_with_commands_of_the_task_pages() {
     let words =
         |command| -> Vec<&str> { without_comment(command).split(' ').filter(|word| !word.starts_with('\'')).collect() };
-    let (readme, pages) = (Page::load("README.md"), [REDIS_PAGE, NGINX_PAGE, DEPLOY_PAGE].map(Page::load));
+    let (readme, pages) =
+        (Page::load("README.md"), [REDIS_PAGE, NGINX_PAGE, PATCHING_PAGE, DEPLOY_PAGE].map(Page::load));
     let tested: Vec<_> = pages.iter().flat_map(Page::commands).map(words).collect();
     let opening: Vec<_> = readme.commands().skip(readme.commands().count() - readme.packaged_actions.len()).collect();
-    assert_eq!(opening.len(), 4);
+    assert_eq!(opening.len(), 5);
     for command in opening {
         assert!(tested.contains(&words(command)), "no task page runs `{command}`");
     }
@@ -195,6 +197,19 @@ mod deep {
     fn adoption_finds_debians_etcd_postgresql_and_patroni() {
         let packages = ["etcd-server", "etcd-client", "postgresql-15-cron", "patroni", "python3-etcd", "iproute2"];
         machines_offering(&packages).run(". adoption.sh; adopt_databases");
+    }
+
+    #[test]
+    #[ignore = "needs root and machines with systemd"]
+    fn patching_page_leaves_only_adopted_updates_and_listed_units() {
+        let machines = installed_machines(&["nginx", "postgresql-15", "libssl3"]);
+        machines.run("adopt_three_services; publish_openssl");
+        let redis = Observer::start(addresses(6, 6379));
+        let nginx = Observer::start(addresses(6, 80).split_off(3));
+        let postgresql = Observer::start(addresses(5, 5432).split_off(3));
+        reader::follow(&machines, &Page::load(PATCHING_PAGE));
+        machines.run("expect_run_to_reconfigure_nginx");
+        assert_eq!([redis, nginx, postgresql].map(Observer::most_down_at_once), [1; 3]);
     }
 
     #[test]
