@@ -1,7 +1,7 @@
 //! The peer's metrics. Their names are a contract (`coordinator/monitoring/README.md`).
 //!
 //! Gauges are computed from the applied state at each scrape, so deleted groups and nodes disappear from them. BOUND:
-//! labels are names of groups, nodes and enums, never free text.
+//! labels are names of groups, nodes and enums, and ids of active tasks, never free text.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +13,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use rollcall_ident::{ClusterTime, Millis, UserName};
-use rollcall_rollout::{Receiver, RolloutStatus, State, Subject, concerns};
+use rollcall_rollout::{PendingUpdates, Receiver, RolloutStatus, State, Subject, concerns};
 use strum::IntoEnumIterator as _;
 
 use crate::convert;
@@ -214,8 +214,19 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
             tokens.values.push((labels, seconds(now.since(granted_at.cluster_time))));
         }
     }
+    for task in state.open_tasks() {
+        for (node, open) in
+            task.in_flight.values().filter_map(|id| state.nodes().get(id).zip(state.disruptions().get(id)))
+        {
+            for group in node.services.keys().filter(|group| open.covers(group)) {
+                let labels = vec![("group", group.to_string()), ("node", node.name.to_string())];
+                tokens.values.push((labels, seconds(now.since(open.granted_at.cluster_time))));
+            }
+        }
+    }
     [states, steps, durations, paused, waiting, blocked, health, down, tokens, of_concerns(state, now)]
         .into_iter()
+        .chain(of_pending_updates(state))
         .chain(of_receivers(state))
         .collect()
 }
@@ -233,6 +244,30 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
         (vec![("kind", concern.kind.to_string()), ("severity", concern.severity.to_string()), subject], 1)
     });
     Family { name: "rollcall_concern", help: "1 for each thing that needs a person", values: values.collect() }
+}
+
+/// A node whose agent could not look has no series, because a 0 would call it patched.
+fn of_pending_updates(state: &State) -> [Family; 6] {
+    let reports = state.nodes().values().filter_map(|node| Some((&node.name, node.pending.as_deref()?)));
+    let reports: Vec<_> = reports.filter(|(_, pending)| pending.problem.is_empty()).collect();
+    let family = |name, help, value: fn(&PendingUpdates) -> u64| {
+        let values = reports.iter().map(|(node, pending)| {
+            (vec![("node", node.to_string())], i64::try_from(value(pending)).unwrap_or(i64::MAX))
+        });
+        Family { name, help, values: values.collect() }
+    };
+    [
+        family("rollcall_node_updates", "Pending updates of system packages", |it| it.update_count.into()),
+        family("rollcall_node_security_updates", "The security updates among them", |it| it.security_count.into()),
+        family("rollcall_node_unclassified_updates", "Those of unknown class", |it| it.unclassified_count.into()),
+        family("rollcall_node_stale_units", "Units that still use replaced files", |it| {
+            it.stale_units.len() as u64 + u64::from(it.more_stale_unit_count)
+        }),
+        family("rollcall_node_reboot_due", "1 if the machine needs a reboot", |it| (!it.reboot.is_empty()).into()),
+        family("rollcall_node_package_lists_timestamp_seconds", "When the package lists were refreshed, or 0", |it| {
+            it.lists_refreshed_at.map_or(0, |at| at.0 / 1000)
+        }),
+    ]
 }
 
 fn of_receivers(state: &State) -> [Family; 3] {

@@ -13,9 +13,14 @@ use super::rollout::{any_head, any_step};
 pub fn task(state: &State, task: &Task, now: ClusterTime) -> v1::Rollout {
     v1::Rollout {
         steps: task_steps_in_order(task).into_iter().map(|step| task_step(state, task, step, now)).collect(),
-        notes: task_notes(state, task).into_iter().map(note).collect(),
+        notes: notes_of_task(state, task),
         ..task_head(state, task)
     }
+}
+
+/// What a task does. That reads every step.
+pub fn notes_of_task(state: &State, task: &Task) -> Vec<v1::PlanNote> {
+    task_notes(state, task).into_iter().map(note).collect()
 }
 
 /// Adds a run's script, which an approver must be able to read.

@@ -4,9 +4,9 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use rollcall_ident::{Feature, NodeId, NodeName};
+use rollcall_ident::{Feature, NodeId, NodeName, RolloutId};
 use rollcall_proto::v1;
-use rollcall_rollout::{Command, Group, Node, Phase, Rollout, RolloutStatus, RolloutVerb, State};
+use rollcall_rollout::{Command, Group, Node, Phase, Rollout, RolloutOf, RolloutStatus, RolloutVerb, State, Task};
 
 use crate::security::lock;
 use crate::services::Caller;
@@ -35,7 +35,7 @@ impl Offers {
         &self.caller
     }
 
-    pub fn pause(&self, state: &State, rollout: &Rollout) -> Option<v1::Action> {
+    pub fn pause<Of: RolloutOf>(&self, state: &State, rollout: &Rollout<Of>) -> Option<v1::Action> {
         self.steer(state, rollout, RolloutVerb::Pause { until: None })
             .filter(|_| rollout.status != RolloutStatus::Paused)
     }
@@ -60,9 +60,19 @@ impl Offers {
         self.pause(state, rollout).into_iter().chain(steering).chain(self.undo(state, rollout)).collect()
     }
 
+    /// Like [`Self::of_rollout`]. A task has no batches and no way back.
+    pub fn of_task(&self, state: &State, task: &Task) -> Vec<v1::Action> {
+        let retry = (!task.failed.is_empty()).then_some(RolloutVerb::Retry { node: None });
+        let verbs = [RolloutVerb::Approve, RolloutVerb::Deny, RolloutVerb::Resume { until: None }];
+        let skips = in_the_way(state, task).into_iter().map(|node| RolloutVerb::Skip { node });
+        let verbs = verbs.into_iter().chain(retry).chain(skips).chain([RolloutVerb::Stop]);
+        let steering = verbs.take_while(|_| task.is_active()).filter_map(|verb| self.steer(state, task, verb));
+        self.pause(state, task).into_iter().chain(steering).collect()
+    }
+
     pub fn restart(&self, state: &State, group: &Group) -> Option<v1::Action> {
         let action = v1::Action { name: "restart".to_owned(), group: group.name.to_string(), ..Default::default() };
-        self.offer(state, Command::StartRestart { group: group.name.clone(), reboots: false }, action, None)
+        self.offer(state, Command::StartRestart { group: group.name.clone(), reboots: false }, action, "")
     }
 
     /// The actions on the concern's rollout, and the others that it advises.
@@ -70,11 +80,12 @@ impl Offers {
         if self.actor.is_none() {
             return Vec::new();
         }
-        let rollout = match concern.rollout_id.parse() {
-            Ok(id) => state.rollouts().get(&id),
-            Err(_) => concern.group.parse().ok().and_then(|group| state.latest_rollout(&group)),
+        let (rollout, task) = match concern.rollout_id.parse() {
+            Ok(id) => (state.rollouts().get(&id), state.tasks().get(&id)),
+            Err(_) => (concern.group.parse().ok().and_then(|group| state.latest_rollout(&group)), None),
         };
         let mut actions = rollout.map(|rollout| self.of_rollout(state, rollout)).unwrap_or_default();
+        actions.extend(task.into_iter().flat_map(|task| self.of_task(state, task)));
         let place_of = |action: &v1::Action| concern.advice.iter().position(|advice| advises(advice, action));
         actions.retain(|action| !concern.rollout_id.is_empty() || place_of(action).is_some());
         let names: BTreeSet<NodeName> = concern.advice.iter().filter_map(|advice| advice.node.parse().ok()).collect();
@@ -99,15 +110,19 @@ impl Offers {
         let own = [Some(hold), state.has(Feature::NodesOut).then_some(out)].into_iter().flatten();
         let own = own.filter_map(|(name, command)| {
             let action = v1::Action { name: name.to_owned(), node: node.name.to_string(), ..Default::default() };
-            self.offer(state, command, action, None)
+            self.offer(state, command, action, "")
         });
         let rollouts = node.services.keys().filter_map(|group| state.active_rollout(group));
-        let of_steps = rollouts.flat_map(|rollout| {
-            let has_failed = rollout.steps.get(&id).is_some_and(|step| step.phase == Phase::Failed);
-            let verbs = has_failed.then_some(RolloutVerb::Retry { node: Some(id) }).into_iter();
-            verbs.chain([RolloutVerb::Skip { node: id }]).filter_map(|verb| self.steer(state, rollout, verb))
-        });
-        own.chain(of_steps).collect()
+        let tasks = state.open_tasks().filter(|task| task.steps.contains_key(&id));
+        own.chain(rollouts.flat_map(|rollout| self.of_step(state, rollout, id)))
+            .chain(tasks.flat_map(|task| self.of_step(state, task, id)))
+            .collect()
+    }
+
+    fn of_step<Of: RolloutOf>(&self, state: &State, rollout: &Rollout<Of>, node: NodeId) -> Vec<v1::Action> {
+        let has_failed = rollout.steps.get(&node).is_some_and(|step| step.phase == Phase::Failed);
+        let verbs = has_failed.then_some(RolloutVerb::Retry { node: Some(node) }).into_iter();
+        verbs.chain([RolloutVerb::Skip { node }]).filter_map(|verb| self.steer(state, rollout, verb)).collect()
     }
 
     fn undo(&self, state: &State, rollout: &Rollout) -> Option<v1::Action> {
@@ -115,27 +130,21 @@ impl Offers {
         let target = (is_latest && !rollout.kind.is_restart() && self.actor.is_some())
             .then(|| state.undo_target(&rollout.group))??
             .to_string();
-        let action = v1::Action { name: "undo".to_owned(), target, ..about(rollout) };
-        self.offer(state, Command::UndoRollout { group: rollout.group.clone(), to: None }, action, Some(rollout))
+        let action = v1::Action { name: "undo".to_owned(), target, ..about(state, rollout.id) };
+        self.offer(state, Command::UndoRollout { group: rollout.group.clone(), to: None }, action, &pause_of(rollout))
     }
 
-    fn steer(&self, state: &State, rollout: &Rollout, verb: RolloutVerb) -> Option<v1::Action> {
+    fn steer<Of: RolloutOf>(&self, state: &State, rollout: &Rollout<Of>, verb: RolloutVerb) -> Option<v1::Action> {
         let node = node_of(&verb).and_then(|id| state.nodes().get(&id)).map(|node| node.name.to_string());
         let name = if verb == (RolloutVerb::Promote { full: true }) { "promote_full" } else { verb.name() };
-        let action = v1::Action { name: name.to_owned(), node: node.unwrap_or_default(), ..about(rollout) };
-        self.offer(state, Command::Steer { rollout: rollout.id, verb }, action, Some(rollout))
+        let action = v1::Action { name: name.to_owned(), node: node.unwrap_or_default(), ..about(state, rollout.id) };
+        self.offer(state, Command::Steer { rollout: rollout.id, verb }, action, &pause_of(rollout))
     }
 
-    fn offer(
-        &self,
-        state: &State,
-        command: Command,
-        action: v1::Action,
-        rollout: Option<&Rollout>,
-    ) -> Option<v1::Action> {
+    fn offer(&self, state: &State, command: Command, action: v1::Action, pause: &str) -> Option<v1::Action> {
         let proposal = self.caller.proposal(state, self.actor.as_ref()?, command).ok()?;
         let identity = state.identify(self.caller.proof(), state.now()).ok()?;
-        let key = format!("{identity:?} {action:?} {:?}", rollout.map(|it| (&it.pause_causes, &it.paused_by)));
+        let key = format!("{identity:?} {action:?} {pause}");
         let mut rights = lock(&self.rights);
         rights.retain(|_, (checked_at, _)| checked_at.elapsed() < RIGHTS_KEPT);
         let check = || (Instant::now(), state.authorize(&proposal, state.now()).is_ok());
@@ -143,8 +152,15 @@ impl Offers {
     }
 }
 
-fn about(rollout: &Rollout) -> v1::Action {
-    v1::Action { rollout_id: rollout.id.to_string(), group: rollout.group.to_string(), ..Default::default() }
+/// The rights to steer a rollout depend on its pause.
+fn pause_of<Of: RolloutOf>(rollout: &Rollout<Of>) -> String {
+    format!("{:?} {:?}", rollout.pause_causes, rollout.paused_by)
+}
+
+/// An action on a task has no group.
+fn about(state: &State, id: RolloutId) -> v1::Action {
+    let group = state.rollouts().get(&id).map(|rollout| rollout.group.to_string()).unwrap_or_default();
+    v1::Action { rollout_id: id.to_string(), group, ..Default::default() }
 }
 
 fn advises(advice: &v1::Advice, action: &v1::Action) -> bool {
@@ -165,7 +181,7 @@ pub fn node_of(verb: &RolloutVerb) -> Option<NodeId> {
 }
 
 /// The members whose steps have failed, and those that are next but held or away.
-fn in_the_way(state: &State, rollout: &Rollout) -> Vec<NodeId> {
+fn in_the_way<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>) -> Vec<NodeId> {
     let is_stuck = |id: &&NodeId| state.nodes().get(id).is_some_and(|node| node.hold.is_some() || node.is_departed());
     let next = rollout.in_flight.values().chain(rollout.queue.values().take(1)).filter(is_stuck);
     rollout.failed.keys().chain(next).take(MAX_SKIPS).copied().collect()

@@ -10,6 +10,7 @@ use rollcall_rollout::{Explanation, Group, Health, Map, Node, Phase, Rollout, Se
 
 use super::concerns::ConcernTexts;
 use super::course::Course;
+use super::task::TaskScans;
 use crate::security::lock;
 
 /// BOUND: the links of an explanation.
@@ -54,6 +55,7 @@ pub struct Census {
     groups: Mutex<BTreeMap<GroupName, Arc<GroupCensus>>>,
     nodes: OnceLock<NodeList>,
     pub concern_texts: ConcernTexts,
+    pub task_scans: TaskScans,
     earlier: Option<Earlier>,
 }
 
@@ -157,6 +159,7 @@ impl Earlier {
         }
         let ids: BTreeSet<NodeId> = changed(self.state.nodes(), state.nodes())
             .chain(changed(self.state.locks(), state.locks()))
+            .chain(changed(self.state.disruptions(), state.disruptions()))
             .chain(changed(&old.updaters, &group.updaters))
             .chain(changed(&old.disrupted, &group.disrupted))
             .chain(old_rollout.zip(rollout).into_iter().flat_map(|(old, new)| changed(&old.steps, &new.steps)))
@@ -274,11 +277,12 @@ impl Member {
 fn standing(state: &State, group: &Group, rollout: Option<&Rollout>, node: &Node, service: &Service) -> Standing {
     let phase = rollout.and_then(|rollout| rollout.steps.get(&node.id)).map(|step| step.phase);
     let holds_lock = state.locks().get(&node.id).is_some_and(|lock| lock.phase.is_held());
+    let is_in_task = state.task_of(node.id).is_some() && group.open.contains_key(&node.id);
     let is_on_its_way = rollout.is_some_and(|rollout| rollout.going_back.is_some() || rollout.kind.is_restart());
     let is_off_target = !is_on_its_way && group.target.is_some() && service.release != group.target;
     match phase {
         Some(Phase::Failed) => Standing::Failed,
-        _ if holds_lock || group.updaters.contains_key(&node.id) => Standing::Updating,
+        _ if holds_lock || is_in_task || group.updaters.contains_key(&node.id) => Standing::Updating,
         _ if node.out.is_some() => Standing::Out,
         _ if node.hold.is_some() => Standing::Held,
         _ if group.disrupted.contains_key(&node.id) => Standing::Unhealthy,

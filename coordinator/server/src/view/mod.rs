@@ -14,12 +14,14 @@ mod course;
 mod history;
 mod nodes;
 mod overview;
+mod pending;
 mod rollout;
 mod sample;
+mod task;
 
 use std::sync::Arc;
 
-use rollcall_ident::{ClusterTime, GroupName};
+use rollcall_ident::{ClusterTime, GroupName, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::view::Content;
 use rollcall_proto::v1::view_request::Query;
@@ -34,6 +36,7 @@ use actions::Offers;
 use census::Census;
 use concerns::SampledConcerns;
 use history::Search;
+use pending::SampledTotals;
 use sample::Sample;
 
 /// What the readers of one peer share.
@@ -59,8 +62,10 @@ struct Context<'a> {
     state: &'a State,
     census: &'a Census,
     concerns: &'a SampledConcerns,
+    pending: &'a SampledTotals,
     offers: &'a Offers,
     now: ClusterTime,
+    wall_time: WallTime,
 }
 
 impl Reader {
@@ -92,8 +97,10 @@ impl Reader {
                 state: &input.view.state,
                 census: &input.census,
                 concerns: &input.concerns,
+                pending: &input.pending,
                 offers: &offers,
                 now: now.cluster_time,
+                wall_time: now.wall_time,
             };
             context.content(&query)
         });

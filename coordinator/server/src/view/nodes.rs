@@ -1,11 +1,14 @@
 //! The list of nodes, and the view of one.
 
-use rollcall_ident::{GroupName, NodeId, NodeName};
+use std::cmp::Reverse;
+
+use rollcall_ident::{GroupName, NodeId, NodeName, RolloutId, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{Health, Node, Phase, State, Subject, explain};
+use rollcall_rollout::{Health, JobKind, Node, Phase, State, Subject, explain};
 use tonic::Status;
 
 use super::census::MAX_LINKS;
+use super::pending::Need;
 use super::rollout::choice;
 use super::{Context, contains, group_named, page_of};
 use crate::convert;
@@ -22,10 +25,16 @@ enum Condition {
     Unhealthy,
     Held,
     Out,
+    Updates,
+    Security,
+    Restart,
+    Reboot,
+    OldLists,
 }
 
 impl Condition {
-    fn holds_for(self, node: &Node) -> bool {
+    fn holds_for(self, node: &Node, now: WallTime) -> bool {
+        let has = |need: Need| node.pending.as_ref().is_some_and(|pending| need.holds_for(pending, now));
         match self {
             Self::Away => node.session().is_none(),
             Self::Unhealthy => {
@@ -33,6 +42,11 @@ impl Condition {
             }
             Self::Held => node.hold.is_some(),
             Self::Out => node.out.is_some(),
+            Self::Updates => has(Need::Updates),
+            Self::Security => has(Need::Security),
+            Self::Restart => has(Need::Restart),
+            Self::Reboot => has(Need::Reboot),
+            Self::OldLists => has(Need::NewLists),
         }
     }
 }
@@ -45,19 +59,29 @@ impl Context<'_> {
         let passes = |(name, id): &&(NodeName, NodeId)| {
             contains(name.as_str(), &query.name)
                 && group.as_ref().is_none_or(|group| node(id).services.contains_key(group))
-                && condition.is_none_or(|condition| condition.holds_for(node(id)))
+                && condition.is_none_or(|condition| condition.holds_for(node(id), self.wall_time))
         };
         let (nodes, range) = page_of(self.census.nodes(self.state).iter().filter(passes).collect(), query.from, NODES);
-        let phase = |id: &NodeId| {
-            let steps = node(id).services.keys().filter_map(|group| self.state.active_rollout(group)?.steps.get(id));
-            let phases = steps.map(|step| step.phase).filter(|phase| phase.holds_token() || *phase == Phase::Failed);
-            Some((id.to_string(), convert::phase(phases.max_by_key(|phase| phase.holds_token())?).into()))
-        };
+        let steps: Vec<_> = nodes.iter().filter_map(|(_, id)| Some((id, self.notable_step(node(id))?))).collect();
         Ok(v1::NodesView {
-            phases: nodes.iter().filter_map(|(_, id)| phase(id)).collect(),
+            phases: steps.iter().map(|(id, (phase, _))| (id.to_string(), convert::phase(*phase).into())).collect(),
+            task_kinds: steps
+                .iter()
+                .filter_map(|(id, (_, kind))| Some((id.to_string(), (*kind)?.to_string())))
+                .collect(),
             nodes: nodes.into_iter().map(|(_, id)| convert::node(self.state, node(id))).collect(),
             range,
         })
+    }
+
+    /// The phase of the node's step that holds a token or else has failed, and the kind of its task.
+    fn notable_step(&self, node: &Node) -> Option<(Phase, Option<JobKind>)> {
+        let rollouts = node.services.keys().filter_map(|group| self.state.active_rollout(group));
+        let of_rollouts = rollouts.filter_map(|rollout| Some((rollout.steps.get(&node.id)?.phase, None)));
+        let of_tasks =
+            self.state.open_tasks().filter_map(|task| Some((task.steps.get(&node.id)?.phase, Some(task.kind))));
+        let notable = of_rollouts.chain(of_tasks).filter(|(phase, _)| phase.holds_token() || *phase == Phase::Failed);
+        notable.max_by_key(|(phase, _)| phase.holds_token())
     }
 
     pub(super) fn node(&self, query: &v1::NodeQuery) -> Result<v1::NodeView, Status> {
@@ -65,12 +89,18 @@ impl Context<'_> {
         let chain = explain(state, &Subject::Node(node.id)).unwrap_or_default();
         let rollouts = state.rollouts().values().rev().filter_map(|rollout| {
             let steps = vec![self.step(rollout, rollout.steps.get(&node.id)?)];
-            Some(v1::Rollout { steps, ..convert::rollout_head(state, rollout) })
+            Some((rollout.id, v1::Rollout { steps, ..convert::rollout_head(state, rollout) }))
         });
+        let tasks = state.tasks().values().rev().filter_map(|task| {
+            let steps = vec![convert::task_step(state, task, task.steps.get(&node.id)?, self.now)];
+            Some((task.id, v1::Rollout { steps, ..self.task_in_brief(task) }))
+        });
+        let mut latest: Vec<(RolloutId, v1::Rollout)> = rollouts.take(STEPS).chain(tasks.take(STEPS)).collect();
+        latest.sort_by_key(|(id, _)| Reverse(*id));
         Ok(v1::NodeView {
             node: Some(convert::node(state, node)),
             chain: convert::explanations(chain.into_iter().take(MAX_LINKS).collect()),
-            rollouts: rollouts.take(STEPS).collect(),
+            rollouts: latest.into_iter().map(|(_, rollout)| rollout).take(STEPS).collect(),
             actions: self.offers.of_node(state, node),
             history: None,
         })
@@ -85,6 +115,10 @@ pub(super) fn is_unchanged(id: NodeId, earlier: &State, state: &State) -> bool {
     };
     let node = state.nodes().get(&id);
     node == earlier.nodes().get(&id)
+        && earlier
+            .tasks()
+            .changes(state.tasks())
+            .all(|(_, old, new)| old.and_then(|task| task.steps.get(&id)) == new.and_then(|task| task.steps.get(&id)))
         && state.locks().get(&id) == earlier.locks().get(&id)
         && node.is_some_and(|node| node.services.keys().all(has_same_step))
 }

@@ -48,7 +48,11 @@ impl Context<'_> {
         };
         let mut restrictions = restrictions(state);
         let shown: Vec<v1::Restriction> = restrictions.by_ref().take(RESTRICTIONS).collect();
+        let (tasks, active_tasks_total) = self.tasks(only.as_ref());
         Ok(v1::Overview {
+            tasks,
+            active_tasks_total,
+            pending: self.pending_totals(only.as_ref()),
             needing: needing.iter().take(NEEDING).map(in_need).collect(),
             needing_total: count(needing.len()),
             groups: groups.into_iter().map(|group| with(group, 1, &only_pause)).collect(),

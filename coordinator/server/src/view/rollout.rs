@@ -4,7 +4,9 @@ use std::str::FromStr;
 
 use rollcall_ident::{GroupName, RolloutId};
 use rollcall_proto::v1;
-use rollcall_rollout::{Actor, Group, Phase, Rejection, Rollout, Stamp, Step, Subject, explain, step_waits_on};
+use rollcall_rollout::{
+    Actor, Group, Phase, Rejection, Rollout, RolloutOf, Stamp, Step, Subject, explain, step_waits_on,
+};
 use strum::VariantNames;
 use tonic::Status;
 
@@ -18,11 +20,14 @@ use crate::convert::{self, FieldError};
 const MEMBERS: usize = 100;
 const TIMELINE_STEPS: usize = 24;
 const FAILURES: usize = 3;
-const ROLLOUTS: usize = 10;
+pub(super) const ROLLOUTS: usize = 10;
 
 impl Context<'_> {
     pub(super) fn rollout(&self, query: &v1::RolloutQuery) -> Result<v1::RolloutView, Status> {
         let state = self.state;
+        if let Some(task) = query.rollout_id.trim().parse().ok().and_then(|id| state.tasks().get(&id)) {
+            return self.task(task, query);
+        }
         let (group, rollout) = self.find(query)?;
         let census = self.census.of_group(state, group);
         let by = choice::<Arrangement>("by", &query.by)?.unwrap_or_else(|| census.natural_arrangement());
@@ -49,13 +54,14 @@ impl Context<'_> {
         }
         Ok(v1::RolloutView {
             group: Some(summary),
-            failures: rollout.map(|rollout| self.failures(rollout)).unwrap_or_default(),
-            timeline: rollout.map(|rollout| self.timeline(rollout)).unwrap_or_default(),
+            failures: rollout.map(|rollout| failures(rollout, |step| self.step(rollout, step))).unwrap_or_default(),
+            timeline: rollout.map(|rollout| timeline(rollout, |step| self.step(rollout, step))).unwrap_or_default(),
             decisions: rollout.map(|rollout| self.decisions(rollout)).unwrap_or_default(),
             by: by.to_string(),
             members: members.into_iter().map(|member| self.row(group, rollout, member, by)).collect(),
             range,
             rollouts: of_group.take(ROLLOUTS).map(|it| convert::rollout_head(state, it)).collect(),
+            machines: Vec::new(),
             policy: Some(v1::Policy { inventory: None, ..convert::policy(&group.policy) }),
             channel: group.channel.as_ref().map(ToString::to_string).unwrap_or_default(),
         })
@@ -100,37 +106,7 @@ impl Context<'_> {
         }
     }
 
-    /// A step keeps its failure through a retry or a rollback. Those that are still failed come first.
-    fn failures(&self, rollout: &Rollout) -> Vec<v1::Step> {
-        let failed = rollout.failed.keys().map(|node| &rollout.steps[node]);
-        let earlier = rollout.steps.values().filter(|step| step.phase != Phase::Failed);
-        failed
-            .chain(earlier)
-            .filter(|step| has_failed(step))
-            .take(FAILURES)
-            .map(|step| self.step(rollout, step))
-            .collect()
-    }
-
-    fn timeline(&self, rollout: &Rollout) -> Vec<v1::Step> {
-        let mut steps: Vec<&Step> = rollout.steps.values().filter(|step| step.fence.is_some()).collect();
-        if steps.len() > TIMELINE_STEPS {
-            let weight = |step: &&Step| (step.phase == Phase::Failed, step.phase.holds_token(), step.fence);
-            steps.select_nth_unstable_by_key(TIMELINE_STEPS, |step| std::cmp::Reverse(weight(step)));
-            steps.truncate(TIMELINE_STEPS);
-        }
-        let first_grant =
-            |step: &Step| step.history.iter().find(|(phase, ..)| phase.holds_token()).map(|it| it.2.cluster_time);
-        steps.sort_by_key(|step| (first_grant(step), step.fence));
-        let without_texts = |step: v1::Step| {
-            let kind_of =
-                |v1::StepFailure { phase, reason, .. }| v1::StepFailure { phase, reason, ..Default::default() };
-            v1::Step { failure: step.failure.map(kind_of), ..step }
-        };
-        steps.into_iter().map(|step| without_texts(self.step(rollout, step))).collect()
-    }
-
-    fn decisions(&self, rollout: &Rollout) -> Vec<v1::Decision> {
+    pub(super) fn decisions<Of: RolloutOf>(&self, rollout: &Rollout<Of>) -> Vec<v1::Decision> {
         let decision = |verb: &str, by: &Actor, reason: &Option<String>, at: Option<Stamp>| v1::Decision {
             verb: verb.to_owned(),
             node: String::new(),
@@ -151,6 +127,30 @@ impl Context<'_> {
         }));
         all
     }
+}
+
+/// A step keeps its failure through a retry or a rollback. Those that are still failed come first.
+pub(super) fn failures<Of: RolloutOf>(rollout: &Rollout<Of>, convert: impl Fn(&Step) -> v1::Step) -> Vec<v1::Step> {
+    let failed = rollout.failed.keys().map(|node| &rollout.steps[node]);
+    let earlier = rollout.steps.values().filter(|step| step.phase != Phase::Failed);
+    failed.chain(earlier).filter(|step| has_failed(step)).take(FAILURES).map(convert).collect()
+}
+
+pub(super) fn timeline<Of: RolloutOf>(rollout: &Rollout<Of>, convert: impl Fn(&Step) -> v1::Step) -> Vec<v1::Step> {
+    let mut steps: Vec<&Step> = rollout.steps.values().filter(|step| step.fence.is_some()).collect();
+    if steps.len() > TIMELINE_STEPS {
+        let weight = |step: &&Step| (step.phase == Phase::Failed, step.phase.holds_token(), step.fence);
+        steps.select_nth_unstable_by_key(TIMELINE_STEPS, |step| std::cmp::Reverse(weight(step)));
+        steps.truncate(TIMELINE_STEPS);
+    }
+    let first_grant =
+        |step: &Step| step.history.iter().find(|(phase, ..)| phase.holds_token()).map(|it| it.2.cluster_time);
+    steps.sort_by_key(|step| (first_grant(step), step.fence));
+    let without_texts = |step: v1::Step| {
+        let kind_of = |v1::StepFailure { phase, reason, .. }| v1::StepFailure { phase, reason, ..Default::default() };
+        v1::Step { failure: step.failure.map(kind_of), ..step }
+    };
+    steps.into_iter().map(|step| without_texts(convert(step))).collect()
 }
 
 fn has_failed(step: &Step) -> bool {

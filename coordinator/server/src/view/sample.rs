@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::census::Census;
 use super::concerns::SampledConcerns;
+use super::pending::SampledTotals;
 use crate::raft::{Consensus, MemberStatus, View};
 
 /// The shortest time between two samples of a watch. With the time to build and draw a view, it is under a second.
@@ -27,6 +28,7 @@ pub struct Sample {
     pub view: View,
     pub census: Arc<Census>,
     pub concerns: SampledConcerns,
+    pub pending: SampledTotals,
     pub peers: Vec<MemberStatus>,
     pub is_current: bool,
     taken_at: Instant,
@@ -74,6 +76,7 @@ impl Sampler {
         let sample = Sample {
             census,
             concerns: SampledConcerns::default(),
+            pending: SampledTotals::default(),
             view,
             peers: peers.unwrap_or_else(|_| consensus.members_here()),
             is_current: confirmed_at.is_some_and(|at| taken_at - at < CONFIRMED_FOR),
