@@ -68,7 +68,7 @@ pub use status::{
     compacted, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem, refused,
     retry_later, unknown_outcome,
 };
-pub use token::tokens;
 pub use task::{add_script, notes_of_task, task, task_head, task_step};
+pub use token::tokens;
 pub use upgrade::upgrade;
 pub use window::{freeze, group_windows, window};

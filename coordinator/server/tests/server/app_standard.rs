@@ -1,7 +1,6 @@
 //! Standard interfaces: health, reflection, probes and metrics. Also the responses of a blank peer.
 
 use rollcall_proto::v1;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::Code;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -12,22 +11,12 @@ use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
 use crate::app_support::agent::{Identity, NoSession, Session};
-use crate::app_support::cluster::{Cluster, TestPeer, declare};
+use crate::app_support::cluster::{Cluster, TestPeer, declare, get};
 use crate::app_support::{eventually, reason};
 
 async fn health(peer: &TestPeer, service: &str) -> ServingStatus {
     let request = HealthCheckRequest { service: service.to_owned() };
     HealthClient::new(peer.channel().await).check(request).await.unwrap().into_inner().status()
-}
-
-async fn get(peer: &TestPeer, path: &str) -> (u16, String) {
-    let mut stream = tokio::net::TcpStream::connect(&peer.http).await.unwrap();
-    let request = format!("GET {path} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n\r\n", peer.http);
-    stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

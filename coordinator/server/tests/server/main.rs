@@ -22,6 +22,7 @@ mod app_rollout_verbs;
 mod app_standard;
 mod app_survival;
 mod app_tasks;
+mod app_task_views;
 mod app_verbs;
 mod audit_process;
 mod environment_variables;

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
 
-use crate::support::get;
+use crate::support::{done, get};
 use crate::traced_cluster::{TracedCluster, assert_mentions, ident};
 
 /// `rollcall dashboard`, and a client that has used its link.
@@ -199,4 +199,41 @@ fn filters_are_in_the_url_and_a_peer_takes_no_action() {
     let body = "action=release&node=node-2&revision=999";
     write!(connection, "POST /act HTTP/1.0\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
     assert_mentions(&std::io::read_to_string(connection).unwrap(), &[" 403 ", "read-only"]);
+}
+
+#[test]
+fn run_is_approved_where_its_command_stands_and_offers_only_the_verbs_of_a_task() {
+    let mut cluster = TracedCluster::new();
+    cluster.group("web", "");
+    cluster.release("web", 1, "", &[]);
+    (0..2).for_each(|_| cluster.add_node_with(&["web"], |config| config.managed = true));
+    cluster.roll("web", 1);
+    cluster.group("web", "approval_required = true");
+    let (ann, bob) = (Dashboard::of(&cluster, "ann"), Dashboard::of(&cluster, "bob"));
+    let (go, result) = (cluster.path("go"), "echo hidden-$((6 * 7)); [ $ROLLCALL_NODE = node-2 ]");
+    let body = format!("until [ -e {} ]; do sleep 0.05; done; {result}", go.display());
+    done(&cluster.run(&["run", "--yes", "--no-watch", "--actor", "ann", "--", "sh", "-c", &body]));
+    let id = cluster.items("rollout list")[0]["rollout_id"].as_str().unwrap().to_owned();
+    let view = format!("rollout?id={id}");
+    assert_eq!([ann.actions(&view), bob.actions("")], [["deny", "stop"]; 2]);
+    assert!(!bob.actions(GROUP).contains(&"approve".to_owned()));
+    assert_mentions(&bob.get(&view), &[result]);
+    bob.act(&view, "approve");
+
+    cluster.until_explained(&id, "is running");
+    assert_eq!(ann.actions(&view), ["pause", "stop"]);
+    assert_mentions(&ann.get(GROUP), &["1 updating"]);
+    assert_mentions(&ann.get("nodes"), &["</span>running</span>"]);
+    let metrics = get(&cluster.peers.machines[0], "/metrics");
+    assert_mentions(&metrics, &["rollcall_token_held_seconds{group=\"web.default\",node=\"node-1\"}"]);
+    cluster.touch("go");
+    cluster.until_status(&id, "paused");
+    assert_eq!(ann.actions(&view), ["retry", "skip", "stop"]);
+    ann.act("node?name=node-1", "retry");
+    cluster.until_status(&id, "paused");
+    ann.act(&view, "skip");
+    cluster.until_status(&id, "succeeded");
+    let page = ann.get(&view);
+    assert_mentions(&page, &["while running: <strong>the command failed", "exit code 0", "class=\"timeline\""]);
+    assert!(!page.contains("hidden-42") && !page.contains("installing"), "{page}");
 }

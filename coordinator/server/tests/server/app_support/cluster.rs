@@ -17,6 +17,7 @@ use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
 use rollcall_proto::v1::window_service_client::WindowServiceClient;
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::runtime::Runtime;
 use tonic::transport::Channel;
 
@@ -278,4 +279,15 @@ pub async fn declare(peer: &TestPeer, name: &str) {
 pub async fn start_rollout(peer: &TestPeer, group: &str, target: &str) -> v1::Rollout {
     let request = v1::StartRolloutRequest { group: group.to_owned(), target: target.to_owned(), ..Default::default() };
     peer.rollouts().await.start(request).await.unwrap().into_inner().rollout.unwrap()
+}
+
+/// The status and the body of an answer of the HTTP port.
+pub async fn get(peer: &TestPeer, path: &str) -> (u16, String) {
+    let mut stream = tokio::net::TcpStream::connect(&peer.http).await.unwrap();
+    let request = format!("GET {path} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n\r\n", peer.http);
+    stream.write_all(request.as_bytes()).await.unwrap();
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).await.unwrap();
+    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
 }
