@@ -27,7 +27,7 @@ from urllib.request import ProxyHandler, build_opener
 
 MONITORING = Path(__file__).resolve().parents[2] / "coordinator" / "monitoring"
 RULES = MONITORING / "alerts.yml"
-RULE_TESTS = MONITORING / "alerts.test.yml"
+RULE_TESTS = sorted(MONITORING.glob("alerts*.test.yml"))
 DASHBOARD = MONITORING / "grafana.json"
 
 GROUP = "hello.default"
@@ -194,8 +194,8 @@ class Prometheus:
 
 def check_rule_files() -> None:
     run(["promtool", "check", "rules", str(RULES)])
-    run(["promtool", "test", "rules", str(RULE_TESTS)])
-    tests = RULE_TESTS.read_text()
+    run(["promtool", "test", "rules", *map(str, RULE_TESTS)])
+    tests = "".join(file.read_text() for file in RULE_TESTS)
     for name in re.findall(r"- alert: (\w+)", RULES.read_text()):
         if not re.search(rf"alertname: {name}\s+eval_time: \w+\s+exp_alerts:\s+- ", tests):
             raise Failure(f"{name} has no test in which it fires")
