@@ -111,6 +111,7 @@ pub fn agent_config(name: &str, endpoints: &[String], depot: &Depot, witness: &W
     AgentConfig {
         hosts_peer: None,
         machine_id: None,
+        managed: false,
         name: name.to_owned(),
         endpoints: endpoints.to_vec(),
         data_dir: PathBuf::new(),

@@ -102,7 +102,7 @@ async fn fetch_overview(read: ReadArgs, app: &App) -> Result<Overview, Failure> 
         }
     }
     for id in status::active_task_ids(app).await? {
-        let task = id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
+        let task: RolloutSubject = id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
         list.items.push(fetch(&task, &read, app).await?.item);
     }
     Ok(Overview(list))

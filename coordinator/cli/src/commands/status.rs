@@ -71,7 +71,7 @@ pub async fn active_task_ids(app: &App) -> Result<Vec<String>, Failure> {
     let tasks = match fetch(v1::OverviewQuery::default(), app).await.map(|view| view.content) {
         Ok(Some(Content::Overview(overview))) => overview.tasks,
         Ok(_) => return Err(Failure::incomplete_answer("the overview")),
-        Err(Failure::Refused { reason, .. }) if reason == Failure::UNIMPLEMENTED => Vec::new(),
+        Err(failure) if failure.is_refusal(Failure::UNIMPLEMENTED) => Vec::new(),
         Err(failure) => return Err(failure),
     };
     let active = tasks.into_iter().filter_map(|task| task.rollout).filter(|task| task.ended_at.is_none());

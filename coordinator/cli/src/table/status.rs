@@ -129,7 +129,7 @@ fn rollout_cell(rollout: &RolloutSummaryView) -> Cell {
 }
 
 fn task_row(task: &TaskSummaryView) -> [Cell; 3] {
-    [cell(&task.kind, Tone::Plain), rollout_cell(&task.rollout), cell(escape_controls(&task.summary), Tone::Plain)]
+    [cell(&task.kind, Tone::Plain), rollout_cell(&task.rollout), cell(&task.summary, Tone::Plain)]
 }
 
 fn group_row(group: &GroupSummaryView) -> [Cell; 5] {
