@@ -9,10 +9,14 @@ use super::codes::in_words;
 use super::job::job;
 use super::words::{advice, age, badge, group_link, node_link, rollout_link};
 
+/// BOUND: the bytes of a cause. That of an approval can have a whole command.
+const MAX_CAUSE_BYTES: usize = 4_000;
+
 /// One concern, with `details` above its buttons.
 pub fn card(concern: &v1::Concern, now: Option<v1::Moment>, details: &Markup, buttons: &Markup) -> Markup {
     let is_error = concern.severity == "error";
     let useful: Vec<&v1::Advice> = concern.advice.iter().filter(|advice| advice.action != "none").collect();
+    let cause = &concern.cause[..concern.cause.floor_char_boundary(MAX_CAUSE_BYTES)];
     let owner = if concern.group.is_empty() { &concern.rollout_id } else { &concern.group };
     let id = format!("concern-{}-{owner}-{}", concern.kind, concern.node);
     html! {
@@ -24,7 +28,7 @@ pub fn card(concern: &v1::Concern, now: Option<v1::Moment>, details: &Markup, bu
                 @if !concern.node.is_empty() { (node_link(&concern.node)) " " }
                 @if concern.since.is_some() { "· for " (age(now, concern.since)) }
             }
-            @if !concern.cause.is_empty() { p { strong { "Cause: " } (in_words(&concern.cause)) } }
+            @if !cause.is_empty() { p { strong { "Cause: " } (in_words(cause)) @if cause.len() < concern.cause.len() { "…" } } }
             (details)
             @if let Some((best, others)) = useful.split_first() {
                 p.advice { strong { "What to do: " } (advice(&best.text)) }
