@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use rollcall_ident::{GroupName, NodeId, NodeName, ReleaseIdent, SetNames, natural_key};
-use rollcall_rollout::{Explanation, Group, Health, Map, Node, Phase, Rollout, Service, State, Subject, explain};
+use rollcall_rollout::{Explanation, Group, Health, Map, Node, Phase, Rollout, Service, State, Subject, Work, explain};
 
 use super::concerns::ConcernTexts;
 use super::course::Course;
@@ -277,7 +277,10 @@ impl Member {
 fn standing(state: &State, group: &Group, rollout: Option<&Rollout>, node: &Node, service: &Service) -> Standing {
     let phase = rollout.and_then(|rollout| rollout.steps.get(&node.id)).map(|step| step.phase);
     let holds_lock = state.locks().get(&node.id).is_some_and(|lock| lock.phase.is_held());
-    let is_in_task = state.task_of(node.id).is_some() && group.open.contains_key(&node.id);
+    // A service that is verified after a failed job is still in its turn, unless it is unwell.
+    let is_in_task = group.open.contains_key(&node.id)
+        && state.disruptions().get(&node.id).is_some_and(|open| matches!(open.work, Work::Task(_)))
+        && (state.task_of(node.id).is_some() || node.health_of(service) == Health::Healthy);
     let is_on_its_way = rollout.is_some_and(|rollout| rollout.going_back.is_some() || rollout.kind.is_restart());
     let is_off_target = !is_on_its_way && group.target.is_some() && service.release != group.target;
     match phase {
