@@ -128,12 +128,11 @@ fn failed_loud_and_endless_commands_end_with_a_bounded_answer() {
         until_undrained(cluster);
     };
     let output = run(&cluster, "-o json", "seq 3000000; exit 7");
-    assert_mentions(&fails(&output, 1), &["node-1: command failed while running"]);
+    assert_mentions(&fails(&output, 1), &["node-1: command failed while running", "node-1: lines are left out"]);
     let loud = document(&output);
     assert_eq!(steps(&loud["rollout"], "machine")[0]["exit_code"], 7);
     let lines: Vec<_> = loud["output"].as_array().unwrap().iter().filter(|entry| entry["kind"] == "line").collect();
-    assert!(lines.len() < 1_000_000, "all output was kept");
-    assert_eq!(lines.last().unwrap()["text"], "3000000");
+    assert_eq!((lines.len(), &lines.last().unwrap()["text"]), (2_000, &json!("3000000")));
     stop(&mut cluster, &loud);
 
     let endless = document(&run(&cluster, "-o json --timeout 1s", "sleep 1000 & echo $! > pid; wait"));

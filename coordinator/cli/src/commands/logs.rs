@@ -131,6 +131,19 @@ impl Printer<'_> {
     }
 }
 
+/// BOUND: the lines that `run` reads of a command that has ended. All that a node keeps can take minutes.
+pub const LAST_OUTPUT_LINES: u32 = 2_000;
+
+/// Selects the last lines of a task's output.
+pub fn last_output_of(rollout_id: &str) -> v1::LogSelection {
+    v1::LogSelection { lines: Some(LAST_OUTPUT_LINES), ..output_of(rollout_id) }
+}
+
+/// Says that a node has more output than was shown.
+pub fn more_output_text(rollout_id: &str, node: &str) -> String {
+    format!("{node}: lines are left out; `rollcall logs {rollout_id} {node}` shows all that the node has kept")
+}
+
 /// Selects all output of a task.
 pub fn output_of(rollout_id: &str) -> v1::LogSelection {
     v1::LogSelection { source: Some(Source::Task(rollout_id.to_owned())), ..Default::default() }

@@ -73,7 +73,8 @@ async fn await_undrained(node_id: &str, since: u64, app: &App) -> Result<v1::Nod
         if !node.drained && !node.disruption_open {
             return Ok(ControlFlow::Break(v1::NodeVerbResponse { revision: view.revision, node: Some(node) }));
         }
-        if let Some(cause) = chain.last().filter(|cause| cause.reason != told) {
+        let is_open = |link: &&v1::Explanation| link.advice.iter().all(|advice| advice.action != "none");
+        if let Some(cause) = chain.iter().rfind(is_open).filter(|cause| cause.reason != told) {
             app.output.note(&format!("{}: {}", cause.subject, cause.text));
             told.clone_from(&cause.reason);
         }

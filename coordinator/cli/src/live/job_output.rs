@@ -79,7 +79,8 @@ impl<'a> JobOutput<'a> {
     }
 
     /// Shows a message of a followed command. Remarks before its first line are left to the second reading.
-    pub fn show_followed(&mut self, turn: &Turn, message: Message, screen: &Screen<'_>) -> Result<(), Failure> {
+    /// Returns the number of shown entries.
+    pub fn show_followed(&mut self, turn: &Turn, message: Message, screen: &Screen<'_>) -> Result<usize, Failure> {
         let entries: Vec<_> = match message {
             Ok(response) => LogEntryView::all_of(response).collect(),
             Err(_) => {
@@ -87,21 +88,22 @@ impl<'a> JobOutput<'a> {
                 if self.with_lines.contains(turn) {
                     self.note_gap(turn, screen);
                 }
-                return Ok(());
+                return Ok(0);
             }
         };
         if entries.iter().any(|entry| entry.kind == LogKind::Line) {
             self.with_lines.insert(turn.clone());
         }
-        if self.with_lines.contains(turn) { self.show(entries, screen) } else { Ok(()) }
+        if self.with_lines.contains(turn) { self.show(entries, screen) } else { Ok(0) }
     }
 
     async fn finish(&mut self, turn: &Turn, step: &StepView, screen: &Screen<'_>) -> Result<(), Failure> {
         if let Some(mut stream) = self.streams.remove(turn) {
+            let mut line_count = 0;
             while let Some(message) = self.next_in_time(&mut stream).await {
                 let is_broken = message.is_err();
-                self.show_followed(turn, message, screen)?;
-                if is_broken {
+                line_count += self.show_followed(turn, message, screen)?;
+                if is_broken || self.note_if_too_many(line_count, turn, screen) {
                     break;
                 }
             }
@@ -110,13 +112,15 @@ impl<'a> JobOutput<'a> {
             return Ok(());
         }
         let Some(mut stream) = self.open(step, false, screen).await else { return Ok(()) };
+        let mut line_count = 0;
         while let Some(message) = self.next_in_time(&mut stream).await {
             let Ok(response) = message else {
                 self.note_gap(turn, screen);
                 break;
             };
-            self.show(LogEntryView::all_of(response).collect(), screen)?;
+            line_count += self.show(LogEntryView::all_of(response).collect(), screen)?;
         }
+        self.note_if_too_many(line_count, turn, screen);
         Ok(())
     }
 
@@ -136,7 +140,11 @@ impl<'a> JobOutput<'a> {
         if self.is_refused {
             return None;
         }
-        let selection = v1::LogSelection { follow, ..logs::output_of(&self.rollout_id) };
+        let selection = if follow {
+            v1::LogSelection { follow, ..logs::output_of(&self.rollout_id) }
+        } else {
+            logs::last_output_of(&self.rollout_id)
+        };
         match logs::open(selection, &step.node_id, self.app).await {
             Ok(stream) => return Some(stream),
             Err(_) if follow => {}
@@ -148,8 +156,19 @@ impl<'a> JobOutput<'a> {
         None
     }
 
-    fn show(&self, entries: Vec<LogEntryView>, screen: &Screen<'_>) -> Result<(), Failure> {
-        screen.interject(|| entries.into_iter().try_for_each(|entry| logs::print_output(entry, &self.app.output)))
+    fn show(&self, entries: Vec<LogEntryView>, screen: &Screen<'_>) -> Result<usize, Failure> {
+        let count = entries.len();
+        screen.interject(|| entries.into_iter().try_for_each(|entry| logs::print_output(entry, &self.app.output)))?;
+        Ok(count)
+    }
+
+    /// BOUND: a loud command must not hold up the watch after its end.
+    fn note_if_too_many(&self, line_count: usize, (node, _): &Turn, screen: &Screen<'_>) -> bool {
+        let is_too_many = line_count >= logs::LAST_OUTPUT_LINES as usize;
+        if is_too_many {
+            screen.interject(|| self.app.output.note(&logs::more_output_text(&self.rollout_id, node)));
+        }
+        is_too_many
     }
 
     fn note_gap(&self, (node, _): &Turn, screen: &Screen<'_>) {

@@ -115,8 +115,13 @@ fn plan_text(task: &Task, job: &RunJobView, page: &Page) -> String {
 async fn output_of(rollout: &RolloutView, app: &App) -> Vec<LogEntryView> {
     let mut entries = Vec::new();
     for step in rollout.steps.iter().filter(|step| step.has_begun_job()) {
-        match logs::read_all(logs::output_of(&rollout.rollout_id), &step.node_id, app).await {
-            Ok(read) => entries.extend(read),
+        match logs::read_all(logs::last_output_of(&rollout.rollout_id), &step.node_id, app).await {
+            Ok(read) => {
+                if read.len() >= logs::LAST_OUTPUT_LINES as usize {
+                    app.output.note(&logs::more_output_text(&rollout.rollout_id, &step.node_name));
+                }
+                entries.extend(read);
+            }
             Err(failure) => app.output.note(&format!("warning: {}: no output: {failure}", step.node_name)),
         }
     }
