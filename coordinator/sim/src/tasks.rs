@@ -134,7 +134,9 @@ pub(crate) fn draw_events(setup: &Setup, kinds: &[Kind]) -> Vec<(u64, Fault)> {
 fn draw_patch(version: u32, rng: &mut StdRng) -> Job {
     let mut versions = PackageVersions::default();
     let surely = *Package::ALL.choose(rng).expect("the list is not empty");
-    for package in Package::ALL.into_iter().filter(|package| *package == surely || rng.random_bool(0.25)) {
+    // Only a plan that spares a service can grow.
+    let share = |package| if matches!(package, Package::LibSsl | Package::Kernel) { 0.05 } else { 0.3 };
+    for package in Package::ALL.into_iter().filter(|package| *package == surely || rng.random_bool(share(*package))) {
         versions[package] = version;
     }
     let reboot = match rng.random_range(0..10) {

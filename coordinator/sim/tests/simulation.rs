@@ -18,12 +18,17 @@ fn is_sample() -> bool {
 
 /// Runs a small system with only these faults.
 fn system(faults: &[(u64, Fault)]) -> Report {
-    run_with(Setup { peers: 3, groups: 1, ..Setup::draw(1) }, faults)
+    run_with(Setup { peers: 3, groups: 1, plain_nodes: 0, ..Setup::draw(1) }, faults)
 }
 
 /// Like [`system`], with two groups on each machine. Their rules need only one peer, and ticks as in a quick run.
 fn shared_machines(faults: &[(u64, Fault)]) -> Report {
-    run_with(Setup { peers: 1, tick_ms: 25, groups: 2, ..Setup::draw(1) }, faults)
+    run_with(Setup { peers: 1, tick_ms: 25, groups: 2, plain_nodes: 0, ..Setup::draw(1) }, faults)
+}
+
+/// Like [`shared_machines`], with one group, and with this many further machines that run no service.
+fn one_group(plain_nodes: usize, faults: &[(u64, Fault)]) -> Report {
+    run_with(Setup { peers: 1, tick_ms: 50, groups: 1, plain_nodes, ..Setup::draw(1) }, faults)
 }
 
 fn run_with(base: Setup, faults: &[(u64, Fault)]) -> Report {
@@ -32,7 +37,6 @@ fn run_with(base: Setup, faults: &[(u64, Fault)]) -> Report {
     let starts_task = faults.iter().any(|(_, fault)| matches!(fault, Fault::Command(_, Verb::StartTask(_))));
     let setup = Setup {
         nodes: 3,
-        plain_nodes: 0,
         depends_on_neighbours: false,
         has_dependents: false,
         tasks: starts_task.then_some(Tasks { has_last_patch: false, has_faults: false, old_agent: None }),
@@ -129,7 +133,7 @@ fn patch_drains_only_the_service_that_it_restarts_and_a_repeat_takes_no_turn() {
 
 #[test]
 fn reboot_that_shows_only_after_the_installation_takes_a_second_turn() {
-    let report = shared_machines(&[(100, patch_of(Package::Firmware))]);
+    let report = one_group(0, &[(100, patch_of(Package::Firmware))]);
     // One of the machines lacks the package, and takes no turn.
     assert_counts(&report, [("machines patched", 3), ("turns of tasks", 4), ("reboots", 2)]);
 }
@@ -137,7 +141,7 @@ fn reboot_that_shows_only_after_the_installation_takes_a_second_turn() {
 #[test]
 fn command_that_a_power_cut_interrupts_runs_again_only_after_the_advised_retry() {
     let power_cut = Fault::DieInHook { hook: Hook::Install, after_ms: 0, for_ms: 1_000, is_power: true };
-    let report = shared_machines(&[(0, power_cut), (100, start_task(Job::Run { reboots: false }, None))]);
+    let report = one_group(0, &[(0, power_cut), (100, start_task(Job::Run { reboots: false }, None))]);
     assert_counts(&report, [("unknown outcomes", 1), ("commands of runs", 4), ("tasks succeeded", 1)]);
 }
 
@@ -145,8 +149,35 @@ fn command_that_a_power_cut_interrupts_runs_again_only_after_the_advised_retry()
 fn drained_node_stays_drained_through_a_power_cut_until_it_is_brought_in() {
     let drain = start_task(Job::Drain { for_ms: None, waives_majority: false }, Some(1));
     let power_cut = Fault::CutNodePower { node: 1, for_ms: 2_000, is_silent: false };
-    let report = shared_machines(&[(100, drain), (6_000, power_cut)]);
-    assert_counts(&report, [("nodes drained", 1), ("passive steps", 2), ("rollouts succeeded", 2)]);
+    let report = one_group(0, &[(100, drain), (6_000, power_cut)]);
+    assert_counts(&report, [("nodes drained", 1), ("passive steps", 1), ("rollouts succeeded", 1)]);
+}
+
+/// The state's linter checks the lock's place in the queue after the hold, the release and the grant.
+#[test]
+fn lock_of_a_machine_without_services_waits_through_a_hold_and_a_task() {
+    let request = LockRequest { effect: Effect::Nothing, takes_ms: 4_000, timeout_ms: 60_000, skips_drain: false };
+    let faults = [
+        (100, Fault::Lock { node: 3, request }),
+        (1_000, start_task(Job::Run { reboots: false }, Some(4))),
+        (1_500, Fault::Lock { node: 4, request }),
+        (2_000, Fault::Command(0, Verb::Hold(4))),
+        (2_500, Fault::Command(0, Verb::Release(4))),
+    ];
+    let report = one_group(2, &faults);
+    assert_counts(&report, [("commands", 2), ("commands of runs", 1)]);
+}
+
+/// The snapshot holds an installation whose agent is down. That agent has had later grants when the snapshot is restored.
+#[test]
+fn advice_ends_a_turn_of_a_task_that_a_restore_has_brought_back() {
+    let faults = [
+        (0, Fault::DieInHook { hook: Hook::Install, after_ms: 0, for_ms: 5_000, is_power: false }),
+        (100, patch_of(Package::Firmware)),
+        (4_000, Fault::Command(0, Verb::SaveSnapshot)),
+        (25_000, Fault::Command(0, Verb::Restore)),
+    ];
+    assert_counts(&one_group(0, &faults), [("restores", 1), ("turns of tasks revoked", 1), ("tasks succeeded", 2)]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Indexes that spare `apply` from scanning a group: which members use the budget, which are off target, and the order
 //! of the queue. Call `touch_member` after every change to a member.
 
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::model::map::Map;
@@ -28,6 +28,14 @@ impl Transition<'_> {
     pub(crate) fn touch_node(&mut self, id: NodeId) {
         self.touch_services(id);
         self.touch_other_hosts(id);
+        self.touch_lock(id);
+    }
+
+    /// Updates the place of a waiting lock, also on a node that has no member to touch.
+    pub(super) fn touch_lock(&mut self, id: NodeId) {
+        if self.state.has(Feature::Tasks) {
+            self.refresh_lock(id);
+        }
     }
 
     /// Updates the group's index sets for one member.

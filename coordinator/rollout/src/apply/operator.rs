@@ -74,6 +74,7 @@ impl Transition<'_> {
             node.modified_revision = revision;
         }
         self.state.group_names_of(id).iter().for_each(|group| self.on_service_changed(id, group));
+        self.touch_lock(id);
     }
 
     pub(super) fn expect_node_unchanged(&self, id: NodeId) -> Result<(), Rejection> {

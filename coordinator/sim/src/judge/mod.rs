@@ -471,6 +471,7 @@ fn counter_of_task(event: &TaskEvent) -> Option<&'static str> {
         (_, Some(StepChange::Entered(Phase::Succeeded))) if event.kind == JobKind::Patch => Some("machines patched"),
         (_, Some(StepChange::Failed(failure))) if failure.reason == "unknown_outcome" => Some("unknown outcomes"),
         (_, Some(StepChange::Failed(_))) => Some("steps of tasks failed"),
+        (_, Some(StepChange::Revoked(_))) => Some("turns of tasks revoked"),
         (_, Some(StepChange::Skipped(_))) => Some("machines skipped"),
         _ => None,
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rollcall_ident::Fence;
 use rollcall_steps::{
-    JobKind, PatchChange, PatchJob, PatchPlan, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOutcome,
+    Job, JobKind, PatchChange, PatchJob, PatchPlan, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOutcome,
     TaskTurn,
 };
 use tokio::time::sleep;
@@ -28,7 +28,8 @@ impl Agent {
 
     /// Plans again, and accepts the grant.
     pub(super) async fn plan_again(&self, action: &TaskAction, id: TaskId, fence: Fence) {
-        self.system(|system| system.maybe_load_library());
+        let wanted = versions_of(&self.patch_job(id));
+        self.system(|system| system.maybe_load_library(wanted));
         match self.prepare(action, id, 600).await {
             Some(Ok(plan)) => {
                 if !self.turn().covers(&plan) {
@@ -48,7 +49,7 @@ impl Agent {
         id: TaskId,
         longest_ms: u64,
     ) -> Option<Result<PatchPlan, TaskFailure>> {
-        let rollcall_steps::Job::Patch(job) = self.job(id) else { unreachable!("only a patch has a plan") };
+        let job = self.patch_job(id);
         let takes_ms = 20 + self.system(|system| system.draw(longest_ms));
         self.unless_overtaken(action, sleep(Duration::from_millis(takes_ms))).await?;
         let fails = self.system(|system| system.has_fault(0.03));
@@ -82,12 +83,17 @@ impl Agent {
         plan.with_reboot(job.rules.reboot, cause.map(|package| package.to_string()))
     }
 
+    fn patch_job(&self, id: TaskId) -> PatchJob {
+        let Job::Patch(job) = self.job(id) else { unreachable!("only a patch has a plan") };
+        job
+    }
+
     fn turn(&self) -> TaskTurn {
         self.sequence.borrow().tasks.turn().expect("the action is one of a turn").1.clone()
     }
 
     pub(super) async fn start_installation(&self, id: TaskId, job: &PatchJob) {
-        self.system(|system| system.maybe_load_library());
+        self.system(|system| system.maybe_load_library(versions_of(job)));
         let plan = self.plan(job);
         if !self.turn().covers(&plan) {
             self.judge.count("plans grown in a turn");

@@ -5,6 +5,7 @@ use std::ops::{Index, IndexMut};
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
+use rand::seq::IteratorRandom as _;
 use rollcall_steps::{TaskId, TaskJournal};
 
 use crate::groups::GROUPS;
@@ -165,12 +166,10 @@ impl System {
         self.services[group].used.contains(&package)
     }
 
-    /// As a fault, lets a service load a library that it has not used before. A plan to change that library then grows.
-    pub fn maybe_load_library(&mut self) {
-        if !self.has_fault(0.25) {
-            return;
-        }
-        let package = [Package::Tool, Package::LibApp, Package::LibDb][self.rng.random_range(0..3)];
+    /// As a fault, lets a service load one more of the packages that `wanted` upgrades. The plan for that then grows.
+    pub fn maybe_load_library(&mut self, wanted: PackageVersions) {
+        let libraries = self.installed.below(wanted).filter(|package| !Package::BOOTED.contains(package));
+        let Some(package) = libraries.choose(&mut self.rng).filter(|_| self.has_fault(0.3)) else { return };
         let service = &mut self.services[self.rng.random_range(0..GROUPS.len())];
         if !service.used.contains(&package) {
             service.used.push(package);
@@ -222,7 +221,7 @@ impl System {
             return;
         }
         let is_complete = process.exit == JobExit::Ok;
-        self.maybe_load_library();
+        self.maybe_load_library(self.transaction);
         for (service, pid) in self.services.iter_mut().zip(pids) {
             if service.loaded.map(|(pid, _)| pid) != pid {
                 service.loaded = pid.map(|pid| (pid, self.installed));
