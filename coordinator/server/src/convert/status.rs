@@ -149,7 +149,9 @@ fn task_code(rejection: &TaskRejection) -> Code {
         TaskRejection::TooManyTasks { .. } => Code::ResourceExhausted,
         TaskRejection::DrainOfSeveral => Code::InvalidArgument,
         TaskRejection::MachineNeedsAdmin { .. } => Code::PermissionDenied,
-        TaskRejection::DrainNeedsAgent(_) | TaskRejection::NotForTasks { .. } => Code::FailedPrecondition,
+        TaskRejection::DrainNeedsAgent(_) | TaskRejection::PatchUnderWay { .. } | TaskRejection::NotForTasks { .. } => {
+            Code::FailedPrecondition
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests on Debian machines with systemd: the pages that install packages, and the scripts in `jepsen/tests/machines`.
 
 mod observer;
+mod patches;
 mod reader;
 mod systemd_machines;
 mod tasks;

@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 use rollcall_ident::{BootId, Fence, Millis, Revision, RolloutId};
 use rollcall_steps::{
-    Fences, Job, PatchJob, PatchPlan, PatchRules, RunJob, Sequence, Stage, TaskAction, TaskEvent, TaskFault, TaskId,
-    TaskNews, TaskOrder, TaskOutcome, TaskTurn,
+    Fences, Job, PatchChange, PatchJob, PatchPlan, PatchRules, RunJob, Sequence, Stage, TaskAction, TaskEvent,
+    TaskFault, TaskId, TaskNews, TaskOrder, TaskOutcome, TaskTurn,
 };
 
 const ID: TaskId = TaskId { rollout: RolloutId(3), retries: 0 };
@@ -109,6 +109,18 @@ fn a_patch_is_planned_without_a_turn_and_again_for_each_grant() {
     assert_eq!(node.action(), Some(TaskAction::Replan(ID, Fence(9))));
     node.record(ID, TaskEvent::Accepted(node.job.kind(), Fence(9), Some(PatchPlan::default())));
     assert_eq!(node.action(), Some(TaskAction::Start(ID)));
+}
+
+#[test]
+fn a_turn_that_only_reboots_reports_the_packages_of_the_turn_before() {
+    let change = PatchChange { name: "libc6".into(), from: "1".into(), to: "2".into(), class: "other".into() };
+    let reboot = PatchPlan { reboot: "the distribution asks for it".to_owned(), ..PatchPlan::default() };
+    let whole = PatchPlan { changes: vec![change], ..reboot.clone() };
+    let mut node = Node::working(patch());
+    node.record(ID, TaskEvent::Ended(TaskOutcome::NeedsTurn(whole.clone())));
+    node.order(ID, Some(turn(9, Stage::Ready)));
+    node.record(ID, TaskEvent::Accepted(node.job.kind(), Fence(9), Some(reboot)));
+    assert_eq!(node.news(), Some(TaskNews::Accepted(Some(whole))));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use rollcall_ident::{NodeId, RolloutId};
 
 use crate::apply::Transition;
+use crate::model::answer::Rejection;
 use crate::model::disruption::{Affected, Scope, Soak, Stage, Work};
 use crate::model::state::{Out, Phase};
 use crate::model::task::DrainJob;
@@ -12,6 +13,9 @@ impl Transition<'_> {
     ///
     /// INVARIANT I-58: a drained node is out and gets no turn. It counts again only after a soak and an `undrain`.
     pub(super) fn leave_drained(&mut self, id: RolloutId, node: NodeId, job: &DrainJob) {
+        if let Err(Rejection::InvalidTime { problem, .. }) = self.expect_future("until", job.until) {
+            return self.fail_task_step(id, node, "until_passed", problem, String::new());
+        }
         let task = &self.state.tasks[&id];
         let (by, reason, fence) = (task.started_by.clone(), task.reason.clone(), self.state.disruptions[&node].fence);
         self.close_disruption(node);

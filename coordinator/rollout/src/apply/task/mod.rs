@@ -95,7 +95,7 @@ impl Transition<'_> {
         }
         let first = &self.state.nodes[request.nodes.first().ok_or(TaskRejection::NoMachine)?];
         match &*request.job {
-            Job::Patch(_) => Ok(()),
+            Job::Patch(_) => self.expect_no_other_patch(&request.nodes),
             Job::Run(run) => run.group.iter().try_for_each(|name| {
                 let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
                 let stranger = request.nodes.iter().find(|id| !group.members.contains_key(id));
@@ -110,6 +110,17 @@ impl Transition<'_> {
             }
             Job::Drain(drain) => self.expect_future("until", drain.until),
         }
+    }
+
+    /// A second patch would spread an update that has paused the first one, and would replace its downloads.
+    fn expect_no_other_patch(&self, nodes: &BTreeSet<NodeId>) -> Result<(), Rejection> {
+        for other in self.state.open_tasks().filter(|task| task.is_active() && task.kind == JobKind::Patch) {
+            let is_open = |node: &&NodeId| other.steps.get(node).is_some_and(|step| !step.phase.is_settled());
+            if let Some(node) = nodes.iter().find(is_open) {
+                return Err(TaskRejection::PatchUnderWay { rollout: other.id, node: self.state.name_of(*node) }.into());
+            }
+        }
+        Ok(())
     }
 
     /// Follows the reconciliation of the groups.

@@ -9,7 +9,7 @@ use crate::model::notify::NoticeKind;
 use crate::model::state::{
     DeadlineKey, NEIGHBOUR_UNHEALTHY, PackageChange, PauseCause, Phase, Presence, RolloutStatus, SkipCause, StepFailure,
 };
-use crate::model::task::{Job, StepChange, TaskChange};
+use crate::model::task::{Job, StepChange, TaskChange, TaskPlace};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::gate::{Point, is_drain_outdated};
 use crate::rules::notices::{task_failure_facts, task_notice};
@@ -131,7 +131,11 @@ impl Transition<'_> {
         if self.step(id, node).machine().needs_turn {
             return self.end_task_turn(id, node, Phase::Queued);
         }
-        self.task_mut(id).machines.is_proven = true;
+        // A turn that has restarted no service says nothing about the turns that do.
+        let takes_down = |place: &TaskPlace| place.kind.groups.iter().any(|(_, goes_down)| *goes_down);
+        let is_idle = self.state.disruptions[&node].in_scope().next().is_none();
+        let machines = &mut self.task_mut(id).machines;
+        machines.is_proven |= !is_idle || !machines.queue.first_of_each_kind().any(takes_down);
         self.end_task_turn(id, node, Phase::Succeeded);
     }
 

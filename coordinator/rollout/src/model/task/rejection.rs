@@ -31,4 +31,9 @@ pub enum TaskRejection {
     /// The verb is for the rollouts of groups.
     #[error("{rollout} is a {kind}, which has no `{verb}`; see `rollcall explain {rollout}`")]
     NotForTasks { rollout: RolloutId, kind: JobKind, verb: String },
+    /// Another active patch has not finished with one of the machines.
+    #[error(
+        "the patch {rollout} has not finished with {node}; let it end or abort it, and see `rollcall explain {rollout}`"
+    )]
+    PatchUnderWay { rollout: RolloutId, node: NodeName },
 }
