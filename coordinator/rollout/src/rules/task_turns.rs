@@ -21,7 +21,11 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
     };
     let step_at = |place: &TaskPlace| TaskStep::new(state, task, place.node);
     let mut reason: Option<WaitingOn> = None;
+    let mut stopped: Vec<&MachineKind> = Vec::new();
     for first in queue.first_of_each_kind() {
+        if first.kind.is_routine && stopped.iter().any(|kind| kind.groups == first.kind.groups) {
+            continue;
+        }
         for step in queue.of_kind(first).take(limit).filter_map(step_at) {
             let Err(on) = step.admit(Point::Grant) else { return Ok(step) };
             let stops_all = first.kind.is_routine && stops_whole_kind(&on, &first.kind);
@@ -30,6 +34,7 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
                 reason = Some(on);
             }
             if stops_all {
+                stopped.push(&first.kind);
                 break;
             }
         }
