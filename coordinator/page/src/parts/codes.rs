@@ -45,6 +45,7 @@ const CODES: [(&str, &str); 40] = [
     ("turned_back", "it was cancelled"),
     ("unit_failed", "the unit failed"),
     ("unknown_outcome", "the command's outcome is unknown"),
+    ("until_passed", "its time had passed"),
     ("wrong_kernel", "it runs another kernel"),
     ("wrong_version", "it runs the wrong version"),
 ];
