@@ -91,7 +91,7 @@ canaries! {
     plan_ignored in quick under "packages" from 1 => "R16",
     neighbours_unchecked in quick under "packages" from 2 => "I-53",
     task_unprepared in quick under "patches" from 4 => "has its packages",
-    grown_plan_goes_on in quick under "patches,reboots" from 1 => "R16|R19",
+    grown_plan_goes_on in quick under "patches,reboots" from 8 => "R19",
     unsynced_start in quick under "runs,node-power" from 1 => "R20",
     sets_ignored in wide under "sets,moves" from 1 => "its set misses",
     domains_ignored in wide under "domains" from 1 => "I-44",

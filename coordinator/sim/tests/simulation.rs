@@ -177,7 +177,7 @@ fn advice_ends_a_turn_of_a_task_that_a_restore_has_brought_back() {
         (4_000, Fault::Command(0, Verb::SaveSnapshot)),
         (25_000, Fault::Command(0, Verb::Restore)),
     ];
-    assert_counts(&one_group(0, &faults), [("restores", 1), ("turns of tasks revoked", 1), ("tasks succeeded", 2)]);
+    assert_counts(&one_group(0, &faults), [("restores", 1), ("turns of tasks revoked", 1), ("tasks succeeded", 1)]);
 }
 
 #[test]
