@@ -6,7 +6,7 @@
 use super::words::plain;
 
 /// The reasons of failures, pauses and skips, and the statuses of rollouts.
-const CODES: [(&str, &str); 40] = [
+const CODES: [(&str, &str); 41] = [
     ("agent_too_old", "its agent is too old"),
     ("awaiting_approval", "awaiting approval"),
     ("awaiting_promotion", "awaiting promotion"),

@@ -129,9 +129,10 @@ fn patch_of_all_machines_together() {
     assert_patch_is_flat(u32::MAX, None);
 }
 
+/// The cost grows with the number of turns at once, because each blocks the other members of its set.
 #[test]
-fn patch_of_as_many_shards_as_can_go() {
-    assert_patch_is_flat(u32::MAX, Some(SHARDS));
+fn patch_of_ten_shards_at_a_time() {
+    assert_patch_is_flat(10, Some(SHARDS));
 }
 
 #[test]

@@ -185,9 +185,12 @@ impl Serving {
             let Condition { works, taken_under, .. } = member.condition;
             let position = &member.position;
             let is_needed = member.has_worked || self.group.is_none();
+            // It is as good as switched off.
+            if let Some(&absence) = permit.drained.get(name).filter(|_| taken_under.is_some()) {
+                return (Report::Down > own).then_some(Missing { name, position, absence });
+            }
             if is_needed && taken_under.is_some_and(|fence| member.revoked < fence && fence.0 <= permit.knew_up_to.0) {
-                let absence = permit.drained.get(name).copied().unwrap_or(Absence::Counts);
-                return Some(Missing { name, position, absence });
+                return Some(Missing { name, position, absence: Absence::Counts });
             }
             let known = permit.members.get(name).filter(|known| known.report > own)?;
             (!works || taken_under.is_some()).then_some(Missing { name, position, absence: known.absence })
