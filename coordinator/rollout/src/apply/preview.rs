@@ -154,6 +154,10 @@ impl Transition<'_> {
         if self.state.held_lock(id).is_some() {
             self.release_lock(id);
         }
+        if let Some(task) = self.state.task_of(id) {
+            // A step can enter this phase from any other, and then takes no further turn.
+            self.end_task_turn(task, id, Phase::Failed);
+        }
         self.close_disruption(id);
         self.touch_machine(id);
         let Some(node) = self.state.nodes.get_mut(&id) else { return };

@@ -191,16 +191,13 @@ pub(crate) fn task_moves(task: &Task) -> Result<(), WaitingOn> {
     }
 }
 
-/// BOUND: every entry names these machines again while a patch waits for its plans.
-const NAMED_UNPLANNED: usize = 8;
-
 /// Whether the task as a whole has room for another turn.
 ///
 /// INVARIANT I-55: no machine of a patch goes down before every connected one has its packages. The first goes alone.
 pub(crate) fn task_has_room(state: &State, task: &Task) -> Result<(), WaitingOn> {
     task_moves(task)?;
     let unplanned = task.machines.queue.with(Readiness::Unplanned).take_while(|_| !task.begun);
-    let nodes = names(state, unplanned.take(NAMED_UNPLANNED).map(|place| place.node));
+    let nodes = names(state, unplanned.map(|place| place.node));
     if !nodes.named().is_empty() && !is_planted(Planted::TaskUnprepared) {
         return Err(WaitingOn::Planning { nodes });
     }

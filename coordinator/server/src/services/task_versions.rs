@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{Millis, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{Job, JobKind, Phase, Rejection, RolloutStatus, State, Task, VersionSets};
+use rollcall_rollout::{Job, JobKind, Phase, Rejection, RolloutStatus, State, Step, Task, VersionSets};
 use tonic::{Code, Status};
 
 use crate::convert::{self, FieldError};
@@ -26,7 +26,7 @@ pub(super) fn highest_versions(plans: &[v1::MachinePlan]) -> Result<VersionSets,
     Ok(convert::parse_sets(&sets)?)
 }
 
-/// The versions of the patch `id`, for those platforms on which one of its steps has succeeded.
+/// The versions of the patch `id`, for those platforms on which a step has succeeded, and no failed one was skipped.
 pub(super) fn versions_like(
     state: &State,
     id: RolloutId,
@@ -41,16 +41,16 @@ pub(super) fn versions_like(
         return Err(FieldError::new("like", format!("{id} is not a patch")).into());
     };
     expect_success_before(task, Millis(min_age_ms), now)?;
-    if let Some(step) = task.steps.values().find(|step| step.phase == Phase::Skipped && step.failures > 0) {
-        let name = state.nodes().get(&step.node).map_or_else(|| step.node.to_string(), |node| node.name.to_string());
-        return Err(refusal("like_untried", format!("{id} has failed on {name}, which an operator then skipped")));
-    }
-    let succeeded = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
-    let tried: BTreeSet<&str> = succeeded.filter_map(|step| Some(&*step.machine().plan.as_ref()?.platform)).collect();
+    let platforms = |is_wanted: fn(&Step) -> bool| -> BTreeSet<&str> {
+        let steps = task.steps.values().filter(|step| is_wanted(step));
+        steps.filter_map(|step| Some(&*step.machine().plan.as_ref()?.platform)).collect()
+    };
+    let failed = platforms(|step| step.phase == Phase::Skipped && step.failures > 0);
+    let tried = &platforms(|step| step.phase == Phase::Succeeded) - &failed;
     let mut sets = patch.sets.clone();
     sets.retain(|platform, _| tried.contains(platform.as_str()));
     if sets.is_empty() {
-        return Err(refusal("like_untried", format!("{id} has skipped all its machines, so it has tried no version")));
+        return Err(refusal("like_untried", format!("{id} has skipped all its machines, or one that had failed")));
     }
     Ok(sets)
 }
@@ -81,7 +81,7 @@ pub(super) fn expect_known_platforms(
         let platform = node.task_support.as_ref().map_or("", |support| &support.platform);
         if !platform.is_empty() && !sets.contains_key(platform) {
             let name = &node.name;
-            let message = format!("{like} has patched no machine with {platform}, which {name} runs; leave {name} out");
+            let message = format!("{like} has not succeeded on {platform}, which {name} runs; leave {name} out");
             return Err(refusal("like_untried", message));
         }
     }

@@ -57,7 +57,7 @@ impl Member {
 
     /// Whether it is away, unhealthy, held or drained.
     pub fn is_unavailable(&self) -> bool {
-        self.release.is_some() && !(self.is_present && self.is_healthy && !self.is_held && !self.is_drained)
+        self.release.is_some() && (!self.is_present || !self.is_healthy || self.is_held || self.is_drained)
     }
 
     /// Whether it counts against the budget: it has a token or a lock, or is unavailable and not out.

@@ -28,7 +28,7 @@ set_up_ansible() {
     on $WORKSTATION ssh-keygen -q -N '' -t ed25519 -f .ssh/id_ed25519
     on_each "$SERVERS" systemctl start ssh
     for machine in $SERVERS; do
-        install -D -m 600 "$SITE/$WORKSTATION/root/.ssh/id_ed25519.pub" "$SITE/$machine/root/.ssh/authorized_keys"
+        on $WORKSTATION cat .ssh/id_ed25519.pub | on "$machine" sh -c 'umask 077; mkdir -p .ssh; cat >.ssh/authorized_keys'
         # The scans take time and find nothing here, and a restart of networkd can cut the network.
         printf '$nrconf%s = 0;\n' '{interpscan}' '{kernelhints}' '{ucodehints}' '{override_rc}{qr(^systemd-networkd)}' \
             >"$SITE/$machine/etc/needrestart/conf.d/careful.conf"

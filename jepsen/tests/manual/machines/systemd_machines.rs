@@ -12,7 +12,7 @@ pub struct SystemdMachines(Machines);
 impl SystemdMachines {
     /// Moves this thread, and threads that it starts later, into the machines' network.
     pub fn start() -> Self {
-        Self(Machines::start(&tree::root()).unwrap())
+        Self(Machines::start(tree::root()).unwrap())
     }
 
     /// Runs a script that must succeed, with the functions of `common.sh` and `pages.sh`. Returns its output.

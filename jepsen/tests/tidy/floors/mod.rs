@@ -160,7 +160,8 @@ impl<'a> Tree<'a> {
                 ["model" | "rules" | "derived"] | ["model" | "rules" | "derived", "*"] | [] => false,
                 [first, ..] => floor_named(first).is_some() || FROZEN_FOLDERS.contains(&first),
             };
-            if !names_owner && (item.file, &segments[..]) != READ_COUNTER {
+            let is_among_scale_tests = item.file.starts_with("scale_test/") && segments.first() == Some(&"scale_test");
+            if !names_owner && !is_among_scale_tests && (item.file, &segments[..]) != READ_COUNTER {
                 found.push(format!("{}:{line}: crate::{} does not name the owner", item.file, segments.join("::")));
             }
         }

@@ -59,6 +59,18 @@ impl Chain<'_> {
         self.has_trouble = true;
     }
 
+    /// Adds the tasks on the group's machines that need a person.
+    pub(super) fn tasks_in_trouble(&mut self, group: &Group, depth: u32) {
+        let state = self.state;
+        let assessment = Assessment::new(state, state.clock());
+        for task in state.open_tasks().filter(|task| task.machines.groups.contains(&group.name)) {
+            if !assessment.open_of(&Subject::Rollout(task.id)).is_empty() {
+                self.task(task, depth);
+                self.has_trouble = true;
+            }
+        }
+    }
+
     /// Adds the members that are down or have a dead agent, unless the chain has them already.
     pub(super) fn members_in_trouble(&mut self, group: &Group, depth: u32) {
         let state = self.state;

@@ -136,6 +136,7 @@ impl Chain<'_> {
         self.group_down(group);
         self.course_of(group);
         self.adoption(group, 1);
+        self.tasks_in_trouble(group, 1);
         self.members_in_trouble(group, 1);
     }
 

@@ -62,8 +62,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         WaitingOn::NodeHeld { node, .. } => release(node).or(skip(node)),
         WaitingOn::NodeOut { node } => Advice::run(Action::In { node: node.clone() }).or(skip(node)),
         WaitingOn::NodeAway { node, .. } => {
-            AdviceList::from(state.node_named(node).map(|it| away_advice(state, it, None)).unwrap_or_default())
-                .or(skip(node))
+            state.node_named(node).map(|it| away_advice(state, it, None)).unwrap_or_default().or(skip(node))
         }
         WaitingOn::CannotDrain { node, .. } => make_drainable().or(skip(node)).or(skip_drain(node)),
         WaitingOn::RightsMissing { node, .. } | WaitingOn::AdminMissing { node } => {

@@ -1,6 +1,7 @@
 //! The queued steps of a task, indexed so that neither the planner nor a gate scans its machines.
 
 use std::ops::Bound::{Included, Unbounded};
+use std::sync::Arc;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{GroupName, NodeId};
@@ -10,7 +11,8 @@ use crate::model::map::Map;
 /// The queued steps of an active task.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub(crate) struct TaskQueue {
-    places: Map<TaskPlace, ()>,
+    /// A change of the map copies the keys on its path, so they are shared.
+    places: Map<Arc<TaskPlace>, ()>,
     /// The steps that take down a replica, by its group, their duty, and its set. The set is empty if it is unknown.
     replicas: Map<(GroupName, Duty, String, NodeId), ()>,
 }
@@ -70,12 +72,12 @@ impl TaskQueue {
         for (group, set) in &place.replicas {
             self.replicas.put((group.clone(), place.kind.duty, set.clone(), place.node), entry);
         }
-        self.places.put(place.clone(), entry);
+        self.places.put(Arc::new(place.clone()), entry);
     }
 
     /// All places, in order.
     pub fn places(&self) -> impl Iterator<Item = &TaskPlace> {
-        self.places.keys()
+        self.places.keys().map(Arc::as_ref)
     }
 
     pub fn with(&self, readiness: Readiness) -> impl Iterator<Item = &TaskPlace> {
@@ -99,7 +101,7 @@ impl TaskQueue {
     }
 
     fn starting_at(&self, first: TaskPlace) -> impl Iterator<Item = &TaskPlace> {
-        self.places.range((Included(first), Unbounded)).map(|(place, ())| place)
+        self.places.range((Included(Arc::new(first)), Unbounded)).map(|(place, ())| place.as_ref())
     }
 
     /// The steps with this duty that take down a replica of `group`: one of `set`, or with `None` any.

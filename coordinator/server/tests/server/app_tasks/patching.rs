@@ -81,6 +81,21 @@ async fn patch_like_another_needs_its_success_its_age_and_its_platform() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn versions_that_failed_on_a_skipped_machine_are_not_repeated() {
+    let cluster = Cluster::steady(1).await;
+    let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
+    declare(peer, GROUP).await;
+    let _good = Setup::new(1, GROUP).start(&addresses).await;
+    let _broken = Setup { exit_code: 1, ..Setup::new(2, GROUP) }.start(&addresses).await;
+    let first = start(peer, patch(&["web-1", "web-2"])).await.unwrap();
+    await_status(peer, &first, v1::RolloutStatus::Paused).await;
+    peer.rollouts().await.skip(v1::RolloutVerbRequest { node: "web-2".to_owned(), ..verb(&first) }).await.unwrap();
+    await_status(peer, &first, v1::RolloutStatus::Succeeded).await;
+    let again = v1::TaskRequest { like: first, ..patch(&["web-2"]) };
+    assert_refused(plan(peer, again).await, "like_untried", "one that had failed");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn machine_that_cannot_plan_keeps_a_patch_from_starting() {
     let cluster = Cluster::steady(1).await;
     let (peer, addresses) = (&cluster.peers[0], cluster.addresses());

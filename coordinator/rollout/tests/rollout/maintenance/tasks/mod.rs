@@ -63,9 +63,9 @@ pub fn command(world: &World, words: &[&str]) -> Command {
 
 fn steering(world: &World, words: &[&str]) -> Command {
     let (node, words) = if let ["on", name, verb @ ..] = words { (Some(world.id(name)), verb) } else { (None, words) };
-    let tasks = world.state.tasks().values().filter(|task| node.is_none_or(|node| task.steps.contains_key(&node)));
+    let mut tasks = world.state.tasks().values().filter(|task| node.is_none_or(|node| task.steps.contains_key(&node)));
     let verb = script::verb(world, words).unwrap_or_else(|| panic!("unknown verb {words:?}"));
-    Command::Steer { rollout: tasks.last().map(|task| task.id).unwrap_or_default(), verb }
+    Command::Steer { rollout: tasks.next_back().map(|task| task.id).unwrap_or_default(), verb }
 }
 
 /// Leaves out the phases that only lead to the job or follow it.
