@@ -171,7 +171,7 @@ fn run_waits_for_its_approval_and_for_the_end_of_a_freeze() {
     assert_refused(&cluster.run(&["rollout", "approve", &id]), &["approval_by_same_person"]);
 
     cluster.cli(&format!("rollout approve {id} --actor ben"));
-    cluster.until_explained(&id, "frozen");
+    cluster.until_explained(&id, "until it is lifted: audit");
     assert_eq!(turns(&cluster), [""; 0]);
     cluster.cli(&format!("freeze lift {freeze}"));
     cluster.until_status(&id, "succeeded");
@@ -213,7 +213,7 @@ fn drained_machine_stays_drained_through_a_power_cut_until_it_is_in_and_healthy(
 
     // Two members are a bare majority, so neither may follow.
     let id = start(&cluster, "--nodes node-1", "true");
-    cluster.until_explained(&id, "out_majority");
+    cluster.until_explained(&id, "keeps a majority of its 3 members");
 
     cluster.agent(3).cut_power().unwrap();
     cluster.touch("sick-node-3");

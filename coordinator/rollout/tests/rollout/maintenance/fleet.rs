@@ -361,7 +361,8 @@ impl Fleet {
 
     /// Runs the planner and the agents until they are idle.
     fn run(&mut self) {
-        let names: Vec<String> = self.world.machines.keys().cloned().collect();
+        let acts = |name: &&String| NAMES.contains(&name.as_str()) || self.hosts.contains_key(*name);
+        let names: Vec<String> = self.world.machines.keys().filter(acts).cloned().collect();
         let is_idle =
             (0..500).any(|_| self.world.plan().is_empty() & (names.iter().filter(|name| self.act(name)).count() == 0));
         assert!(is_idle, "the cluster never becomes idle");
