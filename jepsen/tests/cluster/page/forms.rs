@@ -215,7 +215,7 @@ fn run_is_approved_where_its_command_stands_and_offers_only_the_verbs_of_a_task(
     done(&cluster.run(&["run", "--yes", "--no-watch", "--actor", "ann", "--", "sh", "-c", &body]));
     let id = cluster.items("rollout list")[0]["rollout_id"].as_str().unwrap().to_owned();
     let view = format!("rollout?id={id}");
-    assert_eq!([ann.actions(&view), bob.actions("")], [["deny", "stop"]; 2]);
+    assert_eq!([ann.actions(&view), bob.actions("")], [["pause", "deny", "stop"]; 2]);
     assert!(!bob.actions(GROUP).contains(&"approve".to_owned()));
     assert_mentions(&bob.get(&view), &[result]);
     bob.act(&view, "approve");

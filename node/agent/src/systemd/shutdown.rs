@@ -25,7 +25,8 @@ pub async fn is_shutdown_pending() -> bool {
 /// The time and kind of the scheduled shutdown, in systemd's words. Empty if there is none.
 #[must_use]
 pub fn shutdown_schedule() -> String {
-    std::fs::read_to_string("/run/systemd/shutdown/scheduled").unwrap_or_default()
+    let schedule = std::fs::read_to_string("/run/systemd/shutdown/scheduled");
+    schedule.map(|text| format!("scheduled\n{text}")).unwrap_or_default()
 }
 
 /// Whether systemd has begun a shutdown, or has scheduled another one than `earlier`, a [`shutdown_schedule`].
