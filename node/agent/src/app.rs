@@ -20,6 +20,7 @@ use crate::inventory::Inspector;
 use crate::lock::LockServer;
 use crate::metrics::Metrics;
 use crate::package::Downloader;
+use crate::pending::report_pending;
 use crate::service::{FenceFloor, NodeContext, Roster, Sequencer, ServiceError};
 use crate::session::{Outbox, Router, Security, run_session};
 use crate::task::{TaskFolder, TaskRunner};
@@ -94,6 +95,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
         assignments,
         &layout,
     );
+    tasks.spawn(report_pending(Arc::clone(&node), router.wants_pending(), TaskFolder::of(&layout).packages()));
     let http_shutdown = shutdown.child_token();
     let http = config.http.map(|address| {
         tokio::spawn(http::serve(

@@ -25,6 +25,7 @@ pub mod lock;
 pub mod logs;
 pub mod metrics;
 pub mod package;
+mod pending;
 pub mod process;
 pub mod retire;
 pub mod service;

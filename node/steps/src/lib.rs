@@ -26,6 +26,7 @@ mod fences;
 mod health;
 mod milestone;
 mod orders;
+mod pending;
 mod phase;
 mod policy;
 mod recovery;
@@ -46,6 +47,7 @@ pub use orders::{
     Direction, GroupOrders, OrderedStep, PrefetchFor, RebootPermission, Target, abandons_hook, journal_is_behind,
     order_for, skips_hooks, wanted,
 };
+pub use pending::PendingUpdates;
 pub use phase::{Ending, Go, Hook, Phase, Reason};
 pub use policy::{Rerun, Settled, rerun_policy, settle};
 pub use recovery::{Cause, CrashPoint, Recovery, ServicePlan, ordered_recovery_table, recover, recovery_table};

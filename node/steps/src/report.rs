@@ -2,7 +2,10 @@
 
 use rollcall_ident::{Digest, Fence, GroupName, ReleaseIdent, RolloutId, SetNames};
 
-use crate::{FailureReason, Health, Hook, Instance, LockClaim, Milestone, Stage, StepOpened, TaskReport, TaskSupport};
+use crate::{
+    FailureReason, Health, Hook, Instance, LockClaim, Milestone, PendingUpdates, Stage, StepOpened, TaskReport,
+    TaskSupport,
+};
 
 /// A message from the agent to the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +24,8 @@ pub enum Report {
     TaskSupport(TaskSupport),
     /// An answer to the order of a task.
     Task(Box<TaskReport>),
+    /// What waits for a patch.
+    Pending(Box<PendingUpdates>),
 }
 
 /// The node's side of its lock and its disruption.

@@ -53,6 +53,7 @@ impl<T> ReportQueue<T> {
             Report::Task(new) => self
                 .entries
                 .retain(|entry| !matches!(&entry.report, Report::Task(old) if old.id.rollout == new.id.rollout)),
+            Report::Pending(_) => self.entries.retain(|entry| !matches!(entry.report, Report::Pending(_))),
             Report::Step(_) => {}
         }
         self.last_number += 1;
@@ -118,9 +119,12 @@ fn asks_for_b(report: &Report) -> bool {
                 |claim: &LockClaim| claim.progress == LockProgress::Drained && claim.turn.state == TurnState::Asking;
             has_drained || machine.claim.as_ref().is_some_and(asks)
         }
-        Report::Status(_) | Report::Prefetch(_) | Report::Download(_) | Report::TaskSupport(_) | Report::Task(_) => {
-            false
-        }
+        Report::Status(_)
+        | Report::Prefetch(_)
+        | Report::Download(_)
+        | Report::TaskSupport(_)
+        | Report::Task(_)
+        | Report::Pending(_) => false,
     }
 }
 
@@ -129,7 +133,12 @@ fn fetches_for(report: &Report) -> Option<&GroupName> {
     match report {
         Report::Prefetch(outcome) => Some(&outcome.group),
         Report::Download(download) => Some(&download.group),
-        Report::Status(_) | Report::Step(_) | Report::Machine(_) | Report::TaskSupport(_) | Report::Task(_) => None,
+        Report::Status(_)
+        | Report::Step(_)
+        | Report::Machine(_)
+        | Report::TaskSupport(_)
+        | Report::Task(_)
+        | Report::Pending(_) => None,
     }
 }
 

@@ -4,8 +4,8 @@ use rollcall_ident::{GroupName, SetNames, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_steps::{
-    DownloadReport, Health, Instance, Milestone, PackagePlan, Phase, PrefetchOutcome, Report, ServiceFacts,
-    ServiceStatus, StepMilestone,
+    DownloadReport, Health, Instance, Milestone, PackagePlan, PendingUpdates, Phase, PrefetchOutcome, Report,
+    ServiceFacts, ServiceStatus, StepMilestone,
 };
 
 /// BOUND: the packages and the units that the message for a plan names.
@@ -24,6 +24,7 @@ pub fn report(number: u64, report: Report) -> v1::AgentMessage {
             v1::report::Kind::TaskSupport(v1::TaskSupport { managed: support.is_managed, platform: support.platform })
         }
         Report::Task(task) => v1::report::Kind::Task(crate::task::task_report(*task)),
+        Report::Pending(pending) => v1::report::Kind::Pending(pending_updates(*pending)),
     };
     let report = v1::Report { number, kind: Some(kind) };
     v1::AgentMessage { kind: Some(v1::agent_message::Kind::Report(report)) }
@@ -91,6 +92,20 @@ fn set_list(sets: Result<SetNames, String>) -> v1::SetList {
     match sets {
         Ok(names) => v1::SetList { names: names.as_slice().to_vec(), ..Default::default() },
         Err(problem) => v1::SetList { problem, ..Default::default() },
+    }
+}
+
+fn pending_updates(pending: PendingUpdates) -> v1::PendingUpdates {
+    v1::PendingUpdates {
+        updates: pending.update_count,
+        security: pending.security_count,
+        unclassified: pending.unclassified_count,
+        stale_units: pending.stale_units,
+        more_stale_units: pending.more_stale_count,
+        reboot: pending.reboot,
+        lists_refreshed_at: pending.lists_refreshed_at.map(|seconds| prost_types::Timestamp { seconds, nanos: 0 }),
+        other_updaters: pending.other_updaters,
+        problem: mask_secrets(&pending.problem).to_string(),
     }
 }
 

@@ -70,6 +70,7 @@ pub struct Router {
     tasks: TaskFolder,
     /// What this session has said about tasks.
     task_support: Option<TaskSupport>,
+    wants_pending: watch::Sender<bool>,
     /// The revision of the newest orders. Older orders come from a lagging peer and are ignored.
     revision: u64,
 }
@@ -145,7 +146,24 @@ impl Router {
         layout: &Layout,
     ) -> Self {
         let (releases, tasks) = (ReleaseLister::default(), TaskFolder::of(layout));
-        Self { services, announced: 0, assignments, inspector, releases, tasks, task_support: None, revision: 0 }
+        let wants_pending = watch::Sender::new(false);
+        Self {
+            services,
+            announced: 0,
+            assignments,
+            inspector,
+            releases,
+            tasks,
+            task_support: None,
+            wants_pending,
+            revision: 0,
+        }
+    }
+
+    /// Whether the node is managed and the cluster stores its pending updates. Each session begins with `false`.
+    #[must_use]
+    pub fn wants_pending(&self) -> watch::Receiver<bool> {
+        self.wants_pending.subscribe()
     }
 
     /// Waits for a first health sample of every service.
@@ -168,6 +186,8 @@ impl Router {
             self.task_support = Some(support.clone());
             node.outbox.push(Report::TaskSupport(support), None);
         }
+        let wants_pending = is_managed && Feature::PendingUpdates.is_in(orders.feature_level);
+        self.wants_pending.send_if_modified(|last| std::mem::replace(last, wants_pending) != wants_pending);
         let valid = |wire| {
             let order = rollcall_wire::task_order(wire);
             order.inspect_err(|error| tracing::error!(%error, "ignoring the invalid order of a task")).ok()
@@ -321,6 +341,7 @@ impl Session {
         let (mut services, announced) = (self.router.services.clone(), self.router.announced);
         let mut log_readers = LogReaders::new(Arc::clone(&self.node), self.router.tasks.clone());
         self.router.task_support = None;
+        self.router.wants_pending.send_replace(false);
         loop {
             let has_changed = async { services.wait_for(|services| services.generation != announced).await.is_ok() };
             let sent = tokio::select! {

@@ -55,4 +55,8 @@ pub enum Question {
     CheckPatch(Folders, RestartRules),
     /// Removes the downloads, and gives `()`.
     DiscardPatch(Folders),
+    /// Gives a [`rollcall_packages::Pending`], at the lowest priority. The folders are those of the machine's patches.
+    Pending(Folders),
+    /// Gives the paths whose change may change that.
+    PendingInputs,
 }

@@ -73,6 +73,12 @@ fn run(job: Job) -> Result<(), Error> {
             print_json(&())
         }
         Job::Patch { folders, occasion, units } => install_patch(folders, &occasion, &units),
+        Job::Answer(Question::Pending(folders)) => {
+            // The priority only protects others.
+            let _ = rustix::process::nice(19);
+            print_json(&rollcall_packages::pending(&folders)?)
+        }
+        Job::Answer(Question::PendingInputs) => print_json(&rollcall_packages::pending_inputs()?),
         Job::Work { folders, task, hook } => {
             let plan = work(folders, task)?;
             hook.map_or(Ok(()), |hook| Err(become_hook(&hook, &plan)))
