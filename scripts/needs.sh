@@ -255,10 +255,11 @@ build_image() {
 
 EMULATOR_KERNEL=/var/cache/rollcall-machines/vmlinuz
 
-# QEMU and Debian's kernel, for the test of an OOM kill.
+# QEMU and Debian's kernel, for the tests of an OOM kill and of a kernel's update.
 need_emulator() {
     need_tool qemu-system-x86_64 qemu-system-x86
     need_tool cpio cpio
+    need_tool mkfs.ext4 e2fsprogs
     [ -f "$EMULATOR_KERNEL" ] || plan_change unpack_kernel "a kernel for QEMU, as $EMULATOR_KERNEL"
 }
 

@@ -224,6 +224,38 @@ mod deep {
 
     #[test]
     #[ignore = "needs root and machines with systemd"]
+    fn agent_reports_what_is_pending_with_apt() {
+        SystemdMachines::start().run(". pending.sh; run_cases apt m1 $PENDING_CASES");
+    }
+
+    #[test]
+    #[ignore = "needs root and machines with systemd"]
+    fn agent_reports_what_is_pending_with_dnf() {
+        machines_offering(&["dnf", "rpm", "createrepo-c"]).run(". pending.sh; run_cases dnf m1 $PENDING_CASES");
+    }
+
+    /// The releases of two kernels that Debian offers, the older first.
+    fn two_kernels() -> [String; 2] {
+        let names = Command::new("apt-cache").args(["pkgnames", "linux-image-6.1.0-"]).output().unwrap().stdout;
+        let names = String::from_utf8(names).unwrap();
+        let number_in =
+            |name: &str| name.strip_prefix("linux-image-6.1.0-")?.strip_suffix("-cloud-amd64")?.parse().ok();
+        let mut numbers: Vec<u32> = names.lines().filter_map(number_in).collect();
+        numbers.sort_unstable();
+        numbers.last_chunk().expect("apt offers two kernels").map(|number| format!("6.1.0-{number}-cloud-amd64"))
+    }
+
+    #[test]
+    #[ignore = "needs QEMU, which only --full installs"]
+    fn patch_boots_a_new_kernel_and_pauses_where_the_old_one_boots() {
+        let [old, new] = two_kernels();
+        let images = [&old, &new].map(|release| format!("linux-image-{release}"));
+        machines_offering(&["grub-pc-bin", "udev", "tiny-initramfs", &images[0], &images[1]])
+            .run(&format!(". kernels.sh; patch_kernels {old} {new}"));
+    }
+
+    #[test]
+    #[ignore = "needs root and machines with systemd"]
     fn provisioning_page_joins_nodes_by_cloud_init_and_ansible() {
         let machines = machines_offering(&["cloud-init", "ansible-core", "openssh-server", "python3-apt"]);
         machines.run("prepare_provisioning");

@@ -1,0 +1,117 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2034 # test-packages.sh reads these variables, and machines expand the quoted text.
+# What an agent reports as pending, while others change its machine. The cases build on each other. It needs pages.sh.
+# shellcheck source=/dev/null
+. transactions.sh
+
+# pending FILTER: applies jq's filter to the summary of m1.
+pending() {
+    rollcall node get m1 -o json | jq -r ".pending | $1"
+}
+
+# expect_counts "UPDATES SECURITY UNCLASSIFIED"
+expect_counts() {
+    eventually expect "$1" pending '.problem // "\(.updates) \(.security) \(.unclassified)"'
+}
+
+expect_stale_units() {
+    eventually expect "$1" pending '.stale_units | join(" ")'
+}
+
+refresh_lists() {
+    if [ "$MANAGER" = apt ]; then on m1 apt-get -qq update; else on m1 dnf -q --refresh makecache; fi
+}
+
+# declare_security_update NAME VERSION
+declare_security_update() {
+    if [ "$MANAGER" = apt ]; then
+        mkdir "$SITE/apt/test-security"
+        sed -n "/^Package: $1\$/,/^\$/p" "$SITE/apt/Packages" >"$SITE/apt/test-security/Packages"
+        echo 'deb [trusted=yes] file:/srv/apt test-security/' >>"$SITE/m1/etc/apt/sources.list"
+    else
+        cat >"$SITE/shared/updateinfo.xml" <<END
+<updates><update type="security" status="final"><id>TEST-1</id><title>A fix</title><pkglist><collection>
+<package name="$1" epoch="0" version="$2" release="1" arch="noarch"><filename>$1-$2-1.noarch.rpm</filename></package>
+</collection></pkglist></update></updates>
+END
+        on m1 modifyrepo_c /mnt/updateinfo.xml /mnt/rpms/repodata
+    fi
+}
+
+refresh_shows_the_updates_and_their_class() {
+    local version began=$EPOCHSECONDS
+    for version in 1 2; do
+        package tools $version && with_file /usr/lib/tools/sleep 755 </usr/bin/sleep && ship
+        package slow $version
+        [ $version = 1 ] || after_install='touch /mnt/locked; while [ -e /mnt/locked ]; do sleep 0.1; done'
+        ship
+        [ $version = 2 ] || install_shipped m1 tools slow
+    done
+    index_packages
+    if [ "$MANAGER" = dnf ]; then
+        refresh_lists
+        expect_counts "2 0 2"
+    fi
+    declare_security_update tools 2
+    refresh_lists
+    expect_counts "2 1 0"
+    [ "$(date -d "$(pending .lists_refreshed_at)" +%s)" -ge "$began" ]
+    answers 0 "2 updates (1 security)" node get m1
+}
+
+# A patch would only list docker.service, so it comes last.
+installation_by_hand_shows_the_units_on_replaced_files() {
+    on m1 systemd-run --quiet --unit user /usr/lib/tools/sleep infinity
+    on m1 systemd-run --quiet --unit docker /usr/lib/tools/sleep infinity
+    install_update tools
+    expect_stale_units "user.service docker.service"
+    expect_counts "1 0 0"
+}
+
+install_update() {
+    if [ "$MANAGER" = apt ]; then on m1 apt-get -qqy install "$1"; else on m1 dnf -qy upgrade "$1"; fi
+}
+
+restart_shows_while_another_program_has_the_lock() {
+    install_update slow &
+    eventually test -e "$SITE/shared/locked"
+    on m1 systemctl restart user
+    expect_stale_units docker.service
+    rm "$SITE/shared/locked"
+    wait $!
+    expect_counts "0 0 0"
+}
+
+due_reboot_and_other_updaters_show() {
+    local timer=dnf-automatic-install updater=dnf-automatic
+    expect "null 0" pending '"\(.reboot) \(.other_updaters | length)"'
+    if [ "$MANAGER" = apt ]; then
+        timer=apt-daily-upgrade updater=unattended-upgrades
+        install /bin/true "$SITE/m1/usr/bin/unattended-upgrade"
+        echo 'APT::Periodic::Unattended-Upgrade "1";' >"$SITE/m1/etc/apt/apt.conf.d/20auto-upgrades"
+        on m1 sh -c 'echo tools >/run/reboot-required.pkgs; touch /run/reboot-required'
+    fi
+    printf '[Service]\nExecStart=/bin/true\n' >"$SITE/m1/etc/systemd/system/$timer.service"
+    printf '[Timer]\nOnActiveSec=1d\n[Install]\nWantedBy=timers.target\n' >"$SITE/m1/etc/systemd/system/$timer.timer"
+    on m1 systemctl --quiet enable --now $timer.timer
+    eventually expect $updater pending '.other_updaters[]'
+    [ "$MANAGER" != apt ] || expect "*tools*" pending .reboot
+    expect "*$updater*" rollcall doctor
+}
+
+# A look is a child of the agent, and one that causes another would do so within two seconds.
+starts_no_child() {
+    local agent before
+    agent=$(property m1 rollcall-node MainPID)
+    # The page faults of its ended children.
+    before=$(on m1 cut -d' ' -f11 "/proc/$agent/stat")
+    fails on m1 timeout 3 sh -c "until pgrep -P $agent; do sleep 0.5; done" &&
+        expect "$before" on m1 cut -d' ' -f11 "/proc/$agent/stat"
+}
+
+idle_agent_does_not_look() {
+    eventually starts_no_child
+}
+
+PENDING_CASES="refresh_shows_the_updates_and_their_class installation_by_hand_shows_the_units_on_replaced_files
+    restart_shows_while_another_program_has_the_lock due_reboot_and_other_updaters_show idle_agent_does_not_look"
