@@ -127,7 +127,7 @@ fn assert_counts<const N: usize>(report: &Report, expected: [(&str, u64); N]) {
 
 #[test]
 fn patch_drains_only_the_service_that_it_restarts_and_a_repeat_takes_no_turn() {
-    let report = shared_machines(&[100, 14_000].map(|at_ms| (at_ms, patch_of(Package::LibApp))));
+    let report = shared_machines(&[100, 28_000].map(|at_ms| (at_ms, patch_of(Package::LibApp))));
     assert_counts(&report, [("tasks succeeded", 2), ("turns of tasks", 3), ("passive steps", 3), ("reboots", 0)]);
 }
 
@@ -170,14 +170,14 @@ fn lock_of_a_machine_without_services_waits_through_a_hold_and_a_task() {
 
 /// The snapshot holds an installation whose agent is down. That agent has had later grants when the snapshot is restored.
 #[test]
-fn advice_ends_a_turn_of_a_task_that_a_restore_has_brought_back() {
+fn turn_of_a_task_that_a_restore_has_brought_back_fails_and_is_retried() {
     let faults = [
         (0, Fault::DieInHook { hook: Hook::Install, after_ms: 0, for_ms: 5_000, is_power: false }),
         (100, patch_of(Package::Firmware)),
         (4_000, Fault::Command(0, Verb::SaveSnapshot)),
         (25_000, Fault::Command(0, Verb::Restore)),
     ];
-    assert_counts(&one_group(0, &faults), [("restores", 1), ("turns of tasks revoked", 1), ("tasks succeeded", 1)]);
+    assert_counts(&one_group(0, &faults), [("restores", 1), ("unknown outcomes", 1), ("tasks succeeded", 1)]);
 }
 
 #[test]

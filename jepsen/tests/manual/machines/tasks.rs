@@ -1,5 +1,7 @@
 //! Follows the task pages on fresh machines, counts the reader's commands, and watches the services from outside.
 
+use std::process::Command;
+
 use rollcall_jepsen::clock::Clock;
 use rollcall_jepsen::redis::ledger::{Fate, Ledger};
 use rollcall_jepsen::redis::load::Load;
