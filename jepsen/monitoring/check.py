@@ -205,8 +205,8 @@ def check_rule_files() -> None:
 
 def unknown_metrics(prometheus: Prometheus, query: str) -> list[str]:
     """Returns the metrics that the query names, and that no program has exported."""
-    without_strings = re.sub(r'"[^"]*"', " ", query)
-    without_labels = re.sub(r"\{[^}]*\}|\[[^]]*\]|\b(by|without|on|ignoring|group_left) *\([^)]*\)", " ", without_strings)
+    unquoted = re.sub(r'"[^"]*"', " ", query)
+    without_labels = re.sub(r"\{[^}]*\}|\[[^]]*\]|\b(by|without|on|ignoring|group_left) *\([^)]*\)", " ", unquoted)
     names = set(re.findall(r"\b[A-Za-z_]\w*\b(?! *\()", without_labels)) - {"and", "or", "unless", "bool"}
     # Only agents that systemd runs report pending updates, so the peers declare these metrics without a series here.
     declared = {name for name in prometheus.get("metadata") if name.startswith("rollcall_node_")}

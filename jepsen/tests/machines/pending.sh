@@ -61,8 +61,8 @@ refresh_shows_the_updates_and_their_class() {
 
 # A patch would only list docker.service, so it comes last.
 installation_by_hand_shows_the_units_on_replaced_files() {
-    on m1 systemd-run --quiet --unit user /usr/lib/tools/sleep infinity
-    on m1 systemd-run --quiet --unit docker /usr/lib/tools/sleep infinity
+    printf '[Service]\nExecStart=/usr/lib/tools/sleep infinity\n' | tee "$SITE"/m1/etc/systemd/system/{user,docker}.service >/dev/null
+    on m1 systemctl start user docker
     install_update tools
     expect_stale_units "user.service docker.service"
     expect_counts "1 0 0"
