@@ -30,6 +30,13 @@ RULES = MONITORING / "alerts.yml"
 RULE_TESTS = sorted(MONITORING.glob("alerts*.test.yml"))
 DASHBOARD = MONITORING / "grafana.json"
 
+# Only agents that systemd runs report pending updates. The server suite checks that the peers then export these.
+PENDING_METRICS = {
+    "rollcall_node_package_lists_timestamp_seconds",
+    "rollcall_node_reboot_due",
+    "rollcall_node_security_updates",
+    "rollcall_node_unclassified_updates",
+}
 GROUP = "hello.default"
 GOOD_RELEASE = "demo/hello/1.1.0/20260201000000"
 BROKEN_RELEASE = "demo/hello/1.2.0/20260301000000"
@@ -208,9 +215,7 @@ def unknown_metrics(prometheus: Prometheus, query: str) -> list[str]:
     unquoted = re.sub(r'"[^"]*"', " ", query)
     without_labels = re.sub(r"\{[^}]*\}|\[[^]]*\]|\b(by|without|on|ignoring|group_left) *\([^)]*\)", " ", unquoted)
     names = set(re.findall(r"\b[A-Za-z_]\w*\b(?! *\()", without_labels)) - {"and", "or", "unless", "bool"}
-    # Only agents that systemd runs report pending updates, so the peers declare these metrics without a series here.
-    declared = {name for name in prometheus.get("metadata") if name.startswith("rollcall_node_")}
-    return sorted(names - set(prometheus.get("label/__name__/values")) - declared)
+    return sorted(names - set(prometheus.get("label/__name__/values")) - PENDING_METRICS)
 
 
 def rule_problems(prometheus: Prometheus) -> Iterator[str]:
