@@ -8,6 +8,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "access",
         "agent",
+        "alert",
         "assignment",
         "channel",
         "cluster",

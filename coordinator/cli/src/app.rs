@@ -131,6 +131,7 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Quarantine(command) => commands::quarantine::run(command, app).await,
         Command::Window(command) => commands::window::run(command, app).await,
         Command::Freeze(command) => commands::freeze::run(command, app).await,
+        Command::Alertmanager(command) => commands::alertmanager::run(command, app).await,
         Command::Notify(command) => commands::notify::run(command, app).await,
         Command::Explain(args) => commands::explain::run(args, app).await,
         Command::Logs(args) => commands::logs::run(args, app).await,

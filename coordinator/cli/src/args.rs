@@ -173,6 +173,9 @@ Examples:
     /// Send a webhook or a Slack message when a rollout needs a person
     #[command(subcommand)]
     Notify(commands::notify::NotifyCommand),
+    /// Connect Alertmanager, so that turns are silenced and alerts hold or fail rollouts
+    #[command(subcommand)]
+    Alertmanager(commands::alertmanager::AlertmanagerCommand),
     Explain(commands::explain::ExplainArgs),
     #[command(alias = "tail")]
     Logs(commands::logs::LogsArgs),

@@ -52,6 +52,10 @@ pub use model::access::{
     Access, AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Enrolment, Expiry, Grant,
     Invitation, Invitee, Key, KeyHolder, NodeAccess, Patterns, Proof, Proved, Role, SecurityMode, User,
 };
+pub use model::alerts::{
+    Alert, AlertCommand, AlertEvent, AlertRejection, AlertReport, AlertSettings, AlertSettingsPatch, AlertWait,
+    Alerting, Connection, MAX_LISTED_ALERTS, Silence, SilenceStage, Watch,
+};
 pub use model::answer::{
     Cause, InnerWait, MaintenanceRejection, NameList, Reason, Rejection, Reply, Time, Waiting, WaitingOn,
 };

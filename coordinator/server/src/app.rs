@@ -9,14 +9,15 @@ use futures::{Stream, StreamExt as _, stream};
 use rollcall_proto::v1::authority_service_server::AuthorityServiceServer;
 use rollcall_proto::v1::{
     access_service_server::AccessServiceServer, agent_service_server::AgentServiceServer,
-    assignment_service_server::AssignmentServiceServer, channel_service_server::ChannelServiceServer,
-    cluster_service_server::ClusterServiceServer, enrolment_service_server::EnrolmentServiceServer,
-    event_service_server::EventServiceServer, group_service_server::GroupServiceServer,
-    log_service_server::LogServiceServer, node_service_server::NodeServiceServer,
-    notification_service_server::NotificationServiceServer, package_service_server::PackageServiceServer,
-    rollout_service_server::RolloutServiceServer, store_service_server::StoreServiceServer,
-    task_service_server::TaskServiceServer, token_service_server::TokenServiceServer,
-    view_service_server::ViewServiceServer, window_service_server::WindowServiceServer,
+    alert_service_server::AlertServiceServer, assignment_service_server::AssignmentServiceServer,
+    channel_service_server::ChannelServiceServer, cluster_service_server::ClusterServiceServer,
+    enrolment_service_server::EnrolmentServiceServer, event_service_server::EventServiceServer,
+    group_service_server::GroupServiceServer, log_service_server::LogServiceServer,
+    node_service_server::NodeServiceServer, notification_service_server::NotificationServiceServer,
+    package_service_server::PackageServiceServer, rollout_service_server::RolloutServiceServer,
+    store_service_server::StoreServiceServer, task_service_server::TaskServiceServer,
+    token_service_server::TokenServiceServer, view_service_server::ViewServiceServer,
+    window_service_server::WindowServiceServer,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -43,8 +44,8 @@ use crate::open_files::{self, FileBudget};
 use crate::outbound;
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::services::{
-    AccessControl, Agents, Api, Assignments, Channels, ClusterClock, Clusters, Enrolments, Events, Groups, Logs,
-    MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes, Notifications, Packages, Rollouts, Stores, Tasks, Tokens, Views,
+    AccessControl, Agents, Alerts, Api, Assignments, Channels, ClusterClock, Clusters, Enrolments, Events, Groups,
+    Logs, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes, Notifications, Packages, Rollouts, Stores, Tasks, Tokens, Views,
     Windows, report_health,
 };
 use crate::sessions::{LeaderContact, Sessions};
@@ -357,6 +358,7 @@ fn services(
             views: views.clone()
         })))
         .add_service(limited!(NotificationServiceServer::new(Notifications(api.clone()))))
+        .add_service(limited!(AlertServiceServer::new(Alerts(api.clone()))))
         .add_service(limited!(ViewServiceServer::new(views.clone())))
         .add_service(enrolment.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
         .add_service(health.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
@@ -385,6 +387,7 @@ fn names() -> Vec<&'static str> {
         EventServiceServer::<Events>::NAME,
         ClusterServiceServer::<Clusters>::NAME,
         NotificationServiceServer::<Notifications>::NAME,
+        AlertServiceServer::<Alerts>::NAME,
         ViewServiceServer::<Views>::NAME,
     ]
 }

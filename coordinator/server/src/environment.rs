@@ -35,6 +35,9 @@ pub trait Environment: Send + Sync {
     /// Opens a connection to `host:port`.
     fn connect(&self, address: String) -> BoxFuture<'static, io::Result<Box<dyn Connection>>>;
 
+    /// Sends an HTTP request to another system, and returns the status, the server's time and the body.
+    fn http(&self, method: &str, url: &str, body: Vec<u8>) -> BoxFuture<'static, io::Result<(u16, WallTime, Vec<u8>)>>;
+
     /// Waits as long as a sync of the log in this folder takes, and returns the disk's result.
     fn sync(&self, log: &Path) -> BoxFuture<'static, io::Result<()>>;
 

@@ -5,6 +5,7 @@
 
 mod access;
 pub mod advertise;
+mod alerts;
 mod announce;
 pub mod app;
 mod authority;

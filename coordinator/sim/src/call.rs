@@ -184,8 +184,8 @@ impl Caller {
                 self.sent[place].1 = again.clone();
                 true
             }
-            // A peer checks a node's name and the feature level before it proposes, so these never reached the log.
-            (Outcome::Refused(reason), _) if ["unknown_node", BELOW_LEVEL].contains(&reason.as_str()) => {
+            // A peer looks up the nodes and checks the feature level before it proposes, so these never reached the log.
+            (Outcome::Refused(reason), _) if ["unknown_node", "no_machine", BELOW_LEVEL].contains(&reason.as_str()) => {
                 self.sent[place].1 = again.clone();
                 true
             }
@@ -368,7 +368,7 @@ impl Caller {
     }
 
     /// A unique actor and request id for a new write.
-    fn options(&mut self) -> v1::WriteOptions {
+    pub(crate) fn options(&mut self) -> v1::WriteOptions {
         self.count += 1;
         let id: u128 = self.rng.random();
         let request_id = format!(
@@ -385,7 +385,7 @@ impl Caller {
     }
 
     /// Sends a write, and retries with the same request id until it gets a reply or times out.
-    async fn write<F>(
+    pub(crate) async fn write<F>(
         &mut self,
         what: &str,
         options: v1::WriteOptions,

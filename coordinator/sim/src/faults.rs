@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rollcall_steps::{Health, Hook};
 
+use crate::alertmanager::Firing;
 use crate::disk::SyncMode;
 use crate::node::Machine;
 use crate::placement::Statement;
@@ -127,6 +128,14 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
         Fault::JumpClock { peer, by_ms } => {
             run.judge.count("clocks that jump");
             run.machines.with(peer, |machine, _| machine.wall_offset_ms += by_ms);
+        }
+        Fault::FireAlert { name, only_on, for_ms } => {
+            let alert = Firing { name, only_on, from_ms: now_ms, until_ms: now_ms + for_ms };
+            run.judge.monitoring(|monitoring, _| monitoring.fire(alert));
+        }
+        Fault::FailAlertmanager { which, outage, for_ms } => {
+            run.judge.count("Alertmanagers that fail");
+            run.judge.monitoring(|monitoring, _| monitoring.fail(which, outage, now_ms + for_ms));
         }
         Fault::Command(..) => unreachable!("the operator issues commands"),
     }

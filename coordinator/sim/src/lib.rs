@@ -10,6 +10,8 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that can't go on panics"))]
 
 pub mod access;
+pub mod alertmanager;
+pub mod alerts;
 pub mod call;
 pub mod campaign;
 pub mod changes;

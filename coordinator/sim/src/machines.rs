@@ -14,11 +14,15 @@ use tokio::runtime::{Handle, Id};
 use tokio::time::{Instant, sleep};
 use turmoil::net::TcpStream;
 
+use crate::alertmanager::Response;
 use crate::disk::Disk;
 use crate::judge::{Judge, Violation};
 
 /// The initial wall-clock time: 2026-06-01.
 pub(crate) const EPOCH_MS: u64 = 1_780_272_000_000;
+
+/// How long a request to an Alertmanager takes at most.
+const LONGEST_REQUEST_MS: u64 = 200;
 
 /// The machine of one peer.
 pub struct PeerMachine {
@@ -149,6 +153,20 @@ impl Environment for Machines {
                 std::future::pending::<()>().await;
             }
             Ok(Box::new(TcpStream::connect(address).await?) as Box<dyn Connection>)
+        })
+    }
+
+    fn http(&self, method: &str, url: &str, body: Vec<u8>) -> BoxFuture<'static, io::Result<(u16, WallTime, Vec<u8>)>> {
+        let latency = Duration::from_millis(self.lock().rng.random_range(1..LONGEST_REQUEST_MS));
+        let (judge, method, url) = (self.judge.clone(), method.to_owned(), url.to_owned());
+        Box::pin(async move {
+            sleep(latency).await;
+            let date = WallTime((EPOCH_MS + judge.now_ms()) / 1_000 * 1_000);
+            match judge.monitoring(|monitoring, now_ms| monitoring.serve(&method, &url, &body, now_ms)) {
+                Response::Answer(status, body) => Ok((status, date, body)),
+                Response::Refusal => Err(io::ErrorKind::ConnectionRefused.into()),
+                Response::Nothing => std::future::pending().await,
+            }
         })
     }
 

@@ -2,6 +2,7 @@
 //! `explain`.
 
 mod advice;
+mod alerts;
 mod backup;
 mod placement;
 mod recovery;
@@ -136,8 +137,14 @@ impl Operator {
             failure_action: Some(self.setup.failure_action.to_owned()),
             ..self.placement_policy()
         };
-        for group in &GROUPS[..self.setup.groups] {
-            let policy = v1::Policy { min_healthy_time_ms: Some(group.min_healthy_ms), ..policy.clone() };
+        while self.setup.alerts.is_some() && !self.connect_alertmanagers().await {
+            sleep(POLL_INTERVAL).await;
+        }
+        for (index, group) in GROUPS[..self.setup.groups].iter().enumerate() {
+            let mut policy = v1::Policy { min_healthy_time_ms: Some(group.min_healthy_ms), ..policy.clone() };
+            if let Some(alerts) = self.setup.alerts.filter(|_| index == 0) {
+                policy = alerts.extend(policy);
+            }
             while !matches!(self.caller.apply_group(group.name, group.package, policy.clone()).await, Outcome::Done(_))
             {
                 sleep(POLL_INTERVAL).await;

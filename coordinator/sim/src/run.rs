@@ -16,6 +16,7 @@ use tempfile::TempDir;
 use turmoil::Sim;
 
 use crate::access::{OPERATOR_HOST, people};
+use crate::alertmanager::Monitoring;
 use crate::judge::{Judge, Violation};
 use crate::machines::{Machines, PeerMachine};
 use crate::node::{self, Machine};
@@ -337,6 +338,7 @@ impl Run<'_> {
     fn heal(&mut self) {
         self.judge.note("--", "faults stop");
         self.armed.clear();
+        self.judge.monitoring(Monitoring::heal);
         self.join();
         for (_, what) in std::mem::take(&mut self.later) {
             if !matches!(what, Later::Fault(_)) {
@@ -352,14 +354,18 @@ impl Run<'_> {
         self.control.stage.set(Stage::Recovery);
     }
 
+    fn is_at_rest(&self) -> bool {
+        self.judge.is_at_rest()
+            && self.nodes.iter().all(|it| it.borrow().is_at_rest())
+            && self.judge.monitoring(|monitoring, now_ms| monitoring.silenced_at(now_ms).next().is_none())
+    }
+
     /// Checks that every disruption ends, and that all peers converge and hold every acknowledged write.
     fn compare(&mut self) -> anyhow::Result<()> {
         let until_ms = self.judge.now_ms() + RESTING_MS;
-        while self.judge.verdict().is_none()
-            && !(self.judge.is_at_rest() && self.nodes.iter().all(|it| it.borrow().is_at_rest()))
-        {
+        while self.judge.verdict().is_none() && !self.is_at_rest() {
             if self.judge.now_ms() > until_ms {
-                self.report_timeout("a lock, a drain, a task or an open disruption is left");
+                self.report_timeout("a lock, a drain, a task, a silence or an open disruption is left");
             }
             self.step()?;
         }

@@ -5,6 +5,7 @@ use std::fmt;
 use rollcall_ident::FreezeId;
 use rollcall_steps::Hook;
 
+use crate::alerts::{AlertName, Outage};
 use crate::placement::Statement;
 use crate::tasks::{Steering, TaskRequest};
 
@@ -49,6 +50,7 @@ pub enum Kind {
     Patches,
     Runs,
     Drains,
+    Alerts,
     /// The kinds that the seed chooses.
     Drawn,
 }
@@ -171,6 +173,10 @@ pub enum Fault {
     SlowDisk { peer: usize, for_ms: u64 },
     /// A peer's wall clock jumps.
     JumpClock { peer: usize, by_ms: i64 },
+    /// An alert fires for a while. It reaches one Alertmanager, or all.
+    FireAlert { name: AlertName, only_on: Option<usize>, for_ms: u64 },
+    /// An Alertmanager fails for a while, and then restarts.
+    FailAlertmanager { which: usize, outage: Outage, for_ms: u64 },
     /// The operator issues a command for the group with this index.
     Command(usize, Verb),
 }

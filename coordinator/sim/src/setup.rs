@@ -9,6 +9,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rollcall_coordinator::raft::Tuning;
 use rollcall_steps::Hook;
 
+use crate::alerts::{self, Alerts};
 use crate::changes::{self, Joiner};
 use crate::groups::{Group, LAST_RELEASE};
 use crate::judge::Limits;
@@ -64,6 +65,8 @@ pub struct Setup {
     pub placement: Option<Placement>,
     /// Present if the run has patches, runs or drains.
     pub tasks: Option<Tasks>,
+    /// Present if the first group has silences and lists of alerts.
+    pub alerts: Option<Alerts>,
     /// How many groups share every node: 1 or 2.
     pub groups: usize,
     /// Whether the cluster is secured before the faults begin.
@@ -130,10 +133,11 @@ impl Setup {
             kinds.extend(if is_wide { placement::draw_kinds(rng) } else { draw_kinds(rng) });
             kinds.extend(changes::draw_kinds(seed, size));
             kinds.extend(tasks::draw_kinds(seed));
+            kinds.extend((!is_wide && seed % 11 == 7).then_some(Kind::Alerts));
         }
         kinds.retain(|kind| peers > 1 || *kind != Kind::Amnesia);
-        // A restore leaves one peer, and a simulated cluster has no CA key.
-        let can_restore = peers == 1 && !kinds.contains(&Kind::Access);
+        // A restore leaves one peer, and no Alertmanager. A simulated cluster has no CA key.
+        let can_restore = peers == 1 && !kinds.contains(&Kind::Access) && !kinds.contains(&Kind::Alerts);
         kinds.retain(|kind| can_restore || *kind != Kind::Restores);
         let tuning = Tuning {
             snapshot_every: *[20, 40, 120, 5_000].choose(rng).expect("the list is not empty"),
@@ -178,6 +182,7 @@ impl Setup {
             needs_majority: has(Kind::Majority, seed.is_multiple_of(3)) && nodes >= 3,
             placement: Placement::draw(seed, nodes, &kinds),
             tasks,
+            alerts: Alerts::draw(seed, peers, &kinds),
             groups: if kinds.contains(&Kind::Reboots) || has_dependents || has_packages { 2 } else { 1 },
             is_secure: kinds.contains(&Kind::Access) || (is_drawn && size == Size::Full && seed.is_multiple_of(3)),
             repairs_by_hand: stream(seed, "repairs").random(),
@@ -242,6 +247,7 @@ impl Setup {
         events.extend(self.placement.iter().flat_map(|placement| placement.draw_events(self, kinds)));
         events.extend(changes::draw_events(self, kinds));
         events.extend(tasks::draw_events(self, kinds));
+        events.extend(alerts::draw_events(self));
         // No seed draws this kind. `Hooks` delays the reboots of single nodes.
         if kinds.contains(&Kind::LateReboots) {
             events.extend((0..self.nodes).map(|node| (0, Fault::DelayReboots { node, by_ms: 20_000 })));
@@ -249,7 +255,7 @@ impl Setup {
         }
         let is_scheduled = |kind: &&Kind| {
             !matches!(kind, Kind::Repeats | Kind::Access | Kind::Neighbours | Kind::LateReboots)
-                && !matches!(kind, Kind::Dependents | Kind::Majority | Kind::Packages)
+                && !matches!(kind, Kind::Dependents | Kind::Majority | Kind::Packages | Kind::Alerts)
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
                 && !Kind::CHANGES.contains(kind)
@@ -387,6 +393,7 @@ impl Setup {
             | Kind::Patches
             | Kind::Runs
             | Kind::Drains
+            | Kind::Alerts
             | Kind::Drawn => {
                 unreachable!("{kind:?} is not scheduled")
             }

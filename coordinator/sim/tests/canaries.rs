@@ -93,6 +93,8 @@ canaries! {
     task_unprepared in quick under "patches" from 4 => "has its packages",
     grown_plan_goes_on in quick under "patches,reboots" from 8 => "R19",
     unsynced_start in quick under "runs,node-power" from 1 => "R20",
+    no_answer_is_no_alert in quick under "alerts" from 1 => "I-59",
+    drain_before_silence in quick under "alerts" from 1 => "R22",
     sets_ignored in wide under "sets,moves" from 1 => "its set misses",
     domains_ignored in wide under "domains" from 1 => "I-44",
     out_majority_ignored in wide under "out" from 1 => "I-45",

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
+use rollcall_sim::alerts::{AlertName, Alerts, Outage};
 use rollcall_sim::groups::{ANNOUNCED_REBOOT, UNANNOUNCED_REBOOT};
 use rollcall_sim::node::{HookRates, Package, PackageVersions};
 use rollcall_sim::run::{Report, run};
@@ -62,6 +63,27 @@ fn rollout_without_faults_takes_one_step_per_node() {
     // Every run ends with one more rollout.
     assert_eq!(count(&report, "steps opened"), 2 * 3, "{:?}", report.counts);
     assert_eq!((count(&report, "leaders"), count(&report, "sessions")), (1, 3), "{:?}", report.counts);
+}
+
+#[test]
+fn alert_during_an_outage_of_all_alertmanagers_holds_the_rollout_and_each_drain_has_its_silence() {
+    let fail = |which| Fault::FailAlertmanager { which, outage: Outage::Down, for_ms: 8_000 };
+    let faults = [
+        (0, fail(0)),
+        (0, fail(1)),
+        (0, Fault::FireAlert { name: AlertName::Incident, only_on: None, for_ms: 16_000 }),
+        (5_000, Fault::Command(0, Verb::Start(1))),
+        (20_000, Fault::KillPeer { peer: 0, for_ms: 1_000 }),
+    ];
+    let alerts = Some(Alerts { watch_ms: 3_000, is_leader_timely: true });
+    let report =
+        run_with(Setup { peers: 1, tick_ms: 50, groups: 1, plain_nodes: 0, alerts, ..Setup::draw(1) }, &faults);
+    assert_eq!(report.violation, None);
+    for (what, least) in
+        [("alerts unknown", 1), ("alerts logged", 1), ("watches for alerts", 4), ("drains under a silence", 6)]
+    {
+        assert!(count(&report, what) >= least, "{what}: {:?}", report.counts);
+    }
 }
 
 #[test]

@@ -166,6 +166,8 @@ features! {
         Tasks,
         /// Agents report the updates, restarts and reboots that their machines wait for.
         PendingUpdates,
+        /// Turns are silenced in Alertmanager, and its alerts hold and fail rollouts.
+        Alerts,
     }
 }
 

@@ -129,6 +129,18 @@ macro_rules! policy_keys {
             /// Whether each failure domain begins a new batch, so that `delay` and promotion apply between domains.
             38 batch_per_domain: bool = false, since Placement else false,
                 file bool, api batch_per_domain: bool;
+            /// Matchers for the alerts that a member's turn silences.
+            39 silence_alerts: Vec<String> = Vec::new(), since Alerts else Vec::<String>::new(),
+                file Vec<String>, api silence_alerts: Vec<String>;
+            /// Matchers for the alerts during which no step begins.
+            40 hold_on_alerts: Vec<String> = Vec::new(), since Alerts else Vec::<String>::new(),
+                file Vec<String>, api hold_on_alerts: Vec<String>;
+            /// Matchers for the alerts that also fail a rollout, if they begin after its first member has gone down.
+            41 fail_on_alerts: Vec<String> = Vec::new(), since Alerts else Vec::<String>::new(),
+                file Vec<String>, api fail_on_alerts: Vec<String>;
+            /// How long the alerts are watched after the first member and after the last, once their silences have ended.
+            42 alert_watch_time: Millis = Millis(0), since Alerts else Millis(0),
+                file Duration, api alert_watch_time_ms: u64;
         }
     };
 }

@@ -24,8 +24,8 @@ use tonic::{Request, Response, Status};
 use tracing::debug;
 
 pub use services::{
-    access, assignments, authority, channels, clusters, events, groups, logs, nodes, notifications, packages, rollouts,
-    stores, tasks, tokens, views, windows,
+    access, alerts, assignments, authority, channels, clusters, events, groups, logs, nodes, notifications, packages,
+    rollouts, stores, tasks, tokens, views, windows,
 };
 pub use transport::{Transport, TransportOptions, inline_secret};
 pub use write::operator;

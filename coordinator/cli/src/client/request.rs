@@ -74,6 +74,16 @@ impl ApiRequest for v1::TestReceiverRequest {
     }
 }
 
+reads! { GetAlertmanagerRequest }
+writes! { ConfigureAlertmanagerRequest, ConnectAlertmanagerRequest, DisconnectAlertmanagerRequest, PassAlertRequest }
+
+/// The peer waits for the Alertmanagers' answers.
+impl ApiRequest for v1::TestAlertmanagerRequest {
+    fn is_slow(&self) -> bool {
+        true
+    }
+}
+
 reads! { CheckUploadRequest, DownloadRequest, ListStoredRequest }
 writes! { RemoveStoredRequest, RestrictDownloadsRequest, SetStoreLimitsRequest }
 

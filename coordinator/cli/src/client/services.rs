@@ -1,6 +1,7 @@
 //! Creates the service clients with a common size limit.
 
 use rollcall_proto::v1::access_service_client::AccessServiceClient;
+use rollcall_proto::v1::alert_service_client::AlertServiceClient;
 use rollcall_proto::v1::assignment_service_client::AssignmentServiceClient;
 use rollcall_proto::v1::authority_service_client::AuthorityServiceClient;
 use rollcall_proto::v1::channel_service_client::ChannelServiceClient;
@@ -62,6 +63,8 @@ services! {
     authority: AuthorityServiceClient,
     /// Receivers of notifications.
     notifications: NotificationServiceClient,
+    /// Alertmanager.
+    alerts: AlertServiceClient,
     /// Summaries for the page.
     views: ViewServiceClient,
     /// The peers.

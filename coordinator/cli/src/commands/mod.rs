@@ -2,6 +2,7 @@
 
 pub mod access;
 pub mod adopt;
+pub mod alertmanager;
 pub mod audit;
 pub mod channel;
 pub mod cluster;
@@ -29,6 +30,7 @@ pub mod package;
 mod package_init;
 mod package_store;
 pub mod pages;
+mod pass_alert;
 pub mod quarantine;
 pub mod rollback;
 pub mod rollout;

@@ -192,7 +192,7 @@ fn read_if_named(what: &str, file: Option<&Path>) -> Result<String, Failure> {
 }
 
 /// Refuses an empty secret, which a peer would take for "no change".
-fn read(what: &str, file: Option<&Path>) -> Result<String, Failure> {
+pub(super) fn read(what: &str, file: Option<&Path>) -> Result<String, Failure> {
     let text = read_secret(what, file).map_err(|error| Failure::Usage(format!("can't read the {what}: {error}")))?;
     let text = text.trim();
     let unquoted = ['"', '\''].iter().find_map(|quote| text.strip_prefix(*quote)?.strip_suffix(*quote));

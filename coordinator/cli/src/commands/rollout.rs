@@ -8,11 +8,11 @@ use rollcall_proto::v1;
 use crate::app::App;
 use crate::args::{DigestArgs, ListArgs, ReadArgs, TargetArgs, WriteArgs};
 use crate::client::{read_options, rollouts};
-use crate::commands::group_settings;
 use crate::commands::pages::{OnePage, all_pages};
 use crate::commands::rollout_start::{RestartArgs, UndoArgs, restart, start, undo};
 use crate::commands::rollout_status::{self, StatusArgs, WatchArgs};
 use crate::commands::rollout_verb::{Verb, VerbArgs};
+use crate::commands::{group_settings, pass_alert};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{At, History, List, PlanView, RolloutView};
 use crate::when::When;
@@ -154,6 +154,17 @@ Examples:
         #[command(flatten)]
         verb: VerbArgs,
     },
+    /// Let a rollout go on although an alert fires, for example because its release is the fix
+    #[command(
+        after_help = "Example:\n  rollcall rollout pass-alert r42 RedisErrorRate --reason 'this release fixes it'"
+    )]
+    PassAlert {
+        #[command(flatten)]
+        verb: VerbArgs,
+        /// The alert's name, as `rollcall explain` shows it
+        #[arg(value_name = "ALERT")]
+        alert: String,
+    },
 }
 
 /// Runs a subcommand.
@@ -187,6 +198,7 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
             Verb::Retry { node, skip_drain, kill }.run_and_watch(verb, Some(&watch), app).await
         }
         RolloutCommand::Skip { node, verb } => Verb::Skip { node }.run(verb, app).await,
+        RolloutCommand::PassAlert { verb, alert } => pass_alert::run(verb, alert, app).await,
     }
 }
 

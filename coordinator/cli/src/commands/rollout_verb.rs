@@ -162,7 +162,7 @@ impl Verb {
 
 /// Resolves a group to its active or latest rollout. If that has ended, the coordinator refuses the verb, or returns
 /// the first outcome for a repeated request.
-async fn id_of(subject: &RolloutSubject, app: &App) -> Result<String, Failure> {
+pub(super) async fn id_of(subject: &RolloutSubject, app: &App) -> Result<String, Failure> {
     match subject {
         RolloutSubject::Id(id) => Ok(id.to_string()),
         RolloutSubject::Group(_) => {

@@ -27,7 +27,7 @@ const HEADINGS: [(&str, &[&str]); 6] = [
     ),
     ("Group and node commands", &["adopt", "group", "node", "window", "freeze", "token"]),
     ("Release commands", &["package", "pack", "channel", "quarantine"]),
-    ("Cluster commands", &["doctor", "events", "audit", "notify", "cluster", "snapshot"]),
+    ("Cluster commands", &["doctor", "events", "audit", "notify", "alertmanager", "cluster", "snapshot"]),
     ("Access commands", &["login", "whoami", "context", "invite", "user", "key"]),
     ("Other commands", &["dev", "completions", "man", "version"]),
 ];

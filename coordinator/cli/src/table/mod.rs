@@ -1,6 +1,7 @@
 //! Formats views as text, one file per kind.
 
 mod access;
+mod alertmanager;
 mod audit;
 mod channel;
 mod cluster;

@@ -9,6 +9,7 @@
 
 mod access;
 mod advice;
+mod alertmanager;
 mod assignment;
 mod audit;
 mod channel;
@@ -43,6 +44,7 @@ use serde::Serialize;
 pub use access::{
     CallerView, ContextView, ContextsView, GrantView, InvitationView, KeyView, SecretView, SecurityView, UserView,
 };
+pub use alertmanager::{AlertmanagerTests, AlertmanagerView};
 pub use assignment::AssignmentView;
 pub use audit::{AuditRecordView, CopyView, ProblemView, VerificationView};
 pub use channel::{ChannelView, FollowerView, PromotionView};

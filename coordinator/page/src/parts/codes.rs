@@ -6,8 +6,9 @@
 use super::words::plain;
 
 /// The reasons of failures, pauses and skips, and the statuses of rollouts.
-const CODES: [(&str, &str); 41] = [
+const CODES: [(&str, &str); 42] = [
     ("agent_too_old", "its agent is too old"),
+    ("alert_firing", "an alert has begun to fire"),
     ("awaiting_approval", "awaiting approval"),
     ("awaiting_promotion", "awaiting promotion"),
     ("catch_up", "catch-up"),

@@ -7,6 +7,7 @@ use rollcall_ident::{Feature, Millis, NodeId, RolloutId};
 
 use super::Transition;
 use super::concerns::Sources;
+use crate::model::alerts::AlertEvent;
 use crate::model::concern::Subject;
 use crate::model::history::Event;
 use crate::model::map::Map;
@@ -133,6 +134,11 @@ impl Transition<'_> {
     fn failure_in(&self, earlier: Option<&Rollout>, rollout: &Rollout) -> Option<RolloutFacts> {
         let turns_back = rollout.going_back.is_some() && earlier.is_some_and(|earlier| earlier.going_back.is_none());
         let mut own = self.events.iter().filter(|event| event.rollout() == Some(rollout.id));
+        let is_of_alert =
+            |event: &Event| matches!(event, Event::Alerts(it) if matches!(**it, AlertEvent::AlertFailedRollout { .. }));
+        if own.clone().any(is_of_alert) {
+            return Some(RolloutFacts { detail: rollout.alerts.failure.clone(), ..rollout_facts(rollout) });
+        }
         let (name, detail) = own.find_map(|event| match event {
             Event::StepFailed { reason, .. } if matches!(reason.as_str(), "turned_back" | "superseded") => None,
             Event::StepFailed { node, name, reason, detail, output, .. }

@@ -52,6 +52,11 @@ impl Transition<'_> {
             }
             DeadlineKey::LockTimeout(node) => self.time_out_lock(node),
             DeadlineKey::TaskTimeout(node) => self.time_out_task_turn(node),
+            DeadlineKey::Silence(node, fence) => self.time_out_silence((node, fence)),
+            // Every entry reconciles the tasks.
+            DeadlineKey::AlertWatch(rollout) => {
+                self.touched.extend(self.state.rollouts.get(&rollout).map(|rollout| rollout.group.clone()));
+            }
             DeadlineKey::LongLock(node) => self.announce_long_lock(node),
             DeadlineKey::StaleAfter(node) => self.forget_health(node),
             DeadlineKey::LostAfter(node) => self.note_departed(node),

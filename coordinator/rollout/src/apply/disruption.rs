@@ -70,11 +70,13 @@ impl Transition<'_> {
 
     /// Ends the work. The record stays for the services that are not back.
     pub(super) fn end_work(&mut self, id: NodeId) {
+        self.begin_silence_grace(id);
         self.enter_stage(id, Stage::Ended);
         if self.state.has(Feature::Disruptions) { self.verify(id) } else { self.close_disruption(id) }
     }
 
     pub(super) fn close_disruption(&mut self, id: NodeId) {
+        self.begin_silence_grace(id);
         self.state.disruptions.remove(&id);
         self.state.uncovered.put(id, None);
         self.state.deadlines.clear(&DeadlineKey::Soak(id));
@@ -82,6 +84,7 @@ impl Transition<'_> {
 
     /// Drops the services in the scope from the record, because an operator revokes the work.
     pub(super) fn waive_recovery(&mut self, id: NodeId) {
+        self.end_silences_of_node(id);
         if let Some(open) = self.state.disruptions.get_mut(&id) {
             open.services.retain(|group, _| !open.scope.contains(group));
             (open.awaits_reboot, open.first_fence) = (false, Fence(self.revision.0));

@@ -53,6 +53,7 @@ impl Transition<'_> {
         if let Some(condition) = patch.update_condition {
             group.update_condition = condition;
         }
+        let earlier_policy = group.policy.clone();
         let policy = group.policy.patched(&patch.policy);
         policy.validate().map_err(|(field, problem)| invalid(field, problem))?;
         group.places = policy.inventory.iter().cloned().zip(0..).collect();
@@ -68,6 +69,7 @@ impl Transition<'_> {
         }
         self.note_group_change(&group, is_new_config)?;
         self.state.groups.insert(patch.name.clone(), group);
+        self.note_alert_lists(&patch.name, &earlier_policy);
         self.emit(Event::GroupApplied { group: patch.name.clone() });
         if let Some(windows) = &patch.windows {
             self.replace_windows(&patch.name, windows)?;
@@ -172,7 +174,9 @@ impl Transition<'_> {
         if !group.members.is_empty() {
             return Err(Rejection::GroupHasMembers { group: name.clone(), count: group.members.len() as u64 });
         }
+        let policy = group.policy.clone();
         self.state.groups.remove(name);
+        self.note_alert_lists(name, &policy);
         self.state.access.groups.remove(name);
         self.note_deleted(Deletable::Group(name.clone()));
         self.forget_rollouts(name, 0);

@@ -21,7 +21,9 @@ impl Trust {
         let is_strict = state.has(Feature::KeptPlacement);
         let policy = state.groups.get(group).filter(|_| is_strict).map(|group| &group.policy);
         let on_warning = policy.map_or(WarningPolicy::Pass, |policy| policy.on_warning);
-        Self { is_in_turn: state.is_disrupted(id, group), on_warning, is_strict }
+        // The turn of `node drain` has ended, but its services stay out of service.
+        let is_drained = state.nodes.get(&id).is_some_and(Node::is_drained);
+        Self { is_in_turn: is_drained || state.is_disrupted(id, group), on_warning, is_strict }
     }
 
     /// Stores the sets that a check with this result has reported.
@@ -73,7 +75,7 @@ impl Transition<'_> {
         let Some(service) = self.state.nodes.get(&id).and_then(|node| node.services.get(group)) else { return };
         let trust = Trust::of(self.state, id, group);
         let health = service.health;
-        if !health.is_good(trust.on_warning) {
+        if !health.is_good(trust.on_warning) || self.state.nodes[&id].is_drained() {
             return;
         }
         let sets = match &service.facts.sets {

@@ -116,8 +116,11 @@ impl Transition<'_> {
         Ok(Reply::Granted(fence))
     }
 
-    fn pass_lock_commit_point(&mut self, id: NodeId, next: LockPhase) {
+    pub(super) fn pass_lock_commit_point(&mut self, id: NodeId, next: LockPhase) {
         let is_allowed = may_commit(self.state, &self.state.nodes[&id], None);
+        if is_allowed && next == LockPhase::Draining && self.awaits_silence(id) {
+            return;
+        }
         self.enter_lock_phase(id, if is_allowed { next } else { LockPhase::TurningBack });
     }
 
@@ -145,6 +148,7 @@ impl Transition<'_> {
 
     pub(super) fn note_overdue(&mut self, id: NodeId) {
         self.lock_mut(id).is_overdue = true;
+        self.end_silences_of_node(id);
         self.emit_lock(id, LockChange::Overdue);
     }
 

@@ -95,6 +95,9 @@ impl Transition<'_> {
         if self.step(id, node).turn.is_some() || is_drain_outdated || !self.may_widen(node) {
             self.refuse_reboot(id, node);
         } else if self.state.disruptions[&node].stage == Stage::Ready {
+            if self.awaits_silence(node) {
+                return;
+            }
             self.state.deadlines.clear(&DeadlineKey::ReadyTimeout(id, node));
             self.enter_stage(node, Stage::Drain);
             self.set_hook_deadline(node);
@@ -113,6 +116,8 @@ impl Transition<'_> {
         if self.step(id, node).phase.may_become(Phase::Rebooting) {
             if self.state.has(Feature::Disruptions) && self.state.disruptions[&node].scope != Scope::Machine {
                 self.widen(node);
+                // No commit point is left that could wait for the machine's silence.
+                self.awaits_silence(node);
             }
             self.enter(id, node, Phase::Rebooting);
         }

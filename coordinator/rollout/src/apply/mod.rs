@@ -16,6 +16,7 @@
 //! Choosing the next node. The planner does that, and `apply` never calls it.
 
 mod access;
+mod alerts;
 mod announce;
 mod approval;
 mod assignment;
@@ -74,6 +75,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, Revision};
 
 use crate::model::access::{AccessCommand, Patterns, Proof};
+use crate::model::alerts::AlertCommand;
 use crate::model::answer::{Reason, Rejection, Reply};
 use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Command, LogEntry, Stamp};
@@ -165,6 +167,7 @@ impl State {
         transition.fire_deadlines();
         transition.reconcile();
         transition.reconcile_tasks(&surroundings);
+        transition.follow_watches();
         transition.announce(&watched);
         transition.note_proof();
         let record = transition.into_record();
@@ -301,6 +304,7 @@ impl Transition<'_> {
             Command::Access(command) => self.change_access(command),
             Command::Store(command) => self.change_store(command),
             Command::Notify(command) => self.change_receivers(command),
+            Command::Alerts(command) => self.change_alerting(command),
             Command::SetProfile(patch) => self.set_profile(patch),
         }
     }
@@ -333,6 +337,9 @@ fn may_emit_no_event(command: &Command) -> bool {
             **command,
             NotifyCommand::Add { .. } | NotifyCommand::Change { .. } | NotifyCommand::Remove { .. }
         );
+    }
+    if let Command::Alerts(command) = command {
+        return !matches!(**command, AlertCommand::Connect(_) | AlertCommand::Disconnect | AlertCommand::Configure(_));
     }
     matches!(
         command,

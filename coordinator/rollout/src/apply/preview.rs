@@ -41,6 +41,12 @@ impl Transition<'_> {
         }
     }
 
+    /// Assumes that Alertmanager answers, and that no alert fires.
+    pub(crate) fn assume_no_alerts(&mut self) {
+        let gated = std::mem::take(&mut self.state.alerting.gated_groups);
+        gated.keys().for_each(|group| self.touch(group));
+    }
+
     /// Assumes that the other groups have approved what they approved in the `active` rollout.
     pub(crate) fn assume_approved_like(&mut self, id: RolloutId, active: &Rollout) {
         self.rollout_mut(id).approved_groups.clone_from(&active.approved_groups);

@@ -8,9 +8,11 @@ use crate::legacy;
 use crate::model::answer::{Cause, Waiting, WaitingOn};
 use crate::model::history::Event;
 use crate::model::policy::OfflinePolicy;
-use crate::model::state::{DeadlineKey, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way};
-use crate::rules::downgrade;
+use crate::model::state::{
+    DeadlineKey, OfGroup, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way,
+};
 use crate::rules::waiting::waiting_on;
+use crate::rules::{alerts, downgrade};
 
 impl Transition<'_> {
     pub(super) fn reconcile(&mut self) {
@@ -29,6 +31,7 @@ impl Transition<'_> {
             self.skip_members_that_are_out(id);
             self.sort_lanes(&group);
             self.begin_next_batch(id);
+            self.follow_alert_watches::<OfGroup>(id);
             self.end_if_complete(id);
             self.note_waiting(id);
             self.pause_without_way_back(id);
@@ -171,6 +174,9 @@ impl Transition<'_> {
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else { return };
         let failed = rollout.tally.of(Phase::Failed);
         if rollout.is_complete() {
+            if alerts::last_watch(self.state, rollout).is_some() {
+                return;
+            }
             let kept = self.kept_members(rollout);
             let (status, why) = match &rollout.going_back {
                 Some(back) => {
@@ -243,6 +249,7 @@ impl Transition<'_> {
             | WaitingOn::RightsMissing { .. }
             | WaitingOn::HostsPeerUnconfirmed { .. }
             | WaitingOn::NodeHeld { .. } => true,
+            WaitingOn::Alerts(wait) => wait.is_expected(),
             // A node that is held, out or locked uses the budget.
             on => on.is_about_budget() && on.nodes().iter().any(is_held),
         }

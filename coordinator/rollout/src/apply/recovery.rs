@@ -135,9 +135,14 @@ impl State {
         for (name, _) in &receivers {
             transition.remove_receiver(name).expect("the name is from the state");
         }
+        // The connection's key is not in a snapshot, and a trial restore must silence nothing.
+        if transition.state.alerting.connection.is_some() {
+            transition.set_connection(None);
+        }
         transition.note_restored_members();
         transition.reconcile();
         transition.reconcile_tasks(&surroundings);
+        transition.follow_watches();
         transition.announce(&watched);
         let record = transition.into_record();
         self.chain(&record);

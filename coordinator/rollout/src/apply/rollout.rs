@@ -345,6 +345,7 @@ impl Transition<'_> {
     pub(super) fn clear_rollout_timers(&mut self, id: RolloutId) {
         self.state.deadlines.clear(&DeadlineKey::ProgressDeadline(id));
         self.state.deadlines.clear(&DeadlineKey::Delay(id));
+        self.state.deadlines.clear(&DeadlineKey::AlertWatch(id));
         self.state.alarms.clear(&AlarmKey::ResumeRollout(id));
         self.state.alarms.clear(&AlarmKey::PauseRollout(id));
     }

@@ -41,6 +41,7 @@ fn already_done<Of: RolloutOf>(verb: &RolloutVerb, rollout: &Rollout<Of>) -> Opt
         | RolloutVerb::Next
         | RolloutVerb::Retry { .. }
         | RolloutVerb::Skip { .. }
+        | RolloutVerb::PassAlert { .. }
         | RolloutVerb::RetryPast { .. } => return None,
     };
     is_so.then_some(cause)
@@ -59,7 +60,7 @@ fn check_allowed<Of: RolloutOf>(verb: &RolloutVerb, rollout: &Rollout<Of>) -> Re
         RolloutVerb::Retry { .. } | RolloutVerb::Skip { .. } | RolloutVerb::RetryPast { .. } => {
             !rollout.awaits_own_approval()
         }
-        RolloutVerb::Stop | RolloutVerb::Abort => true,
+        RolloutVerb::Stop | RolloutVerb::Abort | RolloutVerb::PassAlert { .. } => true,
     };
     if is_allowed {
         return Ok(());
@@ -104,6 +105,7 @@ impl Transition<'_> {
             RolloutVerb::Retry { node } => self.retry_steps(id, *node)?,
             RolloutVerb::Skip { node } => self.skip_by_operator(id, *node)?,
             RolloutVerb::RetryPast { node, skips_hooks, kills } => self.retry_past(id, *node, *skips_hooks, *kills)?,
+            RolloutVerb::PassAlert { name } => self.pass_alert(id, name)?,
             RolloutVerb::Stop => self.end_rollout(id, RolloutStatus::Stopped, self.with_reason(Cause::Stopped)),
             RolloutVerb::Abort if awaits_own_approval => {
                 self.end_rollout(id, RolloutStatus::Denied, self.with_reason(Cause::Aborted));
@@ -200,6 +202,9 @@ impl Transition<'_> {
         self.emit(Event::RolloutPaused { rollout: id, group: group.clone(), cause });
         self.touch(&group);
         self.turn_back_uncommitted(id);
+        if cause != PauseCause::Operator {
+            self.end_silences_of_rollout(id);
+        }
     }
 
     fn resume(&mut self, id: RolloutId, until: Option<WallTime>) -> Result<(), Rejection> {
@@ -231,6 +236,7 @@ impl Transition<'_> {
             PauseCause::Operator | PauseCause::ProgressDeadline | PauseCause::ServiceKilled => None,
             // Only `resume` accepts it. After any other command, the gate pauses the rollout again.
             PauseCause::NoWayBack => None,
+            PauseCause::AlertFiring => self.unresolved_alert(rollout),
             PauseCause::StepFailed | PauseCause::RollbackFailed => {
                 (rollout.tally.of(Phase::Failed) > 0).then(|| Cause::RetryOrSkip { rollout: id }.into())
             }

@@ -103,8 +103,10 @@ impl Transition<'_> {
         }
         if phase == Phase::Stopping {
             self.note_update_while_out(&group, node);
+            self.expose_to_alerts(id, node);
         }
         if phase == Phase::Succeeded {
+            self.note_success_to_watch(id, node);
             self.update_typical_step(&group, granted_at.filter(|_| !self.is_restart(id)));
             if !is_in_batches {
                 self.begin_delay(id);
@@ -215,6 +217,10 @@ impl Transition<'_> {
         let ((group, name), is_active) = (self.names_of(id, node), self.state.rollouts[&id].is_active());
         let StepFailure { phase, reason, detail, output } = failure;
         self.emit(Event::StepFailed { rollout: id, group, node, name, phase, reason, detail, output });
+        // The step that replaces an obsolete one follows at once, within the silence's grace.
+        if !is_obsolete {
+            self.end_silences_of_node(node);
+        }
         self.enter(id, node, Phase::Failed);
         if !is_active || is_obsolete {
             return;
@@ -237,6 +243,9 @@ impl Transition<'_> {
             || legacy::stored_scope(&candidate) == self.state.disruptions[&node].scope;
         if !has_scope || !gate::may_commit(self.state, candidate.node, Some(&candidate)) {
             return self.turn_back_if_uncommitted(id, node);
+        }
+        if next == Phase::Draining && self.awaits_silence(node) {
+            return;
         }
         self.enter(id, node, next);
         if next == Phase::Stopping {

@@ -98,6 +98,8 @@ impl Notice {
             (NoticeKind::Finished, _) if facts.by.is_some() => format!("{} (by {by})", facts.detail),
             (NoticeKind::Finished, _) => facts.detail.to_string(),
             (NoticeKind::NeedsApproval, _) if facts.by.is_some() => format!("{by} has started it{reason}"),
+            (NoticeKind::Failed, _) if facts.node.is_none() => facts.detail.to_string(),
+            (_, Some(PauseCause::AlertFiring)) => facts.detail.to_string(),
             (NoticeKind::Failed, _)
             | (_, Some(PauseCause::StepFailed | PauseCause::FailureRatio | PauseCause::RollbackFailed)) => {
                 format!("{node} has failed{detail}")

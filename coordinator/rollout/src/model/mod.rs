@@ -6,10 +6,11 @@
 //!
 //! - [`state`], [`disruption`], [`placement`] and [`policy`] hold the records of a rollout, in the shared [`map`].
 //! - [`log`] is the input of `apply`. [`answer`] and [`history`] are its output.
-//! - [`access`], [`assignment`], [`notify`] and [`store`] each hold the records and the vocabulary of one feature.
+//! - [`access`], [`alerts`], [`assignment`], [`notify`] and [`store`] each hold the records and the vocabulary of one feature.
 //! - [`testing`] holds the switches for tests.
 
 pub(crate) mod access;
+pub(crate) mod alerts;
 pub(crate) mod answer;
 pub(crate) mod assignment;
 pub(crate) mod concern;

@@ -265,7 +265,7 @@ released! {
     }
     lacks [
         left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
-        watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines
+        watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines, alerts
     ]
 }
 

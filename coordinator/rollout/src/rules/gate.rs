@@ -6,6 +6,7 @@
 use rollcall_ident::{GroupName, NodeId, NodeName};
 
 use crate::model::answer::{InnerWait, NameList, WaitingOn};
+use crate::model::disruption::Stage;
 use crate::model::map::Map;
 use crate::model::policy::{Closed, Mode};
 use crate::model::state::{DeadlineKey, Group, Node, Phase, Rollout, RolloutStatus, State, Way, member_count};
@@ -17,7 +18,7 @@ use crate::rules::node_gates::{can_be_drained, has_no_other_work, is_idle, is_no
 use crate::rules::primary_last::primaries_go_last;
 use crate::rules::task_step::TaskStep;
 use crate::rules::turn_queue::{Prospect, Waiter};
-use crate::rules::{downgrade, fetched, package_plans, quorum};
+use crate::rules::{alerts, downgrade, fetched, package_plans, quorum};
 
 /// Where a disruption asks for admission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,6 +135,14 @@ fn meets_conditions(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> 
             group: group.name.clone(),
             on: InnerWait(Box::new(on)),
         })?;
+    }
+    match point {
+        Point::Grant | Point::AfterRunningTurns => alerts::allow_grant(waiter)?,
+        // The drain itself may fire an alert, so commit point B does not ask.
+        Point::Commit if state.disruptions.get(&node.id).is_some_and(|open| open.stage == Stage::Ready) => {
+            alerts::allow_drain(waiter)?;
+        }
+        Point::Commit | Point::Widening => {}
     }
     // The quorum has counted the machine as down since the grant.
     if point == Point::Widening { Ok(()) } else { quorum::survives_without(state, node) }

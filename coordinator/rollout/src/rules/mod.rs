@@ -7,6 +7,7 @@
 //! Start at [`gate::admit`].
 
 pub(crate) mod access;
+pub(crate) mod alerts;
 pub(crate) mod assignment;
 pub(crate) mod budget;
 pub(crate) mod candidate;

@@ -65,6 +65,7 @@ fn notice_of_waiting_task(state: &State, task: &Task, kind: ConcernKind) -> Noti
             let away = task.in_flight.values().map(|id| &state.nodes[id]).find(|node| node.session().is_none());
             facts.node = away.map(|node| node.name.clone());
         }
+        (Some(PauseCause::AlertFiring), _) => facts.detail = task.alerts.failure.clone(),
         (Some(PauseCause::ProgressDeadline), _) => facts.waiting = Some(task_wait_after_resume(state, task)),
         _ => {}
     }
@@ -139,6 +140,7 @@ pub(crate) fn pause_facts(state: &State, rollout: &Rollout, cause: PauseCause) -
             let service = node.and_then(|node| state.nodes.get(&node)?.services.get(&rollout.group));
             (node, service.map(|service| service.fetched.no_way_back.as_str().into()))
         }
+        PauseCause::AlertFiring => (None, Some(rollout.alerts.failure.clone())),
         PauseCause::Operator | PauseCause::ProgressDeadline | PauseCause::ServiceKilled => (None, None),
     };
     let paused = rollout.paused_by.as_ref().filter(|_| cause == PauseCause::Operator);

@@ -3,6 +3,7 @@
 use crate::model::answer::{Cause, WaitingOn};
 use crate::model::state::{Phase, RolloutStatus, State};
 use crate::model::task::{JobKind, MachineKind, Task, TaskPlace};
+use crate::rules::alerts::last_watch;
 use crate::rules::gate::Point;
 use crate::rules::task_step::{TaskStep, task_has_room, task_moves};
 
@@ -51,7 +52,7 @@ fn stops_whole_kind(on: &WaitingOn, kind: &MachineKind) -> bool {
             kind.groups.iter().any(|(name, goes_down)| name == group && *goes_down)
         }
         WaitingOn::MachineNeeded { on, .. } => stops_whole_kind(on, kind),
-        _ => matches!(on, WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. }),
+        _ => matches!(on, WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. } | WaitingOn::Alerts(_)),
     }
 }
 
@@ -61,6 +62,7 @@ pub(crate) fn task_waiting_on(state: &State, task: &Task) -> WaitingOn {
     match (task_moves(task), in_flight) {
         (Err(on), _) => on,
         (Ok(()), Some(step)) => step.waiting_on(),
+        (Ok(()), None) if task.is_complete() => last_watch(state, task).map_or(WaitingOn::Nothing, WaitingOn::Alerts),
         (Ok(()), None) => next_turn(state, task).err().unwrap_or(WaitingOn::Nothing),
     }
 }

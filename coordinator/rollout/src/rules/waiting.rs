@@ -6,8 +6,8 @@ use crate::model::answer::{Cause, Reason, WaitingOn};
 use crate::model::map::Map;
 use crate::model::state::{Node, PauseCause, Phase, Rollout, RolloutOf, State, StepSet};
 use crate::rules::candidate::Candidate;
-use crate::rules::fetched;
 use crate::rules::gate::{self, Point};
+use crate::rules::{alerts, fetched};
 
 /// What a rollout is waiting for.
 pub(crate) fn waiting_on(state: &State, rollout: &Rollout) -> WaitingOn {
@@ -18,7 +18,8 @@ pub(crate) fn waiting_on(state: &State, rollout: &Rollout) -> WaitingOn {
     }
     let in_flight = rollout.in_flight.first().and_then(|(_, node)| Candidate::new(state, rollout, *node));
     let first = || Candidate::first(state, rollout);
-    in_flight.or_else(first).map_or(WaitingOn::Nothing, |candidate| step_waiting_on(&candidate))
+    let last_watch = || alerts::last_watch(state, rollout).map_or(WaitingOn::Nothing, WaitingOn::Alerts);
+    in_flight.or_else(first).map_or_else(last_watch, |candidate| step_waiting_on(&candidate))
 }
 
 /// What a step is waiting for.

@@ -3,6 +3,7 @@
 //! Each scenario runs at two sizes and counts map reads and allocations for each stage, so the result does not depend on timing.
 //! `--nocapture` prints the costs.
 
+mod alerts;
 mod packages;
 mod tasks;
 

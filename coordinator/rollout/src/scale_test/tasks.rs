@@ -29,7 +29,10 @@ impl Fleet {
         let support = Report::TaskSupport(TaskSupport { is_managed: true, platform: String::new() });
         self.each("support", |fleet, node| fleet.report(node, support.clone()));
         let (job, nodes) = (Arc::new(Job::Patch(PatchJob::default())), self.nodes.iter().copied().collect());
-        self.command("start", Command::StartTask(Box::new(StartTask { job, nodes, parallel, like: None })));
+        self.command(
+            "start",
+            Command::StartTask(Box::new(StartTask { job, nodes, parallel, like: None, request: None })),
+        );
     }
 
     fn steer_task(&mut self, verb: RolloutVerb) {

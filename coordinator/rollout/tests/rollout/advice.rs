@@ -51,7 +51,7 @@ pub fn assert_advice_is_sound(world: &World) {
             let Some(command) = command else { continue };
             tried.push(advice.action.clone());
             let mut copy = world.clone();
-            copy.actor = "second".to_owned();
+            (copy.actor, copy.reason) = ("second".to_owned(), Some("advised".to_owned()));
             let outcome = copy.propose(command).outcome;
             assert!(outcome.is_ok(), "{about}: `{advice}` is refused: {outcome:?}");
         }

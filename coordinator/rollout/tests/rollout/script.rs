@@ -19,6 +19,9 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     if let Some(command) = crate::maintenance::notify::command(world, words) {
         return Some(world.propose(command));
     }
+    if let Some(command) = crate::maintenance::alerts::command(world, words) {
+        return Some(world.propose(command));
+    }
     if let ["task", words @ ..] = words {
         return Some(world.propose(crate::maintenance::tasks::command(world, words)));
     }
@@ -100,6 +103,7 @@ pub fn verb(world: &World, words: &[&str]) -> Option<RolloutVerb> {
         ["retry", "--kill"] => RolloutVerb::RetryPast { node: None, skips_hooks: false, kills: true },
         ["retry"] => RolloutVerb::Retry { node: None },
         ["retry", name] => RolloutVerb::Retry { node: Some(world.id(name)) },
+        ["pass-alert", name] => RolloutVerb::PassAlert { name: name.to_owned() },
         ["skip", name] => RolloutVerb::Skip { node: world.id(name) },
         _ => return None,
     })
@@ -215,6 +219,10 @@ pub fn patch(group: &GroupName, settings: &[&str]) -> GroupPatch {
             "set_label" => policy.set_label = Some(value.to_owned()),
             "failure_domain" => policy.failure_domain = Some(value.to_owned()),
             "batch_per_domain" => policy.batch_per_domain = Some(value.parse().unwrap()),
+            "silence_alerts" => policy.silence_alerts = Some(value.split_terminator(',').map(str::to_owned).collect()),
+            "hold_on_alerts" => policy.hold_on_alerts = Some(value.split_terminator(',').map(str::to_owned).collect()),
+            "fail_on_alerts" => policy.fail_on_alerts = Some(value.split_terminator(',').map(str::to_owned).collect()),
+            "alert_watch_time" => policy.alert_watch_time = Some(value.parse().unwrap()),
             other => panic!("unknown key {other}"),
         }
     }

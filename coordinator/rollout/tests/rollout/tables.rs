@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use rollcall_rollout::{PauseCause, Phase, WaitingOn};
+use rollcall_rollout::{AlertWait, PauseCause, Phase, WaitingOn};
 use strum::{IntoEnumIterator as _, VariantNames as _};
 
 use crate::support;
@@ -28,7 +28,12 @@ fn phase_table() -> String {
 #[test]
 fn troubleshooting_page_names_every_reason_and_cause() {
     let page = support::docs::read("troubleshooting.md");
-    for name in WaitingOn::VARIANTS.iter().chain(PauseCause::VARIANTS) {
+    for name in WaitingOn::VARIANTS
+        .iter()
+        .filter(|name| **name != "alerts")
+        .chain(AlertWait::VARIANTS)
+        .chain(PauseCause::VARIANTS)
+    {
         assert!(page.contains(&format!("\n| `{name}` |")), "docs/troubleshooting.md has no row for {name}");
     }
 }

@@ -50,6 +50,8 @@ pub struct World {
     pub group: GroupName,
     /// The actor of the next proposals.
     pub actor: String,
+    /// The reason that commands carry.
+    pub reason: Option<String>,
     /// Their proof.
     pub proof: Proof,
     /// The expected revision of the next proposals, if any.
@@ -77,6 +79,7 @@ impl World {
             machines: BTreeMap::new(),
             group: group(),
             actor: "tester".to_owned(),
+            reason: None,
             proof: Proof::Claimed,
             expected_revision: None,
             one_way: Vec::new(),
@@ -100,7 +103,7 @@ impl World {
     pub fn propose(&mut self, command: Command) -> Applied {
         self.propose_as(Proposal {
             actor: Actor(self.actor.clone()),
-            reason: None,
+            reason: self.reason.clone(),
             request_id: None,
             expected_revision: self.expected_revision,
             command: command.proved(self.proof),

@@ -66,6 +66,9 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Access", "AllowClear" | "AllowOperators" | "FinishSecuring") => (Admin, Never),
         ("Access", "ConfirmUser") => (Local, Never),
         ("Agent", "Session") => (Node, UntilFinished),
+        // The leader sends the credentials to these URLs, and a silence can hide every alert.
+        ("Alert", "SetConnection" | "Disconnect" | "Configure" | "Get" | "Test") => (Admin, WhileOpen),
+        ("Alert", "Pass") => (Operator, UntilFinished),
         ("Assignment", "Assign") => (Admin, WhileOpen),
         ("Assignment", "Approve") => (Approver, WhileOpen),
         // Peers relay it. The service requires an operator of the group, or an admin.

@@ -35,6 +35,7 @@ fn arguments(action: &Action) -> v1::Advice {
         | Action::Next { rollout }
         | Action::Approve { rollout }
         | Action::Abort { rollout }
+        | Action::PassAlert { rollout, .. }
         | Action::Stop { rollout } => v1::Advice { rollout_id: rollout.to_string(), ..none },
         Action::Skip { rollout, node } | Action::SkipDrain { rollout, node } | Action::Kill { rollout, node } => {
             v1::Advice { rollout_id: rollout.to_string(), node: node.to_string(), ..none }

@@ -8,6 +8,7 @@ use rollcall_rollout::{Amount, Mode, Order, Policy, PolicyPatch, Ratio, SetLimit
 
 use super::FieldError;
 use super::agent::MAX_NAME_BYTES;
+use crate::alerts::{Purpose, check_lists};
 
 macro_rules! conversions {
     ($(
@@ -19,7 +20,8 @@ macro_rules! conversions {
         /// # Errors
         /// The first invalid key, in the order of the group file.
         pub fn policy_patch(policy: v1::Policy) -> Result<PolicyPatch, FieldError> {
-            Ok(PolicyPatch { $($key: field(stringify!($key), policy.$api)?,)+ })
+            let patch = PolicyPatch { $($key: field(stringify!($key), policy.$api)?,)+ };
+            check_matchers(&patch).map(|()| patch)
         }
 
         /// A policy with every field set.
@@ -30,6 +32,17 @@ macro_rules! conversions {
 }
 
 rollcall_ident::policy_keys!(conversions);
+
+fn check_matchers(patch: &PolicyPatch) -> Result<(), FieldError> {
+    let lists = [
+        ("silence_alerts", &patch.silence_alerts, Purpose::Silence),
+        ("hold_on_alerts", &patch.hold_on_alerts, Purpose::Gate),
+        ("fail_on_alerts", &patch.fail_on_alerts, Purpose::Gate),
+    ];
+    lists
+        .into_iter()
+        .try_for_each(|(key, texts, purpose)| check_lists(key, texts.as_deref().unwrap_or_default(), purpose))
+}
 
 fn field<A, T: ApiValue<A>>(key: &str, value: Option<A>) -> Result<Option<T>, FieldError> {
     value.map(T::from_api).transpose().map_err(|problem| FieldError::new(key, problem))
@@ -152,6 +165,10 @@ mod tests {
             set_label: "shard".to_owned(),
             failure_domain: "zone".to_owned(),
             batch_per_domain: true,
+            silence_alerts: vec!["node={{node}}".to_owned()],
+            hold_on_alerts: vec!["team=db".to_owned()],
+            fail_on_alerts: vec!["job=redis".to_owned()],
+            alert_watch_time: Millis(10),
             ..Policy::default_at(1)
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use rollcall_rollout::{AccessRejection, NotifyRejection, Rejection, StoreRejection, TaskRejection};
+use rollcall_rollout::{AccessRejection, AlertRejection, NotifyRejection, Rejection, StoreRejection, TaskRejection};
 use rollcall_tls::secret_input::redact;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
@@ -93,6 +93,10 @@ pub fn refused(rejection: &Rejection) -> Status {
         Rejection::Notify(NotifyRejection::ReceiverExists(_)) => Code::AlreadyExists,
         Rejection::Notify(NotifyRejection::UnknownReceiver(_)) => Code::NotFound,
         Rejection::Notify(NotifyRejection::TooManyReceivers) => Code::ResourceExhausted,
+        Rejection::Alerts(AlertRejection::AlertmanagerMissing) => Code::FailedPrecondition,
+        Rejection::Alerts(AlertRejection::GraceTooLong { .. } | AlertRejection::ReasonMissing) => Code::InvalidArgument,
+        Rejection::Alerts(AlertRejection::SilenceNeedsAdmin(_)) => Code::PermissionDenied,
+        Rejection::Alerts(AlertRejection::TooManyPassed(_)) => Code::ResourceExhausted,
         Rejection::RevisionMoved { .. } => Code::Aborted,
         Rejection::Busy { .. } => Code::ResourceExhausted,
         Rejection::GroupBusy { .. }

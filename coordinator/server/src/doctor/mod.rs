@@ -4,6 +4,7 @@
 //! - Any peer of a cluster answers, even without a majority. A failed query becomes a finding.
 //! - It changes nothing.
 
+mod alerts;
 mod keys;
 mod peers;
 mod receivers;
@@ -47,10 +48,11 @@ pub async fn examine(
 ) -> Result<Diagnosis, tokio::task::JoinError> {
     let (read, members) = tokio::join!(confirmed(consensus, stale), consensus.members());
     let (view, is_confirmed) = read.map_or_else(|| (consensus.state(), stale), |view| (view, true));
-    let (peers, of_releases, of_receivers) = tokio::join!(
+    let (peers, of_releases, of_receivers, of_alertmanager) = tokio::join!(
         consensus.examine(&members),
         releases::examine(consensus, view.state.store()),
-        receivers::examine(consensus, &view.state)
+        receivers::examine(consensus, &view.state),
+        alerts::missing_keys(consensus, &view.state)
     );
     let peers_asked = peers.len();
     let leader = if stale { consensus.active_leader() } else { *consensus.leadership().borrow() }
@@ -68,6 +70,8 @@ pub async fn examine(
         keys::CHECKS.iter().for_each(|check| check(&of_keys, &mut findings));
         findings.extend(of_releases);
         findings.extend(of_receivers);
+        findings.extend(of_alertmanager);
+        findings.extend(alerts::incomplete_silences(&view.state));
         findings.extend(diagnose(&view.state, now));
         findings.sort_by_key(|finding| finding.severity);
         findings
@@ -79,6 +83,7 @@ pub async fn examine(
             + keys::CHECKS.len()
             + peers::CHECKS.len()
             + releases::CHECK_COUNT
+            + alerts::CHECK_COUNT
             + receivers::CHECK_COUNT,
         peers_asked,
     })

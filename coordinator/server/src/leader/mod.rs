@@ -8,6 +8,7 @@
 //! - `rotate_after_removals` replaces the CA key that a removed peer has.
 //! - `hand_over` transfers leadership before the leader's machine is updated.
 //! - `send_all` sends notifications.
+//! - `alerts::run` asks Alertmanager for alerts, and keeps the silences.
 //!
 //! `quorum_watch` also runs on followers, because it must know what happened before its peer was elected.
 //!
@@ -36,7 +37,7 @@ use crate::authority::rotate_after_removals;
 use crate::raft::{Consensus, View, WriteOutcome};
 
 /// Delay after a failed proposal. A leader that has lost its majority steps down within a second or two.
-const RETRY_DELAY: Duration = Duration::from_millis(250);
+pub const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// BOUND: the wait for an applied entry to appear in the published state. The two are published together.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -53,6 +54,7 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
         if term.is_some() {
             let tasks = [
                 planner::run(consensus.clone()).boxed(),
+                crate::alerts::run(consensus.clone()).boxed(),
                 ticker::run(consensus.clone()).boxed(),
                 host_watch::run(consensus.clone()).boxed(),
                 peer_watch::run(consensus.clone()).boxed(),

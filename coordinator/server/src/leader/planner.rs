@@ -9,6 +9,7 @@ use crate::raft::{Consensus, WriteOutcome};
 
 /// Plans while this peer is the leader.
 pub(super) async fn run(consensus: Consensus) {
+    crate::alerts::distrust_old_answers(&consensus).await;
     let mut applied = consensus.applied();
     let mut view = applied.current();
     loop {

@@ -1,8 +1,13 @@
 //! A secret URL, and a secret header for the requests to it.
 
+use std::sync::{Arc, OnceLock};
+
 use data_encoding::BASE64;
-use reqwest::Url;
 use reqwest::header::{HeaderName, HeaderValue};
+use reqwest::{Client, Url};
+use rustls::RootCertStore;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 
 use crate::convert::FieldError;
 
@@ -28,6 +33,10 @@ const RESERVED_HEADERS: [&str; 9] = [
 pub struct Destination {
     pub(super) url: Url,
     pub(super) header: Option<SecretHeader>,
+    /// The certificates that are trusted in place of the system's.
+    pub(super) private_ca: Option<RootCertStore>,
+    /// Made for the first request. Later ones reuse its connections.
+    pub(super) client: Arc<OnceLock<Client>>,
 }
 
 /// A header such as `Authorization`. Only its value is a secret.
@@ -48,7 +57,28 @@ impl Destination {
         let is_web = |url: &Url| matches!(url.scheme(), "http" | "https");
         let url = Url::parse(url).ok().filter(is_web).filter(|_| !url.contains(char::is_whitespace));
         let url = url.ok_or_else(|| FieldError::new("url", "expected one URL that begins with https:// or http://"))?;
-        Ok(Self { url, header })
+        Ok(Self::new(url, header))
+    }
+
+    fn new(url: Url, header: Option<SecretHeader>) -> Self {
+        Self { url, header, private_ca: None, client: Arc::default() }
+    }
+
+    /// Trusts only the certificates in `pem`, unless that is empty.
+    ///
+    /// # Errors
+    /// It has no certificate, or one that can't be used.
+    pub fn trusting(self, pem: &str) -> Result<Self, FieldError> {
+        if pem.is_empty() {
+            return Ok(self);
+        }
+        let invalid =
+            || FieldError::new("ca", "expected certificates in PEM, beginning with -----BEGIN CERTIFICATE-----");
+        let mut roots = RootCertStore::empty();
+        for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
+            roots.add(certificate.map_err(|_| invalid())?).map_err(|_| invalid())?;
+        }
+        if roots.is_empty() { Err(invalid()) } else { Ok(Self { private_ca: Some(roots), ..self }) }
     }
 
     /// Replaces the URL unless `url` is empty, and the header unless `header` is `None`.
@@ -58,7 +88,7 @@ impl Destination {
     pub fn changed(&self, url: &str, header: Option<Option<SecretHeader>>) -> Result<Self, FieldError> {
         let keeps_header = header.is_none() && self.header.is_some();
         let header = header.unwrap_or_else(|| self.header.clone());
-        let changed = if url.is_empty() { Self { url: self.url.clone(), header } } else { Self::parse(url, header)? };
+        let changed = if url.is_empty() { Self::new(self.url.clone(), header) } else { Self::parse(url, header)? };
         if keeps_header && changed.url.origin() != self.url.origin() {
             return Err(FieldError::new("url", "is on another server, so give the secret header again or remove it"));
         }
@@ -80,7 +110,7 @@ impl Destination {
     /// The inverse of [`Self::reveal`].
     pub fn from_revealed(text: &str) -> Option<Self> {
         let (url, header) = text.split_once('\n').unwrap_or((text, ""));
-        Some(Self { url: url.parse().ok()?, header: SecretHeader::parse(header).ok()? })
+        Some(Self::new(url.parse().ok()?, SecretHeader::parse(header).ok()?))
     }
 
     /// The secrets in the forms in which a server gets them, and could quote them.

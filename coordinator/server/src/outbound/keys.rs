@@ -31,7 +31,7 @@ pub async fn new_key(consensus: &Consensus, view: &View) -> Result<SealingKey, S
     if !consensus.spread_key(KeyUse::Sealing, key.id(), view.revision).await {
         consensus.security().remove_sealing_key(key.id()).await?;
         return Err(refusal(
-            "no majority of the peers has stored the key that encrypts the URL; see `rollcall doctor`".to_owned(),
+            "no majority of the peers has stored the key that encrypts the secret; see `rollcall doctor`".to_owned(),
         ));
     }
     Ok(SealingKey::shared(&key))
@@ -41,7 +41,7 @@ async fn key_of_open_cluster(consensus: &Consensus) -> Result<SealingKey, Status
     const ADVICE: &str = "put the output of `openssl rand -hex 32` into a file with mode 0600, the same on every peer, \
                           and name it as `notify_key_file` in their configs; or run `rollcall cluster secure`";
     let Some(key) = consensus.security().file_sealing_key().await? else {
-        return Err(refusal(format!("an open cluster needs a key that encrypts the URL: {ADVICE}")));
+        return Err(refusal(format!("an open cluster needs a key that encrypts the secret: {ADVICE}")));
     };
     match consensus.survey_sealing_keys(&[key.id]).await.into_iter().find(|(_, missing)| !missing.is_empty()) {
         Some((peer, _)) => Err(refusal(format!("peer {peer} lacks the key of peer {}: {ADVICE}", consensus.peer_id()))),
@@ -68,7 +68,9 @@ pub async fn load_key(consensus: &Consensus, id: SealingKeyId) -> Result<Option<
 }
 
 fn shared_keys(state: &State) -> BTreeSet<rollcall_ident::KeyId> {
-    let shared = state.receivers().values().filter_map(|receiver| match receiver.subscription.key {
+    let of_alertmanager = state.alerting().connection.iter().filter_map(|it| Some(it.sealed_header.as_ref()?.0));
+    let keys = state.receivers().values().map(|receiver| receiver.subscription.key).chain(of_alertmanager);
+    let shared = keys.filter_map(|key| match key {
         SealingKeyId::Shared(id) => Some(id),
         SealingKeyId::File(_) => None,
     });

@@ -4,11 +4,13 @@
 //! - No secret of a [`Destination`] appears in an event, a log line, an error or an answer.
 
 mod destination;
+mod exchange;
 mod failure;
 mod keys;
 mod quote;
 mod request;
 
 pub use destination::{Destination, SecretHeader};
+pub use exchange::{Answer, Call, exchange};
 pub use keys::{keep_keys, load_key, new_key};
 pub use request::{Failed, REQUEST_TIMEOUT, send};

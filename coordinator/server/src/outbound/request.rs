@@ -60,10 +60,18 @@ pub async fn send(
     // The shorter limit tells a blocked port from a slow server.
     let connect_timeout = timeout * 2 / 3;
     let failed = |error| Failed::from(describe(&error, connect_timeout, timeout));
-    let url = to.url.clone();
-    let client = run_blocking(move || client_for(&url, connect_timeout)).await.map_err(|error| error.to_string())?;
+    let client = match to.client.get() {
+        Some(client) => client,
+        None => {
+            let own = to.clone();
+            let made =
+                run_blocking(move || client_for(&own, connect_timeout)).await.map_err(|error| error.to_string())?;
+            let made = made.map_err(failed)?;
+            to.client.get_or_init(|| made)
+        }
+    };
     let secret: HeaderMap = to.header.iter().map(|header| (header.name.clone(), header.value.clone())).collect();
-    let request = build(&client.map_err(failed)?, to.url.clone()).headers(secret).timeout(timeout);
+    let request = build(client, to.url.clone()).headers(secret).timeout(timeout);
     let answer = request.send().await.map_err(failed)?;
     if answer.status().is_success() { Ok(answer) } else { Err(refusal(answer, to).await) }
 }
@@ -94,10 +102,10 @@ async fn start_of_body(mut answer: Response) -> String {
     String::from_utf8_lossy(&body).trim_end_matches(|c: char| c.is_ascii_alphanumeric()).to_owned()
 }
 
-/// Trusts the system's certificates, and uses the proxy of the environment. Blocks.
-fn client_for(url: &Url, connect_timeout: Duration) -> reqwest::Result<Client> {
-    let mut roots = RootCertStore::empty();
-    if url.scheme() == "https" {
+/// Trusts the private CA or else the system's certificates, and uses the proxy of the environment. Blocks.
+fn client_for(to: &Destination, connect_timeout: Duration) -> reqwest::Result<Client> {
+    let (url, mut roots) = (&to.url, to.private_ca.clone().unwrap_or_else(RootCertStore::empty));
+    if url.scheme() == "https" && to.private_ca.is_none() {
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
     let tls = ClientConfig::builder_with_provider(rollcall_tls::provider()).with_safe_default_protocol_versions();

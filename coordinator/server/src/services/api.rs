@@ -126,10 +126,20 @@ impl Caller {
 
     /// The node that an earlier try of this request removed. Its name can no longer be looked up.
     pub fn removed_before(&self, state: &State, options: Option<&v1::WriteOptions>) -> Result<Option<NodeId>, Status> {
+        let request = self.identify_request(options)?;
+        Ok(request.and_then(|(claimed, id)| state.node_removed_for(self.proof_in(state), &claimed, &id)))
+    }
+
+    /// Whether the log has applied an earlier try of this request.
+    pub fn has_tried_before(&self, state: &State, options: Option<&v1::WriteOptions>) -> Result<bool, Status> {
+        let request = self.identify_request(options)?;
+        Ok(request.is_some_and(|(claimed, id)| state.has_outcome_of(self.proof_in(state), &claimed, &id)))
+    }
+
+    fn identify_request(&self, options: Option<&v1::WriteOptions>) -> Result<Option<(Actor, RequestId)>, Status> {
         let Some(options) = options else { return Ok(None) };
         let claimed = actor(self, options.actor.clone())?;
-        let id = convert::optional::<RequestId>("request_id", &options.request_id)?;
-        Ok(id.and_then(|id| state.node_removed_for(self.proof_in(state), &claimed, &id)))
+        Ok(convert::optional::<RequestId>("request_id", &options.request_id)?.map(|id| (claimed, id)))
     }
 }
 

@@ -11,6 +11,7 @@
 
 mod access;
 mod agent;
+mod alert;
 mod api;
 mod assignment;
 mod certificates;
@@ -52,6 +53,7 @@ use tonic::Status;
 
 pub use access::AccessControl;
 pub use agent::Agents;
+pub use alert::Alerts;
 pub use api::{Api, Caller, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, find_node};
 pub use assignment::Assignments;
 pub use channel::Channels;

@@ -1,9 +1,10 @@
 //! `TaskService`: says what a patch, a run or a drain would do, and starts it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use futures::TryStreamExt as _;
+use prost::Message as _;
 use rollcall_ident::{Feature, NodeId, RolloutId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_service_server::TaskService;
@@ -44,6 +45,12 @@ impl TaskService for Tasks {
         let mut caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let request = request.into_inner();
+        // A retry gets the first outcome, whatever has happened to the machines since.
+        if caller.has_tried_before(&self.api.read(&caller, None).await?.state, request.options.as_ref())? {
+            self.api.expect_feature(Feature::Tasks, "task")?;
+            let retry = Command::StartTask(Box::new(StartTask::retry_of(hash_of(&request))));
+            return start_with(&self.api, &caller, limit, request.options, retry).await;
+        }
         let (view, mut start) = self.resolve(&caller, &request).await?;
         if let Job::Patch(patch) = &*start.job
             && patch.sets.is_empty()
@@ -75,7 +82,8 @@ impl Tasks {
             patch.sets = versions_like(state, like, request.min_age_ms, now.wall_time)?;
             expect_known_platforms(state, like, &patch.sets, &nodes)?;
         }
-        Ok((view, StartTask { job: Arc::new(job), nodes, parallel: request.parallel, like }))
+        let (parallel, request) = (request.parallel, Some(hash_of(request)));
+        Ok((view, StartTask { job: Arc::new(job), nodes, parallel, like, request }))
     }
 
     /// ORDER: no agent is asked about a task that the cluster would refuse.
@@ -89,6 +97,13 @@ impl Tasks {
         Api::dry_run(caller, view, options, Command::StartTask(Box::new(start.clone()))).await?;
         machine_plans(&self.api, &self.sessions, &view.state, start)
     }
+}
+
+/// Hashes what the client asks for. The labels are sorted, because the order of a map's entries varies.
+fn hash_of(request: &v1::TaskRequest) -> [u8; 32] {
+    let rest = v1::TaskRequest { options: None, labels: HashMap::new(), ..request.clone() };
+    let labels: BTreeMap<_, _> = request.labels.iter().collect();
+    blake3::Hasher::new().update(&rest.encode_to_vec()).update(format!("{labels:?}").as_bytes()).finalize().into()
 }
 
 fn parse_like(request: &v1::TaskRequest, job: &Job) -> Result<Option<RolloutId>, FieldError> {

@@ -126,11 +126,12 @@ impl LoggedPlaces {
         let down = services.filter(|(node, service)| !is_up(node, service));
         let blocked: BTreeSet<&str> = down.filter_map(|(node, service)| sets_of(node, service)).flatten().collect();
         // A step that reboots the machine of another group's primary waits like a primary.
+        let is_whole =
+            |node: &Node, service: &Service| sets_of(node, service).is_some_and(|sets| sets.is_disjoint(&blocked));
         let is_free = |(node, service): &(&Node, &Service)| {
             rollout.steps.get(&node.id).is_some_and(|step| step.phase == Phase::Queued)
                 && is_up(node, service)
-                && node.services.values().all(|service| !service.primary)
-                && sets_of(node, service).is_some_and(|sets| sets.is_disjoint(&blocked))
+                && node.services.values().all(|service| !service.primary && is_whole(node, service))
         };
         let (node, _) = self.members(state).find(is_free)?;
         let on = &rollout.waiting.as_ref()?.on;

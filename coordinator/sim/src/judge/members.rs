@@ -30,6 +30,7 @@ impl Judge {
     /// Judges the start of a member's `drain`.
     pub fn drains(&self, node: &str, fence: Fence) {
         self.takes(node, fence, Stage::Drain);
+        self.expect_silence(node, fence);
     }
 
     /// Judges the start of a member's stop, or of a command or a reboot on its machine.

@@ -3,11 +3,12 @@
 //! Each group has a [`Witness`], which checks the hooks that nodes run, and a [`Trail`], which checks the log's events.
 //! [`Serving`] checks that enough of its members serve, [`Versions`] that none goes back unasked, and [`Turns`] that each
 //! agrees to go down. `Neighbours` checks that a step stops at a member that it has broken.
-//! [`Jobs`] checks what the machines do for tasks.
+//! [`Jobs`] checks what the machines do for tasks, and `AlertCheck` the alerts and silences.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles.
 //! The judge also holds the run's clock.
 
+mod alerts;
 mod forecast;
 mod jobs;
 mod logged_places;
@@ -49,6 +50,7 @@ pub use versions::Versions;
 pub use witness::{HookStart, Witness};
 pub use writes::Writes;
 
+use self::alerts::AlertCheck;
 use self::neighbours::Neighbours;
 use self::soaks::Soaks;
 use crate::groups::GROUPS;
@@ -99,6 +101,7 @@ struct Inner {
     serving: [Serving; NO_GROUP + 1],
     versions: [Versions; GROUPS.len()],
     jobs: Jobs,
+    alerts: AlertCheck,
     states: States,
     writes: Writes,
     rights: Rights,
@@ -131,6 +134,7 @@ impl Judge {
             }),
             versions: GROUPS.map(Versions::new),
             jobs: Jobs::default(),
+            alerts: AlertCheck::new(setup.alerts),
             states: States::new(setup.peers),
             writes: Writes::default(),
             rights: Rights::default(),
@@ -154,6 +158,8 @@ impl Judge {
     /// Shows the judge a state, from which it reads the members' reports and the commit points.
     pub fn reached(&self, state: &State) {
         self.jobs(|jobs| jobs.reached(state));
+        let found = self.lock().alerts.reached(state);
+        found.into_iter().for_each(|violation| self.report(violation));
         let Inner { trails, serving, restored_at, .. } = &mut *self.lock();
         serving.iter_mut().for_each(|serving| serving.reached(state));
         if restored_at.is_none() {
@@ -459,6 +465,7 @@ fn counter_of(event: &Event) -> Option<&'static str> {
         Event::StepFailed { reason, .. } if reason == "neighbour_unhealthy" => Some("steps failed for a neighbour"),
         Event::RolloutEnded { status: RolloutStatus::Succeeded, .. } => Some("rollouts succeeded"),
         Event::Task(event) => counter_of_task(event),
+        Event::Alerts(event) => alerts::counter_of(event),
         _ => None,
     }
 }

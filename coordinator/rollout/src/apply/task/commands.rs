@@ -52,6 +52,7 @@ impl Transition<'_> {
             RolloutVerb::Retry { node } => self.retry_task(id, *node, false)?,
             RolloutVerb::RetryPast { node, skips_hooks, .. } => self.retry_task(id, *node, *skips_hooks)?,
             RolloutVerb::Skip { node } => self.skip_machine(id, *node)?,
+            RolloutVerb::PassAlert { name } => self.pass_alert(id, name)?,
             RolloutVerb::Promote { .. } | RolloutVerb::Next => unreachable!("the check has refused them"),
         }
         self.task_mut(id).modified_revision = self.revision;
@@ -74,6 +75,9 @@ impl Transition<'_> {
         if self.task_mut(id).add_pause_cause(cause, revision) {
             self.emit_task(id, TaskChange::Paused(cause));
             self.give_back_uncommitted_turns(id);
+            if cause != PauseCause::Operator {
+                self.end_silences_of_rollout(id);
+            }
         }
     }
 
@@ -99,6 +103,7 @@ impl Transition<'_> {
                 let node = self.state.name_of(*task.in_flight.values().find(is_overdue)?);
                 Some(Cause::BringNodeBack { rollout, node }.into())
             }
+            PauseCause::AlertFiring => self.unresolved_alert(task),
             _ => None,
         }
     }

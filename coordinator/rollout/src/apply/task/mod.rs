@@ -17,7 +17,10 @@ use crate::model::map::Map;
 use crate::model::notify::{NoticeKind, TaskFacts};
 use crate::model::policy::Policy;
 use crate::model::state::{AlarmKey, DeadlineKey, EndedBy, Group, Node, Phase, RolloutStatus, SkipCause, State, Step};
-use crate::model::task::{Job, JobKind, Machines, Readiness, StartTask, Task, TaskChange, TaskEvent, TaskRejection};
+use crate::model::task::{
+    Job, JobKind, Machines, OfMachines, Readiness, StartTask, Task, TaskChange, TaskEvent, TaskRejection,
+};
+use crate::rules::alerts::last_watch;
 use crate::rules::notices::{task_facts, task_notice};
 use crate::rules::task_step::{TaskStep, unapproved_of};
 use crate::rules::task_turns::task_waiting_on;
@@ -133,6 +136,8 @@ impl Transition<'_> {
         for id in &ids {
             changed.iter().for_each(|node| self.follow_machine(*id, *node));
             self.await_task_approvals(*id);
+            self.skip_absent_machines(*id);
+            self.follow_alert_watches::<OfMachines>(*id);
             self.end_task_if_complete(*id);
         }
         // A turn that was given back has freed the budgets of its groups.
@@ -193,7 +198,7 @@ impl Transition<'_> {
     }
 
     /// Skips the machines that are out or departed once nothing else is left. Until then they can return to their place.
-    fn end_task_if_complete(&mut self, id: RolloutId) {
+    fn skip_absent_machines(&mut self, id: RolloutId) {
         let task = &self.state.tasks[&id];
         let is_rest_absent = task.machines.queue.places().next().is_none_or(|it| it.readiness == Readiness::Absent);
         if !task.is_active() || task.status == RolloutStatus::Paused || !task.in_flight.is_empty() || !is_rest_absent {
@@ -202,8 +207,12 @@ impl Transition<'_> {
         let absence = |node: NodeId| Some((node, self.state.absence_of(&self.state.nodes[&node], task.kind)?));
         let absent: Vec<_> = task.machines.queue.places().filter_map(|place| absence(place.node)).collect();
         absent.into_iter().for_each(|(node, cause)| self.skip_task_step(id, node, cause));
+    }
+
+    fn end_task_if_complete(&mut self, id: RolloutId) {
         let task = &self.state.tasks[&id];
-        if task.is_complete() {
+        let may_end = task.is_active() && task.status != RolloutStatus::Paused;
+        if may_end && task.is_complete() && last_watch(self.state, task).is_none() {
             let skipped = task.tally.of(Phase::Skipped) as u64;
             self.end_task(id, RolloutStatus::Succeeded, Cause::AllMachinesDone { skipped }.into());
         }
@@ -224,6 +233,7 @@ impl Transition<'_> {
             self.state.alarms.clear(&key);
         }
         self.state.deadlines.clear(&DeadlineKey::ProgressDeadline(id));
+        self.state.deadlines.clear(&DeadlineKey::AlertWatch(id));
         self.emit_task(id, TaskChange::Ended(status));
         let task = &self.state.tasks[&id];
         let facts =
@@ -280,6 +290,7 @@ fn needs_repair(state: &State, on: &WaitingOn) -> bool {
     let is_explained = |node: &Node| node.hold.is_some() || node.out.is_some() || state.has_running_turn(node.id);
     match on {
         WaitingOn::MachineNeeded { on, .. } => needs_repair(state, on),
+        WaitingOn::Alerts(wait) => !wait.is_expected(),
         WaitingOn::CannotDrain { .. } | WaitingOn::QuorumGuard { .. } => true,
         _ => {
             let is_about_nodes = on.is_about_budget() || matches!(on, WaitingOn::UncoveredTurn { .. });

@@ -47,6 +47,9 @@ impl Transition<'_> {
                 return self.end_task_turn(id, node, Phase::Queued);
             }
             if open.stage == Stage::Ready {
+                if self.awaits_silence(node) {
+                    return;
+                }
                 self.enter_stage(node, Stage::Drain);
                 self.enter_task_phase(id, node, Phase::Draining);
                 self.set_hook_deadline(node);
@@ -74,6 +77,7 @@ impl Transition<'_> {
         if let Job::Drain(drain) = &*job {
             return self.leave_drained(id, node, drain);
         }
+        self.expose_to_alerts(id, node);
         self.enter_stage(node, Stage::Act);
         self.enter_task_phase(id, node, Phase::Installing);
         self.touch_node(node);
@@ -136,6 +140,7 @@ impl Transition<'_> {
         let is_idle = self.state.disruptions[&node].in_scope().next().is_none();
         let machines = &mut self.task_mut(id).machines;
         machines.is_proven |= !is_idle || !machines.queue.first_of_each_kind().any(takes_down);
+        self.note_success_to_watch(id, node);
         self.end_task_turn(id, node, Phase::Succeeded);
     }
 
@@ -181,6 +186,7 @@ impl Transition<'_> {
         let step = self.step_mut(id, node);
         (step.failure, step.failures) = (Some(failure.clone()), step.failures + 1);
         self.emit_task_step(id, node, StepChange::Failed(failure));
+        self.end_silences_of_node(node);
         self.end_task_turn(id, node, Phase::Failed);
         let task = &self.state.tasks[&id];
         if !task.pause_causes.contains(&PauseCause::StepFailed) {

@@ -45,6 +45,8 @@ pub enum Action {
     SkipDrain { rollout: RolloutId, node: NodeName },
     /// `rollout retry --kill`
     Kill { rollout: RolloutId, node: NodeName },
+    /// `rollout pass-alert`
+    PassAlert { rollout: RolloutId, alert: String },
     /// `rollout start`. Without a release, the operator chooses one.
     StartRollout { group: GroupName, release: Option<ReleaseIdent> },
     /// `rollout undo`
@@ -110,6 +112,12 @@ impl Action {
             Self::Skip { rollout, node } => format!("rollout skip {rollout} --node {node}"),
             Self::SkipDrain { rollout, node } => format!("rollout retry {rollout} --skip-drain --node {node}"),
             Self::Kill { rollout, node } => format!("rollout retry {rollout} --kill --node {node}"),
+            Self::PassAlert { rollout, alert } => {
+                // The name comes from outside, and people paste this line into a shell.
+                let is_plain = alert.starts_with(|c: char| c.is_ascii_alphanumeric())
+                    && alert.chars().all(|c| c.is_ascii_alphanumeric() || "_-.:".contains(c));
+                format!("rollout pass-alert {rollout} {} --reason WHY", if is_plain { alert } else { "ALERT" })
+            }
             Self::StartRollout { group, release: Some(release) } => format!("rollout start {group} --to {release}"),
             Self::StartRollout { group, release: None } => format!("rollout start {group} --to IDENT"),
             Self::Undo { group } => format!("rollout undo {group}"),
@@ -150,6 +158,7 @@ impl Action {
             }
             Self::WaiveMajority { .. } => Some(Guarantee::Majority),
             Self::LetGo { .. } => Some(Guarantee::Availability),
+            Self::PassAlert { .. } => Some(Guarantee::NoAlerts),
             Self::RemoveQuarantine { .. } => Some(Guarantee::Quarantine),
             _ => None,
         }
@@ -188,6 +197,7 @@ impl Action {
             Self::Kill { rollout, node } => {
                 steer(rollout, RolloutVerb::RetryPast { node: Some(id(node)?), skips_hooks: false, kills: true })
             }
+            Self::PassAlert { rollout, alert } => steer(rollout, RolloutVerb::PassAlert { name: alert.clone() }),
             Self::StartRollout { group, release } => Command::StartRollout {
                 group: group.clone(),
                 target: release.clone()?,

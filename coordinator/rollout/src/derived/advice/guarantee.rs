@@ -20,6 +20,8 @@ pub enum Guarantee {
     Quarantine,
     /// No member goes to a lower version.
     NoDowngrade,
+    /// No step begins while an alert of its groups fires.
+    NoAlerts,
 }
 
 impl Guarantee {
@@ -40,6 +42,7 @@ impl Guarantee {
             Self::WayBack => "goes ahead without a way back",
             Self::Quarantine => "lets the quarantined release start",
             Self::NoDowngrade => "is a downgrade",
+            Self::NoAlerts => "takes members down although the alert fires",
         }
     }
 }

@@ -7,6 +7,7 @@
 //! Checks of live peers, disks and clocks. The server adds those.
 
 mod access;
+mod alerts;
 mod assignments;
 mod concerns;
 mod disruptions;
@@ -67,7 +68,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 60] = [
+const CHECKS: [(&str, Check); 63] = [
     ("state_unsound", state_unsound),
     ("group_down", concerns::group_down),
     ("stuck_token", rollouts::stuck_token),
@@ -117,6 +118,9 @@ const CHECKS: [(&str, Check); 60] = [
     ("peers_are_clones", peers::peers_are_clones),
     ("receiver_failing", receivers::receiver_failing),
     ("receiver_missed", receivers::receiver_missed),
+    ("alertmanager_missing", alerts::alertmanager_missing),
+    ("alerts_unknown", alerts::alerts_unknown),
+    ("silence_failed", alerts::silence_failed),
     ("second_key", access::second_key),
     ("cluster_open", access::cluster_open),
     ("key_missing", access::key_missing),

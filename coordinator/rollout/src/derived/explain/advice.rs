@@ -4,6 +4,7 @@ use rollcall_ident::{FreezeId, GroupName, NodeName, WallTime};
 
 use super::RepairCycle;
 use super::access::approval_advice;
+use super::alerts::alert_advice;
 use super::disruption::{lost_step_advice, recovery_advice};
 use super::hooks::{skip_failed_hook, waiting_advice};
 use super::kept::marking_downgrade;
@@ -144,6 +145,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             .or(good_release(rollout))
             .or(stop(rollout))
             .or(Advice::run(Action::RemoveQuarantine { release: release.bare() })),
+        WaitingOn::Alerts(wait) => alert_advice(wait, Some(id)),
         WaitingOn::NodeHeld { node, .. } => release(node).or(skip(node)),
         WaitingOn::Ended | WaitingOn::Nothing => Advice::none().into(),
         WaitingOn::Prefetching { .. } | WaitingOn::Downloading { .. } => wait("wait for the download"),

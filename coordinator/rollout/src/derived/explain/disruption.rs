@@ -1,6 +1,7 @@
 //! Explains locks, and disruptions that have outlasted their work.
 
 use super::advice::{confirmation_advice, freeze_advice, make_drainable, release};
+use super::alerts::alert_advice;
 use super::member::{any_release, away_advice, let_go_advice, repair, start_advice};
 use super::placement::budget_advice;
 use super::{Chain, MAX_STEPS, RepairCycle};
@@ -58,6 +59,7 @@ fn grant_advice(state: &State, on: &WaitingOn) -> AdviceList {
         }
         WaitingOn::MachineNeeded { on, .. } => grant_advice(state, on),
         WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
+        WaitingOn::Alerts(wait) => alert_advice(wait, None),
         WaitingOn::NodeHeld { node, .. } => release(node).into(),
         WaitingOn::NodeOut { node } => Advice::run(Action::In { node: node.clone() }).into(),
         WaitingOn::CannotDrain { .. } => make_drainable()

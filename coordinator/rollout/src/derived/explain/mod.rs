@@ -3,6 +3,7 @@
 
 mod access;
 mod advice;
+mod alerts;
 mod concerns;
 mod cycle;
 mod disruption;
@@ -20,6 +21,7 @@ use std::fmt::Display;
 pub(crate) use access::allow_operators;
 use advice::AVOID_KILLS;
 pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_advice, good_release, release};
+pub(crate) use alerts::{alert_advice, connection_advice};
 pub(crate) use concerns::down_advice;
 pub(crate) use cycle::RepairCycle;
 pub(crate) use disruption::recovery_advice;
@@ -237,6 +239,7 @@ impl Chain<'_> {
                 self.link(depth + 1, subject, "going_back", text, back.at, by);
             }
             self.paused_by(rollout, depth + 1);
+            self.failing_alert(rollout, depth + 1);
             if matches!(on, WaitingOn::Approval | WaitingOn::ApprovalFor { .. }) {
                 self.blockers_after_approval(rollout, depth + 1);
             }

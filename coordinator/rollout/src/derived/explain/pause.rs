@@ -3,6 +3,7 @@
 use rollcall_ident::NodeId;
 
 use super::advice::{AVOID_KILLS, GIVE_UP, abort, good_release, remedies, resume, retry_advice, stop};
+use super::alerts::culprit_advice;
 use super::hooks::skip_failed_hook;
 use super::member::{away_advice, clear_health, repair};
 use super::{Chain, with_detail};
@@ -32,6 +33,7 @@ fn members_behind(state: &State, rollout: &Rollout, cause: PauseCause) -> Vec<No
         | PauseCause::StepFailed
         | PauseCause::ProgressDeadline
         | PauseCause::ServiceKilled
+        | PauseCause::AlertFiring
         | PauseCause::NoWayBack => Vec::new(),
     }
 }
@@ -64,7 +66,8 @@ pub(crate) fn wait_after_resume(state: &State, rollout: &Rollout) -> Option<Wait
     let nodes = on.nodes();
     let is_known =
         !nodes.is_empty() && nodes.iter().all(|name| state.node_named(name).is_some_and(|it| is_named(it.id)));
-    (on != WaitingOn::Nothing && !is_known).then_some(on)
+    let is_cause = rollout.pause_causes.contains(&PauseCause::AlertFiring) && matches!(on, WaitingOn::Alerts(_));
+    (on != WaitingOn::Nothing && !is_known && !is_cause).then_some(on)
 }
 
 /// What to do about a pause: remove its causes and the next obstacle, then resume, or else end the rollout.
@@ -105,6 +108,7 @@ fn cause_advice(state: &State, rollout: &Rollout, cause: PauseCause) -> AdviceLi
             retry_advice(state, rollout, failed()).or(skip_hook)
         }
         PauseCause::RollbackFailed => repair_member.into(),
+        PauseCause::AlertFiring => culprit_advice(state, rollout),
         PauseCause::MemberUnhealthy | PauseCause::FailureRatio => {
             repair_member.map(|advice| advice.remark(", and then resume")).into()
         }
@@ -140,6 +144,7 @@ fn endings(state: &State, rollout: &Rollout) -> AdviceList {
         PauseCause::StepFailed
         | PauseCause::FailureRatio
         | PauseCause::RollbackFailed
+        | PauseCause::AlertFiring
         | PauseCause::MemberUnhealthy => AdviceList::from(abort(rollout)).or(good_release(rollout)).or(stop(rollout)),
         PauseCause::ProgressDeadline => {
             let hung = rollout.in_flight.first().map(|(_, node)| {

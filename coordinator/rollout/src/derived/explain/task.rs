@@ -3,6 +3,7 @@
 use rollcall_ident::NodeName;
 
 use super::advice::{GIVE_UP, confirmation_advice, freeze_advice, make_drainable, release};
+use super::alerts::{alert_advice, culprit_advice};
 use super::disruption::{lost_step_advice, recovery_advice};
 use super::member::{away_advice, let_go_advice, repair};
 use super::placement::budget_advice;
@@ -59,6 +60,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         WaitingOn::OutsideWindow { .. } => {
             wait("wait for the window").or(Advice::shown_by("rollcall window list", "the windows"))
         }
+        WaitingOn::Alerts(wait) => alert_advice(wait, Some(rollout)),
         WaitingOn::NodeHeld { node, .. } => release(node).or(skip(node)),
         WaitingOn::NodeOut { node } => Advice::run(Action::In { node: node.clone() }).or(skip(node)),
         WaitingOn::NodeAway { node, .. } => {
@@ -115,6 +117,7 @@ fn pause_remedies(state: &State, task: &Task) -> AdviceList {
                 .without(|action| matches!(action, Action::Wait | Action::None))
                 .or(resume)
         }
+        None if task.pause_causes.contains(&PauseCause::AlertFiring) => culprit_advice(state, task).or(resume),
         None => resume.into(),
     }
 }
@@ -152,6 +155,7 @@ impl Chain<'_> {
                 let text = with_detail(format!("{} has paused it", paused.by.0), paused.reason.as_ref());
                 self.link(depth + 1, subject.clone(), "paused_by", text, paused.at, task_advice(state, &on, task));
             }
+            self.failing_alert(task, depth + 1);
             let on = if task.pause_causes.contains(&PauseCause::ProgressDeadline) {
                 let on = task_wait_after_resume(state, task);
                 let text = format!("after the pause, it waits on {on}");

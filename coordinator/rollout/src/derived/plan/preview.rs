@@ -5,10 +5,12 @@ use rollcall_ident::{GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallT
 use super::notes::{PlanNote, not_checked, notes, on_downgrades};
 use super::packages::on_known_plans;
 use super::simulation::{PlannedRound, Simulation, propose};
+use crate::model::alerts::AlertWait;
 use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::log::{Command, RolloutVerb};
 use crate::model::policy::{Closed, covering, openness};
 use crate::model::state::{Group, Rollout, RolloutKind, State, Upgrade, member_count};
+use crate::rules::alerts::{answer_of, is_quiet, watch_time};
 use crate::rules::fetched::known_blockers;
 use crate::rules::gate::rollout_moves;
 
@@ -91,6 +93,9 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
     // The simulated rollout has no limit.
     let waits_on = active.and_then(|it| it.waiting.as_ref()).map(|waiting| &waiting.on);
     preview.blockers.extend(waits_on.filter(|on| matches!(on, WaitingOn::RightsMissing { .. })).cloned());
+    let is_gated = real.alerting.gated_groups.contains_key(group) && started.kind != RolloutKind::Rollback;
+    preview.blockers.extend(is_gated.then(|| known_alert_blocker(real, group, active)).flatten());
+    let watches = watch_time(real, group).filter(|_| is_gated).unwrap_or_default();
     let id = started.id;
     let mut simulation = Simulation::new(state, id);
     simulation.state.assume(|transition| transition.assume_fetched(id));
@@ -101,10 +106,17 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
     preview.rounds = rounds;
     preview.blockers.extend(blockers.into_iter().filter(|on| !(is_approved && *on == WaitingOn::Approval)));
     if let Some(found) = simulation.state.groups.get(group) {
-        preview.takes = takes(found, &preview.rounds);
+        preview.takes = takes(found, &preview.rounds)
+            .map(|steps| Millis(steps.0.saturating_add(watches.0.saturating_mul(preview.rounds.len().min(2) as u64))));
         preview.window = window(&simulation.state, found, preview.takes);
     }
     Ok(preview)
+}
+
+/// The leader asks for alerts only while work waits, so a plan knows them only then.
+fn known_alert_blocker(state: &State, group: &GroupName, active: Option<&Rollout>) -> Option<WaitingOn> {
+    let verdict = answer_of(state, group).and_then(|watch| is_quiet(watch, group, active.map(|it| &it.alerts)));
+    verdict.err().filter(|wait| *wait != AlertWait::AlertsAsked).map(WaitingOn::Alerts)
 }
 
 /// Estimates how long the rest of an active rollout takes once it moves, if all of the group's limits can be used.

@@ -50,7 +50,10 @@ pub(super) struct Simulation {
 }
 
 impl Simulation {
-    pub fn new(state: State, id: RolloutId) -> Self {
+    pub fn new(mut state: State, id: RolloutId) -> Self {
+        if !state.alerting.gated_groups.is_empty() {
+            state.assume(|transition| transition.assume_no_alerts());
+        }
         Self { group: state.rollouts[&id].group.clone(), state, id, in_flight: VecDeque::new() }
     }
 

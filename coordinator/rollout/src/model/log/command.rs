@@ -317,6 +317,8 @@ pub enum Command {
     SetProfile(Box<crate::model::state::ProfilePatch>),
     /// Starts a patch, a run or a drain. Since feature level 7.
     StartTask(Box<crate::model::task::StartTask>),
+    /// Changes the connection to Alertmanager, or records its answers. Since feature level 7.
+    Alerts(Box<crate::model::alerts::AlertCommand>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),
@@ -392,6 +394,11 @@ pub enum RolloutVerb {
         skips_hooks: bool,
         /// Kills the stopping process.
         kills: bool,
+    },
+    /// Lets the rollout go on although the alerts of this name fire. Since feature level 7.
+    PassAlert {
+        /// The label `alertname`.
+        name: String,
     },
 }
 

@@ -94,6 +94,7 @@ impl<Of: RolloutOf> Rollout<Of> {
             plans: Default::default(),
             accepts_no_way_back: Default::default(),
             step_index: Default::default(),
+            alerts: Default::default(),
             batch_domain: Default::default(),
             permits: Default::default(),
             is_one_way: Default::default(),

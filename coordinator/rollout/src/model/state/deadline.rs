@@ -1,7 +1,7 @@
 //! The keys of deadlines, which use cluster time, and of alarms, which use wall time.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{Fence, GroupName, NodeId, RolloutId};
 
 /// A deadline in cluster time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::IntoStaticStr)]
@@ -33,6 +33,10 @@ pub enum DeadlineKey {
     LongLock(NodeId),
     /// The node's turn in a task has been in its stage for too long. Since feature level 7.
     TaskTimeout(NodeId),
+    /// The silence of the node's turn has been awaited for too long, or ends. Since feature level 7.
+    Silence(NodeId, Fence),
+    /// The rollout has watched the alerts for long enough. Since feature level 7.
+    AlertWatch(RolloutId),
 }
 
 impl DeadlineKey {

@@ -67,6 +67,7 @@ use rollcall_ident::{
 
 use crate::legacy;
 use crate::model::access::Access;
+use crate::model::alerts::Alerting;
 use crate::model::concern::{ConcernKey, ConcernRecord};
 use crate::model::disruption::Disruption;
 use crate::model::history::ChainHead;
@@ -133,6 +134,7 @@ pub struct State {
     pub(crate) notifications: Notifications,
     /// The open concerns, also those for which another one stands. Since feature level 7.
     pub(crate) concerns: Map<ConcernKey, ConcernRecord>,
+    pub(crate) alerting: Alerting,
     pub(crate) legacy: legacy::Tables,
 }
 

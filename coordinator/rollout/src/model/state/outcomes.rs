@@ -40,6 +40,14 @@ fn fingerprint(value: &impl Encode) -> Fingerprint {
     *blake3::hash(&encode(value)).as_bytes().first_chunk().expect("a hash has 32 bytes")
 }
 
+/// The same for every try of one request.
+fn fingerprint_of(command: &Command) -> Fingerprint {
+    match command {
+        Command::StartTask(start) if start.request.is_some() => fingerprint(&start.request),
+        _ => fingerprint(&*oldest_form(command)),
+    }
+}
+
 /// Each proved caller has its own request ids. Unauthenticated callers share theirs.
 fn key_of(owner: Option<&Actor>, id: &RequestId) -> Fingerprint {
     owner.map_or_else(|| fingerprint(id), |owner| fingerprint(&(id, owner)))
@@ -77,7 +85,7 @@ impl Outcome {
     /// The first result, or `None` if the id was used for another command.
     pub fn result_of(&self, command: &Command) -> Option<Result<Reply, Rejection>> {
         let decode = || bincode::decode_from_slice(&self.result, bincode::config::standard());
-        (self.command == fingerprint(&*oldest_form(command))).then(|| decode().expect("`insert` encoded it").0)
+        (self.command == fingerprint_of(command)).then(|| decode().expect("`insert` encoded it").0)
     }
 }
 
@@ -121,10 +129,8 @@ impl Outcomes {
         let (removed_node, result) = (command.removed_node(), encode(result).into_boxed_slice());
         self.result_bytes += result.len() as u64;
         self.by_expiry.insert((kept_until, key), ());
-        self.by_id.insert(
-            key,
-            Outcome { revision, removed_node, kept_until, command: fingerprint(&*oldest_form(command)), result },
-        );
+        self.by_id
+            .insert(key, Outcome { revision, removed_node, kept_until, command: fingerprint_of(command), result });
     }
 
     /// Removes some of the expired outcomes. Expiry sets no deadline, so an idle cluster still writes nothing.

@@ -7,6 +7,7 @@ use super::{
     ChannelRelease, FetchFacts, Group, GroupPatch, Lock, Node, PackagePlan, Profile, Quarantine, Rollout, Service,
     ServiceFacts, State, Step,
 };
+use crate::model::alerts::{Alerting, RolloutAlerts, Watch};
 use crate::model::assignment::{Assignment, AssignmentPatch};
 use crate::model::concern::ConcernRecord;
 use crate::model::disruption::{Affected, Disruption, ServiceProgress};
@@ -22,7 +23,7 @@ record! { State {
         17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
-        33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks,
+        33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks, 38 alerting,
     ],
 }}
 
@@ -134,7 +135,7 @@ macro_rules! rollout_record {
                 8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
                 16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
                 24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
-                31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines,
+                31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines, 35 alerts,
             ],
         }}
     };
@@ -189,4 +190,19 @@ record! { Receiver {
         1 queue, 2 queued_count, 3 delivered_count, 4 missed_count, 5 missed, 6 missed_at, 7 failure,
         8 is_disabled, 9 dropped_for, 10 changed_revision,
     ],
+}}
+
+record! { Alerting {
+    required: [],
+    optional: [1 connection, 2 settings, 3 gated_groups, 4 watches, 5 silences, 6 silence_failure],
+}}
+
+record! { Watch {
+    required: [asked_at],
+    optional: [1 is_answered, 2 problem, 3 alerts, 4 has_unlisted, 5 other_rollouts],
+}}
+
+record! { RolloutAlerts {
+    required: [],
+    optional: [1 passed, 2 exposures, 3 failure],
 }}

@@ -11,6 +11,7 @@ use super::{
     Copies, Instance, OfGroup, Phase, PlanIndex, Rank, RolloutOf, Service, State, Step, StepIndex, Tally, Way,
 };
 use crate::model::access::Patterns;
+use crate::model::alerts::RolloutAlerts;
 use crate::model::answer::{Reason, Waiting};
 use crate::model::log::{Actor, RolloutVerb, Stamp};
 use crate::model::map::Map;
@@ -86,6 +87,8 @@ pub struct Rollout<Of: RolloutOf = OfGroup> {
     pub(crate) accepts_no_way_back: bool,
     /// Further sets of its steps, while it is active.
     pub(crate) step_index: Option<StepIndex>,
+    /// The alerts that it may pass, and how far it is with watching them.
+    pub(crate) alerts: RolloutAlerts,
     /// The current batch.
     pub batch: Batch,
     /// With `batch_per_domain`: the failure domain of the current batch, from its first grant on.
@@ -328,4 +331,6 @@ pub enum PauseCause {
     ServiceKilled,
     /// A member could not be rolled back after its update.
     NoWayBack,
+    /// An alert of `fail_on_alerts` has begun since its first member went down. Since feature level 7.
+    AlertFiring,
 }

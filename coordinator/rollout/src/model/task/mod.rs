@@ -64,6 +64,17 @@ pub struct StartTask {
     pub parallel: u32,
     /// The patch that the job's versions are from.
     pub like: Option<RolloutId>,
+    /// A hash of the client's request. It identifies a retry, for which a peer may find other machines or versions.
+    pub request: Option<[u8; 32]>,
+}
+
+impl StartTask {
+    /// The command that stands for every try of the request with this hash. It names no machine, so it starts nothing.
+    #[must_use]
+    pub fn retry_of(request: [u8; 32]) -> Self {
+        let job = Arc::new(Job::Drain(DrainJob::default()));
+        Self { job, nodes: BTreeSet::new(), parallel: 1, like: None, request: Some(request) }
+    }
 }
 
 /// A task's policy, and what it knows of its machines.
@@ -106,7 +117,7 @@ pub struct MachineStep {
 
 record! { StartTask {
     required: [job, nodes, parallel],
-    optional: [1 like],
+    optional: [1 like, 2 request],
 }}
 
 record! { Machines {

@@ -82,6 +82,10 @@ pub enum Planted {
     TaskUnprepared,
     /// A patch whose plan has grown keeps its turn, although the gates have not seen the further services.
     GrownPlanGoesOn,
+    /// The alert gate takes a missing answer for "no alerts".
+    NoAnswerIsNoAlert,
+    /// Commit point A does not wait for the turn's silence.
+    DrainBeforeSilence,
 }
 
 #[cfg(debug_assertions)]

@@ -109,6 +109,7 @@ impl Rules<'_> {
             | RolloutVerb::Abort
             | RolloutVerb::Retry { .. }
             | RolloutVerb::RetryPast { .. }
+            | RolloutVerb::PassAlert { .. }
             | RolloutVerb::Skip { .. } => true,
         }
     }

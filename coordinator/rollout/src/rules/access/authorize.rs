@@ -6,6 +6,7 @@ use rollcall_ident::{Feature, GroupName, RolloutId};
 
 use super::Identity;
 use crate::model::access::{AccessCommand, AccessRejection, Proof, Role, SecurityMode};
+use crate::model::alerts::{AlertCommand, AlertRejection};
 use crate::model::answer::Rejection;
 use crate::model::log::{Command, Hello, Proposal, RolloutVerb, Stamp};
 use crate::model::notify::NotifyCommand;
@@ -85,6 +86,14 @@ impl Rules<'_> {
                 | NotifyCommand::NoteDisabled(_)
                 | NotifyCommand::NoteQuorumLost { .. }
                 | NotifyCommand::NoteFailure { .. } => Err(AccessRejection::CoordinatorOnly.into()),
+            },
+            Command::Alerts(command) => match **command {
+                AlertCommand::Connect(_) | AlertCommand::Disconnect | AlertCommand::Configure(_) => {
+                    self.is_proved_admin()
+                }
+                AlertCommand::AskAgain | AlertCommand::NoteAlerts { .. } | AlertCommand::NoteSilences { .. } => {
+                    Err(AccessRejection::CoordinatorOnly.into())
+                }
             },
 
             Command::AddPeer { .. }
@@ -239,6 +248,10 @@ impl Rules<'_> {
     /// A group change counts as a start even if it starts nothing now. The next rollout delivers its channel and configuration.
     fn may_apply(&self, patch: &GroupPatch) -> Verdict {
         self.may_start(&patch.name)?;
+        let silenced = self.state.groups.get(&patch.name).map_or(&[][..], |group| &group.policy.silence_alerts);
+        if patch.policy.silence_alerts.as_ref().is_some_and(|new| new != silenced) && self.is_proved_admin().is_err() {
+            return Err(AlertRejection::SilenceNeedsAdmin(patch.name.clone()).into());
+        }
         if patch.policy.approval_required == Some(false) { self.may_drop_approval(&patch.name) } else { Ok(()) }
     }
 

@@ -170,4 +170,11 @@ impl State {
         let outcome = self.outcomes.get(owner.as_ref(), id, self.clock());
         outcome.map_or_else(|| self.legacy.requests.removed_node(id), |outcome| outcome.removed_node)
     }
+
+    /// Whether the outcome of this caller's request is stored.
+    #[must_use]
+    pub fn has_outcome_of(&self, proof: Proof, claimed: &Actor, id: &RequestId) -> bool {
+        let owner = self.identify(proof, self.now).map(|identity| identity.actor(claimed));
+        owner.is_ok_and(|owner| self.outcomes.get(owner.as_ref(), id, self.clock()).is_some())
+    }
 }

@@ -67,6 +67,7 @@ impl Rules<'_> {
             | RolloutVerb::Next
             | RolloutVerb::Retry { .. }
             | RolloutVerb::RetryPast { .. }
+            | RolloutVerb::PassAlert { .. }
             | RolloutVerb::Skip { .. } => false,
         };
         if halts && (self.covers(None).is_ok() || task.machines.groups.iter().any(is_covered)) {

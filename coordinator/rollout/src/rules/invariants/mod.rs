@@ -2,6 +2,7 @@
 //! for `doctor`.
 
 mod access;
+mod alerts;
 mod concerns;
 mod package_plans;
 mod placement;
@@ -15,6 +16,7 @@ use std::fmt;
 use rollcall_ident::{Feature, RolloutId};
 
 use access::check_access;
+use alerts::check_alerts;
 use concerns::check_concerns;
 use package_plans::check_plans;
 use placement::{check_lanes, check_layout};
@@ -62,6 +64,7 @@ pub fn check(state: &State) -> Vec<Violation> {
     check_store(state, &mut found);
     check_receivers(state, &mut found);
     check_concerns(state, &mut found);
+    check_alerts(state, &mut found);
     found.0
 }
 
@@ -327,7 +330,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             DeadlineKey::StaleAfter(node) | DeadlineKey::LostAfter(node) => state.nodes.contains_key(&node),
             DeadlineKey::LockTimeout(node) | DeadlineKey::LongLock(node) => state.locks.contains_key(&node),
             DeadlineKey::Soak(node) => state.disruptions.contains_key(&node),
-            DeadlineKey::ProgressDeadline(rollout) | DeadlineKey::Delay(rollout) => {
+            DeadlineKey::ProgressDeadline(rollout) | DeadlineKey::Delay(rollout) | DeadlineKey::AlertWatch(rollout) => {
                 state.status_of(rollout).is_some_and(RolloutStatus::is_active)
             }
             DeadlineKey::ReadyTimeout(rollout, node)
@@ -335,6 +338,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             | DeadlineKey::HealthyDeadline(rollout, node)
             | DeadlineKey::MinHealthyTime(rollout, node)
             | DeadlineKey::RebootTimeout(rollout, node) => state.work_of(node) == Some(rollout),
+            DeadlineKey::Silence(node, fence) => state.alerting.silences.contains_key(&(node, fence)),
             DeadlineKey::TaskTimeout(node) => state.task_of(node).is_some(),
         };
         found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));

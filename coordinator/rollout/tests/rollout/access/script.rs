@@ -101,6 +101,7 @@ impl Scenario {
                 let support = TaskSupport { is_managed: true, platform: String::new() };
                 return self.world.report(name, Report::TaskSupport(support));
             }
+            ["because"] => world.reason = Some("a reason".to_owned()),
             ["run"] => world.run(true),
             ["plan"] => drop(world.plan()),
             ["report", name] => return world.report_status(name),

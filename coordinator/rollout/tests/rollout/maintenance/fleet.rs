@@ -83,6 +83,7 @@ impl Fleet {
             ["hook" | "fail", ..] => {}
             ["in", name] => self.world.group = name.parse().unwrap(),
             ["as", actor] => self.world.actor = actor.to_owned(),
+            ["because"] => self.world.reason = Some("a reason".to_owned()),
             ["plan"] => drop(self.world.plan()),
             ["act", name] => drop(self.act(name)),
             ["until", name, phase] => self.act_until(name, phase.parse().unwrap()),
@@ -264,6 +265,13 @@ impl Fleet {
             ("explain", "") => advice::chain(state, &Subject::Group(world.group.clone())),
             ("explain", name) => advice::chain(state, &Subject::Node(world.id(name))),
             ("advice", _) => advice::actions(state, rollout().id),
+            ("watched", _) => {
+                format!("[{}]", Vec::from_iter(state.alerting().watches.keys().map(GroupName::as_str)).join(" "))
+            }
+            ("silences", _) => super::alerts::silences(world),
+            ("silence-comments", _) => {
+                state.alerting().silences.values().map(|it| format!("{}; ", it.comment)).collect()
+            }
             ("task", query) => self.task_query(query),
             _ => panic!("unknown query {query}"),
         }

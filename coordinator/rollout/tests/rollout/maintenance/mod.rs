@@ -1,5 +1,6 @@
 //! Tests of restarts, reboots and locks. Each paragraph in `tests/maintenance` is a scenario for a new [`Fleet`].
 
+pub mod alerts;
 mod concerns;
 mod facts;
 mod fleet;
@@ -76,8 +77,8 @@ pub fn logs() -> Vec<Log> {
     let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE), run(UNLIMITED, UNDRAINABLE)].concat();
     let messages = [run(SUBSCRIBED, NOTIFY), run(SUBSCRIBED, RECEIVERS)].concat();
     let concerns = [run(SUBSCRIBED, CONCERN_MESSAGES), vec![concerns_at_the_raise()]].concat();
-    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, packages::logs(), tasks::logs()]
-        .concat()
+    let later = [packages::logs(), tasks::logs(), alerts::logs()].concat();
+    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later].concat()
 }
 
 #[test]

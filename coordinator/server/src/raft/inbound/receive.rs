@@ -262,13 +262,14 @@ impl Receiver {
 fn needs_key(body: &BodyV1, consensus: &Consensus) -> bool {
     match body {
         BodyV1::Propose { writes, .. } => writes.iter().any(|write| {
-            use Command::{Access, AddPeer, MovePeer, Notify, Proved, RemovePeer, SetProfile, Store};
+            use Command::{Access, AddPeer, Alerts, MovePeer, Notify, Proved, RemovePeer, SetProfile, Store};
             matches!(
                 write.proposal.command,
                 Proved(_)
                     | Access(_)
                     | Store(_)
                     | Notify(_)
+                    | Alerts(_)
                     | SetProfile(_)
                     | AddPeer { .. }
                     | MovePeer { .. }

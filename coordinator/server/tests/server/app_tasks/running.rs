@@ -149,9 +149,14 @@ async fn run_keeps_its_turn_and_its_request_id_through_a_change_of_leader() {
     cluster.peers[leader].kill();
 
     let peer = &cluster.peers[cluster.leader().await];
-    assert_eq!(start(peer, nightly).await.unwrap(), id);
+    // The retry would now select one more machine.
+    let late = Setup::new(3, GROUP).start(&addresses).await;
+    assert_eq!(start(peer, nightly.clone()).await.unwrap(), id);
+    let other = start(peer, v1::TaskRequest { parallel: 2, ..nightly }).await.unwrap_err();
+    assert!(other.message().contains("nightly-1"), "{other}");
     assert_eq!(await_status(peer, &id, Succeeded).await.steps[0].fence, fence);
     for machine in [slow, second] {
         assert_eq!(Vec::from_iter(machine.diary().jobs.keys()), [&(id.clone(), 0)]);
     }
+    assert!(late.diary().jobs.is_empty());
 }

@@ -225,6 +225,11 @@ causes! {
     122 NotAccepted => "the agent has not accepted its turn in time";
     123 PlanKeepsGrowing { turns: u32 } => "the machine still needs more after {turns} turns";
     124 RetryOrSkipMachine { rollout: RolloutId } => "run `rollcall rollout retry {rollout}` or `skip`";
+
+    // Alerts
+    125 AlertFires { alert: String } => "{alert} began to fire after the first member went down";
+    126 AlertIsPassed { rollout: RolloutId, alert: String } => "{rollout} may pass alert {alert}";
+    127 AwaitOrPassAlert { rollout: RolloutId, alert: String } => "alert {alert} still fires; see `rollcall explain {rollout}`";
 }
 
 fn except(skipped: u64) -> String {

@@ -13,6 +13,7 @@ use rollcall_ident::{
 
 use super::{NameList, Reason, WaitingOn};
 use crate::model::access::AccessRejection;
+use crate::model::alerts::AlertRejection;
 use crate::model::assignment::AssignmentRejection;
 use crate::model::notify::NotifyRejection;
 use crate::model::policy::in_words;
@@ -481,4 +482,7 @@ pub enum Rejection {
     /// A patch, a run or a drain is refused. Since feature level 7.
     #[error(transparent)]
     Task(#[from] TaskRejection),
+    /// A command that concerns Alertmanager is refused. Since feature level 7.
+    #[error(transparent)]
+    Alerts(#[from] AlertRejection),
 }

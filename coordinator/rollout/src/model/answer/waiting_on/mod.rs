@@ -9,6 +9,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{FreezeId, GroupName, NodeName, PeerId, ReleaseIdent, RolloutId, WallTime};
 
 use super::{NameList, Reason};
+use crate::model::alerts::AlertWait;
 use crate::model::log::Stamp;
 use crate::model::state::{PauseCause, Phase};
 
@@ -359,6 +360,8 @@ pub enum WaitingOn {
         /// The node.
         node: NodeName,
     },
+    /// An alert fires, or the alerts are not known or still watched.
+    Alerts(AlertWait),
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -372,6 +375,7 @@ impl WaitingOn {
         match self {
             // The step waits for `ready-to-update`.
             Self::StepRuns { phase: Phase::Preparing, .. } => "not_ready",
+            Self::Alerts(wait) => wait.into(),
             _ => self.into(),
         }
     }
@@ -388,6 +392,7 @@ impl WaitingOn {
                 Self::ContentsDiffer { .. }
                     | Self::RightsMissing { .. }
                     | Self::AdminMissing { .. }
+                    | Self::Alerts(AlertWait::AlertmanagerMissing)
                     | Self::HostsPeerUnconfirmed { .. }
             ),
         }
@@ -463,6 +468,7 @@ impl WaitingOn {
             | Self::Frozen { .. }
             | Self::Quarantined { .. }
             | Self::PrimaryLastInSet { .. }
+            | Self::Alerts(_)
             | Self::Nothing => Vec::new(),
         }
     }

@@ -142,6 +142,7 @@ impl fmt::Display for WaitingOn {
             Self::EarlierWaiter { node, rollout: None } => write!(f, "the lock of {node}, which is ahead in the queue"),
             Self::MemberKept { node } => write!(f, "{node}, which must keep its release"),
             Self::CannotDrain { node, group, why } => write!(f, "{group} on {node}, which can't be drained: {why}"),
+            Self::Alerts(wait) => wait.fmt(f),
             Self::Nothing => f.write_str("nothing"),
             Self::MachineNeeded { node, group, on } => {
                 write!(f, "{group}, which can't spare its member on the machine of {node}: {on}")

@@ -54,6 +54,7 @@ impl Event {
             | Self::ReleasePrefetched { group, .. }
             | Self::PrefetchFailed { group, .. } => Some(group),
             Self::Access(event) => event.group(),
+            Self::Alerts(event) => event.group(),
             Self::Notify(_) => self.notice()?.groups.first(),
             Self::ClusterInitialized { .. }
             | Self::ClusterRecovered { .. }
@@ -126,6 +127,7 @@ impl Event {
             | Self::TokenGranted { rollout, .. }
             | Self::TokenEnded { rollout, .. } => Some(*rollout),
             Self::Task(event) => Some(event.rollout),
+            Self::Alerts(event) => event.rollout(),
             _ => self.notice()?.rollout_id(),
         }
     }

@@ -13,6 +13,7 @@ use rollcall_ident::{
 };
 
 use crate::model::access::AccessEvent;
+use crate::model::alerts::AlertEvent;
 use crate::model::answer::{Reason, Rejection};
 use crate::model::log::{Actor, Stamp};
 use crate::model::notify::NotifyEvent;
@@ -446,6 +447,8 @@ pub enum Event {
     },
     /// Since feature level 7.
     Task(Box<TaskEvent>),
+    /// Since feature level 7.
+    Alerts(Box<AlertEvent>),
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
@@ -474,6 +477,7 @@ impl Event {
             Self::Notify(event) => event.into(),
             Self::Lock { change, .. } => change.name(),
             Self::Task(event) => event.name(),
+            Self::Alerts(event) => (&**event).into(),
             other => other.into(),
         }
     }

@@ -35,6 +35,7 @@ impl fmt::Display for Event {
             Self::Store(event) => event.fmt(f),
             Self::Notify(event) => event.fmt(f),
             Self::Task(event) => event.fmt(f),
+            Self::Alerts(event) => event.fmt(f),
             Self::PeerAdded { peer, address } => write!(f, "peer {peer} at {address} added"),
             Self::PeerMoved { peer, address } => write!(f, "peer {peer} is at {address} from now on"),
             Self::PeerRemoved { peer } => write!(f, "peer {peer} removed"),

@@ -58,7 +58,7 @@ pub fn command(world: &World, words: &[&str]) -> Command {
     let id = |name| world.machines.get(name).map_or(NodeId([99; 16]), |machine| machine.id);
     let nodes = each(words.get(1).unwrap_or(&"")).map(id).collect();
     let parallel = value.and_then(|count| count.parse().ok()).unwrap_or(1);
-    Command::StartTask(StartTask { job: Arc::new(job), nodes, parallel, like: None }.into())
+    Command::StartTask(StartTask { job: Arc::new(job), nodes, parallel, like: None, request: None }.into())
 }
 
 fn steering(world: &World, words: &[&str]) -> Command {

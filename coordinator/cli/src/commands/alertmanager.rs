@@ -1,0 +1,181 @@
+//! `rollcall alertmanager`: connects Alertmanager, and sets how long silences last.
+
+use std::path::{Path, PathBuf};
+
+use clap::{ArgGroup, Args, Subcommand};
+use rollcall_ident::Millis;
+use rollcall_proto::v1;
+
+use crate::app::App;
+use crate::args::{ReadArgs, WriteArgs};
+use crate::client::{alerts, read_options};
+use crate::commands::notify_settings::read;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::view::{AlertmanagerTests, AlertmanagerView, Changed};
+
+/// The `alertmanager` subcommands.
+#[derive(Debug, Subcommand)]
+pub enum AlertmanagerCommand {
+    /// Name one Alertmanager, or the several of one cluster; this replaces the connection and its credentials
+    #[command(after_help = "\
+Examples:
+  rollcall alertmanager connect http://am1:9093 http://am2:9093
+  rollcall alertmanager connect https://am.example.com --ca-file ca.pem \\
+    --bearer-token-file token.txt")]
+    Connect(ConnectArgs),
+    /// Try each Alertmanager: read its alerts, and make and expire a silence that matches no real alert
+    #[command(after_help = "Example:\n  rollcall alertmanager test")]
+    Test,
+    /// Set how long silences last, and which alerts are silenced while a whole machine is down
+    #[command(after_help = "\
+Examples:
+  rollcall alertmanager set --grace 3m --max-silence 2h
+  rollcall alertmanager set --silence-machine 'node=\"{{node}}\"'")]
+    Set(SetArgs),
+    /// Show the connection, the settings, the silences, and the alerts that Rollcall knows of
+    #[command(after_help = "Example:\n  rollcall alertmanager status")]
+    Status {
+        #[command(flatten)]
+        read: ReadArgs,
+    },
+    /// Forget the connection; groups with lists of alerts then take no step
+    #[command(after_help = "Example:\n  rollcall alertmanager disconnect --reason 'replaced'")]
+    Disconnect {
+        #[command(flatten)]
+        write: WriteArgs,
+    },
+}
+
+/// The arguments of `alertmanager connect`.
+#[derive(Debug, Args)]
+pub struct ConnectArgs {
+    /// Each Alertmanager's own address, not that of a load balancer
+    #[arg(value_name = "URL", required = true, value_delimiter = ',')]
+    urls: Vec<String>,
+    /// Trust the certificates in this PEM file, and not those of the peers' systems
+    #[arg(long, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    /// Authenticate with the USER:PASSWORD in this file (mode 0600), or with - on standard input
+    #[arg(long, value_name = "FILE")]
+    basic_auth_file: Option<PathBuf>,
+    /// Authenticate with the token in this file (mode 0600), or with - on standard input
+    #[arg(long, value_name = "FILE", conflicts_with = "basic_auth_file")]
+    bearer_token_file: Option<PathBuf>,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+/// The arguments of `alertmanager set`. An omitted option keeps its value.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("changes").required(true).multiple(true))]
+pub struct SetArgs {
+    /// How long an Alertmanager must have run before its answer counts, since it starts without alerts
+    #[arg(long, value_name = "DURATION", group = "changes")]
+    min_uptime: Option<Millis>,
+    /// How long a silence outlasts its turn, so that Prometheus sees the member healthy again
+    #[arg(long, value_name = "DURATION", group = "changes")]
+    grace: Option<Millis>,
+    /// How long a turn is silenced at most
+    #[arg(long, value_name = "DURATION", group = "changes")]
+    max_silence: Option<Millis>,
+    /// Silence these alerts while a whole machine is down; repeat it for several lists, or give "" for none
+    #[arg(long, value_name = "MATCHERS", group = "changes")]
+    silence_machine: Vec<String>,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+/// Runs a subcommand.
+pub async fn run(command: AlertmanagerCommand, app: &App) -> Outcome {
+    let outcome = match command {
+        AlertmanagerCommand::Connect(args) => connect(args, app).await,
+        AlertmanagerCommand::Test => test(app).await,
+        AlertmanagerCommand::Set(args) => set(args, app).await,
+        AlertmanagerCommand::Status { read } => status(&read, app).await,
+        AlertmanagerCommand::Disconnect { write } => disconnect(write, app).await,
+    };
+    outcome.map_err(|failure| failure.or_too_old_for("`alertmanager`"))
+}
+
+async fn connect(args: ConnectArgs, app: &App) -> Outcome {
+    let request = v1::ConnectAlertmanagerRequest {
+        authorization: args.authorization()?,
+        ca: args.ca_file.as_deref().map(read_ca).transpose()?.unwrap_or_default(),
+        urls: args.urls.into_iter().filter(|url| !url.trim().is_empty()).collect(),
+        options: Some(args.write.into_wire()),
+    };
+    let call = app.client.call(request, async |channel, request| alerts(channel).set_connection(request).await);
+    let revision = call.await?.revision;
+    let line = format!("Alertmanager connected at revision {revision}; `rollcall alertmanager test` tries it");
+    app.output.show_change(&Changed { revision }, &line).map(|()| Exit::Done)
+}
+
+impl ConnectArgs {
+    /// Returns the value of the header `Authorization`, or an empty text.
+    fn authorization(&self) -> Result<String, Failure> {
+        if let Some(file) = &self.bearer_token_file {
+            let token = read("bearer token", Some(file))?;
+            return Ok(format!("Bearer {}", token.strip_prefix("Bearer ").unwrap_or(&token).trim()));
+        }
+        let Some(file) = &self.basic_auth_file else { return Ok(String::new()) };
+        let credentials = read("user and password", Some(file))?;
+        if !credentials.contains(':') || credentials.contains('\n') {
+            return Err(Failure::Usage("--basic-auth-file: expected one line, USER:PASSWORD".to_owned()));
+        }
+        Ok(format!("Basic {}", data_encoding::BASE64.encode(credentials.as_bytes())))
+    }
+}
+
+fn read_ca(file: &Path) -> Result<String, Failure> {
+    let wrong = |why: String| Failure::Usage(format!("--ca-file {}: {why}", file.display()));
+    let text = std::fs::read_to_string(file).map_err(|error| wrong(error.to_string()))?;
+    let text = text.trim_start_matches('\u{feff}').to_owned();
+    // The certificates are stored in the log, which must not get a key.
+    if text.contains("PRIVATE KEY") {
+        return Err(wrong("it holds a private key; give a file with the CA's certificates only".to_owned()));
+    }
+    if text.trim().is_empty() {
+        return Err(wrong("it is empty".to_owned()));
+    }
+    Ok(text)
+}
+
+async fn test(app: &App) -> Outcome {
+    let request = v1::TestAlertmanagerRequest {};
+    let call = app.client.call(request, async |channel, request| alerts(channel).test(request).await);
+    let tests = AlertmanagerTests::from(call.await?);
+    let has_failed = tests.items.iter().any(|test| test.problem.is_some());
+    app.output.show(&tests).map(|()| if has_failed { Exit::ProblemFound } else { Exit::Done })
+}
+
+async fn set(args: SetArgs, app: &App) -> Outcome {
+    let SetArgs { min_uptime, grace, max_silence, silence_machine, write } = args;
+    let machine_silences = (!silence_machine.is_empty()).then(|| v1::StringList {
+        values: silence_machine.into_iter().filter(|list| !list.trim().is_empty()).collect(),
+    });
+    let settings = v1::AlertmanagerSettings {
+        min_uptime_ms: min_uptime.map(|time| time.0),
+        grace_ms: grace.map(|time| time.0),
+        max_silence_ms: max_silence.map(|time| time.0),
+        machine_silences,
+    };
+    let request = v1::ConfigureAlertmanagerRequest { settings: Some(settings), options: Some(write.into_wire()) };
+    let call = app.client.call(request, async |channel, request| alerts(channel).configure(request).await);
+    let revision = call.await?.revision;
+    let line = format!("the settings for Alertmanager changed at revision {revision}");
+    app.output.show_change(&Changed { revision }, &line).map(|()| Exit::Done)
+}
+
+async fn status(read: &ReadArgs, app: &App) -> Outcome {
+    let request = v1::GetAlertmanagerRequest { options: read_options(read) };
+    let response = app.client.call(request, async |channel, request| alerts(channel).get(request).await).await?;
+    app.output.show(&AlertmanagerView::from(response)).map(|()| Exit::Done)
+}
+
+async fn disconnect(write: WriteArgs, app: &App) -> Outcome {
+    let request = v1::DisconnectAlertmanagerRequest { options: Some(write.into_wire()) };
+    let call = app.client.call(request, async |channel, request| alerts(channel).disconnect(request).await);
+    let revision = call.await?.revision;
+    let line = format!("Alertmanager disconnected at revision {revision}");
+    app.output.show_change(&Changed { revision }, &line).map(|()| Exit::Done)
+}

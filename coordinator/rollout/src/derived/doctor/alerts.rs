@@ -1,0 +1,45 @@
+//! Checks of the connection to Alertmanager.
+
+use rollcall_ident::Millis;
+
+use super::{Context, Findings, Severity, error_if_blocking, few};
+use crate::derived::advice::Advice;
+use crate::derived::explain::{alert_advice, connection_advice};
+use crate::model::alerts::AlertWait;
+use crate::model::state::Group;
+
+/// How long a silence that was not made is a finding, unless a later one is made.
+const FAILURE_SHOWN_FOR: Millis = Millis::from_secs(7 * 86_400);
+
+pub(super) fn alertmanager_missing(context: &Context<'_>, found: &mut Findings) {
+    let alerting = &context.state.alerting;
+    let uses_alerts =
+        |group: &&Group| alerting.gated_groups.contains_key(&group.name) || !group.policy.silence_alerts.is_empty();
+    let groups = context.state.groups.values().filter(uses_alerts).map(|group| group.name.as_str());
+    let machines = (!alerting.settings.machine_silences.is_empty()).then_some("the machines' silences");
+    if let Some(users) = few(groups.chain(machines)).filter(|_| alerting.connection.is_none()) {
+        let text =
+            format!("none is connected, so nothing is silenced and lists of alerts hold every step; used by {users}");
+        found.add(Severity::Warning, "alertmanager".to_owned(), text, connection_advice());
+    }
+}
+
+pub(super) fn alerts_unknown(context: &Context<'_>, found: &mut Findings) {
+    let alerting = &context.state.alerting;
+    for (name, watch) in alerting.watches.iter().filter(|_| alerting.connection.is_some()) {
+        let Some(problem) = &watch.problem else { continue };
+        let text = format!("its alerts are unknown, so no step begins: {problem}");
+        let advice = alert_advice(&AlertWait::AlertsUnknown(problem.clone()), None);
+        found.add(error_if_blocking(context.state.active_rollout(name)), format!("group {name}"), text, advice);
+    }
+}
+
+pub(super) fn silence_failed(context: &Context<'_>, found: &mut Findings) {
+    let Some((since, problem)) = &context.state.alerting.silence_failure else { return };
+    if context.since(*since) < FAILURE_SHOWN_FOR {
+        let text = format!("a turn went on without its silence {} ago: {problem}", context.lasts(*since));
+        let advice =
+            Advice::run_line("rollcall alertmanager test").remark("; the next silence that is made ends this finding");
+        found.add(Severity::Warning, "alertmanager".to_owned(), text, advice);
+    }
+}

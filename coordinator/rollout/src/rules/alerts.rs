@@ -1,0 +1,150 @@
+//! The alert gate, which [`admit`](super::gate::admit) asks, and the alerts that fail a rollout.
+
+use rollcall_ident::{GroupName, Millis, Revision, RolloutId};
+
+use crate::model::alerts::{Alert, AlertWait, RolloutAlerts, Watch};
+use crate::model::answer::{InnerWait, WaitingOn};
+use crate::model::state::{Group, PauseCause, Rollout, RolloutKind, RolloutOf, State, Way};
+use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::turn_queue::Waiter;
+
+/// Whether the alerts of the groups that the turn concerns let it begin.
+///
+/// INVARIANT I-59: only rollbacks, repairs and first installations begin without an answer.
+pub(crate) fn allow_grant(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
+    for group in gating_groups(waiter) {
+        answer_of(waiter.state, &group.name)
+            .and_then(|watch| is_quiet(watch, &group.name, alerts_of(waiter)))
+            .map_err(|wait| for_group(waiter, group, wait))?;
+        match (waiter.step, waiter.task) {
+            (Some(step), _) if step.group.name == group.name => first_is_watched(waiter.state, step.rollout, group),
+            (_, Some(step)) => first_is_watched(waiter.state, step.task, group),
+            _ => Ok(()),
+        }
+        .map_err(WaitingOn::Alerts)?;
+    }
+    Ok(())
+}
+
+/// Whether a step may begin its drain. `ready-to-update` can take long, so an alert may have come since the grant.
+pub(crate) fn allow_drain(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
+    // A lock that is turned back fails its caller, and its hooks yield the turn if they are not ready.
+    let Some(alerts) = alerts_of(waiter) else { return Ok(()) };
+    for group in gating_groups(waiter) {
+        let Some(watch) = waiter.state.alerting.watches.get(&group.name) else { continue };
+        has_no_problem(watch)
+            .and_then(|()| is_quiet(watch, &group.name, Some(alerts)))
+            .map_err(|wait| for_group(waiter, group, wait))?;
+    }
+    Ok(())
+}
+
+/// The groups whose lists apply. A lock and a task can harm every service of their machine.
+fn gating_groups<'a>(waiter: &'a Waiter<'a>) -> impl Iterator<Item = &'a Group> {
+    let gated = &waiter.state.alerting.gated_groups;
+    let applies = !gated.is_empty() && !is_exempt(waiter);
+    let is_concerned =
+        |group: &Group| waiter.step.is_none_or(|step| step.group.name == group.name || step.takes_down(&group.name));
+    let groups = applies.then(|| waiter.state.groups_of(waiter.node)).into_iter().flatten();
+    groups.map(|(group, _)| group).filter(move |group| gated.contains_key(&group.name) && is_concerned(group))
+}
+
+fn is_exempt(waiter: &Waiter<'_>) -> bool {
+    let Waiter { state, node, step, task } = *waiter;
+    match (step, task) {
+        (Some(step), _) => {
+            let is_rollback = step.step.way == Way::Back || step.rollout.kind == RolloutKind::Rollback;
+            is_rollback || step.is_repair() || (step.service.release.is_none() && !step.has_wide_scope())
+        }
+        (_, Some(step)) => step.is_repair(),
+        _ => state.groups_of(node).any(|(group, _)| state.needs_repair(group, node)),
+    }
+}
+
+fn alerts_of<'a>(waiter: &Waiter<'a>) -> Option<&'a RolloutAlerts> {
+    waiter.step.map(|step| &step.rollout.alerts).or(waiter.task.map(|step| &step.task.alerts))
+}
+
+fn for_group(waiter: &Waiter<'_>, group: &Group, wait: AlertWait) -> WaitingOn {
+    let on = WaitingOn::Alerts(wait);
+    if waiter.step.is_some_and(|step| step.group.name == group.name) {
+        return on;
+    }
+    WaitingOn::MachineNeeded { node: waiter.node.name.clone(), group: group.name.clone(), on: InnerWait(Box::new(on)) }
+}
+
+/// The group's alerts, if they are known now.
+pub(crate) fn answer_of<'a>(state: &'a State, group: &GroupName) -> Result<&'a Watch, AlertWait> {
+    if state.alerting.connection.is_none() {
+        return Err(AlertWait::AlertmanagerMissing);
+    }
+    let watch = state.alerting.watches.get(group).ok_or(AlertWait::AlertsAsked)?;
+    has_no_problem(watch)?;
+    if watch.is_answered { Ok(watch) } else { Err(AlertWait::AlertsAsked) }
+}
+
+fn has_no_problem(watch: &Watch) -> Result<(), AlertWait> {
+    let problem = watch.problem.clone().filter(|_| !is_planted(Planted::NoAnswerIsNoAlert));
+    problem.map_or(Ok(()), |problem| Err(AlertWait::AlertsUnknown(problem)))
+}
+
+pub(crate) fn is_quiet(watch: &Watch, group: &GroupName, alerts: Option<&RolloutAlerts>) -> Result<(), AlertWait> {
+    let mut firing = watch.firing().map(|(alert, _)| alert);
+    match firing.find(|alert| !alerts.is_some_and(|alerts| alerts.passes(alert, group))) {
+        Some(alert) => Err(AlertWait::AlertFiring(Some(Box::new(alert.clone())))),
+        None if watch.has_unlisted => Err(AlertWait::AlertFiring(None)),
+        None => Ok(()),
+    }
+}
+
+/// With an `alert_watch_time`, the group's first member goes alone, and the next waits for the end of its watch.
+fn first_is_watched<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>, group: &Group) -> Result<(), AlertWait> {
+    let exposure = rollout.alerts.exposures.get(&group.name);
+    if watch_time(state, &group.name).is_none() || exposure.is_some_and(|it| it.is_first_watched) {
+        return Ok(());
+    }
+    let is_under_way = exposure.is_some_and(|it| it.unwatched_success.is_some())
+        || rollout.in_flight.values().any(|node| group.members.contains_key(node));
+    if is_under_way { Err(AlertWait::AlertWatch { is_last: false }) } else { Ok(()) }
+}
+
+/// How long after a step's success the group's alerts are watched. A silence hides them during its grace.
+pub(crate) fn watch_time(state: &State, name: &GroupName) -> Option<Millis> {
+    let policy = &state.groups.get(name).filter(|_| state.alerting.gated_groups.contains_key(name))?.policy;
+    let settings = &state.alerting.settings;
+    let is_silenced = !policy.silence_alerts.is_empty() || !settings.machine_silences.is_empty();
+    let grace = if is_silenced { settings.grace.0 } else { 0 };
+    (policy.alert_watch_time.0 > 0).then(|| Millis(policy.alert_watch_time.0.saturating_add(grace)))
+}
+
+/// What a rollout whose steps are all done still waits for.
+pub(crate) fn last_watch<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>) -> Option<AlertWait> {
+    let mut exposures = rollout.alerts.exposures.iter().filter(|_| rollout.going_back.is_none());
+    let (group, exposure) = exposures.find(|(_, exposure)| exposure.unwatched_success.is_some())?;
+    let problem = answer_of(state, group).err().filter(|_| exposure.awaits_answer);
+    Some(problem.unwrap_or(AlertWait::AlertWatch { is_last: true }))
+}
+
+/// The firing alerts that count against the rollout, with their groups and the revision at which each was first seen.
+pub(crate) fn culprits<'a, Of: RolloutOf>(
+    state: &'a State,
+    rollout: &'a Rollout<Of>,
+) -> impl Iterator<Item = (&'a GroupName, &'a Alert, Revision)> {
+    rollout.alerts.exposures.iter().flat_map(move |(group, exposure)| {
+        let firing = state.alerting.watches.get(group).into_iter().flat_map(Watch::firing);
+        firing
+            .filter(move |(alert, first_seen)| {
+                alert.fails && *first_seen > exposure.since && !rollout.alerts.passes(alert, group)
+            })
+            .map(move |(alert, first_seen)| (group, alert, first_seen))
+    })
+}
+
+impl State {
+    /// Whether the rollout or task is paused, and not only by an operator.
+    pub(crate) fn has_failed(&self, id: RolloutId) -> bool {
+        let of_rollout = self.rollouts.get(&id).map(|rollout| &rollout.pause_causes);
+        let causes = of_rollout.or_else(|| self.tasks.get(&id).map(|task| &task.pause_causes));
+        causes.into_iter().flatten().any(|cause| *cause != PauseCause::Operator)
+    }
+}

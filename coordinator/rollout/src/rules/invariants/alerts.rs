@@ -1,0 +1,32 @@
+//! Checks the watches and the silences.
+
+use super::Findings;
+use crate::model::alerts::SilenceStage;
+use crate::model::disruption::Stage;
+use crate::model::state::{DeadlineKey, State};
+
+pub(super) fn check_alerts(state: &State, found: &mut Findings) {
+    let alerting = &state.alerting;
+    let gated = state.groups.values().filter(|it| it.policy.hold_on_alerts.len() + it.policy.fail_on_alerts.len() > 0);
+    found.require("I-59", gated.map(|group| &group.name).eq(alerting.gated_groups.keys()), || {
+        "the index of the groups with lists of alerts is wrong".to_owned()
+    });
+    for name in alerting.watches.keys() {
+        found.require("I-59", alerting.gated_groups.contains_key(name), || format!("{name} is watched without a list"));
+    }
+    for ((node, fence), silence) in alerting.silences.iter() {
+        let is_running = state.disruptions.get(node).is_some_and(|it| it.fence == *fence && it.stage != Stage::Ended);
+        let is_in_grace = matches!(silence.stage, SilenceStage::Grace(_));
+        found.require("I-60", is_running != is_in_grace, || {
+            format!("the silence of {node} under fence {fence} is {:?}, which does not fit its turn", silence.stage)
+        });
+        if silence.stage == SilenceStage::Ended {
+            continue;
+        }
+        found.require("I-60", state.deadline(&DeadlineKey::Silence(*node, *fence)).is_some(), || {
+            format!("the silence of {node} under fence {fence} would never end")
+        });
+        let Some(id) = silence.rollout else { continue };
+        found.require("I-60", !state.has_failed(id), || format!("{node} is silenced although {id} has failed"));
+    }
+}

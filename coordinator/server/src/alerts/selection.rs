@@ -1,0 +1,90 @@
+//! Which alerts a group's lists select.
+//!
+//! Alertmanager evaluates each matcher without an insertion. In the others, `{{node}}` and a label stand for those of any
+//! member. That would be too long for a request, so the leader compiles them once and evaluates them itself.
+
+use std::collections::BTreeSet;
+
+use rollcall_rollout::{Group, State};
+
+use super::api::FiringAlert;
+use super::matcher::{Insertion, Matchers, Template};
+use super::pattern::{Pattern, escape};
+
+/// One list of matchers.
+pub(super) struct Selector {
+    /// The matchers for Alertmanager.
+    pub filters: Vec<String>,
+    /// The list is one of `fail_on_alerts`.
+    pub fails: bool,
+    of_members: Vec<MemberMatcher>,
+}
+
+enum MemberMatcher {
+    /// No member has the label, so the matcher has this result for every alert.
+    Constant(bool),
+    Compiled {
+        name: String,
+        is_equal: bool,
+        pattern: Box<Pattern>,
+    },
+}
+
+/// The selectors of a group's lists. Blocks.
+///
+/// # Errors
+/// A list can't be compiled.
+pub(super) fn selectors_of(state: &State, group: &Group) -> Result<Vec<Selector>, String> {
+    let holding = group.policy.hold_on_alerts.iter().map(|text| (text, false));
+    let lists = holding.chain(group.policy.fail_on_alerts.iter().map(|text| (text, true)));
+    let compile = |(text, fails): (&String, bool)| {
+        let mut selector = Selector { filters: Vec::new(), fails, of_members: Vec::new() };
+        for template in Matchers::parse(text)?.0 {
+            match template.fill(|_| Vec::new()) {
+                Ok(matcher) => selector.filters.push(matcher.to_filter()),
+                Err(_) => selector.of_members.push(MemberMatcher::compile(&template, state, group)?),
+            }
+        }
+        Ok(selector)
+    };
+    lists.map(compile).collect()
+}
+
+/// Whether selectors that were compiled for the group in `before` still hold in `now`. Only the changes are read.
+pub(super) fn still_hold(selectors: &[Selector], before: (&State, &Group), now: (&State, &Group)) -> bool {
+    let ((earlier_state, earlier), (state, group)) = (before, now);
+    let has_same_members = || {
+        let mut changed = earlier_state.nodes().changes(state.nodes());
+        earlier.members == group.members
+            && changed
+                .all(|(_, was, is)| was.zip(is).is_none_or(|(was, is)| was.name == is.name && was.labels == is.labels))
+    };
+    earlier.policy.hold_on_alerts == group.policy.hold_on_alerts
+        && earlier.policy.fail_on_alerts == group.policy.fail_on_alerts
+        && (selectors.iter().all(|selector| selector.of_members.is_empty()) || has_same_members())
+}
+
+impl Selector {
+    /// Whether an alert that meets the filters also meets the other matchers. A missing label is empty.
+    pub fn selects(&self, alert: &FiringAlert) -> bool {
+        self.of_members.iter().all(|matcher| match matcher {
+            MemberMatcher::Constant(result) => *result,
+            MemberMatcher::Compiled { name, is_equal, pattern } => {
+                pattern.matches(alert.labels.get(name).map_or("", String::as_str)) == *is_equal
+            }
+        })
+    }
+}
+
+impl MemberMatcher {
+    fn compile(template: &Template, state: &State, group: &Group) -> Result<Self, String> {
+        let values = |insertion: &Insertion| {
+            let values: BTreeSet<String> =
+                state.members(group).filter_map(|(node, _)| insertion.value_on(node)).collect();
+            values.into_iter().collect()
+        };
+        let Ok(matcher) = template.fill(values) else { return Ok(Self::Constant(!template.is_equal())) };
+        let pattern = Pattern::compile(&if matcher.is_regex { matcher.value } else { escape(&matcher.value) })?;
+        Ok(Self::Compiled { name: matcher.name, is_equal: matcher.is_equal, pattern: Box::new(pattern) })
+    }
+}

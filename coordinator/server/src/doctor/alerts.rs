@@ -1,0 +1,52 @@
+//! Checks that every turn would get its silences, whichever peer is the leader.
+
+use rollcall_rollout::{Finding, Group, Node, Severity, State};
+
+use crate::alerts::Matchers;
+use crate::raft::Consensus;
+
+pub(super) const CHECK_COUNT: usize = 2;
+
+pub(super) async fn missing_keys(consensus: &Consensus, state: &State) -> Vec<Finding> {
+    let Some((key, _)) = state.alerting().connection.as_ref().and_then(|it| it.sealed_header.as_ref()) else {
+        return Vec::new();
+    };
+    let surveyed = consensus.survey_sealing_keys(&[*key]).await;
+    let findings = surveyed.into_iter().filter(|(_, missing)| !missing.is_empty()).map(|(peer, _)| Finding {
+        severity: Severity::Warning,
+        check: "alertmanager_key_missing",
+        subject: format!("peer {peer}"),
+        text: "as the leader, it could not use Alertmanager, because it lacks the key of the credentials".to_owned(),
+        advice: "give it the `notify_key_file` of the other peers, or connect Alertmanager again".into(),
+    });
+    findings.collect()
+}
+
+/// The lists of matchers into which some node has nothing to insert.
+pub(super) fn incomplete_silences(state: &State) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for group in state.groups().values() {
+        let of_list = |text: &String| incomplete(text, Some(group), state.members(group).map(|(node, _)| node));
+        found.extend(group.policy.silence_alerts.iter().filter_map(of_list));
+    }
+    let of_machines = &state.alerting().settings.machine_silences;
+    found.extend(of_machines.iter().filter_map(|text| incomplete(text, None, state.nodes().values())));
+    found
+}
+
+fn incomplete<'a>(text: &str, group: Option<&Group>, nodes: impl Iterator<Item = &'a Node>) -> Option<Finding> {
+    let matchers = Matchers::parse(text).ok()?;
+    let mut problems = nodes.filter_map(|node| Some((&node.name, matchers.for_node(node, group).err()?)));
+    let (name, problem) = problems.next()?;
+    let others = match problems.count() {
+        0 => String::new(),
+        count => format!("; and {count} more like this"),
+    };
+    Some(Finding {
+        severity: Severity::Warning,
+        check: "silence_incomplete",
+        subject: group.map_or_else(|| "alertmanager".to_owned(), |group| format!("group {}", group.name)),
+        text: format!("{name} {problem}, so its turns get no silence for `{text}`{others}"),
+        advice: "add the label to the agent's config, or change the matchers".into(),
+    })
+}
