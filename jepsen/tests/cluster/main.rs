@@ -5,6 +5,7 @@
 mod access;
 mod access_history;
 mod agent_upgrade;
+mod alerts;
 mod approvals;
 mod assignments;
 mod balancer;

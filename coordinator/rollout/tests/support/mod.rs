@@ -290,6 +290,8 @@ impl World {
             }
             (Go::TurnBack, _) => self.report_step(name, StepEvent::TurnedBack),
             (_, Phase::Granted) => self.report_step(name, StepEvent::Accepted),
+            // It has asked for commit point A already.
+            (_, Phase::Preparing) if self.awaits_silence(name) => return false,
             (_, Phase::Preparing) => self.report_step(name, StepEvent::Prepared),
             (Go::Drain, _) => self.report_step(name, StepEvent::Drained),
             // Restart the step's release after a crash.
@@ -349,6 +351,11 @@ impl World {
             }
         }
         self.connect(name)
+    }
+
+    fn awaits_silence(&self, name: &str) -> bool {
+        let mut silences = self.state.alerting().silences.iter();
+        silences.any(|((node, _), it)| *node == self.id(name) && it.stage == rollcall_rollout::SilenceStage::Awaited)
     }
 
     /// Sends an operator command to the group's latest rollout.

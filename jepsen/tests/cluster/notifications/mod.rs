@@ -28,7 +28,7 @@ fn add(cluster: &TracedCluster, arguments: &str, answers: &[&str]) -> (Receiver,
 }
 
 /// An open cluster whose peers name the key files `key-0` and so on, with a group that needs approvals.
-fn open_cluster(peer_count: usize, options: &[&str]) -> TracedCluster {
+pub fn open_cluster(peer_count: usize, options: &[&str]) -> TracedCluster {
     let mut peers = Peers::blank(0);
     for index in 0..peer_count {
         let file = peers.path().join(format!("key-{index}"));
@@ -62,7 +62,7 @@ fn await_empty_queue(cluster: &TracedCluster, name: &str) {
 }
 
 /// The files below `folder` that contain one of the secrets.
-fn files_with(folder: &Path, secrets: &[&str]) -> Vec<String> {
+pub fn files_with(folder: &Path, secrets: &[&str]) -> Vec<String> {
     let mut grep = std::process::Command::new("grep");
     grep.args(["-rlF", "-D", "skip"]).args(secrets.iter().flat_map(|secret| ["-e", secret])).arg(folder);
     String::from_utf8(grep.output().unwrap().stdout).unwrap().lines().map(str::to_owned).collect()

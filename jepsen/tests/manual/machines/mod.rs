@@ -12,7 +12,7 @@ use crate::page::Page;
 
 const INSTALL_PAGE: &str = "docs/install.md";
 const SYSTEMD_PAGE: &str = "docs/systemd.md";
-pub const PAGES: [&str; 9] = [
+pub const PAGES: [&str; 10] = [
     INSTALL_PAGE,
     SYSTEMD_PAGE,
     tasks::REDIS_PAGE,
@@ -21,6 +21,7 @@ pub const PAGES: [&str; 9] = [
     tasks::POSTGRESQL_PAGE,
     tasks::PATCHING_PAGE,
     tasks::NIGHTLY_PAGE,
+    tasks::ALERTS_PAGE,
     tasks::PROVISIONING_PAGE,
 ];
 const PAGES_WITH_PACKAGED_PARTS: [&str; 3] = ["docs/packages.md", "docs/machines.md", "docs/backup.md"];

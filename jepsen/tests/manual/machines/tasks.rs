@@ -21,6 +21,7 @@ pub const DEPLOY_PAGE: &str = "docs/deploy.md";
 pub const POSTGRESQL_PAGE: &str = "docs/postgresql.md";
 pub const PATCHING_PAGE: &str = "docs/patching.md";
 pub const NIGHTLY_PAGE: &str = "docs/nightly.md";
+pub const ALERTS_PAGE: &str = "docs/alerts.md";
 pub const PROVISIONING_PAGE: &str = "docs/provisioning.md";
 
 const DNF: &[&str] = &["dnf", "rpm", "createrepo-c"];
@@ -221,6 +222,17 @@ mod deep {
         machines.run("start_nginx; rollcall adopt web --nodes 'm[4-6]' --package nginx --check 80 --yes; hurry web");
         let servers = Observer::start(addresses(6, 80).split_off(3));
         reader::follow(&machines, &Page::load(NIGHTLY_PAGE));
+        assert_eq!(servers.most_down_at_once(), 1);
+    }
+
+    #[test]
+    #[ignore = "needs root and machines with systemd"]
+    fn alerts_page_silences_planned_restarts_and_rolls_back_a_release_with_errors() {
+        let monitoring = ["prometheus", "prometheus-alertmanager", "prometheus-redis-exporter", "libssl3"];
+        let machines = installed_machines(&monitoring);
+        machines.run("start_redis_cluster; rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster --yes");
+        let servers = Observer::start(addresses(6, 6379));
+        reader::follow(&machines, &Page::load(ALERTS_PAGE));
         assert_eq!(servers.most_down_at_once(), 1);
     }
 
