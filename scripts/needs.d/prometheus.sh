@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Prometheus and promtool, for the test of the alert rules and the dashboard, and Alertmanager for the tests of silences.
+# Prometheus and promtool, for the test of the alert rules and the dashboard.
 
 need_prometheus() {
     if has prometheus && has promtool; then
@@ -9,24 +9,6 @@ need_prometheus() {
     else
         unmet_needs+=("Put prometheus and promtool on the PATH, from your distribution's Prometheus package.")
     fi
-}
-
-need_alertmanager() {
-    if has prometheus-alertmanager; then
-        return
-    elif has apt-get; then
-        plan_tool unpack_alertmanager "Alertmanager"
-    else
-        unmet_needs+=("Put Alertmanager on the PATH as prometheus-alertmanager.")
-    fi
-}
-
-unpack_alertmanager() {
-    local folder=$TOOLS/alertmanager
-    private_apt "$folder" update
-    private_apt "$folder" download prometheus-alertmanager
-    extract_downloads "$folder"
-    link_tool "$folder/usr/bin/prometheus-alertmanager"
 }
 
 # Leaves out the dependencies, which only the web pages and the service need.

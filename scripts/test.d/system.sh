@@ -72,7 +72,7 @@ need_for_ignored_tests() {
     need_fault_injection
     need_systemd_machines
     need_browser
-    need_alertmanager
+    need_tool prometheus-alertmanager prometheus-alertmanager
     need_tool python3 python3
     [ -z "${ROLLCALL_FULL:-}" ] || need_emulator
 }

@@ -46,7 +46,7 @@ fn huge_slow_and_wrong_answers_hold_the_rollout_and_an_idle_cluster_asks_nothing
     eventually("two more rounds", || (alertmanager.poll_count() >= polls + 2).then_some(()));
     assert_eq!(revision(&cluster), before, "an unchanged answer is not logged");
     assert!(cluster.events("alert_fired").len() <= 32);
-    assert_eq!(cluster.trace("drain 1"), [""; 0]);
+    assert_eq!(cluster.trace(" drain 1"), [""; 0]);
 
     alertmanager.answer(Answer::of(json!([{ "labels": { "alertname": "Other", "node": "stranger" }, "status": {} }])));
     cluster.until_status(&id, "succeeded");

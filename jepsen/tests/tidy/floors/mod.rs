@@ -28,7 +28,8 @@ const FLOORS: [(&str, Floor); 4] =
 const FROZEN_FOLDERS: [&str; 2] = ["legacy", "released"];
 
 /// These files stand above the floors, and may name anything.
-const TOP_FILES: [&str; 4] = ["lib.rs", "scale_test/mod.rs", "scale_test/packages.rs", "scale_test/tasks.rs"];
+const TOP_FILES: [&str; 5] =
+    ["lib.rs", "scale_test/alerts.rs", "scale_test/mod.rs", "scale_test/packages.rs", "scale_test/tasks.rs"];
 
 /// The floor of each frozen file.
 const FROZEN_FILES: [(&str, Floor); 14] = [

@@ -138,7 +138,9 @@ impl TaskRunner {
 
     fn prepare_installation(&self, id: TaskId, job: &PatchJob) -> io::Result<()> {
         let planner = self.planner();
-        let units = GuardedUnits { kept_running: planner.units(), ..GuardedUnits::default() };
+        // A package's script neither stops a group's unit, nor starts one that an operator has stopped.
+        let units =
+            GuardedUnits { kept_running: planner.units(), held_down: planner.units(), ..GuardedUnits::default() };
         let work = Work {
             program: PROGRAM.into(),
             is_script: false,
