@@ -237,6 +237,9 @@ impl Transition<'_> {
             })
         };
         match on {
+            WaitingOn::MachineNeeded { on, .. } if matches!(&**on, WaitingOn::Alerts(wait) if !wait.is_expected()) => {
+                false
+            }
             WaitingOn::Next
             | WaitingOn::Delay
             | WaitingOn::OutsideWindow { .. }

@@ -164,6 +164,9 @@ impl Transition<'_> {
 
     /// Treats an updated member that became unhealthy as a failure of the rollout.
     pub(super) fn handle_unhealthy_member(&mut self, id: RolloutId, node: NodeId) {
+        if !self.state.disruptions.contains_key(&node) {
+            self.end_silences_of_node(node);
+        }
         let Some(rollout) = self.state.rollouts.get(&id) else { return };
         let (status, is_noted) = (rollout.status, rollout.pause_causes.contains(&PauseCause::MemberUnhealthy));
         let is_tolerated = self.policy_of(id).failure_action == FailureAction::Continue

@@ -192,6 +192,7 @@ impl Transition<'_> {
 
     /// Restarts the step deadlines that were suspended while the node was away.
     fn restart_step_deadlines(&mut self, id: NodeId) {
+        self.follow_presence_with_silence(id);
         let Some((_, rollout)) = self.state.step_of(id) else { return };
         self.state.deadlines.clear(&DeadlineKey::RebootTimeout(rollout, id));
         let now = self.now;
@@ -236,6 +237,7 @@ impl Transition<'_> {
         self.state.deadlines.set(DeadlineKey::StaleAfter(id), since.cluster_time + stale_after);
         self.state.deadlines.set(DeadlineKey::LostAfter(id), since.cluster_time + lost_after);
         self.emit(Event::SessionClosed { node: id, name, epoch });
+        self.follow_presence_with_silence(id);
         self.refresh_lock(id);
         if let Some((_, rollout)) = self.state.step_of(id) {
             // INVARIANT I-07: the node keeps its token. The timeout only pauses the rollout.

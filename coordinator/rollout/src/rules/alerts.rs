@@ -4,7 +4,7 @@ use rollcall_ident::{GroupName, Millis, Revision, RolloutId};
 
 use crate::model::alerts::{Alert, AlertWait, RolloutAlerts, Watch};
 use crate::model::answer::{InnerWait, WaitingOn};
-use crate::model::state::{Group, PauseCause, Rollout, RolloutKind, RolloutOf, State, Way};
+use crate::model::state::{Group, PauseCause, Rollout, RolloutKind, RolloutOf, Service, State, Way};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::turn_queue::Waiter;
 
@@ -13,9 +13,7 @@ use crate::rules::turn_queue::Waiter;
 /// INVARIANT I-59: only rollbacks, repairs and first installations begin without an answer.
 pub(crate) fn allow_grant(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
     for group in gating_groups(waiter) {
-        answer_of(waiter.state, &group.name)
-            .and_then(|watch| is_quiet(watch, &group.name, alerts_of(waiter)))
-            .map_err(|wait| for_group(waiter, group, wait))?;
+        is_known_and_quiet(waiter, group)?;
         match (waiter.step, waiter.task) {
             (Some(step), _) if step.group.name == group.name => first_is_watched(waiter.state, step.rollout, group),
             (_, Some(step)) => first_is_watched(waiter.state, step.task, group),
@@ -39,26 +37,33 @@ pub(crate) fn allow_drain(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
     Ok(())
 }
 
-/// The groups whose lists apply. A lock and a task can harm every service of their machine.
-fn gating_groups<'a>(waiter: &'a Waiter<'a>) -> impl Iterator<Item = &'a Group> {
-    let gated = &waiter.state.alerting.gated_groups;
-    let applies = !gated.is_empty() && !is_exempt(waiter);
-    let is_concerned =
-        |group: &Group| waiter.step.is_none_or(|step| step.group.name == group.name || step.takes_down(&group.name));
-    let groups = applies.then(|| waiter.state.groups_of(waiter.node)).into_iter().flatten();
-    groups.map(|(group, _)| group).filter(move |group| gated.contains_key(&group.name) && is_concerned(group))
+/// Whether a step that turns out to reboot may take the machine's other services down. If their alerts were not asked for,
+/// the step returns to the queue, and its next attempt asks.
+pub(crate) fn allow_widening(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
+    let is_other = |group: &&Group| waiter.step.is_none_or(|step| step.group.name != group.name);
+    gating_groups(waiter).filter(is_other).try_for_each(|group| is_known_and_quiet(waiter, group))
 }
 
-fn is_exempt(waiter: &Waiter<'_>) -> bool {
-    let Waiter { state, node, step, task } = *waiter;
-    match (step, task) {
-        (Some(step), _) => {
-            let is_rollback = step.step.way == Way::Back || step.rollout.kind == RolloutKind::Rollback;
-            is_rollback || step.is_repair() || (step.service.release.is_none() && !step.has_wide_scope())
-        }
-        (_, Some(step)) => step.is_repair(),
-        _ => state.groups_of(node).any(|(group, _)| state.needs_repair(group, node)),
-    }
+fn is_known_and_quiet(waiter: &Waiter<'_>, group: &Group) -> Result<(), WaitingOn> {
+    answer_of(waiter.state, &group.name)
+        .and_then(|watch| is_quiet(watch, &group.name, alerts_of(waiter)))
+        .map_err(|wait| for_group(waiter, group, wait))
+}
+
+/// The groups whose lists apply. A lock and a task can harm every service of their machine. A repair or a first
+/// installation passes only the lists of that service's group, because the machine's other services are healthy.
+fn gating_groups<'a>(waiter: &'a Waiter<'a>) -> impl Iterator<Item = &'a Group> {
+    let Waiter { state, node, step, .. } = *waiter;
+    let gated = &state.alerting.gated_groups;
+    let is_rollback = step.is_some_and(|it| it.step.way == Way::Back || it.rollout.kind == RolloutKind::Rollback);
+    let is_concerned = move |(group, service): &(&Group, &Service)| {
+        gated.contains_key(&group.name)
+            && step.is_none_or(|step| step.group.name == group.name || step.takes_down(&group.name))
+            && service.release.is_some()
+            && !state.needs_repair(group, node)
+    };
+    let groups = (!gated.is_empty() && !is_rollback).then(|| state.groups_of(node)).into_iter().flatten();
+    groups.filter(is_concerned).map(|(group, _)| group)
 }
 
 fn alerts_of<'a>(waiter: &Waiter<'a>) -> Option<&'a RolloutAlerts> {
@@ -121,8 +126,19 @@ pub(crate) fn watch_time(state: &State, name: &GroupName) -> Option<Millis> {
 pub(crate) fn last_watch<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>) -> Option<AlertWait> {
     let mut exposures = rollout.alerts.exposures.iter().filter(|_| rollout.going_back.is_none());
     let (group, exposure) = exposures.find(|(_, exposure)| exposure.unwatched_success.is_some())?;
-    let problem = answer_of(state, group).err().filter(|_| exposure.awaits_answer);
-    Some(problem.unwrap_or(AlertWait::AlertWatch { is_last: true }))
+    let alert = || failing_alert(state, rollout, group).map(|it| AlertWait::AlertFiring(Some(Box::new(it.clone()))));
+    let obstacle = answer_of(state, group).err().or_else(alert).filter(|_| exposure.awaits_answer);
+    Some(obstacle.unwrap_or(AlertWait::AlertWatch { is_last: true }))
+}
+
+/// An alert of the group's `fail_on_alerts` that fires, however old it is, and that the rollout may not pass.
+pub(crate) fn failing_alert<'a, Of: RolloutOf>(
+    state: &'a State,
+    rollout: &Rollout<Of>,
+    group: &GroupName,
+) -> Option<&'a Alert> {
+    let mut firing = state.alerting.watches.get(group)?.firing().map(|(alert, _)| alert);
+    firing.find(|alert| alert.fails && !rollout.alerts.passes(alert, group))
 }
 
 /// The firing alerts that count against the rollout, with their groups and the revision at which each was first seen.
@@ -143,8 +159,17 @@ pub(crate) fn culprits<'a, Of: RolloutOf>(
 impl State {
     /// Whether the rollout or task is paused, and not only by an operator.
     pub(crate) fn has_failed(&self, id: RolloutId) -> bool {
+        self.pause_causes_of(id).any(|cause| cause != PauseCause::Operator)
+    }
+
+    /// Whether it is paused for a member or for an alert. A further alert may be that member's.
+    pub(crate) fn has_known_failure(&self, id: RolloutId) -> bool {
+        use PauseCause::{NoWayBack, Operator, ProgressDeadline};
+        self.pause_causes_of(id).any(|cause| !matches!(cause, Operator | ProgressDeadline | NoWayBack))
+    }
+
+    fn pause_causes_of(&self, id: RolloutId) -> impl Iterator<Item = PauseCause> {
         let of_rollout = self.rollouts.get(&id).map(|rollout| &rollout.pause_causes);
-        let causes = of_rollout.or_else(|| self.tasks.get(&id).map(|task| &task.pause_causes));
-        causes.into_iter().flatten().any(|cause| *cause != PauseCause::Operator)
+        of_rollout.or_else(|| self.tasks.get(&id).map(|task| &task.pause_causes)).into_iter().flatten().copied()
     }
 }

@@ -142,6 +142,9 @@ fn meets_conditions(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> 
         Point::Commit if state.disruptions.get(&node.id).is_some_and(|open| open.stage == Stage::Ready) => {
             alerts::allow_drain(waiter)?;
         }
+        Point::Widening if state.disruptions.get(&node.id).is_some_and(|open| open.stage != Stage::Drain) => {
+            alerts::allow_widening(waiter)?;
+        }
         Point::Commit | Point::Widening => {}
     }
     // The quorum has counted the machine as down since the grant.

@@ -12,6 +12,9 @@ const MAX_LISTS: usize = 16;
 /// BOUND: the text of one list.
 const MAX_LIST_BYTES: usize = 1_024;
 
+/// BOUND: the matchers of one list that have an insertion. The leader compiles each.
+const MAX_INSERTING: usize = 4;
+
 /// BOUND: a silence's value after the insertions. A member can have thousands of sets.
 const MAX_INSERTED_BYTES: usize = 16 << 10;
 
@@ -106,13 +109,16 @@ impl Matchers {
     }
 
     fn check(&self, purpose: Purpose) -> Result<(), String> {
+        if self.0.iter().filter(|template| template.inserts()).count() > MAX_INSERTING {
+            return Err(format!("at most {MAX_INSERTING} matchers of a list can insert a value"));
+        }
         for template in &self.0 {
             let sample = template.fill(|_| vec!["a".to_owned()]).expect("each insertion has a value");
             if sample.is_regex {
                 pattern::check(&sample.value)?;
             }
             if sample.is_regex && purpose == Purpose::Gate && template.inserts() {
-                pattern::Pattern::compile(&sample.value)?;
+                pattern::Pattern::compile(&sample.value, pattern::MAX_SAMPLE_BYTES)?;
             }
             if purpose != Purpose::Silence && template.pieces.contains(&Piece::Inserted(Insertion::Sets)) {
                 return Err("only a group's silence_alerts can have {{sets}}".to_owned());

@@ -6,11 +6,17 @@ use regex_automata::util::syntax;
 use regex_automata::{Anchored, Input};
 use regex_syntax::ast::{self, Ast, Flag, Flags, FlagsItemKind, GroupKind, RepetitionKind, RepetitionRange};
 
+/// Go and Rust know different ones.
+const NO_UNICODE_CLASSES: &str = r"Unicode classes such as \pL are not supported";
+
 /// Go refuses a higher count.
 const MAX_REPEAT: u32 = 1_000;
 
-/// BOUND: the memory of one compiled pattern, and of its compilation. The names of 10,000 members take a few MiB.
-const MAX_AUTOMATON_BYTES: usize = 64 << 20;
+/// BOUND: the memory of a pattern with one short value in each insertion. A pattern that needs more grows exponentially.
+pub(super) const MAX_SAMPLE_BYTES: usize = 64 << 10;
+
+/// BOUND: the memory of all compiled patterns of one group. The names of 10,000 members take a few MiB in each.
+pub(super) const MAX_GROUP_BYTES: usize = 64 << 20;
 
 /// The text as a regular expression that matches only itself.
 pub(super) fn escape(text: &str) -> String {
@@ -48,8 +54,13 @@ impl ast::Visitor for KnownToGo {
         Ok(())
     }
 
+    fn visit_class_set_item_pre(&mut self, item: &ast::ClassSetItem) -> Result<(), Self::Err> {
+        if matches!(item, ast::ClassSetItem::Unicode(_)) { Err(NO_UNICODE_CLASSES) } else { Ok(()) }
+    }
+
     fn visit_pre(&mut self, part: &Ast) -> Result<(), Self::Err> {
         match part {
+            Ast::ClassUnicode(_) => Err(NO_UNICODE_CLASSES),
             Ast::Flags(set) => check_flags(&set.flags),
             Ast::Group(group) => match &group.kind {
                 GroupKind::NonCapturing(flags) => check_flags(flags),
@@ -85,9 +96,9 @@ impl Pattern {
     /// Classes such as `\w` are ASCII, as in Go. Blocks.
     ///
     /// # Errors
-    /// It has a Unicode class, or is too large.
-    pub fn compile(pattern: &str) -> Result<Self, String> {
-        let limit = Some(MAX_AUTOMATON_BYTES);
+    /// It is too large.
+    pub fn compile(pattern: &str, max_bytes: usize) -> Result<Self, String> {
+        let limit = Some(max_bytes);
         let config =
             dense::Config::new().start_kind(StartKind::Anchored).dfa_size_limit(limit).determinize_size_limit(limit);
         let built = dense::Builder::new()
@@ -95,9 +106,11 @@ impl Pattern {
             .syntax(syntax::Config::new().unicode(false).utf8(false))
             .thompson(thompson::Config::new().utf8(false).nfa_size_limit(limit))
             .build(&format!("(?:{pattern})$"));
-        built
-            .map(Self)
-            .map_err(|_| "a regular expression with an insertion is too large, or has a Unicode class".to_owned())
+        built.map(Self).map_err(|_| "a regular expression with an insertion is too large".to_owned())
+    }
+
+    pub fn size_in_bytes(&self) -> usize {
+        self.0.memory_usage()
     }
 
     pub fn matches(&self, value: &str) -> bool {
@@ -112,12 +125,19 @@ mod tests {
     #[test]
     fn pattern_matches_the_whole_value_of_any_alternative() {
         let names = ["db1", "db10", "a.b", "grün"].map(str::to_owned);
-        let pattern = Pattern::compile(&format!(r"{}(:\d+)?", alternatives(&names))).unwrap();
+        let pattern = Pattern::compile(&format!(r"{}(:\d+)?", alternatives(&names)), MAX_SAMPLE_BYTES).unwrap();
         for value in ["db1", "db10:6379", "a.b", "grün:1"] {
             assert!(pattern.matches(value), "{value}");
         }
         for value in ["", "db", "db11", "xdb1", "axb", "db1:", "db1\n"] {
             assert!(!pattern.matches(value), "{value}");
         }
+    }
+
+    #[test]
+    fn exponential_pattern_and_unknown_class_are_refused() {
+        assert!(Pattern::compile("(?:a).*a.{17}", MAX_SAMPLE_BYTES).is_err());
+        assert!(check(r"\p{Foo}").is_err());
+        assert_eq!(check(r"(?i)\w+\.\d+\s"), Ok(()));
     }
 }

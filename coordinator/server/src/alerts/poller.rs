@@ -21,6 +21,9 @@ use crate::security::lock;
 /// The pause between two rounds.
 const INTERVAL: Duration = Duration::from_secs(2);
 
+/// BOUND: all requests of one round. A slow Alertmanager must not hold the answers of the others back.
+const LONGEST_ROUND: Duration = Duration::from_secs(7);
+
 /// BOUND: the requests that one Alertmanager has at a time.
 const PARALLEL_REQUESTS: usize = 4;
 
@@ -63,11 +66,11 @@ fn select(state: &State, earlier: Option<&(View, Selections)>) -> Selections {
     let groups = state.alerting().watches.keys().filter_map(|name| state.groups().get(name));
     let selections = groups.map(|group| {
         let kept = earlier.and_then(|(view, selections)| {
-            let selectors = selections.get(&group.name)?.as_ref().ok()?;
-            still_hold(selectors, (&view.state, view.state.groups().get(&group.name)?), (state, group))
-                .then_some(selectors)
+            let selection = selections.get(&group.name)?;
+            let before = (&*view.state, view.state.groups().get(&group.name)?);
+            still_hold(selection.as_ref().ok().map(|it| it.as_slice()), before, (state, group)).then_some(selection)
         });
-        (group.name.clone(), kept.cloned().map_or_else(|| selectors_of(state, group).map(Arc::new), Ok))
+        (group.name.clone(), kept.cloned().unwrap_or_else(|| selectors_of(state, group).map(Arc::new)))
     });
     selections.collect()
 }
@@ -75,8 +78,12 @@ fn select(state: &State, earlier: Option<&(View, Selections)>) -> Selections {
 async fn ask_all(alertmanagers: &Alertmanagers, selections: &Selections, min_uptime: Millis) -> Vec<Answers> {
     let selectors = selections.values().flatten().flat_map(|selectors| selectors.iter());
     let queries: BTreeSet<Vec<String>> = selectors.map(|selector| selector.filters.clone()).collect();
+    let ask_in_time = async |alertmanager: &Alertmanager| {
+        let late = |_| Err(format!("{}: its answers are not complete within {LONGEST_ROUND:?}", alertmanager.url));
+        timeout(LONGEST_ROUND, ask(alertmanager, queries.clone(), min_uptime)).await.unwrap_or_else(late)
+    };
     match alertmanagers.all().await {
-        Ok(all) => join_all(all.iter().map(|alertmanager| ask(alertmanager, queries.clone(), min_uptime))).await,
+        Ok(all) => join_all(all.iter().map(&ask_in_time)).await,
         Err(problem) => vec![Err(problem)],
     }
 }

@@ -33,7 +33,8 @@ pub(super) fn report_of<'a>(
         let is_silenced = firing.status.silenced_by.iter().flatten().any(|id| !outlived.contains(id));
         let alert = match known(&name) {
             Some(known) if is_silenced => Alert { is_silenced, ..known.clone() },
-            None if is_silenced => continue,
+            // One that is silenced in the first answer is older than the rollout.
+            None if is_silenced && watch.alerts.is_some() => continue,
             known => {
                 let labels = labels_of(firing);
                 // Each Prometheus of a pair sends its own link.
@@ -134,8 +135,9 @@ mod tests {
     }
 
     #[test]
-    fn silenced_alert_is_listed_only_if_it_was_known_and_an_outlived_silence_hides_nothing() {
-        let none = Watch::default();
+    fn silenced_alert_is_listed_only_if_it_is_old_and_an_outlived_silence_hides_nothing() {
+        assert!(listed(&[firing("Slow", "a", &["person"])], &Watch::default())[0].is_silenced);
+        let none = watching(Vec::new());
         assert_eq!(listed(&[firing("Slow", "a", &["person", "outlived"])], &none), []);
         let shown = listed(&[firing("Slow", "a", &["outlived"])], &none);
         assert!(!shown[0].is_silenced);

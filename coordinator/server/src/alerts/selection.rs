@@ -9,7 +9,7 @@ use rollcall_rollout::{Group, State};
 
 use super::api::FiringAlert;
 use super::matcher::{Insertion, Matchers, Template};
-use super::pattern::{Pattern, escape};
+use super::pattern::{MAX_GROUP_BYTES, Pattern, escape};
 
 /// One list of matchers.
 pub(super) struct Selector {
@@ -21,7 +21,7 @@ pub(super) struct Selector {
 }
 
 enum MemberMatcher {
-    /// No member has the label, so the matcher has this result for every alert.
+    /// All members are out, so the matcher has this result for every alert.
     Constant(bool),
     Compiled {
         name: String,
@@ -37,12 +37,13 @@ enum MemberMatcher {
 pub(super) fn selectors_of(state: &State, group: &Group) -> Result<Vec<Selector>, String> {
     let holding = group.policy.hold_on_alerts.iter().map(|text| (text, false));
     let lists = holding.chain(group.policy.fail_on_alerts.iter().map(|text| (text, true)));
+    let mut bytes_left = MAX_GROUP_BYTES;
     let compile = |(text, fails): (&String, bool)| {
         let mut selector = Selector { filters: Vec::new(), fails, of_members: Vec::new() };
         for template in Matchers::parse(text)?.0 {
             match template.fill(|_| Vec::new()) {
                 Ok(matcher) => selector.filters.push(matcher.to_filter()),
-                Err(_) => selector.of_members.push(MemberMatcher::compile(&template, state, group)?),
+                Err(_) => selector.of_members.push(MemberMatcher::compile(&template, state, group, &mut bytes_left)?),
             }
         }
         Ok(selector)
@@ -51,17 +52,22 @@ pub(super) fn selectors_of(state: &State, group: &Group) -> Result<Vec<Selector>
 }
 
 /// Whether selectors that were compiled for the group in `before` still hold in `now`. Only the changes are read.
-pub(super) fn still_hold(selectors: &[Selector], before: (&State, &Group), now: (&State, &Group)) -> bool {
+/// `None` stands for a compilation that has failed.
+pub(super) fn still_hold(selectors: Option<&[Selector]>, before: (&State, &Group), now: (&State, &Group)) -> bool {
     let ((earlier_state, earlier), (state, group)) = (before, now);
     let has_same_members = || {
         let mut changed = earlier_state.nodes().changes(state.nodes());
         earlier.members == group.members
-            && changed
-                .all(|(_, was, is)| was.zip(is).is_none_or(|(was, is)| was.name == is.name && was.labels == is.labels))
+            && changed.all(|(_, was, is)| {
+                was.zip(is).is_none_or(|(was, is)| {
+                    was.name == is.name && was.labels == is.labels && was.out.is_some() == is.out.is_some()
+                })
+            })
     };
     earlier.policy.hold_on_alerts == group.policy.hold_on_alerts
         && earlier.policy.fail_on_alerts == group.policy.fail_on_alerts
-        && (selectors.iter().all(|selector| selector.of_members.is_empty()) || has_same_members())
+        && (selectors.is_some_and(|all| all.iter().all(|selector| selector.of_members.is_empty()))
+            || has_same_members())
 }
 
 impl Selector {
@@ -77,14 +83,23 @@ impl Selector {
 }
 
 impl MemberMatcher {
-    fn compile(template: &Template, state: &State, group: &Group) -> Result<Self, String> {
+    fn compile(template: &Template, state: &State, group: &Group, bytes_left: &mut usize) -> Result<Self, String> {
+        // A machine under repair has alerts for which no release is to blame.
+        let members = || state.members(group).map(|(node, _)| node).filter(|node| node.out.is_none());
         let values = |insertion: &Insertion| {
-            let values: BTreeSet<String> =
-                state.members(group).filter_map(|(node, _)| insertion.value_on(node)).collect();
+            let values: BTreeSet<String> = members().filter_map(|node| insertion.value_on(node)).collect();
             values.into_iter().collect()
         };
-        let Ok(matcher) = template.fill(values) else { return Ok(Self::Constant(!template.is_equal())) };
-        let pattern = Pattern::compile(&if matcher.is_regex { matcher.value } else { escape(&matcher.value) })?;
+        let matcher = match template.fill(values) {
+            Ok(matcher) => matcher,
+            Err(Insertion::Label(key)) if members().next().is_some() => {
+                return Err(format!("no member has the label {key}, which a list of alerts inserts"));
+            }
+            Err(_) => return Ok(Self::Constant(!template.is_equal())),
+        };
+        let pattern =
+            Pattern::compile(&if matcher.is_regex { matcher.value } else { escape(&matcher.value) }, *bytes_left)?;
+        *bytes_left = bytes_left.saturating_sub(pattern.size_in_bytes());
         Ok(Self::Compiled { name: matcher.name, is_equal: matcher.is_equal, pattern: Box::new(pattern) })
     }
 }

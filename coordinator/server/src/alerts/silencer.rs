@@ -46,6 +46,8 @@ struct Wanted {
     /// Each list of matchers, with the id of its silence.
     silences: Vec<(Vec<Matcher>, Option<String>)>,
     is_awaited: bool,
+    /// Why the last attempt has failed.
+    problem: Option<String>,
     due: Instant,
 }
 
@@ -75,7 +77,7 @@ impl<'a> Silencer<'a> {
     pub fn new(consensus: &'a Consensus, alertmanagers: &'a Alertmanagers, outlived: &'a Outlived) -> Self {
         let author = format!("rollcall {}", consensus.cluster_id());
         let (followed, wanted, ended) = Default::default();
-        Self { consensus, alertmanagers, outlived, author, followed, wanted, ended, sweep: Some(Chore::now()) }
+        Self { consensus, alertmanagers, outlived, author, followed, wanted, ended, sweep: Some(Chore::soon()) }
     }
 
     /// Runs until the peer stops.
@@ -122,6 +124,7 @@ impl<'a> Silencer<'a> {
                     comment: format!("Rollcall: {}", silence.comment),
                     end: if let SilenceStage::Grace(end) = silence.stage { end } else { silence.latest_end },
                     silences,
+                    problem: None,
                     is_awaited: silence.stage == SilenceStage::Awaited,
                     due: Instant::now() + if is_made { CHECK_INTERVAL } else { Duration::ZERO },
                 };
@@ -147,11 +150,11 @@ impl<'a> Silencer<'a> {
         due.sort_by_key(|(_, wanted)| (!wanted.is_awaited, wanted.due));
         due.truncate(PER_ROUND);
         let outcomes = join_all(due.into_iter().map(|(turn, wanted)| async { (*turn, self.keep(wanted).await) })).await;
-        let (mut awaited, mut problem, mut has_sent) = (Vec::new(), None, false);
+        let (mut awaited, mut has_sent) = (Vec::new(), false);
         for (turn, results) in outcomes {
             let wanted = self.wanted.get_mut(&turn).expect("the turn is from this map");
-            let has_failed = results.iter().any(Result::is_err);
-            wanted.due = Instant::now() + if has_failed { RETRY_PAUSE } else { CHECK_INTERVAL };
+            wanted.problem = results.iter().find_map(|result| result.clone().err());
+            wanted.due = Instant::now() + if wanted.problem.is_some() { RETRY_PAUSE } else { CHECK_INTERVAL };
             awaited.extend(wanted.is_awaited.then_some(turn));
             has_sent |= !results.is_empty();
             for ((_, id), result) in wanted.silences.iter_mut().zip(results) {
@@ -160,15 +163,12 @@ impl<'a> Silencer<'a> {
                         *id = Some(new);
                         self.sweep = self.sweep.or(may_have_twin.then(Chore::soon));
                     }
-                    Err(text) => {
-                        problem = Some(text);
-                        self.sweep = self.sweep.or(Some(Chore::soon()));
-                    }
+                    Err(_) => self.sweep = self.sweep.or(Some(Chore::soon())),
                 }
             }
         }
         let known = self.consensus.state().state.alerting().silence_failure.clone().map(|(_, problem)| problem);
-        let problem = if has_sent { problem } else { known.clone() };
+        let problem = if has_sent { self.wanted.values().find_map(|it| it.problem.clone()) } else { known.clone() };
         if !awaited.is_empty() || problem.is_some() != known.is_some() {
             problem.iter().for_each(|problem| tracing::warn!(problem, "a silence can't be made"));
             log(self.consensus, AlertCommand::NoteSilences { turns: awaited, problem: problem.unwrap_or_default() })
@@ -226,7 +226,15 @@ impl<'a> Silencer<'a> {
             stored.into_iter().filter(|it| it.created_by == self.author && !it.is_expired() && !own.contains(&it.id));
         let (needed, others): (Vec<_>, Vec<_>) = others.partition(|silence| unmade.contains(&silence.comment));
         self.sweep = chore.again().filter(|_| !needed.is_empty());
-        others.into_iter().for_each(|silence| self.end_one(silence.id));
+        let lasting: BTreeSet<String> = self.wanted.values().map(|wanted| wanted.comment.clone()).collect();
+        for silence in others {
+            // The duplicate of a lasting silence hides alerts rightly, and an answer may not show its successor yet.
+            if lasting.contains(&silence.comment) {
+                self.ended.entry(silence.id).or_insert_with(Chore::now);
+            } else {
+                self.end_one(silence.id);
+            }
+        }
     }
 }
 

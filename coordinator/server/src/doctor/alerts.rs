@@ -7,6 +7,8 @@ use crate::raft::Consensus;
 
 pub(super) const CHECK_COUNT: usize = 2;
 
+const NO_SILENCE: &str = "its turns get no silence";
+
 pub(super) async fn missing_keys(consensus: &Consensus, state: &State) -> Vec<Finding> {
     let Some((key, _)) = state.alerting().connection.as_ref().and_then(|it| it.sealed_header.as_ref()) else {
         return Vec::new();
@@ -26,15 +28,23 @@ pub(super) async fn missing_keys(consensus: &Consensus, state: &State) -> Vec<Fi
 pub(super) fn incomplete_silences(state: &State) -> Vec<Finding> {
     let mut found = Vec::new();
     for group in state.groups().values() {
-        let of_list = |text: &String| incomplete(text, Some(group), state.members(group).map(|(node, _)| node));
-        found.extend(group.policy.silence_alerts.iter().filter_map(of_list));
+        let members = || state.members(group).map(|(node, _)| node);
+        let (policy, of) = (&group.policy, Some(group));
+        found.extend(policy.silence_alerts.iter().filter_map(|text| incomplete(text, of, members(), NO_SILENCE)));
+        let lists = policy.hold_on_alerts.iter().chain(&policy.fail_on_alerts);
+        found.extend(lists.filter_map(|text| incomplete(text, of, members(), "its alerts don't count")));
     }
     let of_machines = &state.alerting().settings.machine_silences;
-    found.extend(of_machines.iter().filter_map(|text| incomplete(text, None, state.nodes().values())));
+    found.extend(of_machines.iter().filter_map(|text| incomplete(text, None, state.nodes().values(), NO_SILENCE)));
     found
 }
 
-fn incomplete<'a>(text: &str, group: Option<&Group>, nodes: impl Iterator<Item = &'a Node>) -> Option<Finding> {
+fn incomplete<'a>(
+    text: &str,
+    group: Option<&Group>,
+    nodes: impl Iterator<Item = &'a Node>,
+    result: &str,
+) -> Option<Finding> {
     let matchers = Matchers::parse(text).ok()?;
     let mut problems = nodes.filter_map(|node| Some((&node.name, matchers.for_node(node, group).err()?)));
     let (name, problem) = problems.next()?;
@@ -44,9 +54,9 @@ fn incomplete<'a>(text: &str, group: Option<&Group>, nodes: impl Iterator<Item =
     };
     Some(Finding {
         severity: Severity::Warning,
-        check: "silence_incomplete",
+        check: "matchers_incomplete",
         subject: group.map_or_else(|| "alertmanager".to_owned(), |group| format!("group {}", group.name)),
-        text: format!("{name} {problem}, so its turns get no silence for `{text}`{others}"),
+        text: format!("{name} {problem}, so {result} for `{text}`{others}"),
         advice: "add the label to the agent's config, or change the matchers".into(),
     })
 }

@@ -66,7 +66,10 @@ fn refused_silence_delays_nothing_and_the_token_stays_secret() {
     cluster.add_node(&["db"]);
     [1, 2].into_iter().for_each(|version| drop(cluster.roll("db", version)));
 
-    assert_mentions(&cluster.doctor(), &["silence_failed", "403", "silence_incomplete", "node-1 lacks the label rack"]);
+    assert_mentions(
+        &cluster.doctor(),
+        &["silence_failed", "403", "matchers_incomplete", "node-1 lacks the label rack"],
+    );
     assert!(alertmanager.requests().iter().all(|request| request.ends_with("authorization: Bearer s3cret-t0ken")));
     assert_eq!(alertmanager.poll_count(), 1, "only the test has asked, because the group has no list");
     cluster.cli(&format!("snapshot save {}", cluster.path("backup").display()));

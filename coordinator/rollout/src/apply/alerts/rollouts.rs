@@ -7,7 +7,7 @@ use crate::model::alerts::{Alert, AlertEvent, AlertRejection, Exposure, MAX_PASS
 use crate::model::answer::{Cause, Reason, Rejection};
 use crate::model::policy::FailureAction;
 use crate::model::state::{DeadlineKey, PauseCause, Rollout, RolloutKind, RolloutOf, State, Way};
-use crate::rules::alerts::{answer_of, culprits, watch_time};
+use crate::rules::alerts::{answer_of, culprits, failing_alert, watch_time};
 
 impl Transition<'_> {
     /// Records that the node's step has passed commit point B. From now on, a new alert counts against its rollout.
@@ -22,11 +22,19 @@ impl Transition<'_> {
     pub(in crate::apply) fn note_success_to_watch(&mut self, id: RolloutId, node: NodeId) {
         let now = self.clock();
         for group in self.judging_groups(id, node) {
-            let is_watched = watch_time(self.state, &group).is_some();
+            let is_watched = watch_time(self.state, &group).is_some() && !self.spares_for_now(id, node, &group);
             if let Some(exposure) = self.alerts_mut(id).exposures.get_mut(&group).filter(|_| is_watched) {
                 (exposure.unwatched_success, exposure.awaits_answer) = (Some(now), false);
             }
         }
+    }
+
+    /// Whether a task's turn has left the group's member running, and a later turn takes one down. That one is watched.
+    fn spares_for_now(&self, id: RolloutId, node: NodeId, group: &GroupName) -> bool {
+        let Some(task) = self.state.tasks.get(&id) else { return false };
+        let mut later = task.machines.queue.first_of_each_kind().flat_map(|place| &place.kind.groups);
+        !self.state.disruptions[&node].scope.contains(group)
+            && later.any(|(name, goes_down)| name == group && *goes_down)
     }
 
     /// The groups whose alerts can fail the step's rollout. Another group's operators must not roll a release back, so
@@ -38,6 +46,8 @@ impl Transition<'_> {
             Some(rollout) if rollout.kind == RolloutKind::Rollback || self.step(id, node).way == Way::Back => {
                 Vec::new()
             }
+            // A first installation has stopped nothing.
+            Some(_) if self.step(id, node).from.is_none() => Vec::new(),
             Some(rollout) => vec![rollout.group.clone()],
             None => self.state.group_names_of(node),
         };
@@ -53,7 +63,7 @@ impl Transition<'_> {
         let mut ends: Vec<ClusterTime> = Vec::new();
         for (group, before) in exposures.into_iter().filter(|_| is_watching) {
             let mut exposure = before.clone();
-            ends.extend(self.advance_watch(id, &group, &mut exposure, is_complete));
+            ends.extend(self.advance_watch::<Of>(id, &group, &mut exposure, is_complete));
             if exposure != before {
                 self.alerts_mut(id).exposures.insert(group, exposure);
             }
@@ -62,7 +72,7 @@ impl Transition<'_> {
     }
 
     /// Returns the end of the watch while its time runs. It ends with an answer that was asked for after that time.
-    fn advance_watch(
+    fn advance_watch<Of: RolloutOf>(
         &mut self,
         id: RolloutId,
         group: &GroupName,
@@ -70,23 +80,42 @@ impl Transition<'_> {
         is_complete: bool,
     ) -> Option<ClusterTime> {
         let success = exposure.unwatched_success?;
+        let hidden_until = self.end_of_other_silences::<Of>(id, group);
         match watch_time(self.state, group).map(|time| ClusterTime(success.0.saturating_add(time.0))) {
             None => exposure.unwatched_success = None,
             Some(_) if exposure.is_first_watched && !is_complete => {}
             Some(end) if end > self.clock() => return Some(end),
+            Some(_) if hidden_until.is_some() => {
+                exposure.awaits_answer = false;
+                return hidden_until;
+            }
             Some(_) if !exposure.awaits_answer => {
                 exposure.awaits_answer = true;
                 self.ask_again(group);
             }
             Some(_) if answer_of(self.state, group).is_ok() && !self.state.has_failed(id) => {
-                *exposure = Exposure { since: exposure.since, is_first_watched: true, ..Exposure::default() };
-                self.emit_alert(AlertEvent::AlertWatchEnded { rollout: id, group: group.clone() });
                 // An alert that began while the rollout was paused for another failure has not been judged yet.
                 self.fail_by_alert(id, group, Revision(0));
+                // After the last member, no gate is left that could hold the rollout.
+                if !is_complete || failing_alert(self.state, &Of::table(self.state)[&id], group).is_none() {
+                    *exposure = Exposure { since: exposure.since, is_first_watched: true, ..Exposure::default() };
+                    self.emit_alert(AlertEvent::AlertWatchEnded { rollout: id, group: group.clone() });
+                }
             }
             Some(_) => {}
         }
         None
+    }
+
+    /// When the last silence ends by which other work hides the alerts of a member that this rollout has changed.
+    fn end_of_other_silences<Of: RolloutOf>(&self, id: RolloutId, group: &GroupName) -> Option<ClusterTime> {
+        let (state, steps) = (&*self.state, &Of::table(self.state)[&id].steps);
+        let hiding = state.alerting.silences.iter().filter(|((node, _), silence)| {
+            silence.rollout != Some(id)
+                && silence.scope.contains(group)
+                && steps.get(node).is_some_and(|it| it.is_disturbed)
+        });
+        hiding.filter_map(|((node, fence), _)| state.deadline(&DeadlineKey::Silence(*node, *fence))).max()
     }
 
     /// Fails the group's rollout, and the tasks on its machines, if this entry has shown a new alert against them.
@@ -107,9 +136,12 @@ impl Transition<'_> {
             Some(task) => culprit_of(state, task, name, since),
             None => culprit_of(state, &state.rollouts[&id], name, since),
         };
-        let Some(alert) = culprit.filter(|_| !state.has_failed(id)).cloned() else { return };
+        let Some(alert) = culprit.filter(|_| !state.has_known_failure(id)).cloned() else { return };
         let why = Reason::from(Cause::AlertFires { alert: alert.to_string() });
-        self.alerts_mut(id).failure = why.clone();
+        // The end of a watch asks again for as long as the alert fires.
+        if std::mem::replace(&mut self.alerts_mut(id).failure, why.clone()) == why && since == Revision(0) {
+            return;
+        }
         self.emit_alert(AlertEvent::AlertFailedRollout { rollout: id, group: name.clone(), alert });
         match self.state.rollouts.get(&id) {
             // The gate holds its steps for as long as the alert fires.

@@ -5,12 +5,12 @@
 //!                                       └─ failure, pause or maximum → ended ─the work ends→ removed
 //! ```
 
-use rollcall_ident::{Fence, NodeId, RolloutId};
+use rollcall_ident::{ClusterTime, Fence, NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::alerts::{AlertEvent, SILENCE_WAIT, Silence, SilenceStage};
 use crate::model::disruption::{Disruption, Scope, Stage, Work};
-use crate::model::state::{DeadlineKey, LockPhase, Node, Phase, State};
+use crate::model::state::{DeadlineKey, LockPhase, Node, Phase, Presence, State, Way};
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// A node, and the grant of its turn.
@@ -129,10 +129,30 @@ impl Transition<'_> {
         self.put_silence(turn, ended.map(|silence| Silence { stage: SilenceStage::Ended, ..silence }));
     }
 
+    /// Moves the end of the node's silence, after the node has left or returned.
+    pub(in crate::apply) fn follow_presence_with_silence(&mut self, node: NodeId) {
+        let Some(turn) = self.state.disruptions.get(&node).map(|open| (node, open.fence)) else { return };
+        if let Some(silence) = self.state.alerting.silences.get(&turn).filter(|it| it.stage == SilenceStage::Held) {
+            self.put_silence(turn, Some(silence.clone()));
+        }
+    }
+
+    /// A machine that stays away for `reboot_timeout` pages, whatever its turn is for.
+    fn latest_return_of(&self, node: NodeId) -> Option<ClusterTime> {
+        let (Presence::Away { since } | Presence::Departed { since }) = self.state.nodes.get(&node)?.presence else {
+            return None;
+        };
+        let timeout = match self.state.step_of(node) {
+            Some((_, id)) => self.policy_of(id).reboot_timeout,
+            None => self.shortest_timeout(node, |policy| policy.reboot_timeout),
+        };
+        Some(since.cluster_time + timeout)
+    }
+
     fn put_silence(&mut self, turn @ (node, fence): Turn, silence: Option<Silence>) {
         let due = silence.as_ref().and_then(|silence| match silence.stage {
             SilenceStage::Awaited => Some(self.clock() + SILENCE_WAIT),
-            SilenceStage::Held => Some(silence.latest_end),
+            SilenceStage::Held => [Some(silence.latest_end), self.latest_return_of(node)].into_iter().flatten().min(),
             SilenceStage::Grace(end) => Some(end),
             SilenceStage::Ended => None,
         });
@@ -144,7 +164,9 @@ impl Transition<'_> {
 /// A member that an earlier turn has left broken must keep paging, also while a retry or a rollback repairs it.
 fn needs_silence(state: &State, node: &Node, open: &Disruption) -> bool {
     let in_scope = || state.groups_of(node).map(|(group, _)| group).filter(|group| open.scope.contains(&group.name));
-    let is_left_broken = open.first_fence != open.fence && in_scope().any(|group| state.needs_repair(group, node));
+    let goes_back = matches!(&open.work, Work::Step(_, id) if state.rollouts[id].steps[&node.id].way == Way::Back);
+    let is_left_broken =
+        (goes_back || open.first_fence != open.fence) && in_scope().any(|group| state.needs_repair(group, node));
     let has_matchers = in_scope().any(|group| !group.policy.silence_alerts.is_empty())
         || (open.scope == Scope::Machine && !state.alerting.settings.machine_silences.is_empty());
     has_matchers && !is_left_broken && !state.work_of(node.id).is_some_and(|id| state.has_failed(id))
