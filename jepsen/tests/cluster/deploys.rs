@@ -52,7 +52,7 @@ fn build_without_its_program_is_refused_before_the_upload() {
     fs::remove_file(cluster.path("build/server")).unwrap();
     assert_mentions(&fails(&deploy(&cluster, ""), 2), &["hooks/run starts server, which the release lacks"]);
     write(&cluster.path("build/server"), "", 0o644);
-    assert_mentions(&fails(&deploy(&cluster, ""), 2), &["run bit"]);
+    assert_mentions(&fails(&deploy(&cluster, ""), 2), &["not an executable file"]);
     assert_eq!(cluster.items("package list --stored").len(), 1);
     assert_eq!(cluster.trace("server"), ["server 1"]);
 }

@@ -42,7 +42,7 @@ pub enum Problem {
     #[error("it has a hook's name, but isn't a file")]
     NotAFile,
     /// A hook is not executable.
-    #[error("it has no run bit: chmod +x it and release again")]
+    #[error("it is not executable: run `chmod +x` on it, and make the release again")]
     NoRunBit,
     /// The `run` hook is empty.
     #[error("it is empty, so the service would end at once")]

@@ -18,7 +18,7 @@ const SCRIPT_EXTENSIONS: [&str; 10] = ["sh", "py", "pl", "rb", "js", "mjs", "cjs
 #[derive(Debug, PartialEq, Eq)]
 struct Program {
     path: String,
-    /// An interpreter reads it, so it needs no run bit.
+    /// An interpreter reads it, so it need not be executable.
     is_interpreted: bool,
 }
 
@@ -29,7 +29,7 @@ pub(crate) fn problem_in(folder: &Path) -> Option<String> {
     match folder.join(&path).metadata() {
         Err(_) => Some(format!("hooks/run starts {path}, which the release lacks")),
         Ok(found) if !is_interpreted && (found.is_dir() || found.permissions().mode() & 0o100 == 0) => {
-            Some(format!("hooks/run starts {path}, which is not a file with a run bit"))
+            Some(format!("hooks/run starts {path}, which is not an executable file"))
         }
         Ok(_) => None,
     }

@@ -147,7 +147,7 @@ fn only_what_every_node_refuses_is_refused() {
     write(dir.path(), "hooks/health_check", "#!/bin/sh\n", 0o755);
     write(dir.path(), "hooks/run", "#!/bin/sh\r\n", 0o644);
     let error = Draft::open(dir.path(), NOW).unwrap_err().to_string();
-    for problem in ["rollcall.toml:4: service.usr", "has to be called health-check", "no run bit", "CRLF"] {
+    for problem in ["rollcall.toml:4: service.usr", "has to be called health-check", "is not executable", "CRLF"] {
         assert!(error.contains(problem), "{problem}: {error}");
     }
     write(dir.path(), "rollcall.toml", "ident = 'app'", 0o644);

@@ -129,7 +129,7 @@ impl PolicyTable {
         }
         let mut seen = BTreeSet::new();
         let twice = names.iter().find(|name| !seen.insert(*name));
-        twice.map(|name| (inventory.span(), format!("{name:?} stands there twice")))
+        twice.map(|name| (inventory.span(), format!("{name:?} is listed twice")))
     }
 
     /// A file without `failure_domain` keeps the group's, which only the peer knows.

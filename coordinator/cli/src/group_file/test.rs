@@ -113,7 +113,7 @@ fn keys_that_contradict_each_other_are_named() {
             "g.toml:4: policy.lost_after: 5s is not longer than stale_after",
         ),
         ("order = \"inventory\"\ninventory = []", "g.toml:5: policy.inventory: order = \"inventory\" needs"),
-        ("inventory = [\"a\", \"b\", \"a\"]", "g.toml:4: policy.inventory: \"a\" stands there twice"),
+        ("inventory = [\"a\", \"b\", \"a\"]", "g.toml:4: policy.inventory: \"a\" is listed twice"),
         (
             "max_failure_ratio = 0.1\nfailure_action = \"pause\"",
             "g.toml:4: policy.max_failure_ratio: has a meaning with failure_action = \"continue\" only",

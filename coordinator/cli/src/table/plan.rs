@@ -100,7 +100,7 @@ fn takes_text(plan: &PlanView) -> String {
 fn window_text(window: Option<&WindowFitView>) -> String {
     let Some(window) = window else { return String::new() };
     let from = window.opens_at.as_deref().map(|at| format!("from {} ", minute_utc(at))).unwrap_or_default();
-    let Some(closes_at) = window.closes_at.as_deref() else { return format!("{from}on, and nothing closes it") };
+    let Some(closes_at) = window.closes_at.as_deref() else { return format!("open {from}without an end") };
     let fits = match window.fits {
         Some(true) => Tone::Good.paint("it fits"),
         Some(false) => Tone::Warning.paint("it doesn't fit: the remaining nodes wait for the next window"),

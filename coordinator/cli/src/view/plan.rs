@@ -69,7 +69,7 @@ pub struct PlannedStepView {
 pub struct WindowFitView {
     /// When the window opens. The current time if it is open.
     pub opens_at: Option<String>,
-    /// `None`: nothing closes it.
+    /// `None` if it stays open.
     pub closes_at: Option<String>,
     /// Whether the rollout would finish in time. `None` if unknown.
     pub fits: Option<bool>,

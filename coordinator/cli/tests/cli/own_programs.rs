@@ -114,7 +114,7 @@ fn what_could_not_work_is_refused_and_leaves_nothing() {
     for (option, value, cause) in [
         ("--run", "./sever", "has no program ./sever"),
         ("--run", "no-such-interpreter app.py", "by its full path"),
-        ("--run", "app.py", "no run bit"),
+        ("--run", "app.py", "is not executable"),
         ("--run", "../build/server", "outside"),
         ("--run", "./server &", "foreground"),
         ("--run", "./server 'a", "quote"),

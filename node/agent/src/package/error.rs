@@ -77,7 +77,7 @@ pub enum FetchError {
         found: ReleaseIdent,
     },
     /// A hook is not executable.
-    #[error("hooks/{hook} of {ident} has no run bit: chmod +x it and release again")]
+    #[error("hooks/{hook} of {ident} is not executable: run `chmod +x` on it, and make the release again")]
     HookNotExecutable {
         /// The requested release.
         ident: ReleaseIdent,

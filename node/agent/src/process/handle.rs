@@ -47,7 +47,7 @@ fn hint(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::NotFound => " (it, or the interpreter in its first line, is missing)",
         io::ErrorKind::PermissionDenied => {
-            " (check that its run bit is set and that its user may enter every folder above it)"
+            " (check that it is executable, and that its user may enter every folder above it)"
         }
         _ if error.raw_os_error() == Some(ENOEXEC) => " (a script needs a first line like #!/bin/sh)",
         _ => "",

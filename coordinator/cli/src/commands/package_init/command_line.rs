@@ -53,7 +53,7 @@ pub fn checked(command: &str, folder: &Path) -> Result<String, String> {
         return Ok(command.to_owned());
     }
     Err(match path.is_file() {
-        true => format!("{program} has no run bit: run `chmod +x {}`, or name its interpreter", path.display()),
+        true => format!("{program} is not executable: run `chmod +x {}`, or name its interpreter", path.display()),
         false => format!("{shown} has no program {program}; name one that only the nodes have by its full path"),
     })
 }
@@ -74,7 +74,7 @@ pub fn only_program(folder: &Path) -> Result<String, String> {
     let folder = folder.display();
     match &programs[..] {
         [program] => shlex::try_quote(program).map(String::from).map_err(|error| error.to_string()),
-        [] => Err(format!("{folder} has no program with a run bit; name the service's command with --run COMMAND")),
+        [] => Err(format!("{folder} has no executable program; name the service's command with --run COMMAND")),
         _ => Err(format!("{folder} has several programs ({}); choose one with --run COMMAND", programs.join(", "))),
     }
 }
