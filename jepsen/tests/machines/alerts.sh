@@ -10,7 +10,7 @@ install_monitoring() {
     install_from_debian m1 prometheus
     # Redis takes three seconds to start, as with a small dataset. It does not start while the file `broken` exists.
     on_each "$ALL" sh -ec 'mkdir -p /etc/systemd/system/redis-server.service.d
-        printf "%s\n" "[Service]" "ExecStartPre=/bin/sleep 3" "ExecStartPre=/usr/bin/test ! -e /etc/redis/broken" \
+        printf "%s\n" "[Service]" "ExecStartPre=+/bin/sleep 3" "ExecStartPre=+/usr/bin/test ! -e /etc/redis/broken" \
             >/etc/systemd/system/redis-server.service.d/slow.conf
         systemctl daemon-reload
         systemctl restart prometheus-redis-exporter'
