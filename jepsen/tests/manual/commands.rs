@@ -10,11 +10,12 @@ use crate::runner::{self, NOT_RUN, without_comment};
 use crate::shell::Shell;
 use crate::tree;
 
-/// Declares one test per page, so that pages run in parallel.
+/// Declares one test per page, so that pages run in parallel. A page after `then` runs in the same session, and uses
+/// the files that the first has written.
 macro_rules! pages {
-    ($($test:ident: $path:literal,)+) => {
-        const PAGES: &[&str] = &[$($path),+];
-        $(#[test] #[ignore = "needs root and the manual's tools"] fn $test() { run_page($path); })+
+    ($($test:ident: $path:literal $(then $next:literal)?,)+) => {
+        const PAGES: &[&str] = &[$($path, $($next,)?)+];
+        $(#[test] #[ignore = "needs root and the manual's tools"] fn $test() { run_pages(&[$path $(, $next)?]); })+
     };
 }
 
@@ -42,18 +43,22 @@ pages! {
     secure_cluster_starts_and_can_be_provisioned_again: "jepsen/tests/manual/clusters/secure.md",
     grpcurl_and_curl_reach_every_service: "jepsen/tests/manual/loopback/api.md",
     cluster_is_recovered_and_restored: "jepsen/tests/manual/loopback/backup.md",
-    programs_start_from_config_files: "jepsen/tests/manual/loopback/configuration.md",
+    programs_start_from_config_files: "docs/configuration.md" then "jepsen/tests/manual/loopback/configuration.md",
     agents_download_from_an_https_depot: "jepsen/tests/manual/loopback/downloads.md",
     node_list_shows_version_and_drift: "jepsen/tests/manual/loopback/facts.md",
-    hand_written_hooks_update_redis: "jepsen/tests/manual/loopback/hooks.md",
+    hand_written_hooks_update_redis: "docs/hooks.md" then "jepsen/tests/manual/loopback/hooks.md",
     peers_and_nodes_are_added_replaced_and_removed: "jepsen/tests/manual/loopback/machines.md",
     open_cluster_is_secured_without_a_restart: "jepsen/tests/manual/loopback/securing.md",
     peers_restart_and_a_rollout_replaces_an_agent: "jepsen/tests/manual/loopback/upgrade.md",
 }
 
 pub fn run_page(path: &str) {
+    run_pages(&[path]);
+}
+
+fn run_pages(paths: &[&str]) {
     let mut shell = Shell::start();
-    if let Err(error) = runner::run(&mut shell, &Page::load(path)) {
+    if let Err(error) = paths.iter().try_for_each(|path| runner::run(&mut shell, &Page::load(path))) {
         println!("{}", shell.log_tails());
         panic!("{error:#}");
     }
