@@ -142,7 +142,7 @@ fn commands_in_the_text_use_existing_subcommands_and_options() {
 }
 
 /// The `--help` text of `command` and of all commands below it, by full name.
-fn help_texts(command: &str) -> BTreeMap<String, String> {
+pub fn help_texts(command: &str) -> BTreeMap<String, String> {
     let mut words = command.split(' ');
     let program = Binaries::find().unwrap().other(words.next().unwrap()).unwrap();
     let output = Command::new(program).args(words).arg("--help").env_clear().output().unwrap();
