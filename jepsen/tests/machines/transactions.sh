@@ -14,7 +14,8 @@ run_cases() {
     on m1 rollcall-coordinator init >"$SITE/invitations"
     grep rollcall-user- "$SITE/invitations" | on m1 bash -e
     on_each "$MEMBERS" bash -ec "$(grep rollcall-node- "$SITE/invitations")"
-    [ "$MANAGER" = apt ] || use_dnf "$MEMBERS"
+    # An agent looks for the package manager at its start.
+    [ "$MANAGER" = apt ] || { use_dnf "$MEMBERS"; on_each "$MEMBERS" systemctl restart rollcall-node; }
     expect_nodes "$(wc -w <<<"$MEMBERS")"
     for case in ${ONLY:-${@:3}}; do
         echo "== $case, after $SECONDS s"

@@ -48,7 +48,7 @@ impl TaskService for Tasks {
         // A retry gets the first outcome, whatever has happened to the machines since.
         if caller.has_tried_before(&self.api.read(&caller, None).await?.state, request.options.as_ref())? {
             self.api.expect_feature(Feature::Tasks, "task")?;
-            let retry = Command::StartTask(Box::new(StartTask::retry_of(hash_of(&request))));
+            let retry = Command::StartTask(Box::new(StartTask::retry_of(hash_of(&request)?)));
             return start_with(&self.api, &caller, limit, request.options, retry).await;
         }
         let (view, mut start) = self.resolve(&caller, &request).await?;
@@ -82,7 +82,7 @@ impl Tasks {
             patch.sets = versions_like(state, like, request.min_age_ms, now.wall_time)?;
             expect_known_platforms(state, like, &patch.sets, &nodes)?;
         }
-        let (parallel, request) = (request.parallel, Some(hash_of(request)));
+        let (parallel, request) = (request.parallel, Some(hash_of(request)?));
         Ok((view, StartTask { job: Arc::new(job), nodes, parallel, like, request }))
     }
 
@@ -99,11 +99,11 @@ impl Tasks {
     }
 }
 
-/// Hashes what the client asks for. The labels are sorted, because the order of a map's entries varies.
-fn hash_of(request: &v1::TaskRequest) -> [u8; 32] {
-    let rest = v1::TaskRequest { options: None, labels: HashMap::new(), ..request.clone() };
-    let labels: BTreeMap<_, _> = request.labels.iter().collect();
-    blake3::Hasher::new().update(&rest.encode_to_vec()).update(format!("{labels:?}").as_bytes()).finalize().into()
+/// Hashes what the client asks for. The job and the labels are sorted first, because the order of a map's entries varies.
+fn hash_of(request: &v1::TaskRequest) -> Result<[u8; 32], Status> {
+    let rest = v1::TaskRequest { job: None, options: None, labels: HashMap::new(), ..request.clone() };
+    let sorted = (convert::parse_job(request.job.clone())?, request.labels.iter().collect::<BTreeMap<_, _>>());
+    Ok(blake3::Hasher::new().update(&rest.encode_to_vec()).update(format!("{sorted:?}").as_bytes()).finalize().into())
 }
 
 fn parse_like(request: &v1::TaskRequest, job: &Job) -> Result<Option<RolloutId>, FieldError> {
