@@ -13,11 +13,15 @@ publish_downloads() {
     env -C "$SITE/apt" dpkg-scanpackages --multiversion . >"$SITE/apt/Packages" 2>/dev/null
 }
 
+# free_localtime "MACHINE…": systemd-nspawn mounts this file at each boot, and tzdata must replace it.
+free_localtime() {
+    on_each "$1" sh -c '! mountpoint -q /etc/localtime || umount /etc/localtime'
+}
+
 # install_from_debian "MACHINE…" PACKAGE…
 install_from_debian() {
     local log=$SITE/install.log
-    # systemd-nspawn mounts this file, and tzdata must replace it.
-    on_each "$1" sh -c '! mountpoint -q /etc/localtime || umount /etc/localtime'
+    free_localtime "$1"
     { on_each "$1" apt-get -qq update && on_each "$1" apt-get -qqy --no-install-recommends install "${@:2}"; } &>"$log" ||
         { cat "$log" >&2; return 1; }
 }

@@ -93,7 +93,8 @@ command_runs_drained_and_a_drained_machine_returns() {
 
 # The package's other plugins lack their configs on Debian, and then fail.
 add_needs_restarting() {
-    on "$1" apt -qqy --no-install-recommends install dnf-plugins-core &>/dev/null
+    free_localtime "$1"
+    on "$1" apt -qqy --no-install-recommends install dnf-plugins-core &>"$SITE/install.log" || { cat "$SITE/install.log" >&2; return 1; }
     on "$1" find /usr/lib/python3/dist-packages/dnf-plugins -name '*.py' ! -name needs_restarting.py -delete
 }
 
