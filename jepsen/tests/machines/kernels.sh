@@ -96,9 +96,9 @@ old_kernel_pauses_the_patch_without_a_second_reboot() {
     expect "$boot" boot_of m3
 
     answers 0 succeeded run --nodes m3 --yes -- sed -i "s/$OLD/$NEW/" /boot/grub/grub.cfg
+    answers 0 "" rollout abort "$patch"
     answers 0 succeeded patch --nodes m3 --reboot always --yes
     expect_events m3 "*,drain,start on $NEW,undrain"
-    answers 0 succeeded rollout retry "$patch" --watch --fail-on-pause
 }
 
 # patch_kernels OLD_RELEASE NEW_RELEASE
