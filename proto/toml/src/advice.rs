@@ -84,6 +84,11 @@ fn corrections(line: &str) -> Vec<String> {
         return if line.starts_with('[') { vec![format!("[[{name}]]"), format!("[{name}]")] } else { Vec::new() };
     };
     let (key, value) = (key.trim(), value.trim());
+    // A literal string that holds quotes, such as a list of matchers, is one text.
+    let literal = value.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
+    if literal.is_some_and(|text| text.contains('"') && !text.contains('\'')) {
+        return vec![format!("{key} = [{value}]")];
+    }
     let bare = value.trim_matches(['"', '\'', '“', '”']);
     if bare.is_empty() || value == "[" {
         return Vec::new();

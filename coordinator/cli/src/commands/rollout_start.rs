@@ -100,7 +100,15 @@ pub async fn undo(args: UndoArgs, app: &App) -> Outcome {
         to_rollout_id: to_revision.map(|to| to.0.to_string()).unwrap_or_default(),
         options: Some(write.into_wire()),
     };
-    let response = app.client.call(request, async |channel, request| rollouts(channel).undo(request).await).await?;
+    let call = app.client.call(request, async |channel, request| rollouts(channel).undo(request).await);
+    let id = group.as_str().strip_suffix(".default").filter(|name| name.parse::<RolloutId>().is_ok());
+    let response = call.await.map_err(|failure| match id {
+        Some(id) if failure.is_refusal("unknown_group") => Failure::Failed(format!(
+            "`rollout undo` takes a group, and {id} is a rollout; `rollcall rollout status {id}` names its group. \
+             A patch or a run has no way back"
+        )),
+        _ => failure,
+    })?;
     if let Some(rollout) = response.rollout.as_ref().filter(|_| app.output.format() == Format::Table) {
         app.output.note(&format!("it goes back to {}", rollout.target));
     }

@@ -149,7 +149,7 @@ impl Verb {
         match self {
             Self::Pause { .. } => None,
             Self::Abort if rollout.task.is_some() => Some(
-                "a task has no way back; no further machine begins, and a job that runs goes on to its end".to_owned(),
+                "nothing is taken back; no further machine begins, and a command or an installation that runs goes on to its end".to_owned(),
             ),
             Self::Resume { .. } if rollout.status == "paused" => {
                 let id = &rollout.rollout_id;

@@ -93,7 +93,9 @@ impl MemberMatcher {
         let matcher = match template.fill(values) {
             Ok(matcher) => matcher,
             Err(Insertion::Label(key)) if members().next().is_some() => {
-                return Err(format!("no member has the label {key}, which a list of alerts inserts"));
+                return Err(format!(
+                    "the leader can't ask, because no member has the label {key}; add the label, or correct the group's lists"
+                ));
             }
             Err(_) => return Ok(Self::Constant(!template.is_equal())),
         };

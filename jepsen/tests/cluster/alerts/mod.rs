@@ -47,6 +47,12 @@ fn huge_slow_and_wrong_answers_hold_the_rollout_and_an_idle_cluster_asks_nothing
     assert_eq!(revision(&cluster), before, "an unchanged answer is not logged");
     assert!(cluster.events("alert_fired").len() <= 32);
     assert_eq!(cluster.trace(" drain 1"), [""; 0]);
+    for (name, warns) in [("a0", true), ("A0", false)] {
+        let passed = cluster.run(&["rollout", "pass-alert", "web", name, "--reason", "known"]);
+        assert_eq!((passed.status.success(), crate::support::stderr(&passed).contains("spelling")), (true, warns));
+    }
+    assert_mentions(&fails(&cluster.run(&["rollout", "undo", &id]), 1), &["takes a group"]);
+    assert_mentions(&fails(&cluster.run(&["run", "--dry-run", "--", "uname -a"]), 2), &["sh -c"]);
 
     alertmanager.answer(Answer::of(json!([{ "labels": { "alertname": "Other", "node": "stranger" }, "status": {} }])));
     cluster.until_status(&id, "succeeded");
@@ -82,6 +88,7 @@ fn refused_silence_delays_nothing_and_the_token_stays_secret() {
 fn wrong_matchers_and_settings_are_refused_with_their_cause() {
     let cluster = TracedCluster::new();
     for (policy, cause) in [
+        (r#"hold_on_alerts = 'a="b", c="d"'"#, r#"write: hold_on_alerts = ['a="b", c="d"']"#),
         ("hold_on_alerts = ['RedisDown']", "write alertname=\"RedisDown\""),
         ("fail_on_alerts = ['job=~\"(\"']", "job=~\"(\""),
         ("hold_on_alerts = ['job=“redis”']", "straight double quotes"),

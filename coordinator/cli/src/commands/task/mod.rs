@@ -5,7 +5,6 @@ pub mod patch;
 pub mod run;
 mod script;
 
-use std::num::NonZeroU32;
 use std::time::Duration;
 
 use rollcall_ident::{Millis, natural_key};
@@ -26,15 +25,15 @@ struct MachineArgs {
     #[command(flatten)]
     selector: SelectorArgs,
     /// The most machines at a time after the first, within the budgets of their groups
-    #[arg(long, value_name = "N", default_value = "1")]
-    parallel: NonZeroU32,
+    #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..))]
+    parallel: u32,
 }
 
 impl MachineArgs {
     fn request(&self, job: v1::job::Kind) -> v1::TaskRequest {
         let (nodes, labels) = self.selector.to_wire();
         let job = Some(v1::Job { kind: Some(job) });
-        v1::TaskRequest { job, nodes, labels, parallel: self.parallel.get(), ..Default::default() }
+        v1::TaskRequest { job, nodes, labels, parallel: self.parallel, ..Default::default() }
     }
 }
 

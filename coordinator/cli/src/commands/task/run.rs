@@ -85,6 +85,11 @@ fn job(args: &RunArgs, app: &App) -> Result<v1::RunJob, Failure> {
             Failure::Usage(format!("the argument {argument:?} is not UTF-8; put such a command in a --script"))
         })
     };
+    let program = args.command.first().filter(|_| args.script.is_none()).map(|it| it.to_string_lossy());
+    if let Some(line) = program.filter(|it| it.split('/').next().is_some_and(|start| start.contains(' '))) {
+        let advice = "give each word as an argument, or write `-- sh -c 'LINE'`";
+        return Err(Failure::Usage(format!("no program is called {line:?}, and no shell reads the command; {advice}")));
+    }
     let script_name = args.script.as_deref().and_then(|path| path.file_name()).unwrap_or_default();
     Ok(v1::RunJob {
         arguments: args.command.iter().map(as_text).collect::<Result<_, _>>()?,
