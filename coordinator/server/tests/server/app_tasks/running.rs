@@ -150,7 +150,7 @@ async fn run_keeps_its_turn_and_its_request_id_through_a_change_of_leader() {
 
     let peer = &cluster.peers[cluster.leader().await];
     // The retry would now select one more machine.
-    let late = Setup::new(3, GROUP).start(&addresses).await;
+    let late = Setup::new(3, GROUP).start(std::slice::from_ref(&peer.address)).await;
     assert_eq!(start(peer, nightly.clone()).await.unwrap(), id);
     let other = start(peer, v1::TaskRequest { parallel: 2, ..nightly }).await.unwrap_err();
     assert!(other.message().contains("nightly-1"), "{other}");
