@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 12] = [
+const NOT_OF_THE_MODEL: [Planted; 14] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
@@ -29,6 +29,8 @@ const NOT_OF_THE_MODEL: [Planted; 12] = [
     Planted::NeighboursUnchecked,
     Planted::TaskUnprepared,
     Planted::GrownPlanGoesOn,
+    Planted::NoAnswerIsNoAlert,
+    Planted::DrainBeforeSilence,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.
