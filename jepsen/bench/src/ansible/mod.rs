@@ -18,9 +18,7 @@ use clients::{Clients, Seen};
 /// The first machine, the other replicas with the web servers, and the primaries. Ansible's batches are the same.
 const WAVES: [u32; 3] = [1, 5, 3];
 
-/// `--reinstall` also downloads a `libssl3` that the machines have already.
-const PACKAGES: [&str; 7] =
-    ["libssl3", "nginx", "openssh-server", "python3-apt", "needrestart", "ansible-core", "--reinstall"];
+const PACKAGES: [&str; 6] = ["libssl3", "nginx", "openssh-server", "python3-apt", "needrestart", "ansible-core"];
 
 /// One patch of all machines.
 struct Patched {
@@ -108,8 +106,11 @@ impl Site {
         let printed = self.run("cat $SITE/patch.json".to_owned()).await?;
         let last = serde_json::Deserializer::from_str(&printed).into_iter::<Value>().last();
         let patch = last.context("the patch printed nothing")??;
-        let steps = patch["steps"].as_array().with_context(|| format!("no steps in {patch}"))?;
-        let seconds = |step: &Value| Some(step["timings"]["total_ms"].as_f64()? / 1_000.0);
+        let steps = patch["rollout"]["steps"].as_array().with_context(|| format!("no steps in {patch}"))?;
+        let seconds = |step: &Value| {
+            let grant = step["history"].as_array()?.iter().find(|entry| entry["phase"] != "queued")?;
+            Some((step["phase_since_at_cluster_ms"].as_f64()? - grant["entered_at_cluster_ms"].as_f64()?) / 1_000.0)
+        };
         Ok(median(steps.iter().map(seconds).collect::<Option<_>>().context("a step has no time")?))
     }
 }
