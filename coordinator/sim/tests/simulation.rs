@@ -318,3 +318,12 @@ fn other_service_stays_drained_through_a_retry_until_the_late_reboot() {
         assert!(output.status.success() && summary.contains("reboots that outlast their step"), "{summary}");
     }
 }
+
+/// A machine loses power during `install` while the peer is down. After its late report, the hook asks for a reboot.
+#[test]
+fn reboot_after_a_late_report_of_an_earlier_one_still_needs_leave() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
+    let arguments = ["--size", "quick", "--faults", "drawn,patches,runs,drains", "--seed", "1014"];
+    let output = command.args(arguments).output().expect("our own program runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+}

@@ -61,6 +61,10 @@ impl Transition<'_> {
         match self.step(id, node).reboot {
             Some(RebootAnswer::Refused) => {}
             Some(RebootAnswer::Granted) => self.note_rebooting(id, node),
+            None if member.boot_id != boot_id && self.state.has(Feature::Tasks) => {
+                self.note_rebooting(id, node);
+                self.end_past_reboot(id, node, boot_id);
+            }
             None if member.boot_id != boot_id => self.grant_reboot(id, node),
             None if self.is_widening(node) => {}
             None if !self.may_widen(node) => self.refuse_reboot(id, node),
@@ -69,6 +73,15 @@ impl Transition<'_> {
                 self.set_hook_deadline(node);
             }
             None => self.grant_reboot(id, node),
+        }
+    }
+
+    /// Handles the late report of a reboot from which the machine is back already. The step must not stay in `rebooting`,
+    /// where its next reboot would need no leave, although the other services are not drained.
+    pub(super) fn end_past_reboot(&mut self, id: RolloutId, node: NodeId, from: BootId) {
+        let is_back = self.state.nodes[&node].boot_id != from && self.step(id, node).phase == Phase::Rebooting;
+        if is_back && self.state.has(Feature::Tasks) {
+            self.enter(id, node, Phase::Installing);
         }
     }
 

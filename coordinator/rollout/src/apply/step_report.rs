@@ -143,9 +143,10 @@ impl Transition<'_> {
                 self.decide_reboot(id, node, *boot_id);
                 Ok(())
             }
-            StepEvent::RebootBegun { .. } if phase.is_past_b() => {
+            StepEvent::RebootBegun { boot_id } if phase.is_past_b() => {
                 self.note_target_reboots(id, node);
                 self.note_rebooting(id, node);
+                self.end_past_reboot(id, node, *boot_id);
                 Ok(())
             }
             StepEvent::Started { instance } => {
