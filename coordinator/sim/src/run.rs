@@ -22,7 +22,7 @@ use crate::machines::{Machines, PeerMachine};
 use crate::node::{self, Machine};
 use crate::observer::Observer;
 use crate::operator::{self, Control, Stage};
-use crate::schedule::{Event, Fault};
+use crate::schedule::{Event, Fault, Verb};
 use crate::setup::{Setup, stream};
 use crate::trace::Trace;
 use crate::{clock, disk, faults, panics, peer, restore};
@@ -33,6 +33,9 @@ const SETUP_MS: u64 = 60_000;
 /// BOUND: the time to finish after the faults stop. It covers two rollouts over six nodes, the policy deadlines that
 /// they may wait for, and a progress deadline.
 const RECOVERY_MS: u64 = 400_000;
+
+/// BOUND: what each patch, run or drain adds to that. Its step on a broken machine fails three times by a deadline.
+const RECOVERY_MS_PER_TASK: u64 = 60_000;
 
 /// BOUND: the time for the locks that are left after the last rollout.
 const RESTING_MS: u64 = 90_000;
@@ -191,7 +194,7 @@ impl Run<'_> {
                     }
                 }
                 (Stage::Recovery, since) => {
-                    let end_ms = since.unwrap_or(now_ms) + self.setup.faults_ms + RECOVERY_MS;
+                    let end_ms = since.unwrap_or(now_ms) + self.setup.faults_ms + self.recovery_ms();
                     if now_ms > end_ms {
                         let waits = self.control.waits_for.borrow().clone();
                         self.report_timeout(&format!("recovery timed out: {waits}"));
@@ -201,6 +204,11 @@ impl Run<'_> {
             }
         }
         Ok(())
+    }
+
+    fn recovery_ms(&self) -> u64 {
+        let starts_task = |event: &&Event| matches!(event.fault, Fault::Command(_, Verb::StartTask(_)));
+        RECOVERY_MS + RECOVERY_MS_PER_TASK * self.setup.schedule.iter().filter(starts_task).count() as u64
     }
 
     fn report_timeout(&self, what: &str) {
@@ -262,7 +270,7 @@ impl Run<'_> {
         let wanted = self.control.absent.get();
         match (std::mem::replace(&mut self.absent, wanted), wanted) {
             (None, Some(node)) => {
-                faults::inject(self, Fault::CutNodePower { node, for_ms: RECOVERY_MS, is_silent: false });
+                faults::inject(self, Fault::CutNodePower { node, for_ms: self.recovery_ms(), is_silent: false });
             }
             (Some(node), None) => {
                 let start = Later::Start(self.nodes[node].borrow().name.clone());

@@ -322,8 +322,18 @@ fn other_service_stays_drained_through_a_retry_until_the_late_reboot() {
 /// A machine loses power during `install` while the peer is down. After its late report, the hook asks for a reboot.
 #[test]
 fn reboot_after_a_late_report_of_an_earlier_one_still_needs_leave() {
+    expect_seed_with_tasks_to_pass("quick", "1014");
+}
+
+/// A drained machine runs again and is healthy, and a set's majority needs it.
+#[test]
+fn rollout_that_waits_for_a_drained_machine_advises_bringing_it_in() {
+    expect_seed_with_tasks_to_pass("wide", "558");
+}
+
+fn expect_seed_with_tasks_to_pass(size: &str, seed: &str) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-    let arguments = ["--size", "quick", "--faults", "drawn,patches,runs,drains", "--seed", "1014"];
+    let arguments = ["--size", size, "--faults", "drawn,patches,runs,drains", "--seed", seed];
     let output = command.args(arguments).output().expect("our own program runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }

@@ -74,6 +74,39 @@ library_update_restarts_its_users_once() {
     expect "" on m2 sh -c 'grep -s "libserved.* (deleted)" /proc/[0-9]*/maps'
 }
 
+jailed_process_is_restarted() {
+    library libjailed 1
+    daemon jailed 1
+    install_shipped m2 jailed libjailed
+    mkdir -p "$SITE/m2/etc/systemd/system/jailed.service.d"
+    printf '%s\n' '[Service]' ExecStart= "ExecStart=/usr/bin/perl -e 'chroot q(/srv) or die; sleep'" \
+        >"$SITE/m2/etc/systemd/system/jailed.service.d/jail.conf"
+    start_user jailed libjailed m2
+    eventually expect /srv on m2 readlink "/proc/$(property m2 jailed MainPID)/root"
+    library libjailed 2
+    answers 0 "jailed.service*succeeded" patch --yes
+    expect_hooks jailed m2 "start start"
+}
+
+script_reaches_no_group_through_an_umbrella_unit_or_a_start() {
+    start_with_library covered m2
+    printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes ExecStart=/bin/true >"$SITE/m2/etc/systemd/system/umbrella.service"
+    printf '%s\n' '[Unit]' PartOf=umbrella.service >"$SITE/m2/etc/systemd/system/covered.service.d/umbrella.conf"
+    on m2 sh -ec 'systemctl daemon-reload; systemctl start umbrella'
+    library libumbrella 1
+    install_shipped m2 libumbrella
+    library libumbrella 2 'systemctl restart umbrella'
+    answers 0 succeeded patch --yes
+    answers 0 "nothing to patch" patch --yes
+    expect_hooks covered m2 start
+
+    on m2 systemctl stop covered
+    library libumbrella 3 'systemctl start covered'
+    answers 0 succeeded patch --yes
+    expect_hooks covered m2 start
+    on m2 systemctl start covered
+}
+
 command_runs_drained_and_a_drained_machine_returns() {
     start_with_library busy "$MEMBERS"
     answers 0 "m1 on m1*m2 on m2*succeeded" run --group busy --restart --yes -- \
@@ -319,7 +352,8 @@ patch_upgrades_the_agent_the_peer_and_systemd() {
     answers 0 "nothing to patch" patch --yes
 }
 
-DEEP_CASES="command_runs_drained_and_a_drained_machine_returns only_the_machine_with_the_signal_reboots
+DEEP_CASES="jailed_process_is_restarted script_reaches_no_group_through_an_umbrella_unit_or_a_start
+    command_runs_drained_and_a_drained_machine_returns only_the_machine_with_the_signal_reboots
     mirror_that_is_down_stops_the_patch_before_it_begins like_installs_the_same_versions_or_names_the_withdrawn_one
     security_patch_lists_what_it_leaves_out full_boot_folder_is_named_before_anything_is_installed
     patch_waits_for_the_lock_and_plans_again patch_survives_the_agent_and_a_power_cut failure_pauses_before_the_next_machine

@@ -44,6 +44,27 @@ impl Mapped {
     }
 }
 
+/// Tells a container's process from one of the machine.
+struct Surroundings {
+    root: Option<(u64, u64)>,
+    pid_namespace: Option<(u64, u64)>,
+    /// It has called `chroot`. A container's root shows as `/`.
+    is_jailed: bool,
+}
+
+impl Surroundings {
+    fn of(process: &str) -> Self {
+        let inode = |link: &str| fs::metadata(format!("/proc/{process}/{link}")).map(|it| (it.dev(), it.ino())).ok();
+        let is_jailed = fs::read_link(format!("/proc/{process}/root")).is_ok_and(|root| root.parent().is_some());
+        Self { root: inode("root"), pid_namespace: inode("ns/pid"), is_jailed }
+    }
+
+    /// Whether the paths in its maps mean the same files as in `other`. A jail's own files show below the jail's path.
+    fn has_files_of(&self, other: &Self) -> bool {
+        self.root == other.root || (self.is_jailed && self.pid_namespace == other.pid_namespace)
+    }
+}
+
 /// The processes that use some files.
 #[derive(Debug, Default)]
 pub(crate) struct Users {
@@ -72,13 +93,12 @@ impl Users {
     fn find(files: &[String], with_replaced: bool) -> Self {
         let files: BTreeSet<&str> = files.iter().map(|file| without_usr(file)).collect();
         let is_wanted = |it: &Mapped| (with_replaced && it.is_replaced) || files.contains(without_usr(&it.path));
-        let root_of = |process: &str| fs::metadata(format!("/proc/{process}/root")).map(|it| (it.dev(), it.ino())).ok();
-        let own_root = root_of("self");
+        let own = Surroundings::of("self");
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
         let mut users = Self::default();
         for pid in entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok()) {
             let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
-            if root_of(&pid.to_string()) == own_root && mapped_by(pid).iter().any(is_wanted) {
+            if Surroundings::of(&pid.to_string()).has_files_of(&own) && mapped_by(pid).iter().any(is_wanted) {
                 users.pids.push(pid);
                 if let Some(unit) = unit_of(&cgroups) {
                     users.by_unit.entry(unit.to_owned()).or_default().push(pid);

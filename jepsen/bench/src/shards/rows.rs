@@ -23,9 +23,14 @@ pub fn times(scale: Scale, serial: &Rolled, parallel: &Rolled, quick: bool) -> R
     let Scale { shard_count, members_per_shard, .. } = scale;
     let what = format!("Redis, {shard_count} shards of {members_per_shard}: rollout by shard, beside a serial one");
     let time = Row::new("P10.time", what, seconds(parallel), "s").beside(seconds(serial));
+    // The first member goes alone, and then each shard's members go in turn.
+    let least = (members_per_shard + 1) as f64 * step(serial)?;
+    let limit =
+        Row::new("P10.limit", "the same, beside one serial step for each wave", seconds(parallel), "s").beside(least);
     Ok(vec![
         // A cluster of few shards can't gain that much.
         if quick { time } else { time.at_most_times(0.2) },
+        if quick { limit } else { limit.at_most_times(1.15) },
         Row::new("P10.step", "the median step of each", step(parallel)?, "s").beside(step(serial)?),
     ])
 }

@@ -84,7 +84,9 @@ pub async fn measure(payload: &Payload, count: usize) -> Result<Vec<Row>> {
     Ok(vec![
         Row::new("P9.pause", what("slowest `rollout pause`"), Times::new(times).percentile_ms(100.0), "ms")
             .at_most(1_000.0)
-            .note(format!("{rate:.0} MiB/s in all, {} connections broke", totals.breaks.load(Ordering::Relaxed))),
+            .note(format!("{rate:.0} MiB/s in all")),
+        Row::new("P9.breaks", what("broken connections"), totals.breaks.load(Ordering::Relaxed) as f64, "")
+            .at_most(0.0),
         Row::new("P9.leader", what("leader changes"), changes as f64, "changes").at_most(0.0),
         Row::new("P9.crowd.growth", what("growth of a peer"), peers.growth()? as f64 / MIB as f64, "MiB"),
     ])
@@ -114,7 +116,9 @@ async fn download_for_ever(
         match download.await {
             // Only an error of the transport has a source.
             Err(status) if std::error::Error::source(&status).is_some() => {
-                totals.breaks.fetch_add(1, Ordering::Relaxed);
+                if totals.breaks.fetch_add(1, Ordering::Relaxed) == 0 {
+                    eprintln!("         a download broke: {status:?}");
+                }
             }
             outcome => outcome?,
         }

@@ -6,8 +6,13 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use crate::error::{Error, Result};
+use crate::store::{load_json, store_json};
+use crate::transaction::Folders;
 
 pub(super) const BOOT: &str = "/boot";
+
+/// Has the release that a patch's reboot has failed to start.
+const FAILED_FILE: &str = "failed-kernel.json";
 
 /// systemd, Podman and Docker leave these in a container.
 const CONTAINER_SIGNS: [&str; 3] = ["/run/systemd/container", "/run/.containerenv", "/.dockerenv"];
@@ -42,10 +47,21 @@ pub(super) struct Kernels {
     images: BTreeMap<String, Image>,
     choice: Choice,
     is_container: bool,
+    failed: Option<String>,
+}
+
+impl Folders {
+    /// Notes that a reboot has not started this kernel, so that no later patch reboots for it.
+    ///
+    /// # Errors
+    /// The note can't be written.
+    pub fn note_failed_kernel(&self, release: &str) -> Result<()> {
+        store_json(&self.records.join(FAILED_FILE), &release)
+    }
 }
 
 impl Kernels {
-    pub fn load() -> Self {
+    pub fn load(records: &Path) -> Self {
         let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
         let booted_at = read("/proc/stat").lines().find_map(|line| line.strip_prefix("btime ")?.parse().ok());
         let mut parts: Vec<_> = fs::read_dir("/etc/default/grub.d").into_iter().flatten().flatten().collect();
@@ -58,6 +74,7 @@ impl Kernels {
             images: images_in(Path::new(BOOT), booted_at.unwrap_or(i64::MAX)),
             choice: choice_in(&settings.join("\n")),
             is_container: CONTAINER_SIGNS.iter().any(|sign| Path::new(sign).exists()),
+            failed: load_json(&records.join(FAILED_FILE)),
         }
     }
 
@@ -91,7 +108,9 @@ impl Kernels {
         self.expected().filter(|release| {
             let image = self.images[*release];
             let is_higher = numbers_in(release) > numbers_in(&self.running);
-            if is_higher { image.is_new || image.has_new_initrd } else { **release == self.running && image.is_new }
+            // The update of any package may rebuild an initial file system.
+            let has_become_bootable = image.has_new_initrd && self.failed.as_ref() != Some(*release);
+            if is_higher { image.is_new || has_become_bootable } else { **release == self.running && image.is_new }
         })
     }
 
@@ -180,7 +199,7 @@ mod tests {
         let boot = tempfile::tempdir().unwrap();
         files.iter().for_each(|release| fs::write(boot.path().join(format!("vmlinuz-{release}")), "").unwrap());
         let images = images_in(boot.path(), i64::MAX);
-        Kernels { running: OLD.to_owned(), images, choice: choice_in(settings), is_container: false }
+        Kernels { running: OLD.to_owned(), images, choice: choice_in(settings), ..Kernels::default() }
     }
 
     fn outlook(kernels: &Kernels) -> (Option<&str>, bool) {
@@ -207,6 +226,18 @@ mod tests {
     #[test]
     fn a_kernel_that_a_boot_has_passed_over_causes_no_second_reboot() {
         assert_eq!(outlook(&machine(&[OLD, NEW], "")), (Some(NEW), false));
+    }
+
+    #[test]
+    fn a_rebuilt_initrd_causes_a_reboot_unless_that_kernel_has_failed() {
+        let records = tempfile::tempdir().unwrap();
+        let mut kernels = machine(&[OLD, NEW], "");
+        kernels.images.get_mut(NEW).unwrap().has_new_initrd = true;
+        assert_eq!(outlook(&kernels), (Some(NEW), true));
+        Folders::for_patches(records.path().to_owned()).note_failed_kernel(NEW).unwrap();
+        kernels.failed = Kernels::load(records.path()).failed;
+        assert_eq!(outlook(&kernels), (Some(NEW), false));
+        assert_eq!(outlook(&kernels.with(&[NEW.to_owned()])), (Some(NEW), true));
     }
 
     #[test]

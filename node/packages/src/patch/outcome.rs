@@ -104,6 +104,8 @@ pub struct PatchCheck {
     pub protected_units: Vec<String>,
     /// The units in that state that must not be restarted.
     pub listed_units: Vec<String>,
+    /// A protected unit can't run without one of the stale or listed units.
+    pub has_stale_dependency: bool,
     /// The processes that use replaced files.
     pub processes: Vec<u32>,
     /// PID 1 is one of them.

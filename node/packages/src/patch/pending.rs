@@ -69,7 +69,7 @@ pub fn pending(folders: &Folders) -> Result<Pending> {
         processes: needs.restarted.iter().chain(&needs.listed).filter_map(process_of).collect(),
         stale_units: needs.restarted.into_iter().collect(),
         listed_units: needs.listed.into_iter().collect(),
-        reboot: reboot_cause(manager.as_ref(), &Kernels::load(), &[])?,
+        reboot: reboot_cause(manager.as_ref(), &Kernels::load(&folders.records), &[])?,
         refreshed_at: manager.refreshed_at(),
         other_updaters: updaters::active(),
     })

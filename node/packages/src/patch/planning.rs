@@ -151,7 +151,7 @@ impl Transactions {
     fn foresee_reboot(&self, patch: &mut PatchPlan) -> Result<()> {
         let new = patch.plan.changes.iter().filter_map(Change::new_pin);
         let releases = Vec::from_iter(new.filter_map(|pin| self.manager.kernel_in(&pin)).collect::<BTreeSet<_>>());
-        let kernels = Kernels::load();
+        let kernels = Kernels::load(&self.folders.records);
         kernels.check_room(releases.len())?;
         let kernels = kernels.with(&releases);
         patch.reboot = reboot_cause(self.manager(), &kernels, &patch.plan.changes)?;

@@ -19,6 +19,9 @@ use crate::transaction::{Folders, Transactions};
 /// How long a restarted process must live. systemd calls most services active before their program has read its settings.
 const TRIAL: Duration = Duration::from_secs(1);
 
+/// The types of services that tell systemd when they are ready, and so need no trial.
+const SELF_REPORTING: [&str; 3] = ["notify", "notify-reload", "dbus"];
+
 /// The units that need a restart, by what happens to them.
 pub(super) struct Needs {
     pub units: Units,
@@ -81,7 +84,12 @@ impl Transactions {
         let stale = Users::of_replaced_files();
         // A script's own reload may have been suppressed.
         systemd::order(if stale.has_init() { "daemon-reexec" } else { "daemon-reload" }, &[])?;
-        let Needs { units, mut owed, mut restarted, .. } = Needs::at_present(&self.folders, &stale, rules)?;
+        let Needs { units, mut owed, mut restarted, listed, .. } = Needs::at_present(&self.folders, &stale, rules)?;
+        // An umbrella unit has no process. Its restart would only restart the groups' units, which have their own check.
+        let is_umbrella = |unit: &String| {
+            listed.contains(unit) && !units.is_only_listed(unit, &[]) && units.get(unit, "SubState") != "running"
+        };
+        owed.units.retain(|unit, _| rules.is_for_dependencies || !is_umbrella(unit));
         restarted.retain(|unit| !rules.is_for_dependencies || units.is_needed_by(unit, &rules.protected));
         let is_gone = |unit: &&str| matches!(units.get(unit, "LoadState"), "not-found" | "masked");
         let (gone, roots): (Vec<&str>, Vec<&str>) = units.roots_among(&restarted).into_iter().partition(is_gone);
@@ -111,8 +119,10 @@ impl Transactions {
     pub fn check_patch(&self, rules: &RestartRules) -> Result<PatchCheck> {
         let stale = Users::of_replaced_files();
         let needs = Needs::at_present(&self.folders, &stale, rules)?;
-        let kernels = Kernels::load();
+        let kernels = Kernels::load(&self.folders.records);
+        let is_needed = |unit: &String| needs.units.is_needed_by(unit, &rules.protected);
         Ok(PatchCheck {
+            has_stale_dependency: needs.restarted.iter().chain(&needs.listed).any(is_needed),
             stale_units: needs.restarted.into_iter().collect(),
             protected_units: needs.protected.into_iter().collect(),
             listed_units: needs.listed.into_iter().collect(),
@@ -147,7 +157,8 @@ fn restart(roots: &[&str], reach: &[String]) {
 /// Notes which of the units have come back, and names the others.
 fn settle(mut owed: Owed, records: &Path, restarted: &[String]) -> Result<()> {
     let before = Units::load(restarted, &[])?;
-    let main_pids: Vec<u32> = restarted.iter().filter_map(|unit| before.get(unit, "MainPID").parse().ok()).collect();
+    let on_trial = restarted.iter().filter(|unit| !SELF_REPORTING.contains(&before.get(unit, "Type")));
+    let main_pids: Vec<u32> = on_trial.filter_map(|unit| before.get(unit, "MainPID").parse().ok()).collect();
     await_exits(&main_pids, TRIAL);
     let after = Units::load(restarted, &[])?;
     let mut dead = Vec::new();

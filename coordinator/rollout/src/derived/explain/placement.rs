@@ -69,6 +69,9 @@ fn user_advice(state: &State, group: &Group, node: &Node) -> AdviceList {
         None if state.needs_repair(group, node) => {
             health_advice(state, group, node).or(start_advice(state, group, node))
         }
+        None if node.is_drained() => {
+            Advice::run(Action::In { node: node.name.clone() }).when("if its repair is over,").into()
+        }
         None => wait_for_turns().into(),
     }
 }

@@ -99,7 +99,13 @@ impl TaskRunner {
         let mut units: BTreeSet<String> = plan.restarted_units.iter().cloned().collect();
         let rules = planner.restart_rules(&job.rules);
         let dependencies = self.restart_units(order, RestartRules { is_for_dependencies: true, ..rules.clone() });
-        let meanwhile = async { dependencies.await.map(|restarted| units.extend(restarted)) };
+        let meanwhile = async {
+            // The services are down meanwhile.
+            if check.has_stale_dependency {
+                units.extend(dependencies.await?);
+            }
+            Ok(())
+        };
         self.restart_services(order, &self.owed_restarts(&unforeseen), meanwhile).await?;
         // ORDER: another unit may need one of the services in order to start.
         let others = self.restart_units(order, rules).await;
@@ -126,6 +132,9 @@ impl TaskRunner {
     ) -> Result<(), TaskFailure> {
         let planner = self.planner();
         let mut check = planner.check(&job.rules).await.map_err(unchecked)?;
+        if let Some(failed) = kernel.filter(|kernel| *kernel != check.running_kernel) {
+            planner.folders.note_failed_kernel(failed).map_err(|error| unchecked(error.to_string()))?;
+        }
         check_kernel(kernel, &check)?;
         if !check.stale_units.is_empty() {
             until_booted().await;
