@@ -61,7 +61,8 @@ const ERROR_RESETS_PER_CONNECTION: usize = 1_024;
 
 /// A dead connection is closed after the sum of these two.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(10);
-const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// During a download a ping waits behind up to 2 MiB of data, which a slow client must read first.
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// BOUND: the time that open connections get to close during shutdown.
 const LINGER: Duration = Duration::from_secs(1);

@@ -26,10 +26,6 @@ pub struct Args {
     /// The folder for the report.
     #[arg(long, value_name = "DIR", default_value = "target/bench")]
     pub out: PathBuf,
-    /// Compare with the build in DIR, such as an earlier copy of target/dist: P1 and P2, or the named ones of P1, P2, P3
-    /// and P6. Goals are not checked.
-    #[arg(long, value_name = "DIR", conflicts_with = "quick")]
-    pub against: Vec<PathBuf>,
 }
 
 /// A benchmark that can run on its own.

@@ -5,7 +5,6 @@
 //!
 //! Every acknowledged write is read back and verified.
 
-mod against;
 mod ansible;
 mod args;
 mod client;
@@ -58,12 +57,6 @@ async fn main() -> ExitCode {
     let (args, began) = (Args::parse(), Instant::now());
     let mut machine = MachineInfo::detect();
     println!("{}", machine.line());
-    if !args.against.is_empty() {
-        return tokio::select! {
-            compared = against::compare(&args.against, &args.parts) => exit_code(compared),
-            () = interrupted() => ExitCode::from(3),
-        };
-    }
     let (mut found, mut failed) = (Findings::default(), Vec::new());
     for part in args.chosen() {
         let name = part.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
@@ -100,16 +93,6 @@ async fn main() -> ExitCode {
         (false, _) => ExitCode::from(3),
         (true, false) => ExitCode::from(1),
         (true, true) => ExitCode::SUCCESS,
-    }
-}
-
-fn exit_code(done: Result<()>) -> ExitCode {
-    match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{error:#}");
-            ExitCode::from(3)
-        }
     }
 }
 

@@ -78,12 +78,10 @@ pub fn observed(cluster: &ShardedCluster, shards: &Shards, serial: &Rolled, para
         width::widest(&outages).0 as f64
     };
     let primaries = cluster.fewest_primaries(&down, shards, serial.from, parallel.to);
-    let unhealthy = shards.widest(&cluster.redis.seen.ask(|seen| seen.outages_since(serial.from)));
     vec![
         Row::new("P10.shard", "most members of one shard down at once", of_one_shard.len() as f64, "")
             .at_most(1.0)
             .note(if of_one_shard.len() > 1 { of_one_shard.join(", ") } else { String::new() }),
-        Row::new("P10.unhealthy", "the same, with running members that are not in sync", unhealthy.len() as f64, ""),
         Row::new("P10.primaries", "fewest primaries up", primaries as f64, "")
             .at_least((shards.0.len() / 2 + 1) as f64),
         Row::new("P10.down", "most members down at once, beside the serial rollout", at_once(parallel), "")

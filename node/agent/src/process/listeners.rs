@@ -2,14 +2,21 @@
 //!
 //! Hooks can't look for themselves: systemd's sandboxing hides a server's descriptors even from its own user.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
 
 /// BOUND: servers open their listeners before they fork workers or accept clients.
 const MAX_PROCESSES: usize = 16;
 const MAX_DESCRIPTORS: usize = 256;
+
+/// The files in `/proc/net` with their protocols. The kernel searches all its buckets for the connections of an empty one.
+const TABLES: [(&str, &str); 2] = [("tcp", "TCP"), ("tcp6", "TCPv6")];
+
+/// A larger read makes the kernel search for more connections.
+const ROW_BYTES: usize = 150;
 
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTEN: &str = "0A";
@@ -17,15 +24,20 @@ const LISTEN: &str = "0A";
 /// The listening addresses, with IPv4 before IPv6. Empty if the process is gone or hidden.
 #[must_use]
 pub fn listening_addresses(main: u32) -> BTreeSet<SocketAddr> {
-    let sockets: BTreeSet<u64> = process_tree(main).into_iter().flat_map(socket_inodes).collect();
-    if sockets.is_empty() {
-        return BTreeSet::new();
-    }
-    let tables = ["tcp", "tcp6"].into_iter().filter_map(|table| File::open(format!("/proc/{main}/net/{table}")).ok());
+    let sockets: BTreeMap<u64, PathBuf> = process_tree(main).into_iter().flat_map(sockets_of).collect();
+    let tables = TABLES.into_iter().filter(|(_, protocol)| sockets.values().any(|link| may_speak(link, protocol)));
+    let tables = tables.filter_map(|(table, _)| File::open(format!("/proc/{main}/net/{table}")).ok());
     // The kernel lists all listeners before the connections, which may be many.
-    let listeners =
-        tables.flat_map(|table| BufReader::new(table).lines().skip(1).map_while(|row| parse_listener(&row.ok()?)));
-    listeners.filter(|(_, inode)| sockets.contains(inode)).map(|(address, _)| address).collect()
+    let rows = |table| BufReader::with_capacity(ROW_BYTES, table).lines().skip(1);
+    let listeners = tables.flat_map(|table| rows(table).map_while(|row| parse_listener(&row.ok()?)));
+    listeners.filter(|(_, inode)| sockets.contains_key(inode)).map(|(address, _)| address).collect()
+}
+
+/// Whether the socket's protocol ends like this, as that of `MPTCPv6` does, or is unknown.
+fn may_speak(link: &Path, protocol: &str) -> bool {
+    let mut name = [0; 32];
+    let length = rustix::fs::getxattr(link, "system.sockprotoname", &mut name).ok();
+    length.is_none_or(|length| String::from_utf8_lossy(&name[..length]).trim_end_matches('\0').ends_with(protocol))
 }
 
 fn process_tree(main: u32) -> Vec<u32> {
@@ -40,11 +52,12 @@ fn process_tree(main: u32) -> Vec<u32> {
     tree
 }
 
-fn socket_inodes(pid: u32) -> impl Iterator<Item = u64> {
+/// The inode of each socket, and its link in `/proc`.
+fn sockets_of(pid: u32) -> impl Iterator<Item = (u64, PathBuf)> {
     let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten().take(MAX_DESCRIPTORS);
     descriptors.filter_map(|descriptor| {
         let target = fs::read_link(descriptor.path()).ok()?;
-        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+        Some((target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()?, descriptor.path()))
     })
 }
 
@@ -66,7 +79,7 @@ fn parse_listener(row: &str) -> Option<(SocketAddr, u64)> {
 #[cfg(test)]
 mod tests {
     use std::net::{TcpListener, TcpStream};
-    use std::os::fd::OwnedFd;
+    use std::os::fd::{AsRawFd as _, OwnedFd};
     use std::process::Command;
 
     use super::*;
@@ -90,5 +103,12 @@ mod tests {
         server.kill().unwrap();
         server.wait().unwrap();
         assert_eq!(found, [address].into());
+    }
+
+    #[test]
+    fn socket_speaks_only_its_own_protocol() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let link = PathBuf::from(format!("/proc/self/fd/{}", listener.as_raw_fd()));
+        assert_eq!(TABLES.map(|(_, protocol)| may_speak(&link, protocol)), [true, false]);
     }
 }

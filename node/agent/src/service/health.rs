@@ -118,6 +118,13 @@ impl HealthView {
         Self { instance: Some(instance.clone()), health: Health::Unknown, detail, answered: 0, ..Self::default() }
     }
 
+    /// The priority, if the next sample only keeps a soak going. The sample that ends the soak asks for it again.
+    fn priority_during_soak(&self, settings: HealthSettings, requested_check: u64) -> Option<u64> {
+        let is_soaking = settings.mode == SamplingMode::Verifying && self.health.is_good(settings.rules);
+        let is_asked = settings.soak_request > self.confirmed || requested_check > self.answered;
+        self.priority.filter(|_| is_soaking && !is_asked)
+    }
+
     fn with_log_tail(mut self, log_tail: String) -> Self {
         self.facts.log_tail = log_tail;
         self
@@ -213,7 +220,8 @@ async fn watch_instance(
     loop {
         let requested = *requests.borrow();
         let has_new_hooks = requested.last_with_new_hooks > view.borrow().answered;
-        let Some(mut sample) = sample_detached(context, instance, since.elapsed()).await else { return };
+        let priority = view.borrow().priority_during_soak(*settings.borrow(), requested.last);
+        let Some(mut sample) = sample_detached(context, instance, since.elapsed(), priority).await else { return };
         let sampled_at = Instant::now();
         let settings_at_end = *settings.borrow();
         sample.facts.log_tail = log_tail_after(context, sample.health, settings_at_end, view).await;
@@ -267,9 +275,14 @@ async fn log_tail_after(
 }
 
 /// Takes a sample on its own task, so that its hooks finish and are reaped even if the caller is cancelled.
-async fn sample_detached(context: &Arc<ServiceContext>, instance: &Instance, up: Duration) -> Option<Sample> {
+async fn sample_detached(
+    context: &Arc<ServiceContext>,
+    instance: &Instance,
+    up: Duration,
+    known_priority: Option<u64>,
+) -> Option<Sample> {
     let (context, instance) = (Arc::clone(context), instance.clone());
-    tokio::spawn(async move { take_sample(&context, &instance, up).await }).await.ok()
+    tokio::spawn(async move { take_sample(&context, &instance, up, known_priority).await }).await.ok()
 }
 
 /// The next back-off delay, shortened to the moment when a service without a health check becomes healthy.
@@ -292,6 +305,17 @@ fn publish(view: &watch::Sender<HealthView>, next: HealthView) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_samples_within_a_soak_keep_the_priority() {
+        let view = HealthView { health: Health::Healthy, priority: Some(7), answered: 3, ..HealthView::default() };
+        let soaking = HealthSettings { mode: SamplingMode::Verifying, ..HealthSettings::default() };
+        assert_eq!(view.priority_during_soak(soaking, 3), Some(7));
+        assert_eq!(view.priority_during_soak(soaking, 4), None);
+        assert_eq!(view.priority_during_soak(HealthSettings { soak_request: 1, ..soaking }, 3), None);
+        assert_eq!(view.priority_during_soak(HealthSettings::default(), 3), None);
+        assert_eq!(HealthView { health: Health::Critical, ..view }.priority_during_soak(soaking, 3), None);
+    }
 
     #[test]
     fn thresholds_count_samples_in_a_row() {

@@ -36,8 +36,13 @@ pub(super) struct Sample {
     pub facts: ServiceFacts,
 }
 
-/// Samples `instance`, whose uptime is `up`.
-pub(super) async fn take_sample(context: &Arc<ServiceContext>, instance: &Instance, up: Duration) -> Sample {
+/// Samples `instance`, whose uptime is `up`. A `known_priority` takes the place of the `suitability` hook.
+pub(super) async fn take_sample(
+    context: &Arc<ServiceContext>,
+    instance: &Instance,
+    up: Duration,
+    known_priority: Option<u64>,
+) -> Sample {
     let status_file = context.layout.status();
     let release = match context.load(&instance.release) {
         Ok(release) => release,
@@ -48,8 +53,14 @@ pub(super) async fn take_sample(context: &Arc<ServiceContext>, instance: &Instan
         }
     };
     // Run both hooks concurrently, so that a hanging `suitability` does not delay the start of the health check.
-    let (check, suitability) =
-        tokio::join!(run(context, &release, Hook::HealthCheck), run(context, &release, Hook::Suitability));
+    let priority = async {
+        if known_priority.is_some() {
+            return known_priority;
+        }
+        let end = run(context, &release, Hook::Suitability).await.filter(|end| end.exit == Exit::Code(0))?;
+        parse_priority(last_line(&end.output.stdout))
+    };
+    let (check, priority) = tokio::join!(run(context, &release, Hook::HealthCheck), priority);
     let (health, detail) = match &check {
         Some(end) => health_of(end),
         None if up >= UP_IS_HEALTHY_AFTER => (Health::Healthy, String::new()),
@@ -59,9 +70,6 @@ pub(super) async fn take_sample(context: &Arc<ServiceContext>, instance: &Instan
     let Role { is_primary, problem } = read_role(check.as_ref(), &status_file);
     let detail: Vec<String> = [problem, Some(detail)].into_iter().flatten().filter(|text| !text.is_empty()).collect();
     let detail = detail.join("; ").chars().take(DETAIL_BYTES).collect();
-    let priority = suitability
-        .filter(|end| end.exit == Exit::Code(0))
-        .and_then(|end| parse_priority(last_line(&end.output.stdout)));
     let facts = ServiceFacts { sets: read_sets(check.as_ref(), &status_file), ..read_facts(check.as_ref(), &release) };
     Sample { health, detail, primary: is_primary, priority, facts }
 }
