@@ -1,6 +1,6 @@
-//! Opens the data of a version 0.1.0 cluster that was killed during a rollout, and finishes that rollout.
+//! Opens the data of each released version, from a cluster that was killed during a rollout, and finishes that rollout.
 //!
-//! `RECORD_DATA=FOLDER cargo test -p rollcall-jepsen --test cluster stored_rollout` records such data with the programs
+//! `RECORD_DATA=FOLDER cargo test -p rollcall-jepsen --test cluster stored_rollout_of_version_0_1` records such data with the programs
 //! in that folder. See `docs/internals/formats.md`.
 
 use std::collections::BTreeMap;
@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 use crate::support::{Peers, done, eventually};
 use crate::traced_cluster::TracedCluster;
 
-const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/0.1.0.tar.gz");
+const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
+const VERSIONS: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
 
 /// The stored membership fixes these addresses. Only the tests of this file use this part of loopback.
 const PEERS: [&str; 3] = ["127.86.19.1:7400", "127.86.19.2:7400", "127.86.19.3:7400"];
@@ -38,7 +39,22 @@ fn stored_rollout_of_version_0_1_0_continues() {
     if let Some(programs) = std::env::var_os("RECORD_DATA") {
         return record(Binaries::in_folder(Path::new(&programs)).unwrap());
     }
-    let (_addresses, mut peers) = stored_peers();
+    // A group from before feature level 2 keeps its behaviour.
+    expect_stored_rollout_to_continue("0.1.0", "continue");
+}
+
+#[test]
+fn stored_rollout_of_version_0_2_0_continues() {
+    expect_stored_rollout_to_continue("0.2.0", "pause");
+}
+
+#[test]
+fn stored_rollout_of_version_0_3_0_continues() {
+    expect_stored_rollout_to_continue("0.3.0", "pause");
+}
+
+fn expect_stored_rollout_to_continue(version: &str, kill_action: &str) {
+    let (_addresses, mut peers) = stored_peers(version);
     let recorded = |name: &str| -> Value {
         serde_json::from_slice(&fs::read(peers.path().join(format!("{name}.json"))).unwrap()).unwrap()
     };
@@ -71,13 +87,12 @@ fn stored_rollout_of_version_0_1_0_continues() {
         assert_eq!(installs, format!("{FIRST}\n{SECOND}\n"), "{name}");
     }
     assert_eq!(peers.ask(&["audit", "--verify"])["verified"], true);
-    // A group from before feature level 2 keeps its behaviour.
-    assert_eq!(peers.ask(&["group", "get", GROUP])["policy"]["kill_action"], "continue");
+    assert_eq!(peers.ask(&["group", "get", GROUP])["policy"]["kill_action"], kill_action);
 }
 
 #[test]
 fn facts_that_an_agent_reported_at_a_low_level_arrive_when_the_level_rises() {
-    let (_addresses, mut peers) = stored_peers();
+    let (_addresses, mut peers) = stored_peers("0.1.0");
     // The third peer is down, and holds the level back.
     peers.start(0);
     peers.start(1);
@@ -98,19 +113,27 @@ fn facts_that_an_agent_reported_at_a_low_level_arrive_when_the_level_rises() {
     cluster.until("the cluster knows the fact", knows_the_fact);
 }
 
-/// The stored peers, switched off. The file's lock keeps other tests off their addresses.
-fn stored_peers() -> (fs::File, Peers) {
-    let addresses = fs::File::open(RECORDED).unwrap();
+/// The stored peers, switched off. The folder's lock keeps other tests off their addresses.
+fn stored_peers(version: &str) -> (fs::File, Peers) {
+    let addresses = fs::File::open(STORED).unwrap();
     addresses.lock().unwrap();
     let peers = Peers::placed(Binaries::find().unwrap(), &PEERS);
-    run(Command::new("tar").arg("-xzf").arg(RECORDED).arg("-C").arg(peers.path()));
+    unpack(version, &peers);
     (addresses, peers)
 }
 
+fn unpack(version: &str, peers: &Peers) {
+    run(Command::new("tar").arg("-xzf").arg(format!("{STORED}/{version}.tar.gz")).arg("-C").arg(peers.path()));
+}
+
 #[test]
-fn a_snapshot_that_version_0_1_0_saved_is_restored() {
+fn a_snapshot_that_each_version_saved_is_restored() {
+    VERSIONS.into_iter().for_each(expect_snapshot_to_be_restored);
+}
+
+fn expect_snapshot_to_be_restored(version: &str) {
     let mut peers = Peers::placed(Binaries::find().unwrap(), &[ALONE]);
-    run(Command::new("tar").arg("-xzf").arg(RECORDED).arg("-C").arg(peers.path()));
+    unpack(version, &peers);
     let group: Value = serde_json::from_slice(&fs::read(peers.path().join("group.json")).unwrap()).unwrap();
     fs::remove_dir_all(&peers.machines[0].dir).unwrap();
     restore(&peers, 0);
@@ -241,7 +264,7 @@ fn record(programs: Binaries) {
         agent.cut_power().unwrap();
     }
     peers.machines.iter_mut().for_each(crate::support::PeerMachine::kill);
-    let archive = Path::new(RECORDED).with_file_name("new.tar.gz");
+    let archive = Path::new(STORED).join("new.tar.gz");
     run(Command::new("tar")
         .arg("-czf")
         .arg(&archive)
