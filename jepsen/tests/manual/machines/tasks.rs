@@ -50,7 +50,7 @@ fn readme_opens_with_commands_of_the_task_pages() {
 fn redis_nginx_and_own_program_take_few_commands_and_go_back_from_bad_releases() {
     let machines = machines_offering(&["nginx"]);
     machines.run("boot_with_packages $ALL; start_redis_cluster");
-    install_and_follow_redis_page(&machines);
+    without_lost_writes(|| install_and_follow_redis_page(&machines));
     follow_nginx_page(&machines);
     follow_deploy_page(&machines);
 }
@@ -74,12 +74,28 @@ fn dnf_upgrade_follows_an_obsolete_package_and_is_undone() {
     machines_offering(DNF).run(". transactions.sh; run_cases dnf m1 successor_replaces_an_obsolete_package");
 }
 
-fn install_and_follow_redis_page(machines: &SystemdMachines) {
+/// Runs `work` while clients write to the Redis Cluster, and then reads each acknowledged write back.
+pub fn without_lost_writes<T>(work: impl FnOnce() -> T) -> T {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (topology, ledger) = (Topology::new(addresses(6, 6379)), Ledger::default());
     let load = runtime.block_on(Load::start(&topology, &ledger, Clock::start())).unwrap();
-    let servers = Observer::start(addresses(6, 6379));
+    let result = work();
+    runtime.block_on(load.stop());
 
+    let mut writes = ledger.writes();
+    writes.retain(|write| write.fate == Fate::Acknowledged);
+    let stored = runtime.block_on(read_back(&topology, &writes)).unwrap();
+    println!("{} acknowledged writes", writes.len());
+    assert!(writes.len() > 100);
+    for write in writes {
+        assert_eq!(stored.get(&write.key), Some(&Some(write.value)), "{} is lost", write.key);
+    }
+    assert_eq!(ledger.missed(), Vec::<String>::new());
+    result
+}
+
+fn install_and_follow_redis_page(machines: &SystemdMachines) {
+    let servers = Observer::start(addresses(6, 6379));
     let install = reader::follow(machines, &Page::load(INSTALL_PAGE));
     let versions = machines.run("redis_versions");
     let (old, new) = versions.trim().split_once('\n').unwrap();
@@ -90,24 +106,14 @@ fn install_and_follow_redis_page(machines: &SystemdMachines) {
         ("5:7.0.15-1~deb12u12", &format!("{new}+2")),
     ];
     let redis = reader::follow(machines, &with_versions(REDIS_PAGE, &versions));
-    runtime.block_on(load.stop());
 
     let executions = install.all_executions() + redis.executions_below("Adopt") + redis.executions_below("Upgrade");
+    println!("{executions} executions");
     assert!(executions <= MAX_EXECUTIONS, "the first upgrade takes {executions} executions");
     assert_eq!(redis.executions_below("The next patch"), 1);
     assert_eq!(install.edited_file_count + redis.edited_file_count, 0);
     machines.run("expect_packaged_configs");
     assert_eq!(servers.most_down_at_once(), 1);
-
-    let mut writes = ledger.writes();
-    writes.retain(|write| write.fate == Fate::Acknowledged);
-    let stored = runtime.block_on(read_back(&topology, &writes)).unwrap();
-    println!("{executions} executions, {} acknowledged writes", writes.len());
-    assert!(writes.len() > 100);
-    for write in writes {
-        assert_eq!(stored.get(&write.key), Some(&Some(write.value)), "{} is lost", write.key);
-    }
-    assert_eq!(ledger.missed(), Vec::<String>::new());
 }
 
 fn follow_nginx_page(machines: &SystemdMachines) {
@@ -131,7 +137,7 @@ fn follow_deploy_page(machines: &SystemdMachines) {
 }
 
 /// Debian's versions change with each update, so the test replaces each that the page shows with a real one.
-fn with_versions(path: &str, versions: &[(&str, &str)]) -> Page {
+pub fn with_versions(path: &str, versions: &[(&str, &str)]) -> Page {
     // ORDER: a real version can contain one that the page shows, so all of those become markers first.
     let marker = |index| format!("\0{index}\0");
     let versions = || versions.iter().enumerate();
