@@ -5,6 +5,7 @@ mod patches;
 mod reader;
 mod systemd_machines;
 mod tasks;
+mod week;
 
 use self::observer::Observer;
 use self::systemd_machines::{SystemdMachines, addresses};
@@ -12,7 +13,7 @@ use crate::page::Page;
 
 const INSTALL_PAGE: &str = "docs/install.md";
 const SYSTEMD_PAGE: &str = "docs/systemd.md";
-pub const PAGES: [&str; 10] = [
+pub const PAGES: [&str; 15] = [
     INSTALL_PAGE,
     SYSTEMD_PAGE,
     tasks::REDIS_PAGE,
@@ -23,6 +24,11 @@ pub const PAGES: [&str; 10] = [
     tasks::NIGHTLY_PAGE,
     tasks::ALERTS_PAGE,
     tasks::PROVISIONING_PAGE,
+    week::CONFIG_PAGE,
+    week::STAGING_PAGE,
+    week::HAPROXY_PAGE,
+    week::REPAIR_PAGE,
+    week::UNINSTALL_PAGE,
 ];
 const PAGES_WITH_PACKAGED_PARTS: [&str; 3] = ["docs/packages.md", "docs/machines.md", "docs/backup.md"];
 
