@@ -185,7 +185,7 @@ switch_off_drained() {
     shut_down "$1"
     expect_redis_to_take_writes
     drain=$(rollcall node drain "$primary" --yes --no-watch -o json | sed -n 's/.*"rollout_id": "\(.*\)".*/\1/p' | sed -n 1p)
-    eventually expect '*out_majority*' rollcall explain "$drain"
+    eventually expect '*primary without a replica*' rollcall explain "$drain"
     rollcall rollout abort "$drain"
     expect 'master*' on "$primary" redis-cli role
 }
