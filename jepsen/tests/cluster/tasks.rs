@@ -86,6 +86,20 @@ fn run_takes_one_turn_on_each_machine_within_the_budget() {
 }
 
 #[test]
+fn service_keeps_running_if_its_preflight_refuses_what_the_command_has_written() {
+    let mut cluster = with_web(TracedCluster::new(), 1, "");
+    let preflight = format!("[ ! -e '{}' ] || {{ echo bad line; exit 1; }}", cluster.path("broken").display());
+    cluster.release("web", 2, "", &[CHECK, ("preflight", &preflight)]);
+    cluster.roll("web", 2);
+    std::fs::write(cluster.path("trace"), "").unwrap();
+    let failed = run(&cluster, "--group web --restart", "touch broken");
+    assert_eq!(failed.status.code(), Some(1));
+    assert_mentions(&String::from_utf8_lossy(&failed.stdout), &["bad line", "node-1: failed: restart failed"]);
+    until_undrained(&mut cluster);
+    assert_eq!(turns(&cluster), in_turn(&[1], &["drain", "command", "preflight", "undrain"]));
+}
+
+#[test]
 fn command_runs_once_through_a_killed_agent_and_leader_and_not_on_a_late_node() {
     let mut cluster = with_web(TracedCluster::with_peers(3), 2, "");
     let id = start(&cluster, "", &format!("{AWAIT_GO}; echo over"));

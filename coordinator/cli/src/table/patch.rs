@@ -92,7 +92,7 @@ fn left_out_reason(package: &LeftOutView) -> String {
         "removes" => "would remove another package",
         "not_security" => "no security update",
         "not_offered" => "the machine's sources lack the version of this patch",
-        "not_in_set" => "not among the versions of this patch",
+        "not_in_set" => "the newest version is not part of this patch",
         other => other,
     };
     package.detail.as_ref().map_or_else(|| why.to_owned(), |detail| format!("{why} ({detail})"))

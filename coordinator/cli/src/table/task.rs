@@ -131,7 +131,11 @@ fn result_text(page: &Page, kind: &str, step: &StepView) -> String {
     let (result, detail) = match step.phase.as_str() {
         "succeeded" if step.is_unchanged() => ("nothing to do", step.plan().map(|plan| plan_text(page, plan))),
         "succeeded" => (done, step.plan().map(|plan| plan_text(page, plan)).or(exit)),
-        "failed" => ("failed", exit.or_else(|| step.failure.as_ref().map(|failure| failure.reason.replace('_', " ")))),
+        "failed" => {
+            // A restart or a check can fail after the command has succeeded.
+            let exit = exit.filter(|_| step.exit_code() != Some(0));
+            ("failed", exit.or_else(|| step.failure.as_ref().map(|failure| failure.reason.replace('_', " "))))
+        }
         "skipped" if step.failure.is_some() => ("skipped after a failure", exit),
         "skipped" => (undone, step.skipped.as_deref().map(skip_reason)),
         "queued" => (undone, Some("no turn yet".to_owned())),

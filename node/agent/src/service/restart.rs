@@ -7,10 +7,12 @@ use rollcall_ident::Fence;
 use rollcall_steps::{Hook, Instance, Reason, ServiceState};
 use tokio::time::timeout;
 
+use super::preflight::run_preflight;
 use super::{Service, is_placeholder, new_token};
 use crate::driver::{SWITCHED_OFF, is_switched_off, prepare_unit};
 use crate::hooks::{Exit, HookReason, StepFacts};
 use crate::package::Release;
+use crate::step::{NOT_YET, hook_backoff};
 use crate::systemd::Bus;
 
 /// BOUND: a stop or a start, even if the service's own limit is endless.
@@ -34,6 +36,28 @@ impl Service {
         }
         let unit = Bus::default().peek(self.context().unit.as_ref()?.as_str()).await.ok()?;
         is_switched_off(self.context(), &unit, true).await.then(|| format!("{} {SWITCHED_OFF}", unit.id))
+    }
+
+    /// Runs `preflight` as for a restart, because the job may have broken the service's configuration.
+    ///
+    /// # Errors
+    /// Why the service should keep its present process.
+    pub async fn check_before_restart(&self) -> Result<(), String> {
+        let release = self.current_release()?;
+        if release.hook(Hook::Preflight).is_none() || self.context().process.borrow().instance.is_none() {
+            return Ok(());
+        }
+        let polling = async {
+            let mut backoff = hook_backoff();
+            loop {
+                match run_preflight(self.context(), &release, HookReason::Step(Reason::Restart), None, None).await {
+                    Some(end) if end.exit == Exit::Code(NOT_YET) => tokio::time::sleep(backoff.next_delay()).await,
+                    Some(end) if end.exit != Exit::Code(0) => return Err(end.summary(Hook::Preflight)),
+                    _ => return Ok(()),
+                }
+            }
+        };
+        timeout(LIMIT, polling).await.map_err(|_| overdue())?
     }
 
     /// Runs `pre-stop`, stops the service, and runs `post-stop`. As in a step, a failure of these hooks is only logged.

@@ -17,13 +17,13 @@ use crate::process::kill_by_environment;
 use crate::service::{STILL_DRAINED, new_token, run_preflight};
 
 /// `EX_TEMPFAIL`: the hook asks to be retried.
-pub(super) const NOT_YET: i32 = 75;
+pub(crate) const NOT_YET: i32 = 75;
 
 /// Habitat's code for "not ready". Only `ready-to-update` may use it.
 const NOT_READY: i32 = 21;
 
 /// The back-off between calls of a waiting hook. It stays short because the whole rollout waits too.
-pub(super) fn hook_backoff() -> Backoff {
+pub(crate) fn hook_backoff() -> Backoff {
     Backoff::new(Duration::from_millis(250), Duration::from_secs(5))
 }
 

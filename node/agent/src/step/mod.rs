@@ -21,4 +21,5 @@ mod unit_link;
 
 pub(crate) use cleanup::{remove_abandoned, remove_release, uninstall};
 pub use engine::{Engine, EngineChannels};
+pub(crate) use hooks::{NOT_YET, hook_backoff};
 pub(crate) use reboot::{REBOOT_TRIES, run_reboot_command};

@@ -25,8 +25,8 @@ impl TaskRunner {
         groups.iter().map(owed).collect()
     }
 
-    /// Stops the services whose restart is still owed, and those of `more`. If there are any, it does `meanwhile`, and
-    /// starts them again whatever has failed.
+    /// Stops the services whose restart is still owed, and those of `more`, once each has passed `preflight`. If there
+    /// are any, it does `meanwhile`, and starts them again whatever has failed.
     pub(super) async fn restart_services(
         &self,
         order: &TaskOrder,
@@ -35,6 +35,10 @@ impl TaskRunner {
     ) -> Result<(), TaskFailure> {
         let failure = |detail| TaskFailure::new(TaskFault::RestartFailed, detail);
         let due = self.due_services(order, more).await.map_err(failure)?;
+        for service in &due {
+            let refusal = |problem| failure(format!("{} keeps running without a restart: {problem}", service.group()));
+            service.check_before_restart().await.map_err(refusal)?;
+        }
         let reason = order.job.kind().reason();
         let fence = self.record_of(order.id).fence;
         let mut problems = Vec::new();
