@@ -36,7 +36,8 @@ scenarios! {
     query: offers_what_apt_would_install, refresh_waits_for_the_lock_and_names_problems,
         a_broken_source_of_the_package_is_named, phased_updates_are_obeyed;
     redis: rolls_without_losing_a_write, checks_refuse, shards_work_side_by_side;
-    redis_changes: handover_avoids_a_resharding, leftover_of_an_older_pack_is_reported, locks_judge_the_real_replica;
+    redis_changes: handover_avoids_a_resharding, handovers_in_a_row_have_real_elections,
+        leftover_of_an_older_pack_is_reported, locks_judge_the_real_replica;
     settings: every_setting_stays_text, agent_checks_the_types, root_opens_nothing_that_others_choose;
     transactions: kept_packages_need_no_repository, refusals_are_named, the_way_back_covers_the_dependencies,
         only_the_checked_plan_is_installed, power_cuts_leave_dpkg_whole, dropped_versions_are_rebuilt,

@@ -33,9 +33,8 @@ last_request() {
 # Votes that arrived late count for the next request.
 has_lost_election() {
     [ "$vote_requests" -gt "$requests_before" ] && [ $((votes - votes_before)) -le $((primary_count / 2)) ] || return 1
-    node_timeout_ms=$(redis "$asked" "CONFIG GET cluster-node-timeout" | tail -n 1)
-    case $node_timeout_ms in "" | *[!0-9]*) node_timeout_ms=15000 ;; esac
-    [ $((now - asked_at)) -le $((node_timeout_ms * 4 / 1000 + 1)) ]
+    read_election_seconds "$asked"
+    [ $((now - asked_at)) -le "$election_seconds" ]
 }
 
 # Prints ADDRESS VOTE_REQUESTS VOTES. Prefers a replica that was not asked yet, and then the one that started last. That
@@ -45,6 +44,7 @@ choose_successor() {
         read_state "$candidate" || { echo "$problem" >&2; continue; }
         { [ "$link" = up ] && [ -z "$disk_error" ] && may_be_elected; } || continue
         if last_request "$candidate" && has_lost_election; then continue; fi
+        ! may_have_won_lately "$candidate" || continue
         echo "${asked_at:-0} $uptime $candidate $vote_requests $votes"
     done | sort -k 1,1n -k 2,2n | { read -r _ _ choice && echo "$choice"; }
 }
@@ -95,8 +95,10 @@ request_failover() {
     if last_request && [ $((now - asked_at)) -lt $FAILOVER_SECONDS ]; then
         successor=$asked && return
     fi
+    record_reign
+    require_willing_voters
     choice=$(choose_successor) || not_yet "no replica can take over: each of$in_sync is unreachable, has a disk error,
-        has cluster-replica-no-failover, or has lost an election within four times cluster-node-timeout"
+        has cluster-replica-no-failover, or has won or lost an election within four times cluster-node-timeout"
     successor=${choice%% *}
     slots_before=$slots_digest
     take_turn

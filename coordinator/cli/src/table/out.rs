@@ -114,8 +114,8 @@ fn budget_use(node: &NodeView) -> Vec<String> {
     let name = &node.name;
     let discounted = groups(true).map(|groups| {
         format!(
-            "{name} does not use the budgets of {groups}. Rollouts skip it. When it returns it gets the updates that it \
-             missed, unless catch_up is manual."
+            "{name} does not use the budgets of {groups}. Rollouts skip it. When it returns it gets the releases that it \
+             missed, unless catch_up is manual. Repeat a patch that has ended meanwhile."
         )
     });
     let counted = groups(false).map(|groups| match node.presence.as_str() {

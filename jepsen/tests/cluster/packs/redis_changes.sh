@@ -116,6 +116,25 @@ check_slot_that_opens_during_the_handover() {
     says 0 "" 2 drain
 }
 
+# hands_over FROM TO
+hands_over() {
+    eventually says 0 "1 replica" "$1" health-check
+    eventually says 0 "handed over to 127.0.0.1:700$2" "$1" drain
+    says 0 "" "$1" undrain
+}
+
+handovers_in_a_row_have_real_elections() {
+    pack 1 "${OPTIONS[@]}" "options=cluster-node-timeout 4000"
+    start {1..5}
+    form_cluster
+    hands_over 1 4
+    hands_over 4 1
+    hands_over 1 4
+    # Each request pauses the shard's writes, and each win needs the votes of the three primaries once more.
+    prints 'cluster_stats_messages_mfstart_sent:2\b' redis 4 cluster info
+    eventually prints 'cluster_stats_messages_auth-ack_received:6\b' redis 4 cluster info
+}
+
 leftover_of_an_older_pack_is_reported() {
     local advice='run CONFIG SET cluster-replica-no-failover no and CONFIG REWRITE; or set accept = "no-failover"'
     install -d -o redis own

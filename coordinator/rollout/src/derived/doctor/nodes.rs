@@ -98,8 +98,8 @@ pub(super) fn stale_units(context: &Context<'_>, found: &mut Findings) {
         let units = node.services.values().flat_map(|service| &service.facts.stale_units);
         let Some(units) = few(units.map(String::as_str).collect::<BTreeSet<_>>()) else { continue };
         let text = format!("these units still use files that a package has replaced: {units}");
-        let advice = "restart them, so that they use the new files: the service of a group with \
-                      `rollcall rollout restart GROUP`, and any other with `systemctl restart UNIT` on the machine";
+        let advice = "`rollcall patch` restarts those for which that is safe, and `rollcall patch --reboot always` also \
+                      renews the others, such as dbus and logind";
         found.add(Severity::Warning, of_node(node), text, advice.to_owned());
     }
 }

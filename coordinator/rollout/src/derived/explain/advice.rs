@@ -8,7 +8,7 @@ use super::alerts::alert_advice;
 use super::disruption::{lost_step_advice, recovery_advice};
 use super::hooks::{skip_failed_hook, waiting_advice};
 use super::kept::marking_downgrade;
-use super::member::{away_advice, let_go_advice};
+use super::member::{away_advice, let_go_advice, quorum_advice};
 use super::pause::pause_advice;
 use super::placement::budget_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
@@ -187,10 +187,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         | WaitingOn::PrimaryLastInSet { .. }
         | WaitingOn::FirstAlone { .. } => wait("wait for the earlier steps"),
         WaitingOn::QuorumGuard { voters: 0, .. } => wait("wait for a leader").or(peers("whether there is one")),
-        WaitingOn::QuorumGuard { missing, .. } if missing.is_empty() => {
-            Advice::manual("add peers on other machines").or(peers("them"))
-        }
-        WaitingOn::QuorumGuard { .. } => Advice::manual("bring these peers back").or(peers("them")),
+        WaitingOn::QuorumGuard { missing, .. } => quorum_advice(state, missing),
         WaitingOn::LeaderMoves { .. } => {
             wait("wait for the leadership transfer").or(Advice::run(Action::TransferLeader))
         }

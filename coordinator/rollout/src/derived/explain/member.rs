@@ -1,11 +1,12 @@
 //! What an operator can do about one member that is away, unhealthy or down.
 
-use rollcall_ident::Feature;
+use rollcall_ident::{Feature, PeerId};
 
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
+use crate::rules::quorum::nodes_of;
 
 const IF_LOST: &str = "if it is permanently lost,";
 
@@ -62,6 +63,21 @@ pub(super) fn let_go_advice(state: &State, group: &Group, node: &Node, on: &Wait
     let has_too_few_voters = cost == Cost::Warning && matches!(on, WaitingOn::MajorityNeeded { .. }) && on.is_lasting();
     let helps = has_too_few_voters || waits_for_worse_off(state, group, node);
     helps.then(|| Advice::run(Action::LetGo { node: node.name.clone() }).when("if it needs this turn all the same,"))
+}
+
+/// Ends the repair of a drained machine, which counts as down until then.
+pub(super) fn end_repair(node: &Node) -> Advice {
+    Advice::run(Action::In { node: node.name.clone() }).when("if its repair is over,")
+}
+
+/// What to do about the peers that the quorum lacks.
+pub(super) fn quorum_advice(state: &State, missing: &[PeerId]) -> AdviceList {
+    let mut hosts = missing.iter().flat_map(|peer| nodes_of(state, *peer)).filter_map(|id| state.nodes.get(&id));
+    let drained = hosts.find(|node| node.is_drained() && node.session().is_some());
+    let work = if missing.is_empty() { "add peers on other machines" } else { "bring these peers back" };
+    AdviceList::from(drained.map(end_repair))
+        .or(Advice::manual(work))
+        .or(Advice::shown_by("rollcall cluster status", "them"))
 }
 
 pub(crate) fn repair(group: &Group, node: &Node) -> Advice {

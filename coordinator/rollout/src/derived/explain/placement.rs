@@ -5,7 +5,7 @@ use rollcall_ident::GroupName;
 use super::advice::release;
 use super::advice_on;
 use super::disruption::recovery_advice;
-use super::member::{away_advice, health_advice, start_advice};
+use super::member::{away_advice, end_repair, health_advice, start_advice};
 use super::{Chain, MAX_STEPS, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{NameList, WaitingOn};
@@ -69,9 +69,7 @@ fn user_advice(state: &State, group: &Group, node: &Node) -> AdviceList {
         None if state.needs_repair(group, node) => {
             health_advice(state, group, node).or(start_advice(state, group, node))
         }
-        None if node.is_drained() => {
-            Advice::run(Action::In { node: node.name.clone() }).when("if its repair is over,").into()
-        }
+        None if node.is_drained() => end_repair(node).into(),
         None => wait_for_turns().into(),
     }
 }

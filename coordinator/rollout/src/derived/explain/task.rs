@@ -5,7 +5,7 @@ use rollcall_ident::NodeName;
 use super::advice::{GIVE_UP, confirmation_advice, freeze_advice, make_drainable, release};
 use super::alerts::{alert_advice, culprit_advice};
 use super::disruption::{lost_step_advice, recovery_advice};
-use super::member::{away_advice, let_go_advice, repair};
+use super::member::{away_advice, let_go_advice, quorum_advice, repair};
 use super::placement::budget_advice;
 use super::{Chain, MAX_STEPS, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
@@ -71,10 +71,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
             skip(node).or(Advice::run(Action::Stop { rollout }).remark(", and let an admin start it again"))
         }
         WaitingOn::HostsPeerUnconfirmed { node } => confirmation_advice(node),
-        WaitingOn::QuorumGuard { missing, .. } => {
-            let work = if missing.is_empty() { "add peers on other machines" } else { "bring these peers back" };
-            Advice::manual(work).or(Advice::shown_by("rollcall cluster status", "them"))
-        }
+        WaitingOn::QuorumGuard { missing, .. } => quorum_advice(state, missing),
         WaitingOn::LeaderMoves { .. } => {
             wait("wait for the leadership transfer").or(Advice::run(Action::TransferLeader))
         }
