@@ -98,7 +98,7 @@ request_failover() {
     record_reign
     require_willing_voters
     choice=$(choose_successor) || not_yet "no replica can take over: each of$in_sync is unreachable, has a disk error,
-        has cluster-replica-no-failover, or has won or lost an election within four times cluster-node-timeout"
+        has cluster-replica-no-failover, or has lost an election or won one within four times cluster-node-timeout"
     successor=${choice%% *}
     slots_before=$slots_digest
     take_turn
