@@ -325,6 +325,12 @@ fn reboot_after_a_late_report_of_an_earlier_one_still_needs_leave() {
     expect_seed_with_tasks_to_pass("quick", "1014");
 }
 
+/// A step has drained another group's member, which is unhealthy after a power cut. The step then needs a reboot.
+#[test]
+fn reboot_may_take_an_unhealthy_member_that_its_step_has_taken_already() {
+    expect_seed_with_tasks_to_pass("quick", "2014");
+}
+
 /// A drained machine runs again and is healthy, and a set's majority needs it.
 #[test]
 fn rollout_that_waits_for_a_drained_machine_advises_bringing_it_in() {
