@@ -325,10 +325,11 @@ fn reboot_after_a_late_report_of_an_earlier_one_still_needs_leave() {
     expect_seed_with_tasks_to_pass("quick", "1014");
 }
 
-/// A step has drained another group's member, which is unhealthy after a power cut. The step then needs a reboot.
+/// After a power cut during `install`, another group's member serves but is not healthy yet. The hook asks for a reboot.
 #[test]
-fn reboot_may_take_an_unhealthy_member_that_its_step_has_taken_already() {
+fn reboot_after_a_power_cut_waits_for_members_that_are_worse_off() {
     expect_seed_with_tasks_to_pass("quick", "2014");
+    expect_seed_with_tasks_to_pass("quick", "2370");
 }
 
 /// A drained machine runs again and is healthy, and a set's majority needs it.

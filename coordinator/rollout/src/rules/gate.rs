@@ -101,7 +101,11 @@ fn meets_conditions(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> 
     }
     let has_room = |group: &Group| {
         let member = Member::new(state, group, node);
-        budget::check_member(&if point == Point::AfterRunningTurns { member.after_running_turns() } else { member })
+        budget::check_member(&match point {
+            Point::AfterRunningTurns => member.after_running_turns(),
+            Point::Widening => member.without_repair(),
+            Point::Grant | Point::Commit => member,
+        })
     };
     match step {
         Some(step) if point != Point::Widening => has_room(step.group)?,

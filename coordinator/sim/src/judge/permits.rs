@@ -44,7 +44,7 @@ pub(super) struct Known {
 pub(super) struct Permit {
     /// The log held everything up to this revision before it decided.
     pub knew_up_to: Revision,
-    /// If this group's member had not come back from an earlier turn or an earlier part of this one: the first fence.
+    /// If the turn continues earlier ones, from which this group's member had not come back: the first one's fence.
     pub continues_turn: Option<Fence>,
     /// The members whose reports are known for sure, by name.
     pub members: BTreeMap<String, Known>,
@@ -106,10 +106,6 @@ impl Permits {
             let known = |node: &Node| Some((node.name.to_string(), self.known(node.id, [&before, state])?));
             let mut earlier_turns = self.involved_under.get(id).into_iter().flatten();
             let was_involved = earlier_turns.any(|fence| (open.first_fence..open.fence).contains(fence));
-            // This turn has taken the member before it widened, and has not undrained it since.
-            let has_taken =
-                |group| self.permits.get(&(open.fence, Stage::Act)).is_some_and(|(it, _)| it.contains(group));
-            let was_involved = was_involved || self.group.as_ref().is_some_and(has_taken);
             let drained = [&before, state].into_iter().flat_map(|it| it.nodes().values());
             let drained = drained.filter(|node| node.is_drained());
             let permit = Permit {

@@ -68,7 +68,13 @@ impl Cost {
             Self::Free
         } else if state.disruptions.get(&node.id).is_some_and(|open| open.has_disturbed(&group.name)) {
             Self::Repair
-        } else if counts_only_turns(state, group, node) {
+        } else {
+            Self::of_running_unhealthy(state, group, node)
+        }
+    }
+
+    fn of_running_unhealthy(state: &State, group: &Group, node: &Node) -> Self {
+        if counts_only_turns(state, group, node) {
             Self::Unhealthy
         } else if Condition::of(group, node) == Condition::Warning {
             Self::Warning
@@ -93,6 +99,15 @@ impl<'a> Member<'a> {
 
     pub fn after_running_turns(self) -> Self {
         Self { ignores_running_turns: true, ..self }
+    }
+
+    /// For an unannounced reboot, which repairs no other service. One that a power cut has hit in this turn may serve
+    /// again before it passes a check.
+    pub fn without_repair(self) -> Self {
+        if self.cost != Cost::Repair || !self.state.has(Feature::OrderedHealth) {
+            return self;
+        }
+        Self { cost: Cost::of_running_unhealthy(self.state, self.group, self.node), ..self }
     }
 
     /// For a member that warns or is critical: those in an open disruption or worse off, without the discounted ones.
