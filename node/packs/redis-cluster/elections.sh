@@ -15,15 +15,8 @@ handover_record=$data/handed-over-at
 # Sets $primary_for to the least number of seconds since this primary was elected.
 record_reign() {
     epoch=${myself#* * * * * * } && epoch=${epoch%% *}
-    read_uptime
-    seen_at='' seen_epoch='' primary_for=0
-    [ ! -s "$reign_record" ] || read -r seen_at seen_epoch <"$reign_record"
-    # A later time is from before a reboot.
-    if [ "$seen_epoch" = "$epoch" ] && [ "$seen_at" -le "$now" ]; then
-        primary_for=$((now - seen_at))
-    else
-        echo "$now $epoch" 2>/dev/null >"$reign_record"
-    fi
+    record_value "$reign_record" "$epoch"
+    primary_for=$unchanged_for
 }
 
 record_handover() {

@@ -104,3 +104,16 @@ read_state_before_stop() {
 owns_slots() { case $myself in *"connected "[0-9[]*) [ "$role" = master ] ;; *) false ;; esac; }
 is_moving_slots() { case $myself in *" ["[0-9]*-[\<\>]-*) ;; *) false ;; esac; }
 may_be_elected() { case $myself in *nofailover*) false ;; esac; }
+
+# record_value FILE VALUE: sets $unchanged_for to the seconds since the value has changed. Fails if it can't record a change.
+record_value() {
+    read_uptime
+    seen_at='' seen_value='' unchanged_for=0
+    [ ! -s "$1" ] || read -r seen_at seen_value <"$1"
+    # A later time is from before a reboot.
+    if [ "$seen_value" = "$2" ] && [ "$seen_at" -le "$now" ]; then
+        unchanged_for=$((now - seen_at))
+    else
+        echo "$now $2" 2>/dev/null >"$1"
+    fi
+}

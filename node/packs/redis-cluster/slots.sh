@@ -28,18 +28,10 @@ digest_slots() {
     slots_digest=$slot_commands:${checksum%% *}
 }
 
-# Sets $still_for to the seconds since the digest has changed. Fails if it can't record a change.
+# Sets $unchanged_for to the seconds since the digest has changed. Fails if it can't record a change.
 record_slots() {
     digest_slots
-    read_uptime
-    seen_at='' seen_digest='' still_for=0
-    [ ! -s "$slots_record" ] || read -r seen_at seen_digest <"$slots_record"
-    # A later time is from before a reboot.
-    if [ "$seen_digest" = "$slots_digest" ] && [ "$seen_at" -le "$now" ]; then
-        still_for=$((now - seen_at))
-    else
-        echo "$now $slots_digest" 2>/dev/null >"$slots_record"
-    fi
+    record_value "$slots_record" "$slots_digest"
 }
 
 # are_slots_unchanged DIGEST: judges this member's state.
@@ -52,7 +44,7 @@ require_still_slots() {
     await_slot_owners || not_yet "$problem"
     if record_slots; then
         ! is_moving_slots || not_yet "$moving_slots"
-        [ "$still_for" -lt "$still_slots_seconds" ] || return 0
+        [ "$unchanged_for" -lt "$still_slots_seconds" ] || return 0
     else
         # With a full disk, the hook itself must watch.
         ! is_moving_slots || not_yet "$moving_slots"
