@@ -123,16 +123,23 @@ hands_over() {
     says 0 "" "$1" undrain
 }
 
+# count_messages N KIND: prints one of the server's counters of cluster messages.
+count_messages() {
+    redis "$1" cluster info | sed -n "s/^cluster_stats_messages_$2:\([0-9]*\).*/\1/p"
+}
+
 handovers_in_a_row_have_real_elections() {
     pack 1 "${OPTIONS[@]}" "options=cluster-node-timeout 4000"
     start {1..5}
     form_cluster
     hands_over 1 4
     hands_over 4 1
+    local old_votes
+    old_votes=$(count_messages 4 auth-ack_received)
     hands_over 1 4
-    # Each request pauses the shard's writes, and each win needs the votes of the three primaries once more.
-    prints 'cluster_stats_messages_mfstart_sent:2\b' redis 4 cluster info
-    eventually prints 'cluster_stats_messages_auth-ack_received:6\b' redis 4 cluster info
+    # Each request pauses the shard's writes, and each win needs new votes from two of the three primaries.
+    prints '^2$' count_messages 4 mfstart_sent
+    prints '^[23]$' echo $(($(count_messages 4 auth-ack_received) - old_votes))
 }
 
 leftover_of_an_older_pack_is_reported() {
