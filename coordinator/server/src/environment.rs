@@ -92,7 +92,30 @@ pub(crate) fn random_id() -> uuid::Uuid {
 /// Runs blocking or long work on the blocking pool. A simulation runs it inline, which keeps it deterministic.
 pub(crate) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, JoinError> {
     match simulated() {
-        Some(_) => Ok(work()),
+        Some(_) => Ok(run_inline(work).await),
         None => tokio::task::spawn_blocking(work).await,
+    }
+}
+
+/// Lifts the task's cooperative budget, as the blocking pool does. Work that blocks on tokio's channels would otherwise
+/// use it up, and then wait forever for the runtime that it blocks.
+async fn run_inline<T>(work: impl FnOnce() -> T) -> T {
+    tokio::task::unconstrained(async { work() }).await
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+    use tokio::sync::oneshot;
+
+    #[tokio::test]
+    async fn inline_work_receives_any_number_of_replies() {
+        let receive_one = || {
+            let (sender, receiver) = oneshot::channel();
+            sender.send(()).unwrap();
+            receiver.now_or_never()
+        };
+        let received = super::run_inline(|| std::iter::from_fn(receive_one).take(1_000).count()).await;
+        assert_eq!(received, 1_000);
     }
 }
