@@ -338,6 +338,12 @@ fn rollout_that_waits_for_a_drained_machine_advises_bringing_it_in() {
     expect_seed_with_tasks_to_pass("wide", "558");
 }
 
+/// A machine is drained before its service has ever run, so each rollout skips it.
+#[test]
+fn drained_machine_without_a_release_starts_no_catch_up() {
+    expect_seed_with_tasks_to_pass("quick", "1956");
+}
+
 fn expect_seed_with_tasks_to_pass(size: &str, seed: &str) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
     let arguments = ["--size", size, "--faults", "drawn,patches,runs,drains", "--seed", seed];

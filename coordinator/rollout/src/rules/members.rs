@@ -151,7 +151,8 @@ impl MemberSets {
         let is_updater = state.step_of(id).is_some_and(|(own, _)| *own == group.name);
         let is_open = service.release.is_some() && state.is_disrupted(id, &group.name);
         // INVARIANT I-45: an open disruption counts whether or not its node is out.
-        let is_discounted = is_unavailable && state.is_set_aside(group, node);
+        let is_set_aside = state.is_set_aside(group, node);
+        let is_discounted = is_unavailable && is_set_aside;
         let is_disrupted = (is_unavailable && !is_discounted) || is_open;
         let is_worse_than = |condition: Condition| {
             is_disrupted && state.has(Feature::OrderedHealth) && (is_open || Condition::of(group, node) > condition)
@@ -173,7 +174,8 @@ impl MemberSets {
             is_astray: node.session().is_some()
                 && group.target.is_some()
                 && service.release != group.target
-                && !is_discounted
+                // A catch-up would skip it, and the next one would start at once.
+                && !is_set_aside
                 && !group.left_out.contains_key(&id)
                 && !downgrade::is_kept(state, group, id, service),
         }
