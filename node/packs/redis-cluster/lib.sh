@@ -106,6 +106,7 @@ is_moving_slots() { case $myself in *" ["[0-9]*-[\<\>]-*) ;; *) false ;; esac; }
 may_be_elected() { case $myself in *nofailover*) false ;; esac; }
 
 # record_value FILE VALUE: sets $unchanged_for to the seconds since the value has changed. Fails if it can't record a change.
+# shellcheck disable=SC2034 # Its callers use that variable.
 record_value() {
     read_uptime
     seen_at='' seen_value='' unchanged_for=0
