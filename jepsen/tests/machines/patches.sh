@@ -109,7 +109,8 @@ script_reaches_no_group_through_an_umbrella_unit_or_a_start() {
 
 command_runs_drained_and_a_drained_machine_returns() {
     start_with_library busy "$MEMBERS"
-    answers 0 "m1 on m1*m2 on m2*succeeded" run --group busy --restart --yes -- \
+    # The machines go in the order in which they have joined, and they join at the same time.
+    answers 0 "@(m1 on m1*m2 on m2|m2 on m2*m1 on m1)*succeeded" run --group busy --restart --yes -- \
         sh -c 'echo command >>/mnt/busy.$ROLLCALL_NODE; echo on $ROLLCALL_NODE'
     expect_hooks busy m2 "start drain 1 command start undrain 1"
 

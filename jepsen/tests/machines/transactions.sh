@@ -142,7 +142,7 @@ broken_neighbour_stops_the_rollout() {
     adopt_unit third "$MEMBERS" third third
     adopt_unit twin "$MEMBERS" twin twin
     adopt_unit client "$MEMBERS" client client 'grep -x 1 /usr/lib/api'
-    printf '[group]\nname = "client.default"\n[policy]\nhealthy_deadline = "3s"\n' | rollcall group apply -f -
+    printf '[group]\nname = "client.default"\n[policy]\nmin_healthy_time = "1s"\nhealthy_deadline = "3s"\n' | rollcall group apply -f -
     answers 1 "client.default" upgrade third --yes
     expect_package m1 libapi 2
     if [ "$MEMBERS" = m1 ]; then answers 0 "" rollout abort third --watch; else same_library_reaches_no_second_machine; fi

@@ -43,7 +43,8 @@ test_health_check_reports_both_versions() {
     start_leader
     local version
     version=$("$POSTGRESQL/postgres" --version | cut -d " " -f 3)
-    prints "^status version=$version"$'\nstatus sets=test\nstatus primary=true\nleader$' hook 1 health-check
+    prints "^status version=$version"$'\nstatus sets=test\nstatus cannot_drain=leader without[^\n]*\nstatus primary=true\nleader$' \
+        hook 1 health-check
     pack 2 version=1.0-1
     release=2 prints "status drift=patroni .* is installed, but the release has 1.0-1" hook 1 health-check
     pack 3 postgresql_version=15.0-1
