@@ -11,8 +11,10 @@ use anyhow::{Context, Result, ensure};
 
 use crate::binaries::Binaries;
 
-/// BOUND: the longest that one script may take on a busy machine.
-const SCRIPT_TIMEOUT: &str = "15m";
+/// BOUND: the longest that one script may take on a busy machine. A full run has more cases, and the default soaks.
+fn script_timeout() -> &'static str {
+    if std::env::var_os("ROLLCALL_FULL").is_some() { "45m" } else { "15m" }
+}
 
 /// Dropping it removes the machines.
 #[derive(Debug)]
@@ -44,7 +46,7 @@ impl Machines {
         // A pipe would stay open while a background job of a failed script runs.
         let output = tempfile::NamedTempFile::new()?;
         let status = Command::new(self.repository.join("scripts/machines"))
-            .args(["enter", &self.run.id().to_string(), "timeout", SCRIPT_TIMEOUT, "bash", "-c", script, "test"])
+            .args(["enter", &self.run.id().to_string(), "timeout", script_timeout(), "bash", "-c", script, "test"])
             .args(arguments)
             .current_dir(self.repository.join("jepsen/tests/machines"))
             .env("PROGRAMS", Binaries::find()?.folder.canonicalize()?)

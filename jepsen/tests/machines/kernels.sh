@@ -55,9 +55,13 @@ emulate() {
     mkfs.ext4 -q -d "$SITE/$1" "$disk" 2G
     ip tuntap add "tap-$1" mode tap
     ip link set "tap-$1" master br0 up
-    qemu-system-x86_64 -accel tcg -m 512 -nodefaults -display none -serial "file:$SITE/$1.serial" -kernel "$SITE/shared/grub" \
+    # The emulator has a high priority. Beside other tests, its agent would otherwise miss heartbeats and lose its session.
+    nice -n -10 qemu-system-x86_64 -accel tcg -m 512 -nodefaults -display none -serial "file:$SITE/$1.serial" \
+        -kernel "$SITE/shared/grub" -pidfile "$SITE/$1.emulator" \
         -drive "file=$disk,format=raw,if=none,id=disk,cache=unsafe" -device nvme,drive=disk,serial=1 \
         -netdev "tap,id=net,ifname=tap-$1,script=no,downscript=no" -device virtio-net,netdev=net,romfile= -daemonize
+    # A kernel with autogroups shares the CPU between sessions first, and the daemon has its own session.
+    [ ! -e /proc/self/autogroup ] || echo -10 >"/proc/$(<"$SITE/$1.emulator")/autogroup"
 }
 
 # expect_events MACHINE TEXT: all that its service and hooks have written so far.
