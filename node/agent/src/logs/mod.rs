@@ -1,10 +1,10 @@
 //! Reads the logs of a service or a task, for a failed step and for `rollcall logs`.
 //!
-//! A child process reads each source: `journalctl`, or this program as a [`reader`] of one file. A full pipe stops that
+//! A child process reads each source: `journalctl`, or this program as a `reader` of one file. A full pipe stops that
 //! process, and a file system that hangs blocks only it.
 //!
 //! # Invariants
-//! - Only [`sources`] and `task::output` turn a request into a path.
+//! - Only `sources` and `task::output` turn a request into a path.
 //! - A file that a hook has named is opened as the service's user.
 //! - Every line is masked before it is cut, and before it leaves this module.
 

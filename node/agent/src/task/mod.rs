@@ -1,7 +1,7 @@
 //! Does the node's part of patches, runs and drains. [`rollcall_steps::Sequence::task_action`] chooses each action, and this
 //! module performs and journals it.
 //!
-//! A command or an installation runs below a [`keeper`], which outlives the agent and stores the outcome.
+//! A command or an installation runs below a `keeper`, which outlives the agent and stores the outcome.
 //!
 //! # Invariants
 //! - The journal is on disk before the sequence sees a change, and thus before any action or report that follows from it.
