@@ -1,4 +1,4 @@
-//! Keeps a group's [`Layout`](crate::model::placement::Layout) and its rollout's [`Lanes`](crate::model::placement::Lanes) up to date.
+//! Keeps a group's [`Layout`](crate::model::placement::Layout) and its rollout's [`Lanes`] up to date.
 
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
