@@ -18,6 +18,9 @@ use tonic::{Code, Status};
 /// BOUND: one attempt at one peer. A call may have to wait for an election.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
 
+/// BOUND: an answer with all steps of a rollout. With gRPC's default of 4 MiB, the peer abridges those of 10,000 members.
+const WHOLE_ROLLOUT_BYTES: usize = 64 << 20;
+
 /// BOUND: all attempts of one call. A leader change can take several seconds.
 const TRIES_WITHIN: Duration = Duration::from_secs(30);
 
@@ -63,7 +66,12 @@ impl Api {
             group: if rollout_id.is_empty() { group.to_owned() } else { String::new() },
             options: None,
         };
-        self.call(async |channel| RolloutServiceClient::new(channel).get(within(request.clone())).await).await
+        self.call(async |channel| {
+            let mut request = within(request.clone());
+            request.metadata_mut().insert(rollcall_proto::ANSWER_LIMIT_HEADER, WHOLE_ROLLOUT_BYTES.into());
+            RolloutServiceClient::new(channel).max_decoding_message_size(WHOLE_ROLLOUT_BYTES).get(request).await
+        })
+        .await
     }
 
     /// What `explain` says about a group, a rollout or a node, one cause a line.
