@@ -46,6 +46,10 @@ impl State {
     #[must_use]
     pub fn undo_target(&self, name: &GroupName) -> Option<&ReleaseIdent> {
         let last = self.rollouts.values().rev().find(|it| it.group == *name && !it.kind.is_restart())?;
+        // The way back is checked last, because that scans the members.
+        if !matches!(last.status, RolloutStatus::Succeeded | RolloutStatus::Stopped) {
+            return None;
+        }
         let group = self.groups.get(name)?;
         let target = self.earlier_target(group)?;
         let has_way_back = if downgrade::is_enforced(self) {
@@ -53,7 +57,6 @@ impl State {
         } else {
             !last.is_one_way
         };
-        let is_undoable = has_way_back && matches!(last.status, RolloutStatus::Succeeded | RolloutStatus::Stopped);
-        (is_undoable && self.quarantined(name, target).is_none()).then_some(target)
+        (has_way_back && self.quarantined(name, target).is_none()).then_some(target)
     }
 }

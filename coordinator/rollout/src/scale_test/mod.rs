@@ -4,6 +4,7 @@
 //! `--nocapture` prints the costs.
 
 mod alerts;
+mod offers;
 mod packages;
 mod tasks;
 
