@@ -24,9 +24,6 @@ use pages::{PAGE_COUNT, Pages};
 use progress::Progress;
 use receiver::Receiver;
 
-/// The number of timed rollouts with open pages, and of those without.
-const ROUNDS: usize = 2;
-
 /// The wait before a timed rollout, in which earlier work ends and new pages get all their sections.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 
@@ -62,21 +59,19 @@ async fn sample_first_rollout(group: &mut SimulatedGroup) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// Times rollouts without and with open pages in turn, and counts the messages of the first.
+/// Times two rollouts with open pages between two without, and counts the messages of the first.
+///
+/// In that order both sides roll once in each direction, and share any slowdown from the growing history.
 async fn compare_rollouts(group: &mut SimulatedGroup) -> Result<[Row; 2]> {
     let nodes = group.fleet.count();
     let receiver = Receiver::add_to(&group.rollcall).await?;
     sleep(SETTLE_TIME).await;
     let earlier_messages = receiver.message_count();
-    let (mut without, mut with, mut messages) = (Vec::new(), Vec::new(), 0);
-    for round in 0..ROUNDS {
-        without.push(seconds_without_pages(group, FIRST).await?);
-        if round == 0 {
-            sleep(LATE_MESSAGE_TIME).await;
-            messages = receiver.message_count() - earlier_messages;
-        }
-        with.push(seconds_with_pages(group, SECOND).await?);
-    }
+    let first = seconds_without_pages(group, FIRST).await?;
+    sleep(LATE_MESSAGE_TIME).await;
+    let messages = receiver.message_count() - earlier_messages;
+    let with = [seconds_with_pages(group, SECOND).await?, seconds_with_pages(group, FIRST).await?];
+    let without = [first, seconds_without_pages(group, SECOND).await?];
     let mean = |seconds: &[f64]| seconds.iter().sum::<f64>() / seconds.len() as f64;
     let list = |seconds: &[f64]| seconds.iter().copied().map(number).collect::<Vec<_>>().join(" and ");
     let what = format!("rollout over {nodes} nodes with {PAGE_COUNT} open pages, beside none");
@@ -88,7 +83,11 @@ async fn compare_rollouts(group: &mut SimulatedGroup) -> Result<[Row; 2]> {
         )),
         Row::new("P12.messages", format!("notifications of a rollout over {nodes} nodes"), messages as f64, "messages")
             .between(1.0, 5.0)
-            .note(format!("{} in {} rollouts", receiver.message_count() - earlier_messages, 2 * ROUNDS)),
+            .note(format!(
+                "{} in {} rollouts",
+                receiver.message_count() - earlier_messages,
+                with.len() + without.len()
+            )),
     ])
 }
 
