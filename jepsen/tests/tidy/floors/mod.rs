@@ -28,8 +28,14 @@ const FLOORS: [(&str, Floor); 4] =
 const FROZEN_FOLDERS: [&str; 2] = ["legacy", "released"];
 
 /// These files stand above the floors, and may name anything.
-const TOP_FILES: [&str; 5] =
-    ["lib.rs", "scale_test/alerts.rs", "scale_test/mod.rs", "scale_test/packages.rs", "scale_test/tasks.rs"];
+const TOP_FILES: [&str; 6] = [
+    "lib.rs",
+    "scale_test/alerts.rs",
+    "scale_test/mod.rs",
+    "scale_test/offers.rs",
+    "scale_test/packages.rs",
+    "scale_test/tasks.rs",
+];
 
 /// The floor of each frozen file.
 const FROZEN_FILES: [(&str, Floor); 14] = [
