@@ -156,7 +156,12 @@ impl Transition<'_> {
             SilenceStage::Grace(end) => Some(end),
             SilenceStage::Ended => None,
         });
-        self.state.deadlines.put(DeadlineKey::Silence(node, fence), due);
+        let key = DeadlineKey::Silence(node, fence);
+        // A rollout's watch may wait for the former end. Every entry reconciles the tasks.
+        if self.state.deadline(&key).is_some_and(|former| Some(former) != due) {
+            self.touched.extend(self.state.group_names_of(node));
+        }
+        self.state.deadlines.put(key, due);
         self.state.alerting.silences.put(turn, silence);
     }
 }
