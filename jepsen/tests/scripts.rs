@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
@@ -18,6 +18,7 @@ fn bash(script: &str) -> (i32, String) {
         .env("ROLLCALL_TEST_OUT", scratch.path())
         .env_remove("ROLLCALL_FULL")
         .env_remove("ROLLCALL_PROFILE")
+        .env_remove("ROLLCALL_SHARE")
         .output()
         .unwrap();
     eprintln!("{}", String::from_utf8_lossy(&output.stderr));
@@ -133,6 +134,59 @@ fn commit_decides_the_demo_and_the_planted_fault() {
         let count = runs.iter().filter(|run| run.contains(choice)).count();
         assert!(0 < count && count < runs.len(), "{count} of {} runs have {choice}", runs.len());
     }
+}
+
+/// Queues the suite `manual` of a `--system` run after the `settings`, and returns the tests with their commands. A stand-in
+/// for the program has the table's tests and one that the table lacks.
+fn queued_machine_tests(settings: &str) -> BTreeMap<String, String> {
+    let jobs = output_of(&format!(
+        r#". scripts/needs.sh; for part in jobs programs shares system; do . scripts/test.d/$part.sh; done
+        program() {{ grep -o 'machines::.*' "$MACHINE_TESTS" | sed 's/$/: test/'; echo 'machines::new: test'; }}
+        with_system=yes test_filter=()
+        {settings}
+        begin_run 60
+        choose_shares
+        queue_tests_of_program manual rollcall-jepsen . program"#
+    ));
+    jobs.lines().map(|job| (job.split(' ').nth(1).unwrap().to_owned(), job.to_owned())).collect()
+}
+
+#[test]
+fn shares_cover_all_tests_on_machines_but_those_of_a_full_run() {
+    let full = queued_machine_tests("ROLLCALL_FULL=1 ROLLCALL_SHARE=1");
+    let shares = [1, 2, 3, 4, 5].map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}")));
+    let table = output_of("grep '^[^#]' scripts/test.d/machine-tests");
+    assert_eq!(full.len(), table.lines().count() + 1);
+    for row in table.lines().chain(["0 machines::new"]) {
+        let (cost, test) = row.split_once(' ').unwrap();
+        let expected = cost.parse::<u32>().map_or(0, |seconds| if seconds < 60 { shares.len() } else { 1 });
+        assert_eq!(shares.iter().filter(|share| share.contains_key(test.trim())).count(), expected, "{row}");
+    }
+}
+
+#[test]
+fn commit_decides_the_share() {
+    let of_commit = |commit| queued_machine_tests(&format!("git() {{ echo commit {commit}; }}"));
+    assert_eq!(of_commit(1), of_commit(1));
+    assert_eq!((1..=30).map(of_commit).collect::<BTreeSet<_>>().len(), 5);
+}
+
+#[test]
+fn filter_that_names_tests_reaches_all_shares() {
+    let all: BTreeMap<_, _> =
+        (1..=5).flat_map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}"))).collect();
+    assert_eq!(queued_machine_tests("ROLLCALL_SHARE=1 test_filter=(--skip other machines::)"), all);
+    assert_eq!(
+        queued_machine_tests("ROLLCALL_SHARE=1 test_filter=(--skip other)"),
+        queued_machine_tests("ROLLCALL_SHARE=1")
+    );
+}
+
+#[test]
+fn unknown_share_is_refused() {
+    let (code, message) = bash("ROLLCALL_SHARE=6 scripts/test --system manual 2>&1");
+    assert_eq!(code, 2, "{message}");
+    assert!(message.contains("one of 1 2 3 4 5"), "{message}");
 }
 
 /// Cargo's unit graph lists each crate that a build compiles, with its features and settings.

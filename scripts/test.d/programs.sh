@@ -99,7 +99,7 @@ queue_tests_of_program() {
     local -A is_ignored=()
     [ "$1" != units ] || suffix=" ($2)"
     names=$("$4" --list --format terse "${test_filter[@]}" | sed -n 's/: test$//p')
-    ignored_names=$("$4" --list --format terse --ignored "${test_filter[@]}" | sed -n 's/: test$//p')
+    ignored_names=$("$4" --list --format terse --ignored "${test_filter[@]}" | sed -n 's/: test$//p' | longest_first)
     [ "$(id -u)" = 0 ] || is_one_of "$1" "${COMPUTING_PROGRAMS[@]}" || runner=(sudo -nE env "PATH=$PATH")
     # The ignored tests take longest, so they start first.
     for name in $ignored_names; do

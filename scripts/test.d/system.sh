@@ -46,8 +46,9 @@ runs_ignored_test() {
     case $1 in
         # The crash test starts this one itself.
         storage_crash::child_process) false ;;
-        machines::oom_kill* | *deep::*) [ -n "${ROLLCALL_FULL:-}" ] ;;
-        *) [ -n "$with_system" ] ;;
+        # The larger models.
+        deep::*) [ -n "${ROLLCALL_FULL:-}" ] ;;
+        *) [ -n "$with_system" ] && is_in_this_run "$1" ;;
     esac
 }
 

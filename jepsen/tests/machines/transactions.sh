@@ -293,7 +293,8 @@ successor_replaces_an_obsolete_package() {
     fails on m1 rpm -q successor
 }
 
-ALL_CASES="unit_of_no_group_runs_afterwards frozen_group_keeps_its_process_and_is_drained instances_of_one_package_move_together
-    broken_neighbour_stops_the_rollout failed_dependency_is_taken_back retry_runs_the_script_again_after_a_refused_way_back
+NEIGHBOUR_CASES="unit_of_no_group_runs_afterwards frozen_group_keeps_its_process_and_is_drained
+    instances_of_one_package_move_together broken_neighbour_stops_the_rollout"
+RECOVERY_CASES="failed_dependency_is_taken_back retry_runs_the_script_again_after_a_refused_way_back
     output_in_a_file_is_read_with_the_groups_of_the_unit service_runs_while_another_program_has_the_lock
     installation_survives_the_agent_and_a_power_cut"

@@ -3,8 +3,10 @@
 mod observer;
 mod patches;
 mod reader;
+mod shares;
 mod systemd_machines;
 mod tasks;
+mod transactions;
 mod week;
 
 use self::observer::Observer;

@@ -24,8 +24,6 @@ pub const NIGHTLY_PAGE: &str = "docs/nightly.md";
 pub const ALERTS_PAGE: &str = "docs/alerts.md";
 pub const PROVISIONING_PAGE: &str = "docs/provisioning.md";
 
-const DNF: &[&str] = &["dnf", "rpm", "createrepo-c"];
-
 /// BOUND: the commands from six machines without Rollcall to an upgraded Redis, counted once for each machine.
 const MAX_EXECUTIONS: usize = 18;
 
@@ -59,19 +57,6 @@ fn redis_nginx_and_own_program_take_few_commands_and_go_back_from_bad_releases()
 #[ignore = "needs root and machines with systemd"]
 fn upgrades_keep_settings_heed_failures_and_name_unreadable_sources() {
     SystemdMachines::start().run(". adoption.sh; . upgrades.sh; upgrade_with_settings_and_history");
-}
-
-#[test]
-#[ignore = "needs root and machines with systemd"]
-fn apt_transactions_respect_the_other_services_and_survive_faults() {
-    SystemdMachines::start().run(". transactions.sh; run_cases apt 'm1 m2' $ALL_CASES");
-}
-
-/// Each call of dnf takes seconds, so the cases that it shares with apt are in a full run.
-#[test]
-#[ignore = "needs root and machines with systemd"]
-fn dnf_upgrade_follows_an_obsolete_package_and_is_undone() {
-    machines_offering(DNF).run(". transactions.sh; run_cases dnf m1 successor_replaces_an_obsolete_package");
 }
 
 /// Runs `work` while clients write to the Redis Cluster, and then reads each acknowledged write back.
@@ -153,132 +138,120 @@ pub fn machines_offering(packages: &[&str]) -> SystemdMachines {
     machines
 }
 
-/// Only a full run has time for these.
-mod deep {
-    use super::*;
+fn installed_machines(packages: &[&str]) -> SystemdMachines {
+    let machines = machines_offering(packages);
+    machines.run("boot_with_packages $ALL");
+    reader::follow(&machines, &Page::load(INSTALL_PAGE));
+    machines
+}
 
-    fn installed_machines(packages: &[&str]) -> SystemdMachines {
-        let machines = machines_offering(packages);
-        machines.run("boot_with_packages $ALL");
-        reader::follow(&machines, &Page::load(INSTALL_PAGE));
-        machines
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn group_of_an_earlier_release_is_upgraded_and_undone() {
+    let script = ". adoption.sh; . earlier-release.sh; take_over_from_earlier_release";
+    println!("{}", SystemdMachines::start().run(script));
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn dnf_transactions_respect_the_other_services_and_survive_faults() {
-        machines_offering(DNF).run(". transactions.sh; run_cases dnf m1 $ALL_CASES");
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn postgresql_page_upgrades_the_standby_and_then_the_primary() {
+    let machines = installed_machines(&["postgresql-15"]);
+    let old = machines.run("start_postgresql");
+    let old = old.trim();
+    let servers = Observer::start(addresses(5, 5432).split_off(3));
+    let versions = [("15.18-0+deb12u1", old), ("15.19-0+deb12u1", &format!("{old}+1"))];
+    reader::follow(&machines, &with_versions(POSTGRESQL_PAGE, &versions));
+    assert_eq!(servers.most_down_at_once(), 1);
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn group_of_an_earlier_release_is_upgraded_and_undone() {
-        let script = ". adoption.sh; . earlier-release.sh; take_over_from_earlier_release";
-        println!("{}", SystemdMachines::start().run(script));
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn adoption_takes_different_versions_and_names_nodes_that_are_away_or_decline() {
+    machines_offering(&["memcached"]).run(". adoption.sh; adopt_unequal_members");
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn postgresql_page_upgrades_the_standby_and_then_the_primary() {
-        let machines = installed_machines(&["postgresql-15"]);
-        let old = machines.run("start_postgresql");
-        let old = old.trim();
-        let servers = Observer::start(addresses(5, 5432).split_off(3));
-        let versions = [("15.18-0+deb12u1", old), ("15.19-0+deb12u1", &format!("{old}+1"))];
-        reader::follow(&machines, &with_versions(POSTGRESQL_PAGE, &versions));
-        assert_eq!(servers.most_down_at_once(), 1);
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn adoption_keeps_a_version_that_is_newer_than_the_groups() {
+    SystemdMachines::start().run(". adoption.sh; adopt_newer_member");
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn adoption_takes_different_versions_and_names_nodes_that_are_away_or_decline() {
-        machines_offering(&["memcached"]).run(". adoption.sh; adopt_unequal_members");
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn adoption_finds_debians_etcd_postgresql_and_patroni() {
+    let packages = ["etcd-server", "etcd-client", "postgresql-15-cron", "patroni", "python3-etcd", "iproute2"];
+    machines_offering(&packages).run(". adoption.sh; adopt_databases");
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn adoption_keeps_a_version_that_is_newer_than_the_groups() {
-        SystemdMachines::start().run(". adoption.sh; adopt_newer_member");
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn patching_page_leaves_only_adopted_updates_and_listed_units() {
+    let machines = installed_machines(&["nginx", "postgresql-15", "libssl3"]);
+    machines.run("adopt_three_services; publish_openssl");
+    let redis = Observer::start(addresses(6, 6379));
+    let nginx = Observer::start(addresses(6, 80).split_off(3));
+    let postgresql = Observer::start(addresses(5, 5432).split_off(3));
+    reader::follow(&machines, &Page::load(PATCHING_PAGE));
+    machines.run("expect_run_to_reconfigure_nginx");
+    assert_eq!([redis, nginx, postgresql].map(Observer::most_down_at_once), [1; 3]);
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn adoption_finds_debians_etcd_postgresql_and_patroni() {
-        let packages = ["etcd-server", "etcd-client", "postgresql-15-cron", "patroni", "python3-etcd", "iproute2"];
-        machines_offering(&packages).run(". adoption.sh; adopt_databases");
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn nightly_page_updates_and_reboots_one_machine_at_a_time() {
+    let machines = installed_machines(&["nginx", "unattended-upgrades"]);
+    machines.run("start_nginx; rollcall adopt web --nodes 'm[4-6]' --package nginx --check 80 --yes; hurry web");
+    let servers = Observer::start(addresses(6, 80).split_off(3));
+    reader::follow(&machines, &Page::load(NIGHTLY_PAGE));
+    assert_eq!(servers.most_down_at_once(), 1);
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn patching_page_leaves_only_adopted_updates_and_listed_units() {
-        let machines = installed_machines(&["nginx", "postgresql-15", "libssl3"]);
-        machines.run("adopt_three_services; publish_openssl");
-        let redis = Observer::start(addresses(6, 6379));
-        let nginx = Observer::start(addresses(6, 80).split_off(3));
-        let postgresql = Observer::start(addresses(5, 5432).split_off(3));
-        reader::follow(&machines, &Page::load(PATCHING_PAGE));
-        machines.run("expect_run_to_reconfigure_nginx");
-        assert_eq!([redis, nginx, postgresql].map(Observer::most_down_at_once), [1; 3]);
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn alerts_page_silences_planned_restarts_and_rolls_back_a_release_with_errors() {
+    let monitoring = ["prometheus", "prometheus-alertmanager", "prometheus-redis-exporter", "libssl3"];
+    let machines = installed_machines(&monitoring);
+    machines.run("start_redis_cluster; rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster --yes");
+    let servers = Observer::start(addresses(6, 6379));
+    reader::follow(&machines, &Page::load(ALERTS_PAGE));
+    assert_eq!(servers.most_down_at_once(), 1);
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn nightly_page_updates_and_reboots_one_machine_at_a_time() {
-        let machines = installed_machines(&["nginx", "unattended-upgrades"]);
-        machines.run("start_nginx; rollcall adopt web --nodes 'm[4-6]' --package nginx --check 80 --yes; hurry web");
-        let servers = Observer::start(addresses(6, 80).split_off(3));
-        reader::follow(&machines, &Page::load(NIGHTLY_PAGE));
-        assert_eq!(servers.most_down_at_once(), 1);
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn agent_reports_what_is_pending_with_apt() {
+    SystemdMachines::start().run(". pending.sh; run_cases apt m1 $PENDING_CASES");
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn alerts_page_silences_planned_restarts_and_rolls_back_a_release_with_errors() {
-        let monitoring = ["prometheus", "prometheus-alertmanager", "prometheus-redis-exporter", "libssl3"];
-        let machines = installed_machines(&monitoring);
-        machines.run("start_redis_cluster; rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster --yes");
-        let servers = Observer::start(addresses(6, 6379));
-        reader::follow(&machines, &Page::load(ALERTS_PAGE));
-        assert_eq!(servers.most_down_at_once(), 1);
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn agent_reports_what_is_pending_with_dnf() {
+    machines_offering(&["dnf", "rpm", "createrepo-c"]).run(". pending.sh; run_cases dnf m1 $PENDING_CASES");
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn agent_reports_what_is_pending_with_apt() {
-        SystemdMachines::start().run(". pending.sh; run_cases apt m1 $PENDING_CASES");
-    }
+/// The releases of two kernels that Debian offers, the older first.
+fn two_kernels() -> [String; 2] {
+    let names = Command::new("apt-cache").args(["pkgnames", "linux-image-6.1.0-"]).output().unwrap().stdout;
+    let names = String::from_utf8(names).unwrap();
+    let number_in = |name: &str| name.strip_prefix("linux-image-6.1.0-")?.strip_suffix("-cloud-amd64")?.parse().ok();
+    let mut numbers: Vec<u32> = names.lines().filter_map(number_in).collect();
+    numbers.sort_unstable();
+    numbers.last_chunk().expect("apt offers two kernels").map(|number| format!("6.1.0-{number}-cloud-amd64"))
+}
 
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn agent_reports_what_is_pending_with_dnf() {
-        machines_offering(&["dnf", "rpm", "createrepo-c"]).run(". pending.sh; run_cases dnf m1 $PENDING_CASES");
-    }
+#[test]
+#[ignore = "needs QEMU, which only --full installs"]
+fn patch_boots_a_new_kernel_and_pauses_where_the_old_one_boots() {
+    let [old, new] = two_kernels();
+    let images = [&old, &new].map(|release| format!("linux-image-{release}"));
+    machines_offering(&["grub-pc-bin", "udev", "tiny-initramfs", &images[0], &images[1]])
+        .run(&format!(". kernels.sh; patch_kernels {old} {new}"));
+}
 
-    /// The releases of two kernels that Debian offers, the older first.
-    fn two_kernels() -> [String; 2] {
-        let names = Command::new("apt-cache").args(["pkgnames", "linux-image-6.1.0-"]).output().unwrap().stdout;
-        let names = String::from_utf8(names).unwrap();
-        let number_in =
-            |name: &str| name.strip_prefix("linux-image-6.1.0-")?.strip_suffix("-cloud-amd64")?.parse().ok();
-        let mut numbers: Vec<u32> = names.lines().filter_map(number_in).collect();
-        numbers.sort_unstable();
-        numbers.last_chunk().expect("apt offers two kernels").map(|number| format!("6.1.0-{number}-cloud-amd64"))
-    }
-
-    #[test]
-    #[ignore = "needs QEMU, which only --full installs"]
-    fn patch_boots_a_new_kernel_and_pauses_where_the_old_one_boots() {
-        let [old, new] = two_kernels();
-        let images = [&old, &new].map(|release| format!("linux-image-{release}"));
-        machines_offering(&["grub-pc-bin", "udev", "tiny-initramfs", &images[0], &images[1]])
-            .run(&format!(". kernels.sh; patch_kernels {old} {new}"));
-    }
-
-    #[test]
-    #[ignore = "needs root and machines with systemd"]
-    fn provisioning_page_joins_nodes_by_cloud_init_and_ansible() {
-        let machines = machines_offering(&["cloud-init", "ansible-core", "openssh-server", "python3-apt"]);
-        machines.run("prepare_provisioning");
-        reader::follow(&machines, &Page::load(PROVISIONING_PAGE));
-    }
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn provisioning_page_joins_nodes_by_cloud_init_and_ansible() {
+    let machines = machines_offering(&["cloud-init", "ansible-core", "openssh-server", "python3-apt"]);
+    machines.run("prepare_provisioning");
+    reader::follow(&machines, &Page::load(PROVISIONING_PAGE));
 }
