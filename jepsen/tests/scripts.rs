@@ -17,6 +17,7 @@ fn bash(script: &str) -> (i32, String) {
         .env("SCRATCH", scratch.path())
         .env("ROLLCALL_TEST_OUT", scratch.path())
         .env_remove("ROLLCALL_FULL")
+        .env_remove("ROLLCALL_OLD_PROGRAMS")
         .env_remove("ROLLCALL_PROFILE")
         .env_remove("ROLLCALL_SHARE")
         .output()
@@ -187,6 +188,24 @@ fn unknown_share_is_refused() {
     let (code, message) = bash("ROLLCALL_SHARE=6 scripts/test --system manual 2>&1");
     assert_eq!(code, 2, "{message}");
     assert!(message.contains("one of 1 2 3 4 5"), "{message}");
+}
+
+#[test]
+fn full_run_builds_old_programs_unless_the_caller_has_some() {
+    let builders = |settings| -> Vec<String> {
+        let jobs = queued_machine_tests(settings).into_iter();
+        jobs.filter(|(_, job)| job.contains("scripts/old-programs")).map(|(test, _)| test).collect()
+    };
+    let tests = builders("ROLLCALL_FULL=1");
+    assert!(!tests.is_empty() && tests.iter().all(|test| test.contains("earlier_release")), "{tests:?}");
+    assert_eq!(builders("ROLLCALL_FULL=1 ROLLCALL_OLD_PROGRAMS=/old"), Vec::<String>::new());
+}
+
+#[test]
+fn test_of_old_programs_does_not_start_without_the_history() {
+    let (code, output) = bash("CARGO_TARGET_DIR=$SCRATCH GIT_DIR=$SCRATCH/none scripts/old-programs echo started 2>&1");
+    assert_eq!(code, 1, "{output}");
+    assert!(output.contains("Use a clone with git's history") && !output.contains("started"), "{output}");
 }
 
 /// Cargo's unit graph lists each crate that a build compiles, with its features and settings.

@@ -95,7 +95,7 @@ queue_tests() {
 
 # queue_tests_of_program SUITE CRATE FOLDER FILE
 queue_tests_of_program() {
-    local name suffix='' names ignored_names skipped_names=() runner=()
+    local name suffix='' names ignored_names skipped_names=() runner=() wrapper
     local -A is_ignored=()
     [ "$1" != units ] || suffix=" ($2)"
     names=$("$4" --list --format terse "${test_filter[@]}" | sed -n 's/: test$//p')
@@ -105,7 +105,9 @@ queue_tests_of_program() {
     for name in $ignored_names; do
         is_ignored[$name]=yes
         if runs_ignored_test "$name"; then
-            job "$1" "$name$suffix" "$3" "${runner[@]}" "$4" --exact "$name" --nocapture --ignored
+            wrapper=()
+            ! lacks_old_programs "$name" || wrapper=("$PWD/scripts/old-programs")
+            job "$1" "$name$suffix" "$3" "${wrapper[@]}" "${runner[@]}" "$4" --exact "$name" --nocapture --ignored
         else
             skipped_names+=("$name")
         fi

@@ -64,6 +64,11 @@ is_in_this_run() {
     [ -n "${ROLLCALL_FULL:-}" ] || [ -z "${place_of_test[$1]:-}" ] || is_one_of "${place_of_test[$1]}" "${chosen_shares[@]}"
 }
 
+# lacks_old_programs TEST: it needs an earlier release, and the caller has named none.
+lacks_old_programs() {
+    [ "${place_of_test[$1]:-}" = old-programs ] && [ -z "${ROLLCALL_OLD_PROGRAMS:-}" ]
+}
+
 # Sorts the test names on stdin by their time in the table, the longest first. The others follow in their order.
 longest_first() {
     awk 'NR == FNR { seconds[$2] = $1; next } { print seconds[$1] + 0, $1 }' "$MACHINE_TESTS" - | sort -s -k 1,1nr | cut -d ' ' -f 2

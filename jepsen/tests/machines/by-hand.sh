@@ -1,9 +1,10 @@
 # Installs the packages over programs in /usr/local/bin. Each machine is an open cluster of its own.
-# ROLLCALL_OLD_PROGRAMS names a folder with an earlier release. Without it, the programs under test are used.
+# Its argument is the folder of those programs.
+programs_by_hand=$1
 daemons="rollcall-coordinator rollcall-node"
 
 copy_programs() {
-    install "${ROLLCALL_OLD_PROGRAMS:-$PROGRAMS}"/rollcall{,-coordinator,-node} "$SITE/$1/usr/local/bin"
+    install "$programs_by_hand"/rollcall{,-coordinator,-node} "$SITE/$1/usr/local/bin"
 }
 
 # set_up_by_hand MACHINE SED_SCRIPT: the script edits the units.

@@ -1,7 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2086 # The machines expand the quoted text, and lists of machines are split into words.
 # The programs under test take over a group that an earlier release has adopted and upgraded. It needs pages.sh and adoption.sh.
-# ROLLCALL_OLD_PROGRAMS names a folder with that release. Without it, the programs under test are used.
 MEMBERS="m1 m2"
 
 # upgrade_redis VERSION: prints for how many milliseconds each member was down.
@@ -32,10 +31,11 @@ replace_rollcall() {
     expect_nodes 2
 }
 
+# take_over_from_earlier_release FOLDER: the folder has the programs of that release.
 take_over_from_earlier_release() {
     local first before number
     first=$(redis_versions | sed -n 1p)
-    PROGRAMS=${ROLLCALL_OLD_PROGRAMS:-$PROGRAMS} start_cluster
+    PROGRAMS=$1 start_cluster
     install_from_debian "$MEMBERS" redis-{server,tools}="$first"
     first=$(redis_versions | sed -n 2p)
     answers 0 healthy adopt cache --nodes 'm*' --package redis-server --check 6379 --drain 'hostname >>/mnt/drained' --yes
@@ -48,12 +48,10 @@ take_over_from_earlier_release() {
     build_packages deb 2 >/dev/null
     replace_rollcall m1 '*'
     expect "$before" process_of redis-server $MEMBERS
-    if [ -n "${ROLLCALL_OLD_PROGRAMS:-}" ]; then
-        publish_redis "$first+4"
-        answers 0 "warning*m2*succeeded" upgrade cache --yes
-    else
-        upgrade_redis "$first+4" >/dev/null
-    fi
+    expect "$("$PROGRAMS/rollcall-node" --version)" on m1 rollcall-node --version
+    expect "$("$1/rollcall-node" --version)" on m2 rollcall-node --version
+    publish_redis "$first+4"
+    answers 0 "warning*m2*succeeded" upgrade cache --yes
     replace_rollcall m2 'rollcall-node_*'
 
     upgrade_redis "$first+5" >/dev/null

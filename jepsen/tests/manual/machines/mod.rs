@@ -1,5 +1,6 @@
 //! Tests on Debian machines with systemd: the pages that install packages, and the scripts in `jepsen/tests/machines`.
 
+mod earlier_release;
 mod observer;
 mod patches;
 mod reader;
@@ -106,10 +107,11 @@ fn debs_install_upgrade_and_purge_without_touching_services() {
     SystemdMachines::start().run(". deb.sh");
 }
 
+/// Tests the packages' scripts. `earlier_release.rs` repeats it with older programs and their data.
 #[test]
 #[ignore = "needs root and machines with systemd"]
-fn debs_replace_installations_by_hand() {
-    SystemdMachines::start().run(". by-hand.sh");
+fn debs_replace_the_same_version_that_was_installed_by_hand() {
+    SystemdMachines::start().run(r#". by-hand.sh "$PROGRAMS""#);
 }
 
 #[test]

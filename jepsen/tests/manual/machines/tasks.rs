@@ -147,13 +147,6 @@ fn installed_machines(packages: &[&str]) -> SystemdMachines {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
-fn group_of_an_earlier_release_is_upgraded_and_undone() {
-    let script = ". adoption.sh; . earlier-release.sh; take_over_from_earlier_release";
-    println!("{}", SystemdMachines::start().run(script));
-}
-
-#[test]
-#[ignore = "needs root and machines with systemd"]
 fn postgresql_page_upgrades_the_standby_and_then_the_primary() {
     let machines = installed_machines(&["postgresql-15"]);
     let old = machines.run("start_postgresql");
