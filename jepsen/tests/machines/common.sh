@@ -10,9 +10,11 @@ expect() {
     [[ $output = $1 ]] || { printf '%s\nexpected: %s\nprinted:  %s\n' "${*:2}" "$1" "$output" >&2; return 1; }
 }
 
-# `set -e` ignores a command with `!`, but not this function.
+# `set -e` ignores a command with `!`, but not this function. A command that could not start has shown nothing.
 fails() {
-    ! "$@"
+    local code=0
+    "$@" || code=$?
+    [[ $code != 0 && $code != 126 && $code != 127 ]]
 }
 
 rollcall() {

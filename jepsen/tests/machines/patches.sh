@@ -50,7 +50,8 @@ library_update_restarts_its_users_once() {
     install_shipped "$MEMBERS" plain spared idle
     start_user plain libserved "$MEMBERS"
     start_user spared libserved "$MEMBERS"
-    start_user idle libserved m1 && on m1 systemctl stop idle
+    start_user idle libserved m1
+    on m1 systemctl stop idle
     library libserved 2 'systemctl try-restart served plain spared; /bin/systemctl try-restart served plain'
     daemon served 2
 
@@ -181,14 +182,16 @@ like_installs_the_same_versions_or_names_the_withdrawn_one() {
     library libstaged 1
     install_shipped "$MEMBERS" libstaged
     library libstaged 2
-    start_patch --nodes m1 && finishes "$patch"
+    start_patch --nodes m1
+    finishes "$patch"
     library libstaged 3
     answers 1 "1h" patch --yes --like "$patch" --min-age 1h
     answers 0 succeeded patch --yes --like "$patch"
     expect_package m1 libstaged 2
     expect_package m2 libstaged 2
 
-    start_patch --nodes m1 && finishes "$patch"
+    start_patch --nodes m1
+    finishes "$patch"
     library libstaged 4
     withdraw libstaged 3
     answers 1 "m2: no source of this machine offers libstaged*3* any more" patch --yes --like "$patch"

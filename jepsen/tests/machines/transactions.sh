@@ -67,7 +67,7 @@ unit_of_no_group_runs_afterwards() {
         # The other unit runs a program from this package, and nothing restarts it.
         package tools $version && with_file /usr/lib/tools/sleep 755 </usr/bin/sleep && ship
         daemon first $version 'setsid sleep 3000 &' loner tools
-        [ $version = 2 ] || { install_shipped m1 first && adopt_unit first m1 first first; }
+        [ $version = 2 ] || { install_shipped m1 first; adopt_unit first m1 first first; }
     done
     on m1 systemd-run --quiet --unit user /usr/lib/tools/sleep infinity
     answers 0 "loner*tools*loner.service*user.service" upgrade first --dry-run
@@ -137,7 +137,7 @@ broken_neighbour_stops_the_rollout() {
         package libapi $version && echo $version | with_file /usr/lib/api && ship
         daemon third $version : libapi
         daemon twin $version : libapi
-        [ $version = 2 ] || { daemon client 1 : libapi && install_shipped "$MEMBERS" third twin client; }
+        [ $version = 2 ] || { daemon client 1 : libapi; install_shipped "$MEMBERS" third twin client; }
     done
     adopt_unit third "$MEMBERS" third third
     adopt_unit twin "$MEMBERS" twin twin
@@ -174,7 +174,7 @@ failed_dependency_is_taken_back() {
         package libfails $version && after_install="[ $version != 2 ]" && ship
         daemon fourth $version : libfails
         case $version in
-            1) install_shipped m1 fourth && adopt_unit fourth m1 fourth fourth ;;
+            1) install_shipped m1 fourth; adopt_unit fourth m1 fourth fourth ;;
             2)
                 answers 1 "previous packages are restored" upgrade fourth --yes
                 expect "*install.log*libfails*" rollcall logs fourth --hook install

@@ -158,9 +158,8 @@ fn source_files(extensions: &[&str]) -> Vec<PathBuf> {
         .map(|folder| root().join(folder))
         .collect();
     while let Some(folder) = folders.pop() {
-        let Ok(entries) = std::fs::read_dir(folder) else { continue };
-        for entry in entries.flatten() {
-            let path = entry.path();
+        for entry in std::fs::read_dir(folder).expect("a folder of the workspace") {
+            let path = entry.expect("a readable folder").path();
             if path.is_dir() {
                 folders.extend(Some(path).filter(|path| !path.ends_with("node_modules")));
             } else if extensions.is_empty()
@@ -255,8 +254,10 @@ fn state_machine_imports_only_go_down() {
 fn raft_modules_import_only_from_lower_layers() {
     const LAYERS: &str = "api tuning view start_error wire leadership writing reading membership consensus peer checkup \
                           export keys releases bootstrap inbound mod";
+    const FOLDER: &str = "coordinator/server/src/raft";
+    assert!(root().join(FOLDER).is_dir(), "{FOLDER} has moved");
     for file in source_files(&["rs"]) {
-        let Ok(inside) = file.strip_prefix("coordinator/server/src/raft") else { continue };
+        let Ok(inside) = file.strip_prefix(FOLDER) else { continue };
         let module = inside.iter().next().and_then(|name| name.to_str()).expect("a name").trim_end_matches(".rs");
         let mut higher = LAYERS.split(' ').skip_while(|layer| *layer != module);
         assert!(higher.next().is_some(), "add {module} to LAYERS");

@@ -122,8 +122,9 @@ commands_run_around_the_installation() {
 }
 
 configuration_reaches_no_command() {
-    local key name variables=(ROLLCALL_CONFIG=/dev/null) record="env | grep -e ^ROLLCALL_CONFIG -e ^ROLLCALL_NODE >>$SITE/seen"
-    for key in $(rollcall pack generic -o json | jq -r '.settings[].key') other; do
+    local keys key name variables=(ROLLCALL_CONFIG=/dev/null) record="env | grep -e ^ROLLCALL_CONFIG -e ^ROLLCALL_NODE >>$SITE/seen"
+    keys=$(rollcall pack generic -o json | jq -er '.settings[].key')
+    for key in $keys other; do
         variables+=("ROLLCALL_CONFIG_${key^^}=touch $SITE/ran")
     done
     sleep infinity &

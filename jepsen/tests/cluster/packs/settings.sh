@@ -77,7 +77,7 @@ every_setting_stays_text() {
 # feed_settings "HOOK…" TEXT…: nothing checks the types here, as with an agent of version 0.2. Each setting also gets
 # PRIVATE if it names a file or a folder.
 feed_settings() {
-    local key text name limit path
+    local keys key text name limit path
     # Patroni would need a DCS. Its `preflight` reads only files.
     if [ "$PACK" != patroni ]; then
         start "$release"
@@ -89,7 +89,8 @@ feed_settings() {
     for key in $(setting_keys); do
         ! grep -q "^$key='" "$FOLDER/settings.sh" || echo "$key=\${ROLLCALL_CONFIG_${key^^}-}" >>"$FOLDER/settings.sh"
     done
-    for key in $(setting_keys | grep -xFf <(cut -d = -f 1 "$FOLDER/settings.sh")); do
+    keys=$(setting_keys | grep -xFf <(cut -d = -f 1 "$FOLDER/settings.sh")) || die "$PACK has no setting to feed"
+    for key in $keys; do
         case $key in *_file | *_dir) path=$PRIVATE ;; *) path='' ;; esac
         for text in "${@:2}" $path; do
             for name in $1; do
@@ -263,13 +264,15 @@ check_users_programs_do_not_run_as_root() {
 
 # Each file that a pack's code names in the data folder becomes a link.
 check_links_in_the_data_folder() {
-    local name file
+    local name file link_count=0
     for name in "${PACKS[@]}"; do
         use_pack "$name" accept=invalid-config
         for file in $(grep -rhoP '(\$\{?data\??\}?/|DATA / "|(remember|forget) )\K[a-z][\w.-]*' "$FOLDER" | sort -u); do
             [ -d "data-$release/$file" ] || ln -sf "$PRIVATE" "data-$release/$file"
+            link_count=$((link_count + 1))
         done
         try_hook preflight
         try_hook install
     done
+    [ $link_count -gt 0 ] || die "the pattern finds no file in any pack"
 }
