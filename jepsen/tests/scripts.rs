@@ -156,7 +156,7 @@ fn queued_machine_tests(settings: &str) -> BTreeMap<String, String> {
 fn shares_cover_all_tests_on_machines_but_those_of_a_full_run() {
     let full = queued_machine_tests("ROLLCALL_FULL=1 ROLLCALL_SHARE=1");
     let shares = [1, 2, 3, 4, 5].map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}")));
-    let table = output_of("grep '^[^#]' scripts/test.d/machine-tests");
+    let table = output_of("grep '^[^#]' scripts/test.d/machine-tests.txt");
     assert_eq!(full.len(), table.lines().count() + 1);
     for row in table.lines().chain(["0 machines::new"]) {
         let (cost, test) = row.split_once(' ').unwrap();
