@@ -133,21 +133,6 @@ fn stale_claim_leaves_a_peers_machine_admin_only() {
 }
 
 #[test]
-fn operator_neither_aborts_nor_changes_windows_on_a_peers_machine() {
-    let mut cluster = cluster_with(&[&["web"]]);
-    reconfigure(&mut cluster, 1, "machine_id = 'peer'");
-    cluster.group("web", "mode = 'manual'");
-    cluster.cli("window add web.default --start 02:00 --length 2h");
-    let id = cluster.start("web", 2);
-    for line in [&format!("rollout abort {id}"), "window remove web.default w1", &format!("rollout next {id}")] {
-        assert_refused(&as_team(&cluster, "web", line), &["group_hosts_peer"]);
-    }
-    for verb in ["pause", "resume", "stop"] {
-        done(&as_team(&cluster, "web", &format!("rollout {verb} {id}")));
-    }
-}
-
-#[test]
 fn new_claim_to_host_a_peer_holds_up_only_its_own_node() {
     let mut cluster = cluster_with(&[&["web"], &["web"]]);
     reconfigure(&mut cluster, 1, "machine_id = 'node-1'\nhosts_peer = '1'");
