@@ -407,7 +407,7 @@ impl Setup {
     }
 }
 
-/// A peer without followers needs no heartbeats, and openraft's ticks for them would be much of its work.
+/// A peer without followers needs no heartbeats, and openraft's timer for them would be much of its work.
 fn with_slowest_heartbeat(tuning: Tuning) -> Tuning {
     Tuning { heartbeat_ms: 1_000, leader_timeout_ms: 3_000, election_min_ms: 3_000, election_max_ms: 4_500, ..tuning }
 }

@@ -3,7 +3,6 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::Value;
 
@@ -91,9 +90,6 @@ fn peer_rejoins_after_its_disk_stalled_during_a_vote() {
     peers.init();
     let leader = peers.await_leader();
     let (stalled, other) = ((leader + 1) % 3, (leader + 2) % 3);
-    // At one tick per millisecond, openraft's notification channel fills in seconds instead of two minutes.
-    peers.machines[stalled].stop();
-    peers.machines[stalled].start_with(&peers.programs, &["--heartbeat-interval", "5ms", "--leader-timeout", "1s"]);
     write(&peers, "before");
     await_acknowledgement(&peers, stalled);
 
@@ -106,8 +102,7 @@ fn peer_rejoins_after_its_disk_stalled_during_a_vote() {
         (!stderr(&output).contains("has not answered the leader lately")).then_some(output)
     });
     done(&transfer);
-    // The length of the fault.
-    std::thread::sleep(Duration::from_secs(12));
+    eventually("the peer is blocked", || peers.machines[stalled].logged("consensus is blocked").pop());
     set_disk(&peers.machines[stalled], FAST);
 
     write(&peers, "after");

@@ -351,8 +351,8 @@ impl Consensus {
     }
 
     async fn raft_stopped(&self) -> Option<String> {
-        // All metrics channels close when openraft's core ends. This one changes least often.
-        let mut ended = self.inner.raft.server_metrics();
+        // All of openraft's watches close when its core ends. This one changes least often.
+        let mut ended = self.inner.raft.watch_vote_progress();
         while ended.changed().await.is_ok() {}
         match &self.inner.raft.metrics().borrow_watched().running_state {
             Err(openraft::errors::Fatal::Stopped) => None,

@@ -9,8 +9,7 @@ use crate::storage::RETAINED_REVISIONS;
 /// Adjustable settings. The defaults are for production.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tuning {
-    /// The interval between heartbeats. A heartbeat counts as lost after three quarters of it. openraft ticks five times per
-    /// interval, which is most of an idle peer's work.
+    /// The interval between heartbeats. A heartbeat counts as lost after three quarters of it.
     pub heartbeat_ms: u64,
     /// A follower starts an election after this long without a message from the leader. Slow disks extend it.
     pub leader_timeout_ms: u64,
@@ -83,8 +82,7 @@ impl Tuning {
             removed_leader_step_down: StepDownPolicy::After(STEP_DOWN_AFTER_MS),
             // A peer that was cut off must not depose a healthy leader when it comes back.
             enable_pre_vote: Some(true),
-            // The state machine is in memory and the committed index isn't synced, so a restarted leader may have applied
-            // less than it had confirmed: it must be elected again before it serves.
+            // A restarted leader would otherwise start an election at once, without a pre-vote.
             enable_leader_restore: Some(false),
             ..Config::default()
         }

@@ -14,7 +14,6 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
@@ -215,15 +214,10 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        let mut entries = self.load_entries(start, end, true)?;
-        if entries.first().is_none_or(|first| first.log_id.index != start) {
-            note_purged_read();
-            entries.clear();
-        }
-        Ok(entries)
+        self.load_entries(start, end, true)
     }
 
-    /// Committed entries for the state machine, a batch at a time: it may be far behind after a restart.
+    /// Committed entries for the state machine, a batch at a time, so that a long range doesn't block appends.
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = Result<Entry, io::Error>> + OptionalSend
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
@@ -312,23 +306,6 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.shared.commit.sync(IOFlushed::noop());
         Ok(())
     }
-}
-
-tokio::task_local! {
-    static PURGED_READ: Arc<AtomicBool>;
-}
-
-/// Runs `poll`, which reads the log for a follower, and sets `flag` if it asks for purged entries.
-///
-/// openraft may still run such a read after it has purged, and would send the entries after the gap. An empty result
-/// alone makes it retry for ever, and an error stops the leader. So the network layer uses the flag to end the stream.
-pub fn watch_purged_reads<T>(flag: &Arc<AtomicBool>, poll: impl FnOnce() -> T) -> T {
-    PURGED_READ.sync_scope(flag.clone(), poll)
-}
-
-fn note_purged_read() {
-    // Other readers send nothing to followers.
-    let _ = PURGED_READ.try_with(|flag| flag.store(true, Ordering::Relaxed));
 }
 
 /// Any range as `from..to`.

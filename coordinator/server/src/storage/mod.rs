@@ -52,7 +52,7 @@ pub use error::StorageError;
 pub(crate) use files::write_atomic;
 pub use history::{History, HistoryBounds, HistoryError, HistoryPage, RETAINED_REVISIONS};
 pub use identity::{DataDir, DiskSpace, Identity};
-pub use log_store::{LogMetrics, LogStore, watch_purged_reads};
+pub use log_store::{LogMetrics, LogStore};
 pub use recover::{Sizes, Storage};
 pub use refound::{RefoundError, Refounded, Refounding, Remains, look_at_peer, refound_peer, refound_snapshot};
 pub use refound_keys::{ExportedKey, rejoin_invitation_file};

@@ -94,7 +94,7 @@ pub fn inspect_snapshot(path: &Path) -> Result<SnapshotContents, StorageError> {
         revision: Revision(meta.last_log_id.map_or(0, |last| last.index)),
         term: meta.last_log_id.map_or(0, |last| last.leader_id.term),
         voters: peers(&mut meta.last_membership.membership().voter_ids()),
-        learners: peers(&mut meta.last_membership.membership().learner_ids()),
+        learners: peers(&mut meta.last_membership.membership().non_write_voter_ids()),
         cluster_id: state.cluster_id(),
         now: state.now(),
         feature_level: state.feature_level(),

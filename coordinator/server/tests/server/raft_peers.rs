@@ -1,12 +1,13 @@
 //! Tests adding and removing peers, lost disks, and peers with the wrong data directory.
 
-use rollcall_coordinator::raft::{MembershipError, Observers, PeerProblem};
+use futures::FutureExt as _;
+use rollcall_coordinator::raft::{MembershipError, Observers, PeerProblem, Tuning};
 use rollcall_ident::{PeerId, Revision};
 use rollcall_rollout::{Command, Proposal};
 
 use crate::raft_support::{
-    Cluster, TestPeer, eventually, eventually_async, has_channel, logs, origin, quick, small_snapshots, unused_address,
-    write,
+    Cluster, TestPeer, eventually, eventually_async, has_channel, logs, origin, quick, small_snapshots, steady,
+    unused_address, write,
 };
 
 async fn voters(peer: &TestPeer) -> Vec<PeerId> {
@@ -157,6 +158,37 @@ async fn a_peer_that_lost_its_disk_is_refused_until_it_is_a_new_peer() {
     cluster.await_leader().await;
     assert_eq!(voters(&cluster.peers[0]).await.len(), 3);
     assert!(has_channel(&cluster.peers[2].read().await, "meanwhile"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_copy_of_a_peer_at_a_new_address_stops_and_the_leader_goes_on() {
+    logs();
+    // With rare heartbeats, the leader's entries reach the copy first.
+    let tuning = Tuning { heartbeat_ms: 30_000, ..steady() };
+    let mut cluster = Cluster::new(3, tuning).await;
+    let leader = cluster.await_leader().await;
+    let leader = cluster.peers.remove(leader);
+    let follower = cluster.peers.remove(0);
+    let id = follower.id();
+    let stopped = follower.stop().await;
+    let copy = cluster.new_disk();
+    assert!(std::process::Command::new("cp").arg("-aT").args([&stopped.dir, &copy]).status().unwrap().success());
+    let follower = stopped.restart().await;
+    let written = leader.propose(write("after-the-copy")).await.unwrap().revision;
+    let status = || async { leader.members().await.into_iter().find(|member| member.peer == id).unwrap() };
+    eventually_async("it acknowledges the write", || async { (status().await.matched >= Some(written)).then_some(()) })
+        .await;
+    follower.kill().await;
+
+    let moved = TestPeer::start(&copy, None, tuning).await;
+    eventually_async("its address changes", || async { (status().await.address == moved.address).then_some(()) }).await;
+    leader.propose(write("after-the-move")).await.unwrap();
+    // A read sends heartbeats.
+    assert!(has_channel(&leader.read().await, "after-the-move"));
+    let consensus = moved.consensus();
+    let reason = eventually("the copy stops", || consensus.stopped().now_or_never()).await.unwrap();
+    assert!(reason.contains("is outdated"), "{reason}");
+    leader.propose(write("after-the-stop")).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,6 +9,7 @@ use async_stream::stream;
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::{Stream, StreamExt as _};
+use openraft::errors::RaftError;
 use openraft::raft::AppendEntriesRequest;
 use rollcall_ident::{PeerId, Revision};
 use rollcall_rollout::{Command, Proposal};
@@ -19,9 +20,12 @@ use crate::environment::run_blocking;
 use crate::raft::api::{NotProposed, Origin, ProposeError, ReadError};
 use crate::raft::consensus::Consensus;
 use crate::raft::peer::{JoinError, Peer};
-use crate::raft::wire::{self, BodyV1, ChangeV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1};
+use crate::raft::wire::{
+    self, BodyV1, ChangeV1, IdentityV1, ProposedV1, RefusalV1, ReplyV1, RequestHeadV1, RequestV1, VoteReplyV1,
+    VoteRequestV1,
+};
 use crate::security::{ConnectionInfo, KeyId, KeyUse, NotAdmitted, Sender};
-use crate::storage::types::TypeConfig;
+use crate::storage::types::{Raft, TypeConfig};
 use crate::storage::{LogIdV1, SnapshotReceiver};
 
 /// BOUND: refusals remembered to avoid logging them again.
@@ -303,12 +307,22 @@ async fn install(
     }
 }
 
+async fn answer_vote(raft: &Raft, request: VoteRequestV1) -> Result<VoteReplyV1, RaftError<TypeConfig>> {
+    let local = match request.leadership_transfer {
+        true => Some(raft.with_raft_state(|state| *state.vote_ref()).await?),
+        false => None,
+    };
+    Ok(raft.vote(request.into_request(local)).await?.into())
+}
+
 async fn answer_admitted(consensus: &Consensus, sender: Sender, body: BodyV1) -> ReplyV1 {
     let (raft, membership) = (&consensus.inner.raft, &consensus.inner.membership);
     match body {
-        BodyV1::Vote(request) => reply(raft.vote(request.into()).await, |vote| ReplyV1::Vote(vote.into())),
+        BodyV1::Vote(request) => reply(answer_vote(raft, request).await, ReplyV1::Vote),
         BodyV1::PreVote(request) => {
-            reply(consensus.inner.detector.pre_vote(request.into()).await, |vote| ReplyV1::Vote(vote.into()))
+            reply(consensus.inner.detector.pre_vote(request.into_request(None)).await, |vote| {
+                ReplyV1::Vote(vote.into())
+            })
         }
         BodyV1::Append(request) => reply(heartbeat::handle(consensus, request).await, ReplyV1::Appended),
         BodyV1::TransferLeader(request) => {

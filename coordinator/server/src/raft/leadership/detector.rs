@@ -78,7 +78,7 @@ impl FailureDetector {
         let limit = self.leader_timeout();
         // Status pages and metrics wait twice as long as elections, so that they don't flap.
         let lost_after = limit * 2;
-        let Some(Followed { vote, silence }) = self.pause_ticks_if_blocked(self.followed()).await? else {
+        let Some(Followed { vote, silence }) = self.report_if_blocked(self.followed()).await? else {
             self.publish(self.term_without_majority(lost_after));
             return Ok(limit);
         };
@@ -114,9 +114,8 @@ impl FailureDetector {
         query.await
     }
 
-    /// openraft's core blocks while it syncs a vote. If its ticks fill the notification channel in that time, the core
-    /// deadlocks on that channel once the disk responds.
-    async fn pause_ticks_if_blocked<T>(&self, query: impl Future<Output = T>) -> T {
+    /// openraft's core blocks while it syncs a vote. This peer then can't know whether its leader still leads.
+    async fn report_if_blocked<T>(&self, query: impl Future<Output = T>) -> T {
         let mut query = pin!(query);
         if let Ok(result) = timeout(Duration::from_millis(self.tuning.election_min_ms), &mut query).await {
             return result;
@@ -124,10 +123,7 @@ impl FailureDetector {
         tracing::warn!("consensus is blocked, probably by the disk");
         let term = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
         self.publish(Some(term));
-        self.raft.runtime_config().tick(false);
-        let result = query.await;
-        self.raft.runtime_config().tick(true);
-        result
+        query.await
     }
 
     /// A leadership transfer to another peer is openraft's way to end the lease. It has no effect if the vote has changed.

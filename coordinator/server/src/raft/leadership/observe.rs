@@ -8,6 +8,7 @@ use std::sync::Arc;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::metrics::RaftServerMetrics;
+use openraft::type_config::alias::WatchReceiverOf;
 use rollcall_ident::PeerId;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -33,11 +34,11 @@ pub async fn watch_leadership(
         let changed = async {
             if awaits_first_entry {
                 tokio::select! {
-                    changed = metrics.changed() => changed.is_ok(),
+                    changed = leader_changed(&mut metrics, &now) => changed,
                     changed = applied.changed() => changed.is_ok(),
                 }
             } else {
-                metrics.changed().await.is_ok()
+                leader_changed(&mut metrics, &now).await
             }
         };
         if !changed.await {
@@ -46,6 +47,21 @@ pub async fn watch_leadership(
             return;
         }
     }
+}
+
+/// Waits until the vote, this peer's role or the leader differs from `before`. On a follower, the metrics also change with
+/// each message of the leader. Returns `false` once openraft has stopped.
+async fn leader_changed(
+    metrics: &mut WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
+    before: &RaftServerMetrics<TypeConfig>,
+) -> bool {
+    while metrics.changed().await.is_ok() {
+        let now = metrics.borrow_and_update();
+        if (now.vote, now.state, now.current_leader) != (before.vote, before.state, before.current_leader) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Publishes the current leader. Returns whether this peer is elected but hasn't applied its first entry.

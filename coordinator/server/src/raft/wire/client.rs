@@ -88,8 +88,6 @@ pub struct Clients {
 struct Shared {
     connections: Mutex<BTreeMap<(String, Route), Connections>>,
     problems: Mutex<BTreeMap<PeerId, PeerProblem>>,
-    /// The addresses in the current membership.
-    addresses: Mutex<BTreeMap<PeerId, String>>,
 }
 
 #[derive(Debug, Clone)]
@@ -140,22 +138,12 @@ impl Clients {
         Ok(PeerClient { clients: self.clone(), to: peer, address: address.to_owned(), connections })
     }
 
-    /// A client for the peer's address in the current membership, or for `address` if the peer isn't a member.
-    ///
-    /// # Errors
-    /// The address is invalid.
-    pub fn to_member(&self, peer: PeerId, address: &str) -> Result<PeerClient, String> {
-        let known = self.shared.addresses.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).cloned();
-        self.to(peer, known.as_deref().unwrap_or(address))
-    }
-
-    /// Updates the members' addresses, and drops the connections and problems of former members.
-    pub fn set_members(&self, peers: BTreeMap<PeerId, String>) {
+    /// Drops the connections and problems of former members and addresses.
+    pub fn set_members(&self, peers: &BTreeMap<PeerId, String>) {
         let mut connections = self.shared.connections.lock().unwrap_or_else(PoisonError::into_inner);
         connections.retain(|(address, _), _| peers.values().any(|known| known == address));
         let mut problems = self.shared.problems.lock().unwrap_or_else(PoisonError::into_inner);
         problems.retain(|peer, _| peers.contains_key(peer));
-        *self.shared.addresses.lock().unwrap_or_else(PoisonError::into_inner) = peers;
     }
 
     /// The problem that the last call to `peer` showed.

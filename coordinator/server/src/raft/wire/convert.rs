@@ -1,7 +1,7 @@
 //! Converts between openraft's messages and the wire format.
 
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
@@ -22,16 +22,24 @@ impl From<VoteRequest<TypeConfig>> for VoteRequestV1 {
         Self {
             vote: VoteV1::from(&request.vote),
             last_log_id: id_out(request.last_log_id.as_ref()),
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer: request.leadership_transfer_from.is_some(),
         }
     }
 }
 
-impl From<VoteRequestV1> for VoteRequest<TypeConfig> {
-    fn from(request: VoteRequestV1) -> Self {
-        let mut converted = Self::new(request.vote.into(), id_in(request.last_log_id));
-        converted.leadership_transfer = request.leadership_transfer;
-        converted
+impl VoteRequestV1 {
+    /// Converts the request. openraft wants the vote of the leader that has asked for a transfer, and the wire has only a
+    /// flag.
+    ///
+    /// A transfer's target campaigns in the term right after that leader's, and a term has one leader. So that vote is
+    /// `local`, the receiver's own, if it is for an elected leader of the previous term. Otherwise the receiver follows
+    /// another leader or none, and treats the request like any other.
+    pub fn into_request(self, local: Option<Vote>) -> VoteRequest<TypeConfig> {
+        let mut request = VoteRequest::<TypeConfig>::new(self.vote.into(), id_in(self.last_log_id));
+        let previous_term = self.vote.term.checked_sub(1);
+        request.leadership_transfer_from = local
+            .filter(|local| self.leadership_transfer && local.committed && Some(local.leader_id.term) == previous_term);
+        request
     }
 }
 
@@ -88,22 +96,23 @@ fn check_order(request: &AppendV1) -> Result<(), String> {
     }
 }
 
-impl From<StreamAppendResult<TypeConfig>> for AppendedV1 {
-    fn from(result: StreamAppendResult<TypeConfig>) -> Self {
+impl From<AppendResult<TypeConfig>> for AppendedV1 {
+    fn from(result: AppendResult<TypeConfig>) -> Self {
         match result {
             Ok(upto) => Self::Upto(id_out(upto.as_ref())),
-            Err(StreamAppendError::Conflict(at)) => Self::Conflict(LogIdV1::from(&at)),
-            Err(StreamAppendError::HigherVote(vote)) => Self::HigherVote(VoteV1::from(&vote)),
+            // The wire has no field for the hint. Without it, the leader searches for the last common entry.
+            Err(AppendError::Conflict { log_id, hint: _ }) => Self::Conflict(LogIdV1::from(&log_id)),
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(VoteV1::from(&vote)),
         }
     }
 }
 
-impl From<AppendedV1> for StreamAppendResult<TypeConfig> {
+impl From<AppendedV1> for AppendResult<TypeConfig> {
     fn from(appended: AppendedV1) -> Self {
         match appended {
             AppendedV1::Upto(upto) => Ok(id_in(upto)),
-            AppendedV1::Conflict(at) => Err(StreamAppendError::Conflict(at.into())),
-            AppendedV1::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote.into())),
+            AppendedV1::Conflict(at) => Err(AppendError::Conflict { log_id: at.into(), hint: None }),
+            AppendedV1::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
         }
     }
 }
@@ -163,13 +172,31 @@ mod tests {
         Vote { leader_id: LeaderId::new(7, 3), committed: true }
     }
 
+    /// A request of the successor of the leader that [`vote`] names.
+    fn vote_request(leadership_transfer_from: Option<Vote>) -> VoteRequest<TypeConfig> {
+        let candidate = Vote { leader_id: LeaderId::new(8, 5), committed: false };
+        VoteRequest { vote: candidate, last_log_id: Some(log_id(7, 40)), leadership_transfer_from }
+    }
+
     /// Without the flag, voters would refuse a leadership transfer that they haven't been told of yet.
     #[test]
-    fn vote_request_round_trips() {
-        for leadership_transfer in [false, true] {
-            let mut request = VoteRequest::<TypeConfig>::new(vote(), Some(log_id(6, 40)));
-            request.leadership_transfer = leadership_transfer;
-            assert_eq!(VoteRequest::from(VoteRequestV1::from(request.clone())), request);
+    fn vote_request_round_trips_to_a_follower_of_the_same_leader() {
+        for leader in [None, Some(vote())] {
+            let sent = VoteRequestV1::from(vote_request(leader));
+            assert_eq!(sent.leadership_transfer, leader.is_some());
+            assert_eq!(sent.into_request(Some(vote())), vote_request(leader));
+        }
+    }
+
+    #[test]
+    fn transfer_does_not_end_the_lease_of_another_leader() {
+        let others = [
+            Vote { leader_id: LeaderId::new(6, 3), committed: true },
+            Vote { leader_id: LeaderId::new(8, 9), committed: true },
+            Vote { leader_id: LeaderId::new(7, 9), committed: false },
+        ];
+        for local in others {
+            assert_eq!(VoteRequestV1::from(vote_request(Some(vote()))).into_request(Some(local)), vote_request(None));
         }
     }
 
@@ -177,14 +204,14 @@ mod tests {
     fn replies_round_trip() {
         let voted = VoteResponse::<TypeConfig> { vote: vote(), vote_granted: true, last_log_id: Some(log_id(6, 40)) };
         assert_eq!(VoteResponse::from(VoteReplyV1::from(voted.clone())), voted);
-        let results: [StreamAppendResult<TypeConfig>; 4] = [
+        let results: [AppendResult<TypeConfig>; 4] = [
             Ok(None),
             Ok(Some(log_id(6, 40))),
-            Err(StreamAppendError::Conflict(log_id(6, 40))),
-            Err(StreamAppendError::HigherVote(vote())),
+            Err(AppendError::Conflict { log_id: log_id(6, 40), hint: None }),
+            Err(AppendError::HigherVote(vote())),
         ];
         for result in results {
-            assert_eq!(StreamAppendResult::<TypeConfig>::from(AppendedV1::from(result.clone())), result);
+            assert_eq!(AppendResult::<TypeConfig>::from(AppendedV1::from(result.clone())), result);
         }
         let transfers: [TransferLeaderResponse<TypeConfig>; 3] = [
             Ok(()),

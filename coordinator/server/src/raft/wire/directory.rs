@@ -52,7 +52,7 @@ impl Directory {
                 continue;
             }
             let peers = membership.nodes().map(|(id, node)| (PeerId(*id), node.grpc_addr.clone())).collect();
-            self.clients.set_members(peers);
+            self.clients.set_members(&peers);
             last = Some(membership);
         }
     }

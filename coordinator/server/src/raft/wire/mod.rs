@@ -1,5 +1,6 @@
 //! Peer-to-peer messages and the clients that send them.
 
+mod acknowledged;
 mod client;
 mod codec;
 mod convert;

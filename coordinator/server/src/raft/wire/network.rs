@@ -5,8 +5,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::task::{Context, Poll, ready};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::{FutureExt as _, Stream, StreamExt as _};
@@ -14,18 +13,19 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes};
 use rollcall_ident::PeerId;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
+use super::acknowledged::Acknowledged;
 use super::client::{CallError, Clients, Lane, PeerClient};
 use super::messages::{self, AppendedV1, BodyV1, CHUNK_BYTES, ReplyV1, SnapshotHeadV1};
 use crate::storage::types::{PeerNode, Snapshot, TypeConfig, Vote};
-use crate::storage::{LogIdV1, SnapshotFile, VoteV1, watch_purged_reads};
+use crate::storage::{LogIdV1, SnapshotFile, VoteV1};
 
 type RpcError = RPCError<TypeConfig>;
 
@@ -44,11 +44,12 @@ pub struct Network {
     clients: Clients,
     /// BOUND: an append stream is reopened after at least this long without an acknowledgement.
     append_timeout: Duration,
+    acknowledged: Acknowledged,
 }
 
 impl Network {
     pub fn new(clients: Clients, append_timeout: Duration) -> Self {
-        Self { clients, append_timeout }
+        Self { clients, append_timeout, acknowledged: Acknowledged::default() }
     }
 
     fn connection(&self, target: u64, node: &PeerNode, lane: Lane) -> Connection {
@@ -58,7 +59,7 @@ impl Network {
             address: node.grpc_addr.clone(),
             lane,
             append_timeout: self.append_timeout,
-            acknowledged: None,
+            acknowledged: self.acknowledged.clone(),
         }
     }
 }
@@ -75,22 +76,20 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// openraft's client for one peer. It outlives address changes, so each call looks up the address.
+/// openraft's client for one peer. openraft replaces it when the peer's address changes.
 pub struct Connection {
     clients: Clients,
     target: PeerId,
-    /// The peer's address when this client was created.
     address: String,
     /// The lane for appends. Votes always use the control lane.
     lane: Lane,
     append_timeout: Duration,
-    /// The highest log index that the follower has acknowledged to this leader.
-    acknowledged: Option<u64>,
+    acknowledged: Acknowledged,
 }
 
 impl Connection {
     fn client(&self) -> Result<PeerClient, RpcError> {
-        let client = self.clients.to_member(self.target, &self.address);
+        let client = self.clients.to(self.target, &self.address);
         client.map_err(|expected| {
             RPCError::Unreachable(Unreachable::from_string(format!("peer {} has no address: {expected}", self.target)))
         })
@@ -98,14 +97,14 @@ impl Connection {
 
     /// Records an acknowledgement. A follower that has lost acknowledged entries counts as unreachable, because openraft
     /// would resend to it without a pause. That follower stops itself at the next heartbeat.
-    fn track(&mut self, appended: AppendedV1) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
+    fn track(&self, term: u64, appended: AppendedV1) -> Result<AppendResult<TypeConfig>, RpcError> {
         match &appended {
-            AppendedV1::Upto(last) => self.acknowledged = self.acknowledged.max(last.map(|last| last.index)),
-            AppendedV1::Conflict(missing) if Some(missing.index) <= self.acknowledged => {
+            AppendedV1::Upto(Some(last)) => self.acknowledged.record(term, self.target, last.index),
+            AppendedV1::Conflict(missing) if self.acknowledged.includes(term, self.target, missing.index) => {
                 let what = format!("peer {} has lost entry {}, which it had acknowledged", self.target, missing.index);
                 return Err(RPCError::Unreachable(Unreachable::from_string(what)));
             }
-            AppendedV1::Conflict(_) | AppendedV1::HigherVote(_) => {}
+            AppendedV1::Upto(None) | AppendedV1::Conflict(_) | AppendedV1::HigherVote(_) => {}
         }
         Ok(appended.into())
     }
@@ -123,9 +122,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
         match self.call(self.lane, BodyV1::Append(request.into()), &option).await? {
-            ReplyV1::Appended(appended) => Ok(append_response(appended)),
+            ReplyV1::Appended(appended) => Ok(appended.into()),
             other => Err(unexpected(&self.client()?, &other)),
         }
     }
@@ -134,7 +133,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -202,25 +201,18 @@ impl RaftNetworkV2<TypeConfig> for Connection {
 
 /// Sends appends without waiting for earlier replies. Replies arrive in order.
 async fn pipeline<'c, S>(
-    connection: &'c mut Connection,
+    connection: &'c Connection,
     input: S,
     option: &RPCOption,
-) -> Result<BoxStream<'c, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>
+) -> Result<BoxStream<'c, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
 {
     let client = connection.client()?;
-    // openraft applies its back-off before it yields the first request. Connecting earlier would redial a dead peer
-    // without a pause.
-    let purged = Arc::new(AtomicBool::new(false));
-    let mut input = UntilPurged { requests: input, purged: purged.clone() }.peekable();
-    if Pin::new(&mut input).peek().await.is_none() {
-        return if purged.load(Ordering::Relaxed) {
-            Err(purged_error())
-        } else {
-            Ok(Box::pin(futures::stream::empty()))
-        };
-    }
+    // Connecting before there is a request would redial a dead peer for nothing.
+    let mut input = input.peekable();
+    let Some(first) = Pin::new(&mut input).peek().await else { return Ok(Box::pin(futures::stream::empty())) };
+    let term = first.vote.leader_id.term;
     let sent = Arc::new(AtomicU64::new(0));
     let frames = {
         let (client, sent) = (client.clone(), sent.clone());
@@ -239,18 +231,13 @@ where
                 // A request that was sent during this wait gets a full timeout of its own.
                 Err(_) if was_idle => continue,
                 Err(_) => Err(client.timed_out(connection.append_timeout)),
-                Ok(Ok(None)) => {
-                    if purged.load(Ordering::Relaxed) {
-                        yield Err(purged_error());
-                    }
-                    return;
-                }
+                Ok(Ok(None)) => return,
                 Ok(Ok(Some(frame))) => Ok(frame),
                 Ok(Err(status)) => Err(client.failed(&status)),
             };
             received += 1;
             let result = match client.decode_reply(reply) {
-                Ok(ReplyV1::Appended(appended)) => connection.track(appended),
+                Ok(ReplyV1::Appended(appended)) => connection.track(term, appended),
                 Ok(other) => Err(unexpected(&client, &other)),
                 Err(error) => Err(rpc_error(&client, &error)),
             };
@@ -261,30 +248,6 @@ where
             }
         }
     }))
-}
-
-/// Ends the request stream at the first request whose entries were purged; see [`watch_purged_reads`].
-struct UntilPurged<S> {
-    requests: S,
-    purged: Arc<AtomicBool>,
-}
-
-impl<S: Stream + Unpin> Stream for UntilPurged<S> {
-    type Item = S::Item;
-
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<S::Item>> {
-        let Self { requests, purged } = self.get_mut();
-        if purged.load(Ordering::Relaxed) {
-            return Poll::Ready(None);
-        }
-        let next = ready!(watch_purged_reads(purged, || requests.poll_next_unpin(context)));
-        Poll::Ready(next.filter(|_| !purged.load(Ordering::Relaxed)))
-    }
-}
-
-/// This error makes openraft send a snapshot instead.
-fn purged_error() -> RpcError {
-    RPCError::Network(NetworkError::from_string("what the peer needs next is purged"))
 }
 
 /// Sends a snapshot in chunks, and waits until it is installed.
@@ -344,14 +307,6 @@ async fn send_snapshot(
     }
 }
 
-fn append_response(appended: AppendedV1) -> AppendEntriesResponse<TypeConfig> {
-    match StreamAppendResult::<TypeConfig>::from(appended) {
-        Ok(upto) => AppendEntriesResponse::PartialSuccess(upto),
-        Err(StreamAppendError::Conflict(_)) => AppendEntriesResponse::Conflict,
-        Err(StreamAppendError::HigherVote(vote)) => AppendEntriesResponse::HigherVote(vote),
-    }
-}
-
 /// openraft backs off after `Unreachable`, and retries at once after a timeout.
 fn rpc_error(client: &PeerClient, error: &CallError) -> RpcError {
     match error {
@@ -370,38 +325,4 @@ fn rpc_error(client: &PeerClient, error: &CallError) -> RpcError {
 
 fn unexpected(client: &PeerClient, reply: &ReplyV1) -> RpcError {
     rpc_error(client, &client.unexpected(reply))
-}
-
-#[cfg(test)]
-mod tests {
-    use futures::stream;
-    use openraft::EntryPayload;
-    use openraft::storage::{IOFlushed, RaftLogReader as _, RaftLogStorage as _};
-
-    use super::*;
-    use crate::storage::LogStore;
-    use crate::storage::types::{Entry, log_id};
-
-    /// A read that openraft planned before a purge may run after it.
-    #[tokio::test]
-    async fn request_stream_ends_at_purged_entries() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut log = LogStore::open(folder.path()).unwrap();
-        let blank = |index| Entry { log_id: log_id(1, index), payload: EntryPayload::Blank };
-        log.append((0..10).map(blank), IOFlushed::noop()).await.unwrap();
-        let reads = stream::unfold((log.clone(), 0), |(mut log, next)| async move {
-            let entries = log.limited_get_log_entries(next, next + 1).await.unwrap();
-            Some((entries.len(), (log, next + 1)))
-        });
-        let purged = Arc::new(AtomicBool::new(false));
-        let mut requests = UntilPurged { requests: Box::pin(reads), purged: purged.clone() };
-
-        assert_eq!([requests.next().await, requests.next().await], [Some(1), Some(1)]);
-        log.purge(log_id(1, 1)).await.unwrap();
-        assert_eq!(requests.next().await, Some(1));
-        assert!(!purged.load(Ordering::Relaxed));
-        log.purge(log_id(1, 5)).await.unwrap();
-        assert_eq!([requests.next().await, requests.next().await], [None, None]);
-        assert!(purged.load(Ordering::Relaxed));
-    }
 }

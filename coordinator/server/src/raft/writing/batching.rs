@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use openraft::errors::{ClientWriteError, Fatal, ForwardReason};
-use openraft::raft::WriteResult;
+use openraft::raft::{WriteOption, WriteResult};
 use rollcall_ident::PeerId;
 use rollcall_rollout::{LogEntry, Proposal};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
@@ -111,7 +111,7 @@ impl Proposer {
         }
         let stamp = self.clock.stamp(self.applied.borrow().state.clock());
         let entries: Vec<_> = batch.iter().map(|queued| LogEntry::new(stamp, queued.proposal.clone()).into()).collect();
-        let results = match self.raft.client_write_many(entries).await {
+        let results = match self.raft.client_write_many(entries, WriteOption::default()).await {
             Ok(results) => results,
             // openraft has stopped and appended nothing.
             Err(_) => return batch.into_iter().for_each(|queued| queued.answer(Err(NotProposed::Stopping.into()))),
@@ -142,7 +142,7 @@ async fn answer_all(
     }
 }
 
-/// openraft returns `ForwardToLeader` only before it appends (`docs/adr/0002-openraft-alpha.md`). An entry that was
+/// openraft returns `ForwardToLeader` only before it appends (`docs/adr/0002-openraft.md`). An entry that was
 /// appended and then truncated or purged gets `LogEntryDiscarded`.
 fn outcome(result: Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>) -> Outcome {
     match result {
