@@ -17,6 +17,7 @@ pub mod binaries;
 pub mod cgroups;
 pub mod cluster;
 pub mod depot;
+pub mod earlier_release;
 pub mod interrupt;
 pub mod machines;
 pub mod markup;

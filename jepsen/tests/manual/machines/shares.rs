@@ -18,7 +18,7 @@ fn each_test_on_machines_has_one_row() {
 
     let table = tree::read(TABLE);
     let rows = table.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let listed: Vec<&str> = rows.map(test_of_row).collect();
+    let listed: Vec<&str> = rows.map(test_of_row).filter(|name| name.starts_with("machines::")).collect();
 
     for test in &tests {
         let count = listed.iter().filter(|name| *name == test).count();

@@ -1,0 +1,35 @@
+//! Peers of an earlier release, with its version of the consensus library, work beside today's.
+
+use std::path::Path;
+
+use rollcall_harness::binaries::Binaries;
+use rollcall_harness::earlier_release;
+
+use crate::support::{Peers, done};
+
+/// Two voters need each other's vote. With these timeouts, only a hand-over can end the leader's lease.
+#[test]
+#[ignore = "needs an earlier release, which only --full builds"]
+fn leadership_is_handed_over_in_both_directions_without_a_timeout() {
+    let old = earlier_release::find().unwrap();
+    let mut peers = Peers::blank(0);
+    for programs in [old, peers.programs.clone()] {
+        let mut machine = peers.new_machine();
+        machine.start_with(&programs, &["--leader-timeout", "5m"]);
+        peers.machines.push(machine);
+    }
+    peers.init();
+    for round in 0..4 {
+        let successor = 1 - peers.await_leader();
+        done(&peers.rollcall(&["cluster", "transfer-leader", &peers.peer_at(&peers.machines[successor].grpc)]));
+        assert_eq!(peers.await_leader(), successor);
+        done(&peers.rollcall(&["channel", "create", &format!("round-{round}")]));
+    }
+}
+
+#[test]
+fn missing_programs_and_those_under_test_are_no_earlier_release() {
+    let problem_of = |folder: &Path| earlier_release::in_folder(folder).unwrap_err().to_string();
+    assert!(problem_of(tempfile::tempdir().unwrap().path()).contains("can't run"));
+    assert!(problem_of(&Binaries::find().unwrap().folder).contains("is no older"));
+}
