@@ -142,7 +142,7 @@ fn commit_decides_the_demo_and_the_planted_fault() {
 fn queued_machine_tests(settings: &str) -> BTreeMap<String, String> {
     let jobs = output_of(&format!(
         r#". scripts/needs.sh; for part in jobs programs shares system; do . scripts/test.d/$part.sh; done
-        program() {{ grep -o 'machines::.*' "$MACHINE_TESTS" | sed 's/$/: test/'; echo 'machines::new: test'; }}
+        program() {{ grep -o '[a-z_]*::.*' "$MACHINE_TESTS" | sed 's/$/: test/'; echo 'machines::new: test'; }}
         with_system=yes test_filter=()
         {settings}
         begin_run 60
@@ -206,6 +206,56 @@ fn test_of_old_programs_does_not_start_without_the_history() {
     let (code, output) = bash("CARGO_TARGET_DIR=$SCRATCH GIT_DIR=$SCRATCH/none scripts/old-programs echo started 2>&1");
     assert_eq!(code, 1, "{output}");
     assert!(output.contains("Use a clone with git's history") && !output.contains("started"), "{output}");
+}
+
+/// Runs `scripts/check` in a copy of the workspace after the `edits`, and returns the arguments of each call of `scripts/test`.
+/// Stand-ins replace the lints and the tests. The tests fail while the file `../fails` exists.
+fn tests_of_checks(edits: &str) -> Vec<String> {
+    let calls = output_of(&format!(
+        r#"mkdir "$SCRATCH/copy"
+        tar -c --exclude=.git --exclude=target --exclude=node_modules . | tar -x -C "$SCRATCH/copy"
+        cd "$SCRATCH/copy"
+        echo 'lint_rust() {{ :; }}; need_components() {{ :; }}' >>scripts/cargo.sh
+        printf '#!/bin/sh\necho "test $*"; [ ! -e ../fails ]\n' >scripts/test
+        scripts/check >/dev/null
+        {edits}"#
+    ));
+    calls.lines().filter_map(|line| line.strip_prefix("test ")).map(str::to_owned).collect()
+}
+
+#[test]
+fn check_tests_the_changed_crates_and_their_dependants() {
+    let calls = tests_of_checks(
+        "echo >>node/agent/src/lib.rs; scripts/check
+        touch 'coordinator/rollout/tests/a new file.txt'; scripts/check
+        rm 'coordinator/rollout/tests/a new file.txt'; scripts/check
+        scripts/check",
+    );
+    assert_eq!(calls.len(), 3, "{calls:?}");
+    assert_eq!(calls[0], "units tidy --crate jepsen/parsers --crate node/agent --crate scripts/install --");
+    assert!(calls[1].contains("coordinator/rollout rollout") && calls[1].contains("coordinator/sim"), "{calls:?}");
+    assert!(!calls[1].contains("node/agent"), "{calls:?}");
+    assert_eq!(calls[2], calls[1]);
+}
+
+#[test]
+fn check_tests_all_crates_after_an_edit_outside_them() {
+    let calls =
+        tests_of_checks("echo >>docs/groups.md; echo >>node/agent/src/lib.rs; scripts/check; scripts/check --all");
+    assert_eq!(calls.len(), 2, "{calls:?}");
+    assert!(calls.iter().all(|call| call.contains("rollout") && !call.contains("--crate")), "{calls:?}");
+}
+
+#[test]
+fn check_remembers_an_edit_until_all_of_its_tests_have_passed() {
+    let calls = tests_of_checks(
+        "echo >>node/agent/src/lib.rs
+        touch ../fails; scripts/check && exit 1
+        rm ../fails; scripts/check some_test
+        scripts/check",
+    );
+    assert_eq!(calls.len(), 3, "{calls:?}");
+    assert!(calls[2].contains("--crate node/agent"), "{calls:?}");
 }
 
 /// Cargo's unit graph lists each crate that a build compiles, with its features and settings.

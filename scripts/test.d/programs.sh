@@ -88,6 +88,7 @@ queue_tests() {
     for wanted; do
         grep -q "^$wanted"$'\t' "$LOGS/programs" || { echo "cargo has built no test program for the suite $wanted." >&2 && return 1; }
         while IFS=$'\t' read -r suite crate folder program; do
+            [ ${#named_crates[@]} = 0 ] || [ "$suite" != units ] || is_one_of "$folder" "${named_crates[@]}" || continue
             [ "$suite" != "$wanted" ] || queue_tests_of_program "$suite" "$crate" "$folder" "$program"
         done < <(sort -u "$LOGS/programs")
     done
