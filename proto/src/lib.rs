@@ -10,6 +10,7 @@ pub mod v1 {
 }
 
 mod codec;
+mod hash;
 mod names;
 
 pub use codec::GrowingCodec;
