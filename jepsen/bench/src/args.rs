@@ -46,9 +46,6 @@ pub enum Part {
     /// Cost and reconnection time of thousands of sessions.
     #[value(name = "P5", alias = "sessions")]
     Sessions,
-    /// CPU cost of full TLS handshakes.
-    #[value(name = "TLS", alias = "handshakes")]
-    Handshakes,
     /// Step throughput of a rollout over many nodes.
     #[value(name = "P6", alias = "rollout")]
     Rollout,
@@ -64,15 +61,9 @@ pub enum Part {
     /// A rollout of a Redis Cluster with a budget for each shard, compared with a serial one.
     #[value(name = "P10", alias = "shards")]
     Shards,
-    /// Cost of a step with budgets for replica sets, by the number of members and of sets.
-    #[value(name = "P11", alias = "sets")]
-    Sets,
-    /// Size, speed and cost of the web page, and the number of notifications, in a rollout over many nodes.
+    /// Size and speed of the web page, and the number of notifications, in a rollout over many nodes.
     #[value(name = "P12", alias = "web")]
     Web,
-    /// Cost of each machine of a patch, by the number of machines.
-    #[value(name = "P13", alias = "patch")]
-    Patch,
     /// An agent with ten services, and a step through systemd. Needs root.
     Drivers,
     /// A patch of nine machines under load, compared with Ansible. Needs root.

@@ -9,25 +9,21 @@ mod ansible;
 mod args;
 mod client;
 mod connection;
-mod cost;
 mod drive;
 mod drivers;
 mod etcd;
 mod failover;
 mod fleet;
 mod handover;
-mod handshakes;
 mod helper;
 mod idle;
 mod machine_info;
-mod patch;
 mod reads;
 mod report;
 mod rollcall;
 mod rollout;
 mod row;
 mod sessions;
-mod sets;
 mod shards;
 mod start;
 mod store;
@@ -103,7 +99,6 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::HandOver => handover::measure(quick).await,
         Part::Failover => failover::measure(quick).await,
         Part::Sessions => sessions::measure(quick).await,
-        Part::Handshakes => handshakes::measure(quick).await,
         Part::Rollout => rollout::measure(quick).await,
         Part::Start => start::measure(quick).await,
         Part::Drivers => drivers::measure(quick).await,
@@ -111,8 +106,6 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::Idle => idle::measure(quick).await,
         Part::Store => store::measure(quick).await,
         Part::Shards => shards::measure(quick).await,
-        Part::Sets => sets::measure(quick).await,
         Part::Web => web::measure(quick).await,
-        Part::Patch => patch::measure(quick).await,
     }
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 use rollcall_harness::binaries::Binaries;
 use rollcall_proto::v1;
 
-use crate::fleet::{FIRST, Fleet, PACKAGE, SECOND, patch_job};
+use crate::fleet::{FIRST, Fleet, PACKAGE, SECOND};
 use crate::report::Findings;
 use crate::rollcall::{Mode, Rollcall};
 use crate::row::Row;
@@ -32,7 +32,7 @@ pub async fn roll(binaries: Binaries, nodes: usize, releases: &[&str]) -> Result
     let mut group = SimulatedGroup::start(binaries, nodes, "10%").await?;
     let mut took = Duration::ZERO;
     for release in releases {
-        let [began, ended] = group.roll(release, [0, nodes], |_| Ok(Instant::now())).await?;
+        let [began, ended] = group.roll(release, [0, nodes], Instant::now).await?;
         took += ended - began;
     }
     Ok((nodes * releases.len()) as f64 / took.as_secs_f64())
@@ -59,37 +59,23 @@ impl SimulatedGroup {
         &mut self,
         release: &str,
         step_counts: [usize; N],
-        read: impl Fn(&Rollcall) -> Result<T>,
+        read: impl Fn() -> T,
     ) -> Result<[T; N]> {
         let earlier_steps = self.fleet.count() * self.rollout_count;
         self.rollout_count += 1;
-        let (mut readings, mut revision) = (vec![read(&self.rollcall)?], 0);
+        let mut readings = vec![read()];
+        let mut revision = 0;
         self.rollcall.api.start_rollout(GROUP, release, &format!("bench-{}", self.rollout_count)).await?;
         for count in &step_counts[1..] {
             revision = match self.fleet.await_finished(earlier_steps + count, ENDS_WITHIN).await {
                 Ok(revision) => revision,
-                Err(error) => bail!("{error}\n{}", describe_stall(&mut self.rollcall, GROUP).await?),
+                Err(error) => bail!("{error}\n{}", describe_stall(&mut self.rollcall).await?),
             };
-            readings.push(read(&self.rollcall)?);
+            readings.push(read());
         }
         self.fleet.ensure_nothing_refused()?;
         await_success(&self.rollcall, revision).await?;
         readings.try_into().ok().context("there is one reading for each count")
-    }
-
-    /// Patches all nodes, and waits until that has succeeded.
-    pub async fn patch(&mut self, parallel: u32) -> Result<()> {
-        self.rollout_count += 1;
-        let options = v1::WriteOptions { request_id: format!("bench-{}", self.rollout_count), ..Default::default() };
-        let request =
-            v1::TaskRequest { job: Some(patch_job()), parallel, options: Some(options), ..Default::default() };
-        let task = self.rollcall.api.start_task(request).await?;
-        let revision = match self.fleet.await_finished(self.fleet.count() * self.rollout_count, ENDS_WITHIN).await {
-            Ok(revision) => revision,
-            Err(error) => bail!("{error}\n{}", describe_stall(&mut self.rollcall, &task.rollout_id).await?),
-        };
-        self.fleet.ensure_nothing_refused()?;
-        await_success(&self.rollcall, revision).await
     }
 }
 
@@ -99,9 +85,9 @@ pub fn limits(limit: impl ToString) -> v1::Policy {
 }
 
 /// Says why the rollout has not ended, and keeps the peers' logs.
-async fn describe_stall(rollcall: &mut Rollcall, subject: &str) -> Result<String> {
+async fn describe_stall(rollcall: &mut Rollcall) -> Result<String> {
     rollcall.run.keep();
-    let causes = rollcall.api.explain(subject).await?;
+    let causes = rollcall.api.explain(GROUP).await?;
     let mut counts = BTreeMap::<String, usize>::new();
     for event in rollcall.events_since(0).await?.0 {
         *counts.entry(event.kind).or_default() += 1;

@@ -76,7 +76,7 @@ async fn change_health(fleet: &Fleet, duration: Duration) {
 }
 
 /// CPU time of all peers together.
-pub fn cpu(rollcall: &Rollcall) -> Result<Duration> {
+fn cpu(rollcall: &Rollcall) -> Result<Duration> {
     sum(rollcall, procfs::cpu_time)
 }
 

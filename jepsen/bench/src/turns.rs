@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use rollcall_jepsen::availability::Outage;
 use rollcall_proto::v1;
 
 /// One step, from its last grant to its success, in cluster time.
@@ -24,13 +23,6 @@ pub fn turns(rollout: &v1::Rollout) -> Result<Vec<Turn>> {
         Some(Turn { node: step.node_name.clone(), from: at(v1::Phase::Granted)?, to: at(v1::Phase::Succeeded)? })
     };
     rollout.steps.iter().map(|step| turn(step).with_context(|| format!("{} had no turn", step.node_name))).collect()
-}
-
-/// The turns as outages, for the checks of overlaps. A turn within one millisecond overlaps nothing.
-pub fn as_outages(turns: &[Turn]) -> Vec<Outage> {
-    let outage =
-        |turn: &Turn| Outage { member: turn.node.clone(), from: turn.from, to: Some(turn.to), why: String::new() };
-    turns.iter().filter(|turn| turn.from < turn.to).map(outage).collect()
 }
 
 /// The wave of each turn, from 0. As in a plan, a step is one wave behind the latest that had ended before its grant.

@@ -1,6 +1,7 @@
 //! A cluster of three etcd processes with mutual TLS on both ports, and otherwise default settings.
 
 mod api;
+mod identity;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -15,8 +16,8 @@ use rollcall_tls::{Authority, Connector, Holder, UnixTime};
 use crate::client::{Client, GROUP, promotion};
 use crate::connection::Connection;
 use crate::drive::Acknowledged;
-use crate::handshakes::{client_of, identity};
 use crate::system::{MEMBERS, System, put_first};
+use identity::{client_of, identity};
 
 pub use api::{EtcdClient, key};
 

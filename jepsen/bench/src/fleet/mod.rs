@@ -4,7 +4,6 @@
 //! processes, because the benchmark measures the cluster.
 
 mod node;
-mod patch;
 mod step;
 mod stream;
 mod trust;
@@ -22,7 +21,6 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::times::Times;
 
 pub use node::{Instruction, node_name};
-pub use patch::patch_job;
 
 /// The package that all nodes run.
 pub const PACKAGE: &str = "acme/bench";

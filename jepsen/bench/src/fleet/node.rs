@@ -16,7 +16,6 @@ use rollcall_tls::{Connector, Enrolment, Invitation, PrivateKey};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
-use super::patch::{self, Patching};
 use super::step::Progress;
 use super::stream::SessionStream;
 use super::trust::VerifiedOnce;
@@ -37,8 +36,6 @@ pub enum Instruction {
     Report { detail: String, is_healthy: bool, answered_at: Option<mpsc::UnboundedSender<Instant>> },
     /// Names these replica sets in each later status.
     JoinSets(Vec<String>),
-    /// Takes part in patches from now on.
-    TakeTasks,
 }
 
 /// A node.
@@ -61,8 +58,6 @@ pub struct Node {
     /// The latest request for a health check that was answered.
     confirmed: u64,
     sets: Option<v1::SetList>,
-    /// Present once it takes part in patches.
-    patching: Option<Patching>,
 }
 
 /// A report without an answer.
@@ -105,7 +100,6 @@ impl Node {
             last_epoch: 0,
             confirmed: 0,
             sets: None,
-            patching: None,
         })
     }
 
@@ -220,10 +214,6 @@ impl Node {
                 self.queue_report(ReportKind::Status(status), answered_at);
             }
             Instruction::JoinSets(names) => self.sets = Some(v1::SetList { names, ..Default::default() }),
-            Instruction::TakeTasks => {
-                self.patching = Some(Patching::default());
-                self.queue_report(patch::support(), None);
-            }
         }
     }
 
@@ -241,33 +231,14 @@ impl Node {
         }
         if !answer.refusal.is_empty() {
             self.shared.note_refusal(&answer.refusal);
-        } else if ends_work(&heard.kind) {
+        } else if ends_step(&heard.kind) {
             self.shared.note_finished(answer.revision);
         }
         Ok(())
     }
 
-    /// Like [`Self::handle_orders`], for a patch.
-    fn handle_patch(&mut self, orders: &v1::Orders) {
-        let sequence = orders.machine.as_ref().and_then(|machine| machine.sequence.as_ref());
-        let Some((patching, sequence)) = self.patching.as_mut().zip(sequence) else { return };
-        let task =
-            orders.tasks.first().and_then(|order| patching.task_report(order, &self.group)).map(ReportKind::Task);
-        let hooks = patching.sequence_report(sequence).map(ReportKind::Machine);
-        let is_restarted = task.as_ref().is_some_and(ends_work);
-        let confirm = sequence.services.iter().map(|service| service.confirm).max().unwrap_or_default();
-        let checks = orders.groups.iter().map(|group| group.check_request).fold(confirm, u64::max);
-        if is_restarted || checks > self.confirmed {
-            self.start_time += u64::from(is_restarted);
-            self.confirmed = self.confirmed.max(checks);
-            self.queue_report(ReportKind::Status(self.status(true, "")), None);
-        }
-        task.into_iter().chain(hooks).for_each(|report| self.queue_report(report, None));
-    }
-
     /// Completes the ordered work instantly and reports it.
     fn handle_orders(&mut self, orders: &v1::Orders) {
-        self.handle_patch(orders);
         let Some(group) = orders.groups.iter().find(|group| group.group == self.group) else { return };
         if !group.prefetch.is_empty() && group.prefetch != self.fetched {
             self.fetched.clone_from(&group.prefetch);
@@ -312,13 +283,9 @@ impl Node {
     }
 }
 
-/// Whether the report is a node's last on a step, or on the job of a patch.
-fn ends_work(report: &ReportKind) -> bool {
-    matches!(
-        report,
-        ReportKind::Step(v1::StepReport { event: Some(v1::step_report::Event::Finished(_)), .. })
-            | ReportKind::Task(v1::TaskReport { event: Some(v1::task_report::Event::Done(_)), .. })
-    )
+/// Whether the report is a node's last on a step.
+fn ends_step(report: &ReportKind) -> bool {
+    matches!(report, ReportKind::Step(v1::StepReport { event: Some(v1::step_report::Event::Finished(_)), .. }))
 }
 
 /// Counts a session for as long as it is open.

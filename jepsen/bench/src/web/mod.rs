@@ -8,23 +8,24 @@ mod progress;
 mod receiver;
 mod views;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
+use rollcall_harness::binaries::Binaries;
+use rollcall_proto::v1;
 use tokio::time::sleep;
 
-use crate::fleet::{FIRST, SECOND};
+use crate::fleet::{FIRST, Instruction, PACKAGE, SECOND};
 use crate::report::Findings;
-use crate::rollout::{NODES, SimulatedGroup};
-use crate::row::{Row, number};
-use crate::sets::{Placement, apply_budget, start_group};
+use crate::rollout::{GROUP, NODES, SimulatedGroup, limits};
+use crate::row::Row;
 use changes::Operator;
 use dashboard::Dashboard;
-use pages::{PAGE_COUNT, Pages};
+use pages::Pages;
 use progress::Progress;
 use receiver::Receiver;
 
-/// The wait before a timed rollout, in which earlier work ends and new pages get all their sections.
+/// The wait before the second rollout, in which earlier work ends and new pages get all their sections.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 
 /// Messages count for a rollout until this long after its end.
@@ -34,12 +35,25 @@ const LATE_MESSAGE_TIME: Duration = Duration::from_secs(10);
 pub async fn measure(quick: bool) -> Result<Findings> {
     // The low limit makes the small rollout last for all samples.
     let (nodes, limit) = if quick { (1_000, 5) } else { (NODES, 100) };
-    let mut group = start_group(&Placement::shards(nodes)).await?;
-    apply_budget(&group, limit, "1").await?;
+    let mut group = start_in_sets(nodes, limit).await?;
     group.fleet.expect_pauses();
     let mut rows = sample_first_rollout(&mut group).await.context("the views and the changes")?;
-    rows.extend(compare_rollouts(&mut group).await.context("the rollouts with and without pages")?);
+    rows.push(count_messages(&mut group).await.context("the rollout with a receiver")?);
     Ok(Findings { rows })
+}
+
+/// Starts a group in sets of three, with `limit` for the group and one member for each set.
+///
+/// Neighbours in the order share a set, so most steps that come next are blocked.
+async fn start_in_sets(nodes: usize, limit: usize) -> Result<SimulatedGroup> {
+    let group = SimulatedGroup::start(Binaries::find()?, nodes, "1").await?;
+    for number in 0..nodes {
+        group.fleet.order(number, Instruction::JoinSets(vec![format!("orders-{}", number / 3)]));
+    }
+    group.fleet.report_all("").await?;
+    let policy = v1::Policy { max_unavailable_per_set: Some("1".to_owned()), ..limits(limit) };
+    group.rollcall.apply_policy(GROUP, PACKAGE, policy).await?;
+    Ok(group)
 }
 
 /// Measures the views, and then the changes, during the fleet's first rollout.
@@ -55,58 +69,23 @@ async fn sample_first_rollout(group: &mut SimulatedGroup) -> Result<Vec<Row>> {
         rows.push(operator.measure_changes(&mut pages, &mut progress).await?);
         Ok(rows)
     };
-    let (_, rows) = tokio::try_join!(group.roll(SECOND, [0, nodes / 2, nodes], |_| Ok(())), sample)?;
+    let (_, rows) = tokio::try_join!(group.roll(SECOND, [0, nodes / 2, nodes], || ()), sample)?;
     Ok(rows)
 }
 
-/// Times two rollouts with open pages between two without, and counts the messages of the first.
-///
-/// In that order both sides roll once in each direction, and share any slowdown from the growing history.
-async fn compare_rollouts(group: &mut SimulatedGroup) -> Result<[Row; 2]> {
+/// Counts the messages of one more rollout. Fails unless all pages stay open and get updates meanwhile.
+async fn count_messages(group: &mut SimulatedGroup) -> Result<Row> {
     let nodes = group.fleet.count();
     let receiver = Receiver::add_to(&group.rollcall).await?;
-    sleep(SETTLE_TIME).await;
-    let earlier_messages = receiver.message_count();
-    let first = seconds_without_pages(group, FIRST).await?;
-    sleep(LATE_MESSAGE_TIME).await;
-    let messages = receiver.message_count() - earlier_messages;
-    let with = [seconds_with_pages(group, SECOND).await?, seconds_with_pages(group, FIRST).await?];
-    let without = [first, seconds_without_pages(group, SECOND).await?];
-    let mean = |seconds: &[f64]| seconds.iter().sum::<f64>() / seconds.len() as f64;
-    let list = |seconds: &[f64]| seconds.iter().copied().map(number).collect::<Vec<_>>().join(" and ");
-    let what = format!("rollout over {nodes} nodes with {PAGE_COUNT} open pages, beside none");
-    Ok([
-        Row::new("P12.rollout", what, mean(&with), "s").beside(mean(&without)).at_most_times(1.1).note(format!(
-            "{} s with, {} s without",
-            list(&with),
-            list(&without)
-        )),
-        Row::new("P12.messages", format!("notifications of a rollout over {nodes} nodes"), messages as f64, "messages")
-            .between(1.0, 5.0)
-            .note(format!(
-                "{} in {} rollouts",
-                receiver.message_count() - earlier_messages,
-                with.len() + without.len()
-            )),
-    ])
-}
-
-async fn seconds_without_pages(group: &mut SimulatedGroup, release: &str) -> Result<f64> {
-    let nodes = group.fleet.count();
-    sleep(SETTLE_TIME).await;
-    let [began, _, ended] = group.roll(release, [0, nodes / 2, nodes], |_| Ok(Instant::now())).await?;
-    Ok((ended - began).as_secs_f64())
-}
-
-/// Fails unless all pages stay open and get updates.
-async fn seconds_with_pages(group: &mut SimulatedGroup, release: &str) -> Result<f64> {
-    let nodes = group.fleet.count();
     let dashboards = Dashboard::start_all(&group.rollcall).await?;
     let mut pages = Pages::open(&dashboards, nodes).await?;
     sleep(SETTLE_TIME).await;
-    let [(began, at_start), (_, at_half), (ended, at_end)] =
-        group.roll(release, [0, nodes / 2, nodes], |_| Ok((Instant::now(), pages.part_counts()))).await?;
+    let earlier_messages = receiver.message_count();
+    let [at_start, at_half, at_end] = group.roll(FIRST, [0, nodes / 2, nodes], || pages.part_counts()).await?;
     pages.ensure_open()?;
     pages.ensure_updated(&at_start, &at_half, &at_end)?;
-    Ok((ended - began).as_secs_f64())
+    sleep(LATE_MESSAGE_TIME).await;
+    let messages = receiver.message_count() - earlier_messages;
+    let what = format!("notifications of a rollout over {nodes} nodes");
+    Ok(Row::new("P12.messages", what, messages as f64, "messages").between(1.0, 5.0))
 }
