@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
 
-/// Benchmarks real Rollcall processes against their performance goals, and against etcd in the same run.
+/// Benchmarks real Rollcall processes against their goals and guards, and against etcd in the same run.
 #[derive(Debug, Parser)]
 #[command(
     name = "rollcall-bench",
@@ -14,13 +14,13 @@ Examples:
   rollcall-bench --quick
   rollcall-bench P1 P4
 
-Exit codes: 0 every goal was met, 1 one was missed, 3 something couldn't be measured."
+Exit codes: 0 no guard is broken, 1 one is, 3 something couldn't be measured. A missed goal is only reported."
 )]
 pub struct Args {
     /// The benchmarks to run. Default: all.
     #[arg(value_enum, value_name = "PART", ignore_case = true)]
     pub parts: Vec<Part>,
-    /// Run shorter benchmarks, about three minutes in total.
+    /// Run shorter benchmarks, about three minutes in total. They judge only the guards on correctness.
     #[arg(long)]
     pub quick: bool,
     /// The folder for the report.

@@ -8,8 +8,9 @@ use rollcall_harness::binaries::Binaries;
 use serde_json::Value;
 use tokio::process::Command;
 
+use crate::limit::Limit::AtMost;
 use crate::report::Findings;
-use crate::row::Row;
+use crate::row::Figure;
 
 /// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {
@@ -23,15 +24,18 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let supervise = median_step_ms(rollouts.iter().step_by(2))?;
     let systemd = median_step_ms(rollouts.iter().skip(1).step_by(2))?;
     let rows = vec![
-        Row::new("drivers.memory", "ten services: memory of the agent", memory, "MiB")
-            .at_most(24.0)
-            .note("with its helpers"),
-        Row::new("drivers.cpu", "ten services: CPU of the agent", cpu, "% of a core")
-            .at_most(1.0)
-            .note("with its helpers and hooks"),
-        Row::new("drivers.step", "extra time of a step through systemd, p50", systemd - supervise, "ms")
-            .at_most(100.0)
-            .note(format!("{systemd:.0} ms, and {supervise:.0} ms with supervise")),
+        Figure::new("drivers.memory", "ten services: memory of the agent", memory, "MiB")
+            .goal(AtMost(24.0))
+            .note("with its helpers")
+            .guard(AtMost(18.0)),
+        Figure::new("drivers.cpu", "ten services: CPU of the agent", cpu, "% of a core")
+            .goal(AtMost(1.0))
+            .note("with its helpers and hooks")
+            .guard(AtMost(0.25)),
+        Figure::new("drivers.step", "extra time of a step through systemd, p50", systemd - supervise, "ms")
+            .goal(AtMost(100.0))
+            .note(format!("{systemd:.0} ms, and {supervise:.0} ms with supervise"))
+            .guard(AtMost(60.0)),
     ];
     Ok(Findings { rows })
 }

@@ -10,9 +10,10 @@ use tokio::sync::mpsc;
 use crate::client::Client;
 use crate::drive::Acknowledged;
 use crate::etcd::Etcd;
+use crate::limit::Limit::{AtMost, AtMostTimes};
 use crate::report::Findings;
 use crate::rollcall::{Mode, Rollcall};
-use crate::row::Row;
+use crate::row::Figure;
 use crate::system::System;
 use crate::times::Times;
 
@@ -60,31 +61,32 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         tuned.extend(kill_leaders(&mut tuned_etcd, half, kills / 2).await?);
     }
     let (ours, theirs) = (Times::new(ours), Times::new(theirs));
-    let row = |percent: f64, name: &str| {
-        let row = Row::new(
+    let gap = |percent: f64, name: &str| {
+        let figure = Figure::new(
             format!("P4.gap.{name}"),
             format!("leader killed: no write acknowledged for, {name}"),
             ours.percentile_ms(percent),
             "ms",
         );
-        row.beside(theirs.percentile_ms(percent))
+        figure.beside(theirs.percentile_ms(percent))
     };
     let tuned = Times::new(tuned);
     let same_timeout = |percent: f64, name: &str| {
         let what = format!("the same {name}, beside etcd with a timeout of 450 ms too");
-        Row::new(format!("P4.same_timeout.{name}"), what, ours.percentile_ms(percent), "ms")
+        Figure::new(format!("P4.same_timeout.{name}"), what, ours.percentile_ms(percent), "ms")
             .beside(tuned.percentile_ms(percent))
     };
     let of = format!("of {} kills each; default timeouts: 450 ms, and etcd's 1,000 ms", ours.count());
     let rows = vec![
-        row(50.0, "p50").at_most_times(0.5).note(of),
-        row(100.0, "max").at_most_times(0.5),
-        same_timeout(50.0, "p50"),
-        same_timeout(100.0, "max"),
-        Row::new("P4.tls", "the same p50, beside an open cluster", ours.percentile_ms(50.0), "ms")
+        gap(50.0, "p50").goal(AtMostTimes(0.5)).note(of).guard(AtMostTimes(0.5)),
+        gap(100.0, "max").goal(AtMostTimes(0.5)).guard(AtMostTimes(0.4)),
+        same_timeout(50.0, "p50").guard(AtMostTimes(1.05)),
+        same_timeout(100.0, "max").guard(AtMostTimes(0.85)),
+        Figure::new("P4.tls", "the same p50, beside an open cluster", ours.percentile_ms(50.0), "ms")
             .beside(Times::new(without_tls).percentile_ms(50.0))
-            .at_most_times(1.1),
-        Row::new("P4.departed", "nodes declared departed meanwhile", departed as f64, "").at_most(0.0),
+            .goal(AtMostTimes(1.1))
+            .guard(AtMostTimes(1.05)),
+        Figure::new("P4.departed", "nodes declared departed meanwhile", departed as f64, "").require(AtMost(0.0)),
     ];
     Ok(Findings { rows })
 }

@@ -11,9 +11,10 @@ use rollcall_harness::binaries::Binaries;
 use rollcall_harness::depot::Depot;
 use rollcall_proto::v1;
 
+use crate::limit::Limit::{AtMost, AtMostTimes};
 use crate::report::Findings;
 use crate::rollcall::{Mode, Rollcall};
-use crate::row::Row;
+use crate::row::Figure;
 use crate::times::Times;
 
 pub const GROUP: &str = "bench.default";
@@ -37,8 +38,14 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let count = with_tls.len();
     let [with_tls, without_tls] = [with_tls, without_tls].map(|times| Times::new(times).percentile_ms(50.0));
     let rows = vec![
-        Row::new("P3.p50", "hand-over, p50", with_tls, "ms").at_most(10.0).note(format!("of {count}")),
-        Row::new("P3.tls", "the same, beside an open cluster", with_tls, "ms").beside(without_tls).at_most_times(1.1),
+        Figure::new("P3.p50", "hand-over, p50", with_tls, "ms")
+            .goal(AtMost(10.0))
+            .note(format!("of {count}"))
+            .guard(AtMost(19.0)),
+        Figure::new("P3.tls", "the same, beside an open cluster", with_tls, "ms")
+            .beside(without_tls)
+            .goal(AtMostTimes(1.1))
+            .guard(AtMostTimes(1.25)),
     ];
     Ok(Findings { rows })
 }

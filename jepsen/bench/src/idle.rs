@@ -8,9 +8,10 @@ use rollcall_harness::procfs;
 use rollcall_proto::v1;
 
 use crate::handover::{GROUP, add_release, agent, roll};
+use crate::limit::Limit::AtMost;
 use crate::report::Findings;
 use crate::rollcall::Rollcall;
-use crate::row::Row;
+use crate::row::Figure;
 use crate::system::System;
 
 const NODES: usize = 3;
@@ -40,8 +41,10 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     roll(&rollcall, &release).await?;
     rollcall.await_ready().await?;
     await_quiet(&rollcall).await?;
-    let peers: Vec<u32> = rollcall.cluster.peers.iter().filter_map(|peer| peer.id()).collect();
-    let agents: Vec<u32> = rollcall.cluster.agents.iter().filter_map(|agent| agent.id()).collect();
+    let peers: Vec<u32> =
+        rollcall.cluster.peers.iter().map(|peer| peer.id().context("a peer is gone")).collect::<Result<_>>()?;
+    let agents: Vec<u32> =
+        rollcall.cluster.agents.iter().map(|agent| agent.id().context("an agent is gone")).collect::<Result<_>>()?;
     let before = revision(&rollcall).await?;
     let (peer_cpu, agent_cpu, began) = (cpu(&peers)?, cpu(&agents)?, Instant::now());
     tokio::time::sleep(duration).await;
@@ -55,18 +58,22 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     };
     let (peer_share, agent_share) = (share(&peer_cpu, &cpu(&peers)?), share(&agent_cpu, &cpu(&agents)?));
     let grown = revision(&rollcall).await? - before;
-    let memory = |pids: &[u32]| {
-        pids.iter().filter_map(|pid| procfs::resident_memory(*pid)).max().unwrap_or(0) as f64 / f64::from(1 << 20)
-    };
     let rows = vec![
-        Row::new("P8.entries", format!("idle for {} s: entries of the log", duration.as_secs()), grown as f64, "")
-            .at_most(0.0),
-        Row::new("P8.cpu.peer", "idle: CPU of a peer", peer_share, "% of a core")
-            .at_most(1.0)
-            .note("the busiest, with its share of the sessions"),
-        Row::new("P8.cpu.agent", "idle: CPU of an agent", agent_share, "% of a core").at_most(1.0),
-        Row::new("P8.memory.peer", "idle: memory of a peer", memory(&peers), "MiB").at_most(64.0),
-        Row::new("P8.memory.agent", "idle: memory of an agent", memory(&agents), "MiB").at_most(16.0),
+        Figure::new("P8.entries", format!("idle for {} s: entries of the log", duration.as_secs()), grown as f64, "")
+            .require(AtMost(0.0)),
+        Figure::new("P8.cpu.peer", "idle: CPU of a peer", peer_share, "% of a core")
+            .goal(AtMost(1.0))
+            .note("the busiest, with its share of the sessions")
+            .guard(AtMost(1.3)),
+        Figure::new("P8.cpu.agent", "idle: CPU of an agent", agent_share, "% of a core")
+            .goal(AtMost(1.0))
+            .guard(AtMost(0.2)),
+        Figure::new("P8.memory.peer", "idle: memory of a peer", most_memory_mib(&peers)?, "MiB")
+            .goal(AtMost(64.0))
+            .guard(AtMost(62.0)),
+        Figure::new("P8.memory.agent", "idle: memory of an agent", most_memory_mib(&agents)?, "MiB")
+            .goal(AtMost(16.0))
+            .guard(AtMost(14.5)),
     ];
     Ok(Findings { rows })
 }
@@ -90,6 +97,12 @@ async fn await_quiet(rollcall: &Rollcall) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn most_memory_mib(pids: &[u32]) -> Result<f64> {
+    let sizes: Option<Vec<u64>> = pids.iter().map(|pid| procfs::resident_memory(*pid)).collect();
+    let most = sizes.and_then(|sizes| sizes.into_iter().max()).context("a process is gone")?;
+    Ok(most as f64 / f64::from(1 << 20))
 }
 
 fn cpu(pids: &[u32]) -> Result<Vec<Duration>> {

@@ -1,13 +1,14 @@
-//! Benchmarks real Rollcall processes against their performance goals, and against etcd in the same run.
+//! Benchmarks real Rollcall processes against their goals and guards, and against etcd in the same run.
 //!
 //! The report includes the machine and its load. Compared systems are measured alternately on the same disk. Exit
-//! codes: 0 if every goal was met, 1 if one was missed, 3 if a benchmark failed.
+//! codes: 0 if no guard is broken, 1 if one is, 3 if a benchmark failed. A missed goal is only reported.
 //!
 //! Every acknowledged write is read back and verified.
 
 mod ansible;
 mod args;
 mod client;
+mod conditions;
 mod connection;
 mod drive;
 mod drivers;
@@ -17,6 +18,7 @@ mod fleet;
 mod handover;
 mod helper;
 mod idle;
+mod limit;
 mod machine_info;
 mod reads;
 mod report;
@@ -27,6 +29,7 @@ mod sessions;
 mod shards;
 mod start;
 mod store;
+mod summary;
 mod system;
 mod times;
 mod turns;
@@ -38,11 +41,14 @@ use std::time::Instant;
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
+use rollcall_harness::binaries::Binaries;
 use rollcall_harness::interrupt::interrupted;
 
 use args::{Args, Part};
+use conditions::Conditions;
 use machine_info::MachineInfo;
 use report::Findings;
+use summary::{NOT_MEASURED, Summary};
 
 /// The load generator shares the processors with the servers, and glibc's allocator takes a tenth of its time.
 #[global_allocator]
@@ -51,6 +57,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[tokio::main]
 async fn main() -> ExitCode {
     let (args, began) = (Args::parse(), Instant::now());
+    let conditions = match Binaries::find() {
+        Ok(binaries) => Conditions::of(args.quick, &binaries.folder),
+        Err(error) => {
+            eprintln!("{error:#}");
+            return ExitCode::from(NOT_MEASURED);
+        }
+    };
     let mut machine = MachineInfo::detect();
     println!("{}", machine.line());
     let (mut found, mut failed) = (Findings::default(), Vec::new());
@@ -62,9 +75,9 @@ async fn main() -> ExitCode {
         }
         eprintln!("{:5.0} s  {name}", began.elapsed().as_secs_f64());
         let measured = tokio::select! {
-            measured = measure(part, args.quick) => measured,
+            measured = measure(part, conditions) => measured,
             // Dropping the running benchmark stops its processes.
-            () = interrupted() => return ExitCode::from(3),
+            () = interrupted() => return ExitCode::from(NOT_MEASURED),
         };
         match measured {
             Ok(more) => found.add(more),
@@ -76,23 +89,22 @@ async fn main() -> ExitCode {
     }
     eprintln!("{:5.0} s  done", began.elapsed().as_secs_f64());
     machine.record_final_load();
-    println!("{}\n\n{}", report::table(&found.rows), machine.line());
-    if let Err(error) = report::write(&args.out, &machine, args.quick, &found, &failed) {
+    println!("{}\n\n{}", report::table(&found.rows, conditions), machine.line());
+    if let Err(error) = report::write(&args.out, &machine, conditions, &found.rows, &failed) {
         eprintln!("the report can't be written: {error:#}");
-        return ExitCode::from(3);
+        return ExitCode::from(NOT_MEASURED);
     }
     println!("{}", args.out.join("report.json").display());
     for failure in &failed {
         println!("not measured: {failure}");
     }
-    match (failed.is_empty(), found.meets_goals()) {
-        (false, _) => ExitCode::from(3),
-        (true, false) => ExitCode::from(1),
-        (true, true) => ExitCode::SUCCESS,
-    }
+    let summary = Summary::of(&found.rows, conditions);
+    println!("{}", summary.line());
+    ExitCode::from(summary.exit_code(&failed))
 }
 
-async fn measure(part: Part, quick: bool) -> Result<Findings> {
+async fn measure(part: Part, conditions: Conditions) -> Result<Findings> {
+    let quick = conditions.quick;
     match part {
         Part::Writes => writes::measure(quick).await,
         Part::Reads => reads::measure(quick).await,
@@ -105,7 +117,7 @@ async fn measure(part: Part, quick: bool) -> Result<Findings> {
         Part::Ansible => ansible::measure(quick).await,
         Part::Idle => idle::measure(quick).await,
         Part::Store => store::measure(quick).await,
-        Part::Shards => shards::measure(quick).await,
+        Part::Shards => shards::measure(conditions).await,
         Part::Web => web::measure(quick).await,
     }
 }

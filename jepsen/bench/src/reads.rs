@@ -9,11 +9,15 @@ use rollcall_proto::v1;
 use crate::client::GROUP;
 use crate::drive::{Measurement, read_for};
 use crate::etcd::Etcd;
+use crate::limit::Limit::AtLeastTimes;
 use crate::report::Findings;
 use crate::rollcall::Rollcall;
-use crate::row::Row;
+use crate::row::Figure;
 use crate::system::System;
 use crate::times::median;
+
+/// The number of clients, and the guard as a multiple of etcd's throughput.
+const CLOSED_LOOPS: [(usize, f64); 2] = [(64, 1.0), (256, 1.1)];
 
 /// Measures both systems alternately.
 pub async fn measure(quick: bool) -> Result<Findings> {
@@ -24,20 +28,20 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let answer = rollcall.clients(1).await?[0].read().await?;
     etcd.store_group(answer.encode_to_vec()).await?;
     let mut found = Findings::default();
-    for clients in [64, 256] {
+    for (clients, guard) in CLOSED_LOOPS {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..rounds {
             ours.push(read_for(rollcall.clients(clients).await?, duration).await?);
             theirs.push(read_for(etcd.clients(clients).await?, duration).await?);
         }
         let rate = |measurements: &[Measurement]| median(measurements.iter().map(Measurement::rate).collect());
-        let row = Row::new(
+        let figure = Figure::new(
             format!("P2.reads.{clients}"),
             format!("linearizable reads, {clients} clients"),
             rate(&ours),
             "/s",
         );
-        found.rows.push(row.beside(rate(&theirs)).at_least_times(2.0));
+        found.rows.push(figure.beside(rate(&theirs)).goal(AtLeastTimes(2.0)).guard(AtLeastTimes(guard)));
     }
     Ok(found)
 }

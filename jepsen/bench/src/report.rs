@@ -7,8 +7,10 @@ use anyhow::{Context, Result};
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use serde::Serialize;
 
+use crate::conditions::Conditions;
 use crate::machine_info::MachineInfo;
-use crate::row::{Row, number};
+use crate::row::{Figure, Row, Verdict, number};
+use crate::summary::Summary;
 
 /// The results of one or more benchmarks.
 #[derive(Debug, Default)]
@@ -21,103 +23,153 @@ impl Findings {
     pub fn add(&mut self, other: Self) {
         self.rows.extend(other.rows);
     }
-
-    /// Whether every goal was met.
-    pub fn meets_goals(&self) -> bool {
-        self.rows.iter().all(Row::meets_goal)
-    }
 }
 
 /// The format of `report.json`, which other programs read.
 #[derive(Debug, Serialize)]
 struct Report<'a> {
     machine: &'a MachineInfo,
-    /// Whether `--quick` was set.
-    quick: bool,
-    rows: &'a [Row],
+    #[serde(flatten)]
+    conditions: Conditions,
+    rows: Vec<JudgedRow<'a>>,
     /// The benchmarks that failed, with their errors.
     failed: &'a [String],
+    summary: Summary<'a>,
 }
 
+#[derive(Debug, Serialize)]
+struct JudgedRow<'a> {
+    #[serde(flatten)]
+    figure: &'a Figure,
+    guard: String,
+    verdict: Verdict,
+}
+
+impl<'a> JudgedRow<'a> {
+    fn of(row: &'a Row, conditions: Conditions) -> Self {
+        Self { figure: &row.figure, guard: row.describe_guard(), verdict: row.verdict(conditions) }
+    }
+
+    /// The cells below [`HEADER`].
+    fn cells(self) -> [String; HEADER.len()] {
+        let Self { figure, guard, verdict } = self;
+        let what =
+            if figure.note.is_empty() { figure.what.clone() } else { format!("{} ({})", figure.what, figure.note) };
+        let goal_mark = match figure.met {
+            Some(true) => "met",
+            Some(false) => "MISSED",
+            None => "",
+        };
+        let guard_mark = match verdict {
+            Verdict::Held => "held",
+            Verdict::Broken => "BROKEN",
+            Verdict::NotJudged => "not judged",
+        };
+        [
+            figure.id.clone(),
+            what,
+            number(figure.value),
+            figure.unit.to_owned(),
+            figure.beside.map(number).unwrap_or_default(),
+            figure.ratio.map(|ratio| format!("{} ×", number(ratio))).unwrap_or_default(),
+            figure.goal.clone(),
+            goal_mark.to_owned(),
+            guard,
+            guard_mark.to_owned(),
+        ]
+    }
+}
+
+const HEADER: [&str; 10] = ["", "measured", "value", "", "beside", "ratio", "goal", "", "guard", ""];
+
 /// Writes `report.json` and `report.md` to `folder`.
-pub fn write(folder: &Path, machine: &MachineInfo, quick: bool, found: &Findings, failed: &[String]) -> Result<()> {
+pub fn write(
+    folder: &Path,
+    machine: &MachineInfo,
+    conditions: Conditions,
+    rows: &[Row],
+    failed: &[String],
+) -> Result<()> {
     fs::create_dir_all(folder).with_context(|| format!("can't make {}", folder.display()))?;
-    let report = Report { machine, quick, rows: &found.rows, failed };
+    let judged = rows.iter().map(|row| JudgedRow::of(row, conditions)).collect();
+    let report = Report { machine, conditions, rows: judged, failed, summary: Summary::of(rows, conditions) };
     fs::write(folder.join("report.json"), serde_json::to_string_pretty(&report)? + "\n")?;
-    fs::write(folder.join("report.md"), markdown(&found.rows))?;
+    fs::write(folder.join("report.md"), markdown(rows, conditions))?;
     Ok(())
 }
 
-/// Formats the cells of a row.
-fn cells(row: &Row) -> [String; 8] {
-    let what = if row.note.is_empty() { row.what.clone() } else { format!("{} ({})", row.what, row.note) };
-    let mark = match row.met {
-        Some(true) => "met",
-        Some(false) => "MISSED",
-        None => "",
-    };
-    [
-        row.id.clone(),
-        what,
-        number(row.value),
-        row.unit.to_owned(),
-        row.beside.map(number).unwrap_or_default(),
-        row.ratio.map(|ratio| format!("{} ×", number(ratio))).unwrap_or_default(),
-        row.goal.clone(),
-        mark.to_owned(),
-    ]
-}
-
 /// Formats the rows as a Markdown table.
-fn markdown(rows: &[Row]) -> String {
-    let mut text = format!("| {} |\n| --- | --- | ---: | --- | ---: | ---: | ---: | --- |\n", HEADER.join(" | "));
+fn markdown(rows: &[Row], conditions: Conditions) -> String {
+    let mut text = format!("| {} |\n", HEADER.join(" | "));
+    text += "| --- | --- | ---: | --- | ---: | ---: | ---: | --- | ---: | --- |\n";
     for row in rows {
-        text += &format!("| {} |\n", cells(row).join(" | "));
+        text += &format!("| {} |\n", JudgedRow::of(row, conditions).cells().join(" | "));
     }
     text
 }
 
-const HEADER: [&str; 8] = ["", "measured", "value", "", "beside", "ratio", "goal", ""];
-
 /// Formats the rows for a terminal.
-pub fn table(rows: &[Row]) -> String {
+pub fn table(rows: &[Row], conditions: Conditions) -> String {
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY).set_content_arrangement(ContentArrangement::Dynamic);
-    table.force_no_tty().set_width(128);
+    table.force_no_tty().set_width(160);
     table.set_header(HEADER);
-    for column in [2, 4, 5, 6] {
+    for column in [2, 4, 5, 6, 8] {
         if let Some(column) = table.column_mut(column) {
             column.set_cell_alignment(CellAlignment::Right);
         }
     }
     for row in rows {
-        table.add_row(cells(row));
+        table.add_row(JudgedRow::of(row, conditions).cells());
     }
     table.to_string()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use serde_json::{Value, json};
 
-    #[test]
-    fn report_lists_rows_and_failures() {
-        let folder = tempfile::tempdir().unwrap();
-        let row = Row::new("P1.unary.64", "writes", 30.0, "/s").beside(10.0).at_least_times(2.0);
-        let found = Findings { rows: vec![row] };
-        write(folder.path(), &MachineInfo::detect(), true, &found, &["P2: no".to_owned()]).unwrap();
-        let text = fs::read_to_string(folder.path().join("report.json")).unwrap();
-        let read: serde_json::Value = serde_json::from_str(&text).unwrap();
-        let row = &read["rows"][0];
-        assert_eq!((row["id"].as_str(), row["met"].as_bool()), (Some("P1.unary.64"), Some(true)));
-        assert_eq!((row["value"].as_f64(), row["ratio"].as_f64()), (Some(30.0), Some(3.0)));
-        assert!(read["machine"]["cores"].as_u64() > Some(0));
-        assert_eq!(read["failed"][0], "P2: no");
+    use super::*;
+    use crate::limit::Limit::AtLeastTimes;
+
+    const STANDARD: Conditions = Conditions { quick: false, dist: true };
+
+    fn writes(value: f64) -> Row {
+        Figure::new("P1", "writes", value, "/s").beside(10.0).goal(AtLeastTimes(3.0)).guard(AtLeastTimes(1.0))
     }
 
     #[test]
-    fn table_marks_a_missed_goal() {
-        let text = table(&[Row::new("P2", "reads", 1.0, "/s").beside(1.0).at_least_times(3.0)]);
-        assert!(text.contains("MISSED") && text.contains("≥ 3 ×"), "{text}");
+    fn report_lists_rows_verdicts_and_failures() {
+        let folder = tempfile::tempdir().unwrap();
+        write(folder.path(), &MachineInfo::detect(), STANDARD, &[writes(20.0)], &["P2: no".to_owned()]).unwrap();
+        let text = fs::read_to_string(folder.path().join("report.json")).unwrap();
+        let mut read: Value = serde_json::from_str(&text).unwrap();
+        assert!(read["machine"].take()["cores"].as_u64() > Some(0));
+        let expected = json!({
+            "machine": null,
+            "quick": false,
+            "dist": true,
+            "rows": [{
+                "id": "P1", "what": "writes", "value": 20.0, "unit": "/s", "beside": 10.0, "ratio": 2.0, "note": "",
+                "goal": "≥ 3 ×", "met": false, "guard": "≥ 1 ×", "verdict": "held",
+            }],
+            "failed": ["P2: no"],
+            "summary": { "held": ["P1"], "broken": [], "not_judged": [], "missed_goals": ["P1"] },
+        });
+        assert_eq!(read, expected);
+    }
+
+    #[test]
+    fn table_marks_the_goal_and_the_guard() {
+        let quick = Conditions { quick: true, ..STANDARD };
+        for (value, conditions, marks) in [
+            (30.0, STANDARD, "≥ 3 × met ≥ 1 × held"),
+            (20.0, STANDARD, "≥ 3 × MISSED ≥ 1 × held"),
+            (5.0, STANDARD, "≥ 3 × MISSED ≥ 1 × BROKEN"),
+            (30.0, quick, "≥ 3 × met ≥ 1 × not judged"),
+        ] {
+            let text = table(&[writes(value)], conditions);
+            assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(marks), "{text}");
+        }
     }
 }

@@ -8,9 +8,10 @@ use rollcall_harness::binaries::Binaries;
 use rollcall_proto::v1;
 
 use crate::fleet::{FIRST, Fleet, PACKAGE, SECOND};
+use crate::limit::Limit::AtLeast;
 use crate::report::Findings;
 use crate::rollcall::{Mode, Rollcall};
-use crate::row::Row;
+use crate::row::Figure;
 
 pub const GROUP: &str = "bench.rollout";
 pub const NODES: usize = 10_000;
@@ -23,8 +24,8 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let nodes = if quick { 1_000 } else { NODES };
     let steps_per_second =
         roll(Binaries::find()?, nodes, &[SECOND]).await.with_context(|| format!("a rollout over {nodes} nodes"))?;
-    let row = Row::new("P6.steps", format!("rollout over {nodes} simulated nodes"), steps_per_second, "steps/s");
-    Ok(Findings { rows: vec![row.at_least(1_000.0)] })
+    let figure = Figure::new("P6.steps", format!("rollout over {nodes} simulated nodes"), steps_per_second, "steps/s");
+    Ok(Findings { rows: vec![figure.goal(AtLeast(1_000.0)).guard(AtLeast(550.0))] })
 }
 
 /// Rolls one fleet to each release in turn, and returns the steps per second.

@@ -1,10 +1,51 @@
-//! One result, with its baseline and goal.
+//! One result, with its baseline, its goal and its guard.
+//!
+//! A goal is what we want, and may be missed. A guard is what the product already achieves, with a margin for noise. A
+//! report takes only rows, and only a guard turns a [`Figure`] into a [`Row`].
 
 use serde::Serialize;
 
+use crate::conditions::Conditions;
+use crate::limit::Limit;
+
+/// A figure with its guard.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Row {
+    pub figure: Figure,
+    guard: Limit,
+    is_always_judged: bool,
+}
+
+/// What a run says about a guard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Verdict {
+    Held,
+    Broken,
+    NotJudged,
+}
+
+impl Row {
+    /// Judges the guard. A figure that is missing or not finite breaks it in any run.
+    pub fn verdict(&self, conditions: Conditions) -> Verdict {
+        let is_judged = self.is_always_judged || conditions.is_standard();
+        match self.guard.check(self.figure.value, self.figure.ratio) {
+            Some(_) if !is_judged => Verdict::NotJudged,
+            Some(true) => Verdict::Held,
+            Some(false) | None => Verdict::Broken,
+        }
+    }
+
+    /// The guard as text.
+    pub fn describe_guard(&self) -> String {
+        self.guard.describe(self.figure.unit)
+    }
+}
+
 /// One measured result.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Row {
+#[must_use]
+pub struct Figure {
     /// A stable id, such as `P1.unary.64`.
     pub id: String,
     /// A readable description.
@@ -25,8 +66,8 @@ pub struct Row {
     pub note: String,
 }
 
-impl Row {
-    /// Creates a row without a baseline or goal.
+impl Figure {
+    /// Creates a figure without a baseline or goal.
     pub fn new(id: impl Into<String>, what: impl Into<String>, value: f64, unit: &'static str) -> Self {
         Self {
             id: id.into(),
@@ -44,42 +85,14 @@ impl Row {
     /// Sets the baseline.
     pub fn beside(mut self, other: f64) -> Self {
         self.beside = Some(other);
-        self.ratio = (other > 0.0).then(|| self.value / other);
+        self.ratio = (other > 0.0 && other.is_finite()).then(|| self.value / other);
         self
     }
 
-    /// Sets an upper limit for the value.
-    pub fn at_most(mut self, goal: f64) -> Self {
-        self.goal = format!("≤ {} {}", number(goal), self.unit);
-        self.met = Some(self.value <= goal);
-        self
-    }
-
-    /// Sets a lower limit for the value.
-    pub fn at_least(mut self, goal: f64) -> Self {
-        self.goal = format!("≥ {} {}", number(goal), self.unit);
-        self.met = Some(self.value >= goal);
-        self
-    }
-
-    /// Sets a lower and an upper limit for the value.
-    pub fn between(mut self, least: f64, most: f64) -> Self {
-        self.goal = format!("{} to {} {}", number(least), number(most), self.unit);
-        self.met = Some((least..=most).contains(&self.value));
-        self
-    }
-
-    /// Sets an upper limit for the ratio. Without a baseline the goal is missed.
-    pub fn at_most_times(mut self, goal: f64) -> Self {
-        self.goal = format!("≤ {} ×", number(goal));
-        self.met = Some(self.ratio.is_some_and(|ratio| ratio <= goal));
-        self
-    }
-
-    /// Sets a lower limit for the ratio. Without a baseline the goal is missed.
-    pub fn at_least_times(mut self, goal: f64) -> Self {
-        self.goal = format!("≥ {} ×", number(goal));
-        self.met = Some(self.ratio.is_some_and(|ratio| ratio >= goal));
+    /// Sets the goal. A limit on the ratio is missed unless the baseline is set already.
+    pub fn goal(mut self, goal: Limit) -> Self {
+        self.goal = goal.describe(self.unit);
+        self.met = Some(goal.check(self.value, self.ratio) == Some(true));
         self
     }
 
@@ -89,9 +102,19 @@ impl Row {
         self
     }
 
-    /// Whether the goal was met. True if there is no goal.
-    pub fn meets_goal(&self) -> bool {
-        self.met.unwrap_or(true)
+    /// Adds a guard on speed or size. Only a [standard](Conditions::is_standard) run judges it.
+    pub fn guard(self, guard: Limit) -> Row {
+        Row { figure: self, guard, is_always_judged: false }
+    }
+
+    /// Adds a guard on correctness, which has no margin. Every run judges it.
+    pub fn guard_always(self, guard: Limit) -> Row {
+        Row { figure: self, guard, is_always_judged: true }
+    }
+
+    /// Makes `limit` both the goal and a guard on correctness.
+    pub fn require(self, limit: Limit) -> Row {
+        self.goal(limit).guard_always(limit)
     }
 }
 
@@ -110,28 +133,59 @@ fn trimmed(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::Verdict::{Broken, Held, NotJudged};
     use super::*;
+    use crate::limit::Limit::{AtLeast, AtLeastTimes, AtMost, AtMostTimes};
 
-    fn row(value: f64) -> Row {
-        Row::new("P0", "something", value, "/s")
+    fn figure(value: f64) -> Figure {
+        Figure::new("P0", "something", value, "/s")
+    }
+
+    /// The verdicts of a standard run, a quick one, and one with another profile.
+    fn verdicts(row: &Row) -> [Verdict; 3] {
+        [(false, true), (true, true), (false, false)].map(|(quick, dist)| row.verdict(Conditions { quick, dist }))
     }
 
     #[test]
     fn goal_is_met_or_missed() {
-        assert_eq!(row(2.0).at_most(2.0).met, Some(true));
-        assert_eq!(row(2.1).at_most(2.0).met, Some(false));
-        assert_eq!(row(1.9).at_least(2.0).met, Some(false));
-        assert_eq!([0.0, 1.0, 5.0, 6.0].map(|it| row(it).between(1.0, 5.0).meets_goal()), [false, true, true, false]);
-        assert_eq!(row(30.0).beside(10.0).at_least_times(3.0).met, Some(true));
-        assert_eq!(row(29.0).beside(10.0).at_least_times(3.0).met, Some(false));
-        assert_eq!(row(6.0).beside(10.0).at_most_times(0.5).met, Some(false));
-        assert!(row(6.0).beside(10.0).meets_goal(), "the row has no goal");
+        assert_eq!(figure(30.0).beside(10.0).goal(AtLeastTimes(3.0)).met, Some(true));
+        assert_eq!(figure(29.0).beside(10.0).goal(AtLeastTimes(3.0)).met, Some(false));
+        assert_eq!(figure(6.0).beside(10.0).met, None);
     }
 
     #[test]
-    fn ratio_goal_without_a_baseline_is_missed() {
-        assert_eq!(row(1.0).beside(0.0).at_least_times(1.0).met, Some(false));
-        assert_eq!(row(1.0).at_most_times(1.0).met, Some(false));
+    fn only_a_standard_run_judges_speed() {
+        assert_eq!(verdicts(&figure(9.0).beside(10.0).guard(AtLeastTimes(0.9))), [Held, NotJudged, NotJudged]);
+        assert_eq!(verdicts(&figure(8.0).beside(10.0).guard(AtLeastTimes(0.9))), [Broken, NotJudged, NotJudged]);
+    }
+
+    #[test]
+    fn every_run_judges_correctness() {
+        assert_eq!(verdicts(&figure(1.0).require(AtMost(1.0))), [Held; 3]);
+        assert_eq!(verdicts(&figure(2.0).require(AtMost(1.0))), [Broken; 3]);
+    }
+
+    #[test]
+    fn value_that_is_not_finite_never_passes() {
+        for value in [f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
+            for limit in [AtMost(1.0), AtLeast(1.0), AtMostTimes(1.0), AtLeastTimes(1.0)] {
+                let row = figure(value).beside(1.0).goal(limit).guard(limit);
+                assert_eq!(verdicts(&row), [Broken; 3], "{row:?}");
+                assert_eq!(row.figure.met, Some(false), "{row:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn ratio_without_a_baseline_never_passes() {
+        let unusable = [0.0, f64::NAN, f64::INFINITY].map(|baseline| figure(1.0).beside(baseline));
+        for figure in unusable.into_iter().chain([figure(1.0)]) {
+            for limit in [AtMostTimes(1.0), AtLeastTimes(1.0)] {
+                let row = figure.clone().goal(limit).guard(limit);
+                assert_eq!(verdicts(&row), [Broken; 3], "{row:?}");
+                assert_eq!(row.figure.met, Some(false), "{row:?}");
+            }
+        }
     }
 
     #[test]

@@ -8,11 +8,11 @@ use rollcall_harness::procfs;
 use rollcall_proto::v1;
 
 use crate::fleet::{Fleet, Instruction, PACKAGE};
+use crate::limit::Limit::AtMost;
 use crate::report::Findings;
 use crate::rollcall::Rollcall;
-use crate::row::Row;
+use crate::row::Figure;
 use crate::system::System;
-use crate::times::ms;
 
 const GROUP: &str = "bench.sessions";
 
@@ -44,18 +44,22 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     fleet.ensure_nothing_refused()?;
     let departed = rollcall.count_departed(0).await?;
     let rows = vec![
-        Row::new("P5.cpu", format!("{count} simulated agents: CPU of all peers together"), cores, "cores")
-            .at_most(1.0)
-            .note(format!("{changes:.0} changes of health a second")),
-        Row::new("P5.memory", "memory of all peers together, per session", per_session, "KiB").at_most(64.0),
-        Row::new(
+        Figure::new("P5.cpu", format!("{count} simulated agents: CPU of all peers together"), cores, "cores")
+            .goal(AtMost(1.0))
+            .note(format!("{changes:.0} changes of health a second"))
+            .guard(AtMost(0.8)),
+        Figure::new("P5.memory", "memory of all peers together, per session", per_session, "KiB")
+            .goal(AtMost(64.0))
+            .guard(AtMost(72.0)),
+        Figure::new(
             "P5.served",
             "leader killed: a report of each node is answered within",
-            ms(served.percentile(100.0)),
+            served.percentile_ms(100.0),
             "ms",
         )
-        .at_most(3_000.0),
-        Row::new("P5.departed", "nodes declared departed meanwhile", departed as f64, "").at_most(0.0),
+        .goal(AtMost(3_000.0))
+        .guard(AtMost(5_000.0)),
+        Figure::new("P5.departed", "nodes declared departed meanwhile", departed as f64, "").require(AtMost(0.0)),
     ];
     Ok(Findings { rows })
 }

@@ -12,8 +12,9 @@ use rollcall_harness::ports::free_port;
 use rollcall_harness::run_dir::RunDir;
 
 use crate::helper;
+use crate::limit::Limit::AtMost;
 use crate::report::Findings;
-use crate::row::Row;
+use crate::row::Figure;
 use crate::times::Times;
 
 /// BOUND: timeout of one start.
@@ -40,9 +41,10 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         peer.kill()?;
     }
     let what = format!("a peer with {revision} entries starts, and has its state");
-    let row = Row::new("P7.start", what, Times::new(applied).percentile_ms(100.0), "ms")
-        .at_most(2_000.0)
-        .note(format!("the slowest of {starts}"));
+    let row = Figure::new("P7.start", what, Times::new(applied).percentile_ms(100.0), "ms")
+        .goal(AtMost(2_000.0))
+        .note(format!("the slowest of {starts}"))
+        .guard(AtMost(500.0));
     Ok(Findings { rows: vec![row] })
 }
 

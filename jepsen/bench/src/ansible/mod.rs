@@ -10,8 +10,9 @@ use anyhow::{Context, Result, ensure};
 use rollcall_harness::machines::{Machines, download};
 use serde_json::Value;
 
+use crate::limit::Limit::{self, AtLeast, AtMost, AtMostTimes};
 use crate::report::Findings;
-use crate::row::Row;
+use crate::row::{Figure, Row};
 use crate::times::median;
 use clients::{Clients, Seen};
 
@@ -51,29 +52,42 @@ async fn compare(site: &Site, downloads: &str, soak_seconds: u32) -> Result<Find
     let parallel = site.patch(3, "rollcall", "9").await?;
     let ansible_batches = site.patch(4, "ansible", &format!("'{WAVES:?}' {soak_seconds}")).await?;
 
-    let mut rows = compared("serial", "--parallel 1, beside Ansible's serial: 1", &serial, &ansible_serial);
-    rows.extend(compared("parallel", "--parallel 9, beside Ansible's batches", &parallel, &ansible_batches));
-    let waves = Row::new("ansible.waves", "--parallel 9, beside its waves times a serial step", parallel.seconds, "s")
-        .beside(WAVES.len() as f64 * step)
-        .note(format!("{} waves of {step:.1} s", WAVES.len()));
+    let mut rows =
+        compared("serial", "--parallel 1, beside Ansible's serial: 1", &serial, &ansible_serial, AtMostTimes(1.03));
+    rows.extend(compared(
+        "parallel",
+        "--parallel 9, beside Ansible's batches",
+        &parallel,
+        &ansible_batches,
+        AtMostTimes(1.08),
+    ));
+    let waves =
+        Figure::new("ansible.waves", "--parallel 9, beside its waves times a serial step", parallel.seconds, "s")
+            .beside(WAVES.len() as f64 * step)
+            .note(format!("{} waves of {step:.1} s", WAVES.len()));
     // With a short soak, the time before the first step outweighs the waves.
-    rows.push(if soak_seconds < 10 { waves } else { waves.at_most_times(1.35) });
+    let waves = if soak_seconds < 10 { waves } else { waves.goal(AtMostTimes(1.35)) };
+    rows.push(waves.guard(AtMostTimes(1.3)));
     Ok(Findings { rows })
 }
 
-fn compared(id: &str, what: &str, rollcall: &Patched, ansible: &Patched) -> Vec<Row> {
+fn compared(id: &str, what: &str, rollcall: &Patched, ansible: &Patched, time_guard: Limit) -> Vec<Row> {
     let count = |name: &str, what: &str, of: fn(&Patched) -> usize| {
-        Row::new(format!("ansible.{id}.{name}"), what, of(rollcall) as f64, "").beside(of(ansible) as f64)
+        Figure::new(format!("ansible.{id}.{name}"), what, of(rollcall) as f64, "").beside(of(ansible) as f64)
     };
     vec![
-        Row::new(format!("ansible.{id}"), format!("patch of nine machines: {what}"), rollcall.seconds, "s")
+        Figure::new(format!("ansible.{id}"), format!("patch of nine machines: {what}"), rollcall.seconds, "s")
             .beside(ansible.seconds)
-            .at_most_times(1.0),
-        count("restarts", "restarts of services", |it| it.restarts),
-        count("shard", "most members of one shard down at once", |it| it.seen.most_down_in_a_shard).at_most(1.0),
-        count("writes", "acknowledged writes, all read back", |it| it.seen.acknowledged_writes),
-        count("redis", "failed Redis writes", |it| it.seen.failed_writes),
-        count("web", "failed web requests", |it| it.seen.failed_web_requests),
+            .goal(AtMostTimes(1.0))
+            .guard(time_guard),
+        count("restarts", "restarts of services", |it| it.restarts).guard_always(AtMostTimes(1.0)),
+        count("shard", "most members of one shard down at once", |it| it.seen.most_down_in_a_shard)
+            .require(AtMost(1.0)),
+        count("writes", "acknowledged writes, all read back", |it| it.seen.acknowledged_writes)
+            .guard_always(AtLeast(1.0)),
+        // These counts are too small for a ratio.
+        count("redis", "failed Redis writes", |it| it.seen.failed_writes).guard(AtMost(15.0)),
+        count("web", "failed web requests", |it| it.seen.failed_web_requests).guard(AtMost(15.0)),
     ]
 }
 

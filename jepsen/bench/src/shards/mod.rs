@@ -9,8 +9,10 @@ use anyhow::{Context, Result};
 use rollcall_jepsen::redis::scale::Scale;
 use rollcall_proto::v1;
 
+use crate::conditions::Conditions;
 use crate::report::Findings;
 use crate::rollout::limits;
+use crate::summary::Summary;
 use sharded_cluster::ShardedCluster;
 
 /// The clients share the processors with all servers, so they ask less of each than the demo's do.
@@ -24,12 +26,14 @@ const FULL: Scale = Scale {
 const QUICK: Scale = Scale { shard_count: 3, ..FULL };
 
 /// Runs the benchmark.
-pub async fn measure(quick: bool) -> Result<Findings> {
+pub async fn measure(conditions: Conditions) -> Result<Findings> {
+    let quick = conditions.quick;
     // A full run has the default soak and the default time between health checks.
     let (scale, soak_ms, check_interval) = if quick { (QUICK, Some(1_000), "2s") } else { (FULL, None, "30s") };
     let mut cluster = ShardedCluster::create(scale, check_interval).await?;
     let found = roll_twice(&mut cluster, soak_ms, quick).await;
-    if !found.as_ref().is_ok_and(Findings::meets_goals) {
+    let has_passed = found.as_ref().is_ok_and(|found| !Summary::of(&found.rows, conditions).has_broken_guard());
+    if !has_passed {
         cluster.rollcall.run.keep();
         eprintln!("the logs are in {}", cluster.rollcall.run.path().display());
     }

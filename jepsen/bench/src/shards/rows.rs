@@ -11,7 +11,8 @@ use rollcall_jepsen::redis::scale::Scale;
 use rollcall_jepsen::redis::shards::Shards;
 
 use super::sharded_cluster::{Rolled, ShardedCluster};
-use crate::row::Row;
+use crate::limit::Limit::{AtLeast, AtLeastTimes, AtMost, AtMostTimes, BetweenTimes};
+use crate::row::{Figure, Row};
 use crate::times::{median, ms};
 use crate::turns::{turns, waves};
 
@@ -22,16 +23,20 @@ pub fn times(scale: Scale, serial: &Rolled, parallel: &Rolled, quick: bool) -> R
     };
     let Scale { shard_count, members_per_shard, .. } = scale;
     let what = format!("Redis, {shard_count} shards of {members_per_shard}: rollout by shard, beside a serial one");
-    let time = Row::new("P10.time", what, seconds(parallel), "s").beside(seconds(serial));
+    let time = Figure::new("P10.time", what, seconds(parallel), "s").beside(seconds(serial));
     // The first member goes alone, and then each shard's members go in turn.
     let least = (members_per_shard + 1) as f64 * step(serial)?;
-    let limit =
-        Row::new("P10.limit", "the same, beside one serial step for each wave", seconds(parallel), "s").beside(least);
+    let limit = Figure::new("P10.limit", "the same, beside one serial step for each wave", seconds(parallel), "s")
+        .beside(least);
+    // A cluster of few shards can't gain that much.
+    let time = if quick { time } else { time.goal(AtMostTimes(0.2)) };
+    let limit = if quick { limit } else { limit.goal(AtMostTimes(1.15)) };
     Ok(vec![
-        // A cluster of few shards can't gain that much.
-        if quick { time } else { time.at_most_times(0.2) },
-        if quick { limit } else { limit.at_most_times(1.15) },
-        Row::new("P10.step", "the median step of each", step(parallel)?, "s").beside(step(serial)?),
+        time.guard(AtMostTimes(0.19)),
+        limit.guard(AtMostTimes(1.35)),
+        Figure::new("P10.step", "the median step of each", step(parallel)?, "s")
+            .beside(step(serial)?)
+            .guard(AtMostTimes(1.35)),
     ])
 }
 
@@ -59,12 +64,15 @@ pub fn plan(shards: &Shards, rolled: &Rolled) -> Result<Vec<Row>> {
         !planned.eq(ran)
     });
     Ok(vec![
-        Row::new("P10.plan.time", "the plan's estimate, beside the rollout", estimate, "s").beside(seconds(rolled)),
-        Row::new("P10.plan.waves", "steps that ran in their planned wave, beside all", as_planned as f64, "")
+        Figure::new("P10.plan.time", "the plan's estimate, beside the rollout", estimate, "s")
+            .beside(seconds(rolled))
+            .guard(BetweenTimes(0.85, 1.45)),
+        Figure::new("P10.plan.waves", "steps that ran in their planned wave, beside all", as_planned as f64, "")
             .beside(ran.len() as f64)
-            .note(format!("planned {}, ran {}", sizes(&planned), sizes(&ran))),
-        Row::new("P10.plan.order", "shards that ran in another order than planned", reordered.count() as f64, "")
-            .at_most(0.0),
+            .note(format!("planned {}, ran {}", sizes(&planned), sizes(&ran)))
+            .guard(AtLeastTimes(0.7)),
+        Figure::new("P10.plan.order", "shards that ran in another order than planned", reordered.count() as f64, "")
+            .require(AtMost(0.0)),
     ])
 }
 
@@ -79,14 +87,14 @@ pub fn observed(cluster: &ShardedCluster, shards: &Shards, serial: &Rolled, para
     };
     let primaries = cluster.fewest_primaries(&down, shards, serial.from, parallel.to);
     vec![
-        Row::new("P10.shard", "most members of one shard down at once", of_one_shard.len() as f64, "")
-            .at_most(1.0)
-            .note(if of_one_shard.len() > 1 { of_one_shard.join(", ") } else { String::new() }),
-        Row::new("P10.primaries", "fewest primaries up", primaries as f64, "")
-            .at_least((shards.0.len() / 2 + 1) as f64),
-        Row::new("P10.down", "most members down at once, beside the serial rollout", at_once(parallel), "")
+        Figure::new("P10.shard", "most members of one shard down at once", of_one_shard.len() as f64, "")
+            .note(if of_one_shard.len() > 1 { of_one_shard.join(", ") } else { String::new() })
+            .require(AtMost(1.0)),
+        Figure::new("P10.primaries", "fewest primaries up", primaries as f64, "")
+            .require(AtLeast((shards.0.len() / 2 + 1) as f64)),
+        Figure::new("P10.down", "most members down at once, beside the serial rollout", at_once(parallel), "")
             .beside(at_once(serial))
-            .at_most(shards.0.len() as f64),
+            .require(AtMost(shards.0.len() as f64)),
     ]
 }
 
@@ -102,9 +110,11 @@ pub async fn writes(cluster: &ShardedCluster, serial: &Rolled, parallel: &Rolled
     };
     let acknowledged = ledger.acknowledged_count();
     Ok(vec![
-        Row::new("P10.pause", "longest write pause of a shard, beside the serial rollout", pause(parallel), "ms")
-            .beside(pause(serial)),
-        Row::new("P10.writes", "acknowledged writes, all read back", acknowledged as f64, "")
-            .note(format!("{} others have an unknown outcome", writes.len() - acknowledged)),
+        Figure::new("P10.pause", "longest write pause of a shard, beside the serial rollout", pause(parallel), "ms")
+            .beside(pause(serial))
+            .guard(AtMostTimes(1.6)),
+        Figure::new("P10.writes", "acknowledged writes, all read back", acknowledged as f64, "")
+            .note(format!("{} others have an unknown outcome", writes.len() - acknowledged))
+            .guard_always(AtLeast(1.0)),
     ])
 }

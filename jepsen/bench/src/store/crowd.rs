@@ -18,8 +18,9 @@ use super::MIB;
 use super::delivery::Memory;
 use super::payload::Payload;
 use crate::fleet::PACKAGE;
+use crate::limit::Limit::AtMost;
 use crate::rollcall::Rollcall;
-use crate::row::Row;
+use crate::row::{Figure, Row};
 use crate::times::Times;
 
 const GROUP: &str = "bench.crowd";
@@ -82,13 +83,15 @@ pub async fn measure(payload: &Payload, count: usize) -> Result<Vec<Row>> {
     let changes = events.iter().filter(|event| event.kind == "leader_changed").count().max(usize::from(has_moved));
     let what = |what: &str| format!("{what} while {count} simulated nodes download");
     Ok(vec![
-        Row::new("P9.pause", what("slowest `rollout pause`"), Times::new(times).percentile_ms(100.0), "ms")
-            .at_most(1_000.0)
-            .note(format!("{rate:.0} MiB/s in all")),
-        Row::new("P9.breaks", what("broken connections"), totals.breaks.load(Ordering::Relaxed) as f64, "")
-            .at_most(0.0),
-        Row::new("P9.leader", what("leader changes"), changes as f64, "changes").at_most(0.0),
-        Row::new("P9.crowd.growth", what("growth of a peer"), peers.growth()? as f64 / MIB as f64, "MiB"),
+        Figure::new("P9.pause", what("slowest `rollout pause`"), Times::new(times).percentile_ms(100.0), "ms")
+            .goal(AtMost(1_000.0))
+            .note(format!("{rate:.0} MiB/s in all"))
+            .guard(AtMost(250.0)),
+        Figure::new("P9.breaks", what("broken connections"), totals.breaks.load(Ordering::Relaxed) as f64, "")
+            .require(AtMost(0.0)),
+        Figure::new("P9.leader", what("leader changes"), changes as f64, "changes").require(AtMost(0.0)),
+        Figure::new("P9.crowd.growth", what("growth of a peer"), peers.growth()? as f64 / MIB as f64, "MiB")
+            .guard(AtMost(20.0)),
     ])
 }
 

@@ -8,8 +8,9 @@ mod payload;
 
 use anyhow::{Context, Result};
 
+use crate::limit::Limit::{AtMost, AtMostTimes};
 use crate::report::Findings;
-use crate::row::Row;
+use crate::row::{Figure, Row};
 use crate::times::median;
 use delivery::Delivery;
 use payload::Payload;
@@ -35,12 +36,13 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     }
     let took = median(deliveries.iter().map(|delivery| delivery.took.as_secs_f64()).collect());
     let upload = median(deliveries.iter().map(|delivery| delivery.upload_took.as_secs_f64()).collect());
-    let row = Row::new("P9.deliver", format!("{usual_mib} MiB to 3 peers and {AGENTS} agents"), took, "s");
-    let row =
-        row.beside(median(baselines)).note(format!("beside nine synced curl downloads; the upload took {upload:.2} s"));
+    let figure = Figure::new("P9.deliver", format!("{usual_mib} MiB to 3 peers and {AGENTS} agents"), took, "s");
+    let figure = figure
+        .beside(median(baselines))
+        .note(format!("beside nine synced curl downloads; the upload took {upload:.2} s"));
     // The fixed costs of a rollout dominate a small release.
-    let mut rows =
-        vec![if quick { row } else { row.at_most_times(2.0) }, growth_row("P9.growth", usual_mib, &deliveries)];
+    let figure = if quick { figure } else { figure.goal(AtMostTimes(2.0)) };
+    let mut rows = vec![figure.guard(AtMostTimes(1.85)), growth_row("P9.growth", usual_mib, &deliveries)];
     rows.extend(crowd::measure(&payload, if quick { 50 } else { 200 }).await.context("many downloads")?);
     drop(payload);
     // Two agents show the same growth as six, and need less of the disk.
@@ -52,7 +54,8 @@ pub async fn measure(quick: bool) -> Result<Findings> {
 fn growth_row(id: &str, size_mib: u64, deliveries: &[Delivery]) -> Row {
     let most = |of: fn(&Delivery) -> u64| deliveries.iter().map(of).max().unwrap_or_default() as f64 / MIB as f64;
     let (cli, peer, agent) = (most(|it| it.cli_growth), most(|it| it.peer_growth), most(|it| it.agent_growth));
-    Row::new(id, format!("largest growth of a process, {size_mib} MiB"), cli.max(peer).max(agent), "MiB")
-        .at_most(MAX_GROWTH_MIB)
+    Figure::new(id, format!("largest growth of a process, {size_mib} MiB"), cli.max(peer).max(agent), "MiB")
+        .goal(AtMost(MAX_GROWTH_MIB))
         .note(format!("CLI {cli:.0}, peer {peer:.0}, agent {agent:.0}"))
+        .guard(AtMost(12.0))
 }

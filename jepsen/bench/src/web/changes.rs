@@ -12,9 +12,10 @@ use tonic::transport::Channel;
 
 use super::pages::{PAGE_COUNT, Pages, Part, View};
 use super::progress::Progress;
+use crate::limit::Limit::AtMost;
 use crate::rollcall::Rollcall;
 use crate::rollout::GROUP;
-use crate::row::{Row, number};
+use crate::row::{Figure, Row, number};
 use crate::system::System;
 use crate::times::Times;
 
@@ -48,9 +49,10 @@ impl Operator {
         }
         let delays = Times::new(delays);
         let what = format!("longest time until a pause shows, with {PAGE_COUNT} open pages");
-        Ok(Row::new("P12.change", what, delays.percentile_ms(100.0), "ms")
-            .at_most(1_000.0)
-            .note(format!("median of {PAUSE_COUNT}: {} ms", number(delays.percentile_ms(50.0)))))
+        Ok(Figure::new("P12.change", what, delays.percentile_ms(100.0), "ms")
+            .goal(AtMost(1_000.0))
+            .note(format!("median of {PAUSE_COUNT}: {} ms", number(delays.percentile_ms(50.0))))
+            .guard(AtMost(800.0)))
     }
 
     /// Returns the time from the answer to the pause until all overview and rollout pages have the reason.

@@ -16,9 +16,10 @@ use rollcall_proto::v1;
 use tokio::time::sleep;
 
 use crate::fleet::{FIRST, Instruction, PACKAGE, SECOND};
+use crate::limit::Limit::Between;
 use crate::report::Findings;
 use crate::rollout::{GROUP, NODES, SimulatedGroup, limits};
-use crate::row::Row;
+use crate::row::{Figure, Row};
 use changes::Operator;
 use dashboard::Dashboard;
 use pages::Pages;
@@ -87,5 +88,5 @@ async fn count_messages(group: &mut SimulatedGroup) -> Result<Row> {
     sleep(LATE_MESSAGE_TIME).await;
     let messages = receiver.message_count() - earlier_messages;
     let what = format!("notifications of a rollout over {nodes} nodes");
-    Ok(Row::new("P12.messages", what, messages as f64, "messages").between(1.0, 5.0))
+    Ok(Figure::new("P12.messages", what, messages as f64, "messages").require(Between(1.0, 5.0)))
 }

@@ -6,8 +6,9 @@ use anyhow::{Context, Result, ensure};
 
 use super::dashboard::Dashboard;
 use crate::fleet::node_name;
+use crate::limit::Limit::AtMost;
 use crate::rollout::GROUP;
-use crate::row::{Row, number};
+use crate::row::{Figure, Row, number};
 use crate::times::Times;
 
 const SAMPLE_COUNT: usize = 5;
@@ -44,18 +45,20 @@ pub async fn measure(dashboard: &Dashboard, nodes: usize) -> Result<Vec<Row>> {
     for (path, names) in views {
         all.push(sample(dashboard, path, names).await.with_context(|| format!("the view /{path}"))?);
     }
-    let most_by = |key: fn(&Samples) -> u128| all.iter().max_by_key(|view| key(view)).context("there is no view");
-    let largest = most_by(|view| view.most_bytes as u128)?;
-    let slowest = most_by(|view| view.times.percentile(50.0).as_nanos())?;
-    let worst = most_by(|view| view.times.percentile(100.0).as_nanos())?;
+    let slowest_at = |percent| all.iter().max_by_key(|view| view.times.percentile(percent)).context("there is no view");
+    let largest = all.iter().max_by_key(|view| view.most_bytes).context("there is no view")?;
+    let slowest = slowest_at(50.0)?;
+    let worst = slowest_at(100.0)?;
     let worst_ms = number(worst.times.percentile_ms(100.0));
     Ok(vec![
-        Row::new("P12.size", format!("largest view of {nodes} nodes"), largest.most_bytes as f64 / 1024.0, "KiB")
-            .at_most(200.0)
-            .note(format!("/{}", largest.path)),
-        Row::new("P12.time", format!("slowest view of {nodes} nodes, p50"), slowest.times.percentile_ms(50.0), "ms")
-            .at_most(200.0)
-            .note(format!("/{}; slowest sample {worst_ms} ms, /{}", slowest.path, worst.path)),
+        Figure::new("P12.size", format!("largest view of {nodes} nodes"), largest.most_bytes as f64 / 1024.0, "KiB")
+            .goal(AtMost(200.0))
+            .note(format!("/{}", largest.path))
+            .guard(AtMost(60.0)),
+        Figure::new("P12.time", format!("slowest view of {nodes} nodes, p50"), slowest.times.percentile_ms(50.0), "ms")
+            .goal(AtMost(200.0))
+            .note(format!("/{}; slowest sample {worst_ms} ms, /{}", slowest.path, worst.path))
+            .guard(AtMost(200.0)),
     ])
 }
 
