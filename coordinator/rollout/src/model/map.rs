@@ -9,18 +9,21 @@ use bincode::error::{DecodeError, EncodeError};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
-/// Counts a read for the scale test. Does nothing in other builds.
-#[inline]
-fn count_read() {
-    #[cfg(test)]
-    crate::scale_test::count_read();
-}
+use crate::model::testing::counter::{Operation, count};
 
 /// An ordered map whose clone shares everything; a change copies the path to it and the value, nothing else.
 ///
 /// DETERMINISM: iteration is in the order of the keys.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub struct Map<K: Ord + Clone, V: Clone>(OrdMap<K, Arc<V>>);
+
+impl<K: Ord + Clone, V: Clone> Clone for Map<K, V> {
+    #[inline]
+    fn clone(&self) -> Self {
+        count(Operation::Clone);
+        Self(self.0.clone())
+    }
+}
 
 impl<K: Ord + Clone, V: Clone> Default for Map<K, V> {
     fn default() -> Self {
@@ -31,22 +34,25 @@ impl<K: Ord + Clone, V: Clone> Default for Map<K, V> {
 impl<K: Ord + Clone, V: Clone> Map<K, V> {
     /// The value at `key`.
     pub fn get(&self, key: &K) -> Option<&V> {
-        count_read();
+        count(Operation::Read);
         self.0.get(key).map(|value| &**value)
     }
 
     /// The value at `key`, copied first if a clone of the map shares it.
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        count(Operation::Write);
         self.0.get_mut(key).map(Arc::make_mut)
     }
 
     /// Whether `key` is in it.
     pub fn contains_key(&self, key: &K) -> bool {
+        count(Operation::Read);
         self.0.contains_key(key)
     }
 
     /// Inserts or replaces the value at `key`.
     pub fn insert(&mut self, key: K, value: V) {
+        count(Operation::Write);
         self.0.insert(key, Arc::new(value));
     }
 
@@ -67,7 +73,11 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     /// Removes `key`. Writes nothing if it is absent.
     pub fn remove(&mut self, key: &K) -> Option<V> {
         // `OrdMap::remove` copies the search path even for an absent key.
-        self.contains_key(key).then(|| self.0.remove(key))?.map(Arc::unwrap_or_clone)
+        if !self.contains_key(key) {
+            return None;
+        }
+        count(Operation::Write);
+        self.0.remove(key).map(Arc::unwrap_or_clone)
     }
 
     /// The number of entries.
@@ -82,12 +92,13 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
 
     /// The entry with the lowest key. Cheaper than starting an iterator.
     pub fn first(&self) -> Option<(&K, &V)> {
+        count(Operation::Read);
         self.0.get_min().map(|(key, value)| (key, &**value))
     }
 
     /// All entries, in key order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> {
-        self.0.iter().inspect(|_| count_read()).map(|(key, value)| (key, &**value))
+        self.0.iter().inspect(|_| count(Operation::Read)).map(|(key, value)| (key, &**value))
     }
 
     /// The keys, in order.
@@ -108,6 +119,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     where
         V: PartialEq,
     {
+        count(Operation::Diff);
         self.0.diff(&newer.0).map(|change| match change {
             DiffItem::Add(key, new) => (key, None, Some(&**new)),
             DiffItem::Update { old: (_, old), new: (key, new) } => (key, Some(&**old), Some(&**new)),
@@ -117,19 +129,20 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
 
     /// The entries in `range`, in key order.
     pub fn range(&self, range: impl RangeBounds<K>) -> impl DoubleEndedIterator<Item = (&K, &V)> {
-        self.0.range(range).inspect(|_| count_read()).map(|(key, value)| (key, &**value))
+        self.0.range(range).inspect(|_| count(Operation::Read)).map(|(key, value)| (key, &**value))
     }
 }
 
 impl<V: Clone> Map<Arc<str>, V> {
     /// [`Self::get`] without allocating a key.
     pub(crate) fn named(&self, name: &str) -> Option<&V> {
-        count_read();
+        count(Operation::Read);
         self.0.get(name).map(|value| &**value)
     }
 
     /// [`Self::get_mut`] without allocating a key.
     pub(crate) fn named_mut(&mut self, name: &str) -> Option<&mut V> {
+        count(Operation::Write);
         self.0.get_mut(name).map(Arc::make_mut)
     }
 }
@@ -139,6 +152,7 @@ impl<K: Ord + Clone, V: Clone> Index<&K> for Map<K, V> {
     type Output = V;
 
     fn index(&self, key: &K) -> &V {
+        count(Operation::Read);
         &self.0[key]
     }
 }

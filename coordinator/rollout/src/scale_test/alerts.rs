@@ -2,7 +2,8 @@
 
 use rollcall_ident::Millis;
 
-use super::{Fleet, READS, assert_flat, group, sizes};
+use super::meter::Work;
+use super::{Fleet, assert_flat, group, sizes};
 use crate::derived::plan::plan;
 use crate::model::alerts::{Alert, AlertCommand, AlertReport, Connection};
 use crate::model::log::Command;
@@ -47,14 +48,13 @@ fn alert_that_comes_and_goes_costs_the_same_for_ten_members_and_for_many() {
     let [small, large] = [10, sizes()[0].max(1_000)].map(|size| {
         let mut fleet = Fleet::new(size, with_lists());
         fleet.start_with_alertmanager();
-        READS.set(0);
-        let allocations = allocation_counter::measure(|| {
+        let ((), done) = Work::measure(|| {
             for (names, grants) in [(&["Incident"][..], 0), (&[], 1), (&["Incident"], 0)] {
                 fleet.answer(names);
                 assert_eq!(plan(&fleet.state).len(), grants);
             }
         });
-        READS.get() + allocations.count_total
+        done.cost()
     });
     assert!(large <= small + small / 3, "{small} grows to {large}");
 }

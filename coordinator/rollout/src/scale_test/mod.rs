@@ -1,14 +1,15 @@
 //! Checks that the cost per member does not grow with the size of a group.
 //!
 //! Each scenario runs at two sizes and counts map reads and allocations for each stage, so the result does not depend on timing.
-//! `--nocapture` prints the costs.
+//! `--nocapture` prints the costs. [`pins`] also bounds the work for each entry.
 
 mod alerts;
+mod meter;
 mod offers;
 mod packages;
+mod pins;
 mod tasks;
-
-use std::cell::Cell;
+mod workloads;
 
 use rollcall_ident::{
     ClusterId, Digest, GroupName, Millis, NodeId, PeerId, ReleaseIdent, Revision, SessionEpoch, SetNames,
@@ -31,14 +32,7 @@ use crate::model::state::{
 };
 use crate::rules::invariants::check;
 use crate::rules::level::known_level;
-
-thread_local! {
-    static READS: Cell<u64> = const { Cell::new(0) };
-}
-
-pub(crate) fn count_read() {
-    READS.set(READS.get() + 1);
-}
+use meter::{Meter, Work};
 
 fn group() -> GroupName {
     "redis.default".parse().unwrap()
@@ -74,12 +68,14 @@ struct Fleet {
     /// A member's sets and whether it is a primary, by its index and the size of the group.
     placement: Option<Placement>,
     costs: Vec<(&'static str, u64)>,
+    /// Present while the work for each entry is measured.
+    meter: Option<Meter>,
 }
 
 impl Fleet {
     fn new(size: u128, policy: PolicyPatch) -> Self {
         let nodes = (1..=size).map(|number| NodeId(number.to_be_bytes())).collect();
-        let mut fleet = Self { state: State::default(), nodes, placement: None, costs: Vec::new() };
+        let mut fleet = Self { state: State::default(), nodes, placement: None, costs: Vec::new(), meter: None };
         fleet.run(Command::InitCluster { cluster_id: ClusterId([1; 16]) });
         fleet.run(Command::AddPeer { address: "peer:1".to_owned() });
         let facts = PeerFacts { machine_id: "shared".to_owned(), version: String::new(), feature_level: known_level() };
@@ -97,9 +93,8 @@ impl Fleet {
     }
 
     fn stage(&mut self, name: &'static str, work: impl FnOnce(&mut Self)) {
-        READS.set(0);
-        let allocations = allocation_counter::measure(|| work(self)).count_total;
-        self.costs.push((name, (READS.get() + allocations) / self.nodes.len() as u64));
+        let ((), done) = Work::measure(|| work(self));
+        self.costs.push((name, done.cost() / self.nodes.len() as u64));
         assert_eq!(check(&self.state), [], "after {name}");
     }
 
@@ -120,11 +115,15 @@ impl Fleet {
         let before = self.state.clone();
         let revision = Revision(before.revision.0 + 1);
         let proposal = Proposal { actor: Actor(revision.to_string()), ..Proposal::internal(command) };
-        let reply = self.state.apply_without_lint(revision, &LogEntry::new(before.now, proposal)).outcome.unwrap();
-        if let Reply::Reported(results) = reply {
+        let entry = LogEntry::new(before.now, proposal);
+        let (applied, apply) = Work::measure(|| self.state.apply_without_lint(revision, &entry));
+        if let Reply::Reported(results) = applied.outcome.unwrap() {
             assert_eq!(results, [Ok(())]);
         }
-        drop(orders_changed(&before, &self.state));
+        let (_, orders) = Work::measure(|| orders_changed(&before, &self.state));
+        if let Some(meter) = &mut self.meter {
+            meter.record(&entry, &self.state, apply, orders);
+        }
     }
 
     fn rollout(&self) -> &Rollout {
@@ -176,8 +175,12 @@ impl Fleet {
         self.command(name, Command::AdvanceClock);
     }
 
-    fn report(&mut self, node: NodeId, report: Report) {
+    /// Logs a report as a session does, without the sets that the state already has.
+    fn report(&mut self, node: NodeId, mut report: Report) {
         let Some(epoch) = self.epoch(node) else { return };
+        if let Report::Described(_, facts) = &mut report {
+            facts.sets = facts.sets.relative_to(&self.state.nodes[&node].services[&group()].facts.sets);
+        }
         self.run(Command::Reports { reports: vec![NodeReport { node, epoch, report }] });
     }
 

@@ -15,17 +15,29 @@ use crate::model::log::{CheckedStatus, Command, Report, RolloutVerb, SequenceRep
 use crate::model::policy::PolicyPatch;
 use crate::model::state::{Health, RolloutStatus};
 use crate::model::task::{
-    Job, PatchJob, PatchPlan, PendingUpdates, StartTask, Task, TaskFailure, TaskProgress, TaskReport, TaskSupport,
+    Job, PatchChange, PatchJob, PatchPlan, PendingUpdates, StartTask, Task, TaskFailure, TaskProgress, TaskReport,
+    TaskSupport,
 };
 
 const SIZES: [u128; 2] = [100, 1_000];
+
+/// A plan that changes 20 packages and restarts the group's service.
+fn patch_plan() -> Arc<PatchPlan> {
+    let change = |number| PatchChange {
+        name: format!("lib{number}"),
+        from: "1.0-1".to_owned(),
+        to: "1.0-2".to_owned(),
+        class: "security".to_owned(),
+    };
+    Arc::new(PatchPlan { changes: (0..20).map(change).collect(), groups: vec![group()], ..PatchPlan::default() })
+}
 
 impl Fleet {
     fn task(&self) -> &Task {
         self.state.tasks.values().next_back().unwrap()
     }
 
-    fn start_patch(&mut self, parallel: u32) {
+    pub(super) fn start_patch(&mut self, parallel: u32) {
         let support = Report::TaskSupport(TaskSupport { is_managed: true, platform: String::new() });
         self.each("support", |fleet, node| fleet.report(node, support.clone()));
         let (job, nodes) = (Arc::new(Job::Patch(PatchJob::default())), self.nodes.iter().copied().collect());
@@ -46,8 +58,8 @@ impl Fleet {
         self.report(node, Report::Task(Box::new(report)));
     }
 
-    fn report_plans(&mut self) {
-        let plan = Arc::new(PatchPlan { groups: vec![group()], ..PatchPlan::default() });
+    pub(super) fn report_plans(&mut self) {
+        let plan = patch_plan();
         self.each("plans", |fleet, node| fleet.report_task(node, TaskProgress::Planned(plan.clone())));
     }
 
@@ -79,13 +91,14 @@ impl Fleet {
         self.report(node, Report::Described(checked, Box::new(facts)));
     }
 
-    fn patch(&mut self) {
+    pub(super) fn patch(&mut self) {
+        let plan = patch_plan();
         self.grant();
         while let Some((_, &node)) = self.task().in_flight.first() {
-            self.report_task(node, TaskProgress::Accepted(None));
+            self.report_task(node, TaskProgress::Accepted(Some(plan.clone())));
             while let Some(open) = self.state.disruptions.get(&node) {
                 match open.stage {
-                    Stage::Act => self.report_task(node, TaskProgress::Done(None)),
+                    Stage::Act => self.report_task(node, TaskProgress::Done(Some(plan.clone()))),
                     _ => self.follow_sequence(node),
                 }
             }
@@ -108,7 +121,7 @@ impl Fleet {
     }
 }
 
-const SHARDS: Placement = |index, _| (vec![format!("shard {}", index / 3)], index % 3 == 0);
+pub(super) const SHARDS: Placement = |index, _| (vec![format!("shard {}", index / 3)], index % 3 == 0);
 
 fn assert_patch_is_flat(parallel: u32, placement: Option<Placement>) {
     let max_unavailable_per_set = placement.and("1".parse().ok());
