@@ -238,10 +238,9 @@ queue_build_scripts() {
     queue_script scripts/build
     queue_script scripts/release
     job build-scripts scripts/package . env ROLLCALL_PROFILE="$PROFILE" scripts/package --out "$LOGS/packages"
-    # These programs may miss a goal, which is exit code 1.
     # shellcheck disable=SC2016 # The inner shell expands it.
     job build-scripts "scripts/bench P3 --quick" . env ROLLCALL_PROFILE="$PROFILE" bash -c \
-        '{ scripts/bench P3 --quick --out "$1" || [ $? = 1 ]; } && grep -q "\"P3\." "$1/report.json"' - "$LOGS/bench"
+        'scripts/bench P3 --quick --out "$1" && grep -q "\"P3\." "$1/report.json"' - "$LOGS/bench"
 }
 
 # Its tests have run in their own suites, so a few of them show that it works.

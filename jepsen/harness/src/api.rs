@@ -7,7 +7,6 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::group_service_client::GroupServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
-use rollcall_proto::v1::task_service_client::TaskServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
 use rollcall_tls::Connector;
 use tokio::sync::mpsc;
@@ -118,13 +117,6 @@ impl Api {
         };
         let answer: v1::StartRolloutResponse =
             self.call(async |channel| RolloutServiceClient::new(channel).start(within(request.clone())).await).await?;
-        answer.rollout.context("the answer to a start has no rollout")
-    }
-
-    /// Starts a patch, a run or a drain. The request needs an id, because it may be sent again.
-    pub async fn start_task(&self, request: v1::TaskRequest) -> Result<v1::Rollout> {
-        let answer: v1::StartRolloutResponse =
-            self.call(async |channel| TaskServiceClient::new(channel).start(within(request.clone())).await).await?;
         answer.rollout.context("the answer to a start has no rollout")
     }
 

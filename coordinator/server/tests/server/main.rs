@@ -32,6 +32,7 @@ mod raft_joint_consensus;
 mod raft_messages;
 mod raft_peers;
 mod session_end;
+mod session_sets;
 mod storage_audit;
 mod storage_crash;
 mod storage_damage;

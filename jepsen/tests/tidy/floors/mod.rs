@@ -28,13 +28,17 @@ const FLOORS: [(&str, Floor); 4] =
 const FROZEN_FOLDERS: [&str; 2] = ["legacy", "released"];
 
 /// These files stand above the floors, and may name anything.
-const TOP_FILES: [&str; 6] = [
+const TOP_FILES: [&str; 10] = [
     "lib.rs",
     "scale_test/alerts.rs",
+    "scale_test/meter.rs",
     "scale_test/mod.rs",
     "scale_test/offers.rs",
     "scale_test/packages.rs",
+    "scale_test/pins.rs",
+    "scale_test/pins.txt",
     "scale_test/tasks.rs",
+    "scale_test/workloads.rs",
 ];
 
 /// The floor of each frozen file.
@@ -66,9 +70,6 @@ const LOWER_ITEMS: [(&str, Floor, &[&str]); 8] = [
     ("legacy/step_soak.rs", Floor::Model, &["StepSoak"]),
     ("legacy/steps.rs", Floor::Rules, &["scan_steps", "sorts_by_bytes"]),
 ];
-
-/// The one path that may lead up, and its file. In unit tests, the map counts its reads for the scale test.
-const READ_COUNTER: (&str, &[&str]) = ("model/map.rs", &["scale_test", "count_read"]);
 
 /// Reads all files below `src`.
 pub fn read_sources(src: &Path) -> Sources {
@@ -168,7 +169,7 @@ impl<'a> Tree<'a> {
                 [first, ..] => floor_named(first).is_some() || FROZEN_FOLDERS.contains(&first),
             };
             let is_among_scale_tests = item.file.starts_with("scale_test/") && segments.first() == Some(&"scale_test");
-            if !names_owner && !is_among_scale_tests && (item.file, &segments[..]) != READ_COUNTER {
+            if !names_owner && !is_among_scale_tests {
                 found.push(format!("{}:{line}: crate::{} does not name the owner", item.file, segments.join("::")));
             }
         }
