@@ -86,7 +86,7 @@ fn slow_disks_keep_their_leader_take_writes_and_elect_a_successor() {
 
 #[test]
 fn peer_rejoins_after_its_disk_stalled_during_a_vote() {
-    let mut peers = peers_with_adjustable_disks(3);
+    let peers = peers_with_adjustable_disks(3);
     peers.init();
     let leader = peers.await_leader();
     let (stalled, other) = ((leader + 1) % 3, (leader + 2) % 3);
