@@ -50,10 +50,12 @@ impl Membership {
             sleep(Duration::from_millis(5)).await;
         }
         let mut leadership = self.leadership.clone();
+        let term = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
         self.raft.trigger().transfer_leader(to.0).await.map_err(|error| cant(&error.to_string()))?;
-        let moved = leadership.wait_for(|now| now.is_some_and(|now| now.peer != self.peer_id()));
+        let moved = leadership.wait_for(|now| now.is_some_and(|now| now.term > term));
         match timeout(HAND_OVER, moved).await {
             Ok(Ok(now)) if now.is_some_and(|now| now.peer == to) => Ok(()),
+            Ok(Ok(now)) if now.is_some_and(|now| now.is_me) => Err(cant("it did not take over")),
             Ok(Ok(_)) => Err(cant("another peer was elected meanwhile")),
             Ok(Err(_)) => Err(cant("this peer is stopping")),
             Err(_) => Err(cant("it was not elected in time")),
