@@ -229,9 +229,11 @@ fn check_tests_the_changed_crates_and_their_dependants() {
         "echo >>node/agent/src/lib.rs; scripts/check
         touch 'coordinator/rollout/tests/a new file.txt'; scripts/check
         rm 'coordinator/rollout/tests/a new file.txt'; scripts/check
-        scripts/check",
+        scripts/check
+        chmod +x node/agent/src/lib.rs; scripts/check",
     );
-    assert_eq!(calls.len(), 3, "{calls:?}");
+    assert_eq!(calls.len(), 4, "{calls:?}");
+    assert_eq!(calls[3], calls[0]);
     assert_eq!(calls[0], "units tidy --crate jepsen/parsers --crate node/agent --crate scripts/install --");
     assert!(calls[1].contains("coordinator/rollout rollout") && calls[1].contains("coordinator/sim"), "{calls:?}");
     assert!(!calls[1].contains("node/agent"), "{calls:?}");

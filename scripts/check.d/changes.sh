@@ -1,13 +1,19 @@
 # shellcheck shell=bash
 # Finds the crates that an edit can have broken. Source this file in the checkout's top folder, after needs.sh.
 #
-# A record lists the checksum of each source file. Comparing two records needs no git, and a commit hides no edit.
+# A record lists the checksum of each source file, and which are executable. Comparing two records needs no git, and a commit hides no edit.
+
+# find_sources ACTION…
+find_sources() {
+    find . \( -name .git -o -name target -o -name node_modules -o -path "./$(realpath -m --relative-to=. "$TARGET")" \) -prune \
+        -o -xtype f "$@"
+}
 
 # print_record: prints the record of the checkout. Its first line is the compiler, which counts as a file outside the crates.
 print_record() {
     echo "$(rustc --version --verbose | cksum) ./rustc"
-    find . \( -name .git -o -name target -o -name node_modules -o -path "./$(realpath -m --relative-to=. "$TARGET")" \) -prune \
-        -o -xtype f -print0 | LC_ALL=C sort -z | xargs -0 cksum
+    find_sources -print0 | xargs -0 cksum
+    find_sources -perm -u+x -printf 'is executable %p\n'
 }
 
 # changed_files RECORD RECORD: prints the files that were added, changed or removed.
