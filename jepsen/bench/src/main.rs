@@ -67,10 +67,11 @@ async fn main() -> ExitCode {
     let mut machine = MachineInfo::detect();
     println!("{}", machine.line());
     let (mut found, mut failed) = (Findings::default(), Vec::new());
+    let mut left_out = Vec::new();
     for part in args.chosen() {
         let name = part.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
         if matches!(part, Part::Drivers | Part::Ansible) && args.parts.is_empty() && !nix::unistd::geteuid().is_root() {
-            eprintln!("{name} is left out: it needs root");
+            left_out.push(name);
             continue;
         }
         eprintln!("{:5.0} s  {name}", began.elapsed().as_secs_f64());
@@ -97,6 +98,9 @@ async fn main() -> ExitCode {
     println!("{}", args.out.join("report.json").display());
     for failure in &failed {
         println!("not measured: {failure}");
+    }
+    for name in &left_out {
+        println!("not measured: {name} needs root");
     }
     let summary = Summary::of(&found.rows, conditions);
     println!("{}", summary.line());
