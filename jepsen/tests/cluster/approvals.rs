@@ -7,7 +7,7 @@ use crate::support::done;
 use crate::traced_cluster::{TracedCluster, assert_mentions, ident};
 
 /// The digest of a release in the depot.
-pub fn digest_of(cluster: &TracedCluster, service: &str, version: u32) -> String {
+fn digest_of(cluster: &TracedCluster, service: &str, version: u32) -> String {
     let mut check = Command::new(&cluster.peers.programs.node);
     let printed = done(&check.arg("check").arg(cluster.path("depot").join(ident(service, version))).output().unwrap());
     printed.split_whitespace().nth(1).unwrap().to_owned()

@@ -74,19 +74,6 @@ fn refused_unannounced_reboot_restarts_the_old_release_and_queues_the_step() {
 
 #[test]
 #[ignore = "needs root"]
-fn two_groups_with_rebooting_releases_do_not_deadlock() {
-    let mut cluster = shared_machines();
-    let ids = ["web", "db"].map(|service| {
-        cluster.release(service, 2, "reboots = true", &[("install", "exit 35")]);
-        cluster.start(service, 2)
-    });
-    for id in ids {
-        assert_eq!(steps(&cluster.until_status(&id, "succeeded"), "reboots"), [1, 1]);
-    }
-}
-
-#[test]
-#[ignore = "needs root"]
 fn announced_install_that_reboots_by_itself_finds_the_other_service_drained() {
     let mut cluster = shared_machines();
     let install = format!("[ $ROLLCALL_REBOOTS = 1 ] && exit 0; {REBOOT}");

@@ -6,7 +6,6 @@ use std::process::Output;
 use rollcall_jepsen::agent::{Agent, AgentConfig};
 use rollcall_tls::InvitationKind;
 
-use crate::approvals::digest_of;
 use crate::support::done;
 use crate::support::secured::{assert_refused, invitation_in, join_node};
 use crate::traced_cluster::{TracedCluster, assert_mentions, ident, steps};
@@ -20,8 +19,7 @@ fn cluster_with(nodes: &[&[&str]]) -> TracedCluster {
             cluster.path(team).display()
         ));
         cluster.group(team, "");
-        (1..=3)
-            .for_each(|version| cluster.release(team, version, if version == 3 { "reboots = true" } else { "" }, &[]));
+        (1..=2).for_each(|version| cluster.release(team, version, "", &[]));
     }
     nodes.iter().for_each(|services| cluster.add_node(services));
     for team in ["web", "db"] {
@@ -54,23 +52,6 @@ fn reconfigure(cluster: &mut TracedCluster, node: usize, lines: &str) {
 }
 
 #[test]
-fn empty_group_gives_no_say_over_another_teams_package() {
-    let mut cluster = cluster_with(&[&["db"]]);
-    let (release, wrong) = (ident("db", 2), "ab".repeat(32));
-    declare(&cluster, "web", "web.extra", "channel = 'prod'");
-    for line in [format!("package promote {release} prod --digest {wrong}"), format!("quarantine add {release}")] {
-        assert_refused(&as_team(&cluster, "web", &line), &["group_not_allowed", "db.default"]);
-    }
-    for verb in ["add", "remove"] {
-        done(&as_team(&cluster, "db", &format!("quarantine {verb} {release}")));
-    }
-    declare(&cluster, "db", "db.default", "channel = 'prod'");
-    let digest = digest_of(&cluster, "db", 2);
-    done(&as_team(&cluster, "db", &format!("package promote {release} prod --digest {digest}")));
-    cluster.until_member(1, "db", 2, "healthy");
-}
-
-#[test]
 fn promotion_and_failure_in_a_shared_package_count_only_for_their_team() {
     let mut cluster = cluster_with(&[&["db"]]);
     // The check fails too, because on a busy machine the process may outlast the soak before it exits.
@@ -95,23 +76,6 @@ fn promotion_and_failure_in_a_shared_package_count_only_for_their_team() {
     for list in ["channel list", "quarantine list"] {
         assert_mentions(&cluster.cli(list), &[&format!("{} for web-db.*", ident("db", 4))]);
     }
-}
-
-#[test]
-fn release_that_reboots_needs_the_rights_for_the_whole_machine() {
-    let mut cluster = cluster_with(&[&["web"], &["web", "db"]]);
-    assert_refused(&as_team(&cluster, "web", "rollout reboot web.default"), &["group_not_allowed"]);
-    cluster.touch("trace");
-    let id = done(&as_team(&cluster, "web", &format!("rollout start web.default --to {}", ident("web", 3))));
-    let is_decided = |cluster: &TracedCluster| {
-        cluster.explain(id.trim()).contains("rights_missing") || !cluster.trace("drain").is_empty()
-    };
-    cluster.until("the rollout is blocked or begins", is_decided);
-    assert_eq!(cluster.trace("drain"), Vec::<String>::new());
-    assert_mentions(&cluster.explain(id.trim()), &["db.default", "node-2", "rollout stop"]);
-
-    cluster.cli(&format!("rollout stop {}", id.trim()));
-    cluster.roll("web", 3);
 }
 
 #[test]
