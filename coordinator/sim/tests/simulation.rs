@@ -308,14 +308,18 @@ fn judge_accepts_a_member_without_a_way_back_and_a_stop_after_a_revocation() {
     }
 }
 
-/// In these seeds an operator retries a step whose reboot is still pending.
+/// In these seeds a step of n1 is retried while its reboot is still pending. The trace must show that.
 #[test]
 fn other_service_stays_drained_through_a_retry_until_the_late_reboot() {
-    for seed in ["16", "690"] {
+    for seed in ["1", "10"] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-        let output = command.args(["--size", "quick", "--seed", seed]).output().expect("our own program runs");
-        let summary = String::from_utf8_lossy(&output.stdout);
-        assert!(output.status.success() && summary.contains("reboots that outlast their step"), "{summary}");
+        command.args(["--size", "quick", "--faults", "late-reboots,reboots", "--reproduce", seed]);
+        let output = command.output().expect("our own program runs");
+        let trace = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success(), "{trace}");
+        let (_, after_failure) = trace.split_once("n1 failed while rebooting").expect("a reboot outlasts its step");
+        let (before_reboot, _) = after_failure.split_once("n1   reboots").expect("the machine reboots later");
+        assert!(before_reboot.contains("n1 granted"), "{before_reboot}");
     }
 }
 
