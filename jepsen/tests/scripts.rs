@@ -142,7 +142,7 @@ fn commit_decides_the_demo_and_the_planted_fault() {
 fn queued_machine_tests(settings: &str) -> BTreeMap<String, String> {
     let jobs = output_of(&format!(
         r#". scripts/needs.sh; for part in jobs programs shares system; do . scripts/test.d/$part.sh; done
-        program() {{ grep -o '[a-z_]*::.*' "$MACHINE_TESTS" | sed 's/$/: test/'; echo 'machines::new: test'; }}
+        program() {{ grep -o '[a-z_]*::.*' "$SLOW_TESTS" | sed 's/$/: test/'; echo 'machines::new: test'; }}
         with_system=yes test_filter=()
         {settings}
         begin_run 60
@@ -156,11 +156,11 @@ fn queued_machine_tests(settings: &str) -> BTreeMap<String, String> {
 fn shares_cover_all_tests_on_machines_but_those_of_a_full_run() {
     let full = queued_machine_tests("ROLLCALL_FULL=1 ROLLCALL_SHARE=1");
     let shares = [1, 2, 3, 4, 5].map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}")));
-    let table = output_of("grep '^[^#]' scripts/test.d/machine-tests.txt");
+    let table = output_of("grep '^[^#]' scripts/test.d/slow-tests.txt");
     assert_eq!(full.len(), table.lines().count() + 1);
     for row in table.lines().chain(["0 machines::new"]) {
         let (cost, test) = row.split_once(' ').unwrap();
-        let expected = cost.parse::<u32>().map_or(0, |seconds| if seconds < 60 { shares.len() } else { 1 });
+        let expected = cost.parse::<u32>().map_or(0, |seconds| if seconds < 40 { shares.len() } else { 1 });
         assert_eq!(shares.iter().filter(|share| share.contains_key(test.trim())).count(), expected, "{row}");
     }
 }

@@ -1,13 +1,13 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # scripts/test sets the variables of its options.
-# Deals the slow tests on machines into shares of about equal time, of which `scripts/test --system` runs one.
+# Deals the slow tests into shares of about equal time, of which `scripts/test --system` runs one.
 #
 # A test that the table lacks runs on every commit, and `each_test_on_machines_has_one_row` fails until it has a row.
 
-MACHINE_TESTS=scripts/test.d/machine-tests.txt
+SLOW_TESTS=scripts/test.d/slow-tests.txt
 SHARES=(1 2 3 4 5)
 # A quicker test is in no share, and runs on every commit.
-SLOW_SECONDS=60
+SLOW_SECONDS=40
 
 # A slow test's share, or what a test needs that only a full run has: `qemu` or `old-programs`.
 declare -A place_of_test=()
@@ -18,7 +18,7 @@ chosen_shares=()
 deal_shares() {
     local cost name share shortest
     local -A seconds_of=()
-    grep '^[^#]' "$MACHINE_TESTS" | LC_ALL=C sort -k 1,1nr -k 2 | while read -r cost name; do
+    grep '^[^#]' "$SLOW_TESTS" | LC_ALL=C sort -k 1,1nr -k 2 | while read -r cost name; do
         if [[ ! $cost =~ ^[0-9]+$ ]]; then
             echo "$cost - $name"
         elif [ "$cost" -ge $SLOW_SECONDS ]; then
@@ -71,7 +71,7 @@ lacks_old_programs() {
 
 # Sorts the test names on stdin by their time in the table, the longest first. The others follow in their order.
 longest_first() {
-    awk 'NR == FNR { seconds[$2] = $1; next } { print seconds[$1] + 0, $1 }' "$MACHINE_TESTS" - | sort -s -k 1,1nr | cut -d ' ' -f 2
+    awk 'NR == FNR { seconds[$2] = $1; next } { print seconds[$1] + 0, $1 }' "$SLOW_TESTS" - | sort -s -k 1,1nr | cut -d ' ' -f 2
 }
 
 print_shares() {
@@ -79,6 +79,6 @@ print_shares() {
 }
 
 print_chosen_share() {
-    [ -n "$with_system" ] && [ ${#chosen_shares[@]} = 1 ] && is_one_of manual "${waiting_programs[@]}" || return 0
-    echo "This run has share ${chosen_shares[0]} of ${#SHARES[@]} of the slow tests on machines. ROLLCALL_SHARE=${chosen_shares[0]} picks it again."
+    [ -n "$with_system" ] && [ ${#chosen_shares[@]} = 1 ] && [[ " ${waiting_programs[*]} " =~ \ (manual|cluster)\  ]] || return 0
+    echo "This run has share ${chosen_shares[0]} of ${#SHARES[@]} of the slow tests. ROLLCALL_SHARE=${chosen_shares[0]} picks it again."
 }

@@ -40,6 +40,7 @@ mod secure_join;
 mod secure_ports;
 mod secure_restore;
 mod secure_rotation;
+mod shares;
 mod stops;
 mod store;
 mod stored_data;

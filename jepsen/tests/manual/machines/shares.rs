@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::tree;
 
-const TABLE: &str = "scripts/test.d/machine-tests.txt";
+const TABLE: &str = "scripts/test.d/slow-tests.txt";
 
 #[test]
 fn each_test_on_machines_has_one_row() {
