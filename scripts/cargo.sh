@@ -68,7 +68,7 @@ cargo_with_progress() {
 # build_minutes PROFILE: the CPU time of a first build of the programs.
 build_minutes() {
     case $1 in
-        dev) echo 7 ;;
+        dev | edit) echo 7 ;;
         light) echo 14 ;;
         *) echo 22 ;;
     esac
@@ -86,7 +86,7 @@ are_products() {
 build_programs() {
     local profile=$1 packages
     shift
-    if [[ $profile =~ ^(dev|light|checked)$ ]]; then
+    if [[ $profile =~ ^(dev|edit|light|checked)$ ]]; then
         packages=("${WORKSPACE[@]}" "${WITH_TEST_FEATURES[@]}")
     elif [ "$profile" = release ] && are_products "$@"; then
         # The selected packages decide the features. These are those of `cargo build --release`, so the two share a build.
