@@ -105,9 +105,14 @@ fn assert_growth(workload: fn(u128) -> Means, sizes: [u128; 2], read_growth: f64
     assert_eq!(counts, [], "the work for each entry grows");
 }
 
+/// The numbers of members to compare. A sample of the tests has a smaller second group.
+fn growth_sizes() -> [u128; 2] {
+    [100, if std::env::var_os("ROLLCALL_SAMPLE").is_some_and(|value| value == "1") { 300 } else { 1_000 }]
+}
+
 #[test]
 fn step_in_sets_of_three_is_flat() {
-    assert_growth(shards, [100, 1_000], FLAT);
+    assert_growth(shards, growth_sizes(), FLAT);
 }
 
 /// Any two members share a set, so each step blocks all queued ones. The reads may thus grow as the members do.
@@ -118,5 +123,5 @@ fn step_of_a_member_with_many_sets_is_flat_except_for_its_reads() {
 
 #[test]
 fn turn_of_a_patch_is_flat() {
-    assert_growth(patch, [100, 1_000], FLAT);
+    assert_growth(patch, growth_sizes(), FLAT);
 }
